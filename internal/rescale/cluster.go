@@ -21,19 +21,19 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A cluster is the way to the brokers.
+// A cluster holds the clients through which a rescale accesses the brokers.
 type cluster struct {
-	cfg   kafkaio.Config
-	kafka *kafkaio.Kafka
-	admin *kadm.Client
-	raw   *kgo.Client // of admin
-	tell  func(string)
+	cfg      kafkaio.Config
+	kafka    *kafkaio.Kafka
+	admin    *kadm.Client
+	raw      *kgo.Client // the client under admin
+	progress func(string)
 }
 
-// readMemory is what is held of each partition that is read.
+// readMemory is the buffer size for each partition that is read.
 const readMemory = 4 << 20
 
-func connect(cfg kafkaio.Config, tell func(string)) (*cluster, error) {
+func connect(cfg kafkaio.Config, progress func(string)) (*cluster, error) {
 	cfg.ReadMemory = readMemory
 	kafka, err := kafkaio.Open(cfg)
 	if err != nil {
@@ -46,7 +46,7 @@ func connect(cfg kafkaio.Config, tell func(string)) (*cluster, error) {
 	}
 	admin := kadm.NewClient(raw)
 	admin.SetTimeoutMillis(120_000)
-	return &cluster{cfg, kafka, admin, raw, tell}, nil
+	return &cluster{cfg, kafka, admin, raw, progress}, nil
 }
 
 func (c *cluster) close() {
@@ -54,7 +54,8 @@ func (c *cluster) close() {
 	c.raw.Close()
 }
 
-// await waits until the brokers tell of a change of topics, and then forgets what the clients have cached of them.
+// await polls the metadata of the named topics until done returns true. It then reconnects, to drop the clients' cached
+// metadata.
 func (c *cluster) await(ctx context.Context, names []string, done func(found map[string]kafkaio.Topic) bool) error {
 	for {
 		found, err := c.kafka.Topics(ctx, names...)
@@ -68,7 +69,7 @@ func (c *cluster) await(ctx context.Context, names []string, done func(found map
 			return err
 		}
 	}
-	fresh, err := connect(c.cfg, c.tell)
+	fresh, err := connect(c.cfg, c.progress)
 	if err == nil {
 		c.close()
 		*c = *fresh
@@ -76,11 +77,11 @@ func (c *cluster) await(ctx context.Context, names []string, done func(found map
 	return err
 }
 
-// A log is a topic as it is now.
+// A log is the current id and offset range of a topic.
 type log struct {
 	name         string
 	id           [16]byte
-	starts, ends []int64 // by partition; none: the topic does not exist
+	starts, ends []int64 // by partition; empty if the topic does not exist
 }
 
 func (l log) partitions() int32 { return int32(len(l.ends)) }
@@ -96,7 +97,7 @@ func (c *cluster) logs(ctx context.Context, names ...string) (map[string]log, er
 		parts = append(parts, kafkaio.Partitions(name, t.Partitions)...)
 	}
 	if _, err := c.kafka.Settled(ctx, parts, func(open []kafkaio.Partition) {
-		c.tell(fmt.Sprintf("waiting for an open transaction in %s, which \"millrace txns list\" shows", open[0]))
+		c.progress(fmt.Sprintf("waiting for an open transaction in %s, which \"millrace txns list\" shows", open[0]))
 	}); err != nil {
 		return nil, err
 	}
@@ -114,7 +115,8 @@ func (c *cluster) log(ctx context.Context, name string) (log, error) {
 	return logs[name], err
 }
 
-// readers opens a reader of each partition, between two offsets as far as the log has them.
+// readers opens a reader for each partition, from one offset to another. It starts no earlier than the start of the
+// log.
 func (c *cluster) readers(l log, from, to []int64) []kafkaio.Reader {
 	all := make([]kafkaio.Reader, len(l.ends))
 	for n, p := range kafkaio.Partitions(l.name, l.partitions()) {
@@ -123,7 +125,7 @@ func (c *cluster) readers(l log, from, to []int64) []kafkaio.Reader {
 	return all
 }
 
-// offsetIn returns the offset of a partition, 0 for one that is newer than the list.
+// offsetIn returns the offset of a partition, or 0 if the partition was added after the list was made.
 func offsetIn(offsets []int64, partition int) int64 {
 	if partition < len(offsets) {
 		return offsets[partition]
@@ -134,7 +136,8 @@ func offsetIn(offsets []int64, partition int) int64 {
 // A writer appends a record to a partition.
 type writer func(partition int32, r *plan.Raw) error
 
-// write has fn fill a topic that is empty, and checks that the topic has nothing else afterwards.
+// write lets fn fill an empty topic, and then verifies that the topic contains exactly the numbers of records that fn
+// returns.
 func (c *cluster) write(ctx context.Context, name string, m *move, fn func(writer) (counts []int64, _ error)) error {
 	c.kafka.Limit(name, m.Settings.MaxBytes)
 	dests := make([]*kafkaio.Dest, m.Partitions)
@@ -142,8 +145,10 @@ func (c *cluster) write(ctx context.Context, name string, m *move, fn func(write
 		dests[n] = kafkaio.NewDest(name, n)
 	}
 	var counts []int64
-	err := kafkaio.Send(ctx, c.kafka, func(lane kafkaio.Producer) (err error) {
-		counts, err = fn(func(n int32, r *plan.Raw) error { return lane.Append(dests[n], r.Key, r.Value, r.Timestamp, r.Headers) })
+	err := kafkaio.Send(ctx, c.kafka, func(producer kafkaio.Producer) (err error) {
+		counts, err = fn(func(n int32, r *plan.Raw) error {
+			return producer.Append(dests[n], r.Key, r.Value, r.Timestamp, r.Headers)
+		})
 		return err
 	})
 	if err != nil {
@@ -156,7 +161,7 @@ func (c *cluster) write(ctx context.Context, name string, m *move, fn func(write
 	return err
 }
 
-// document reads the layout or the journal.
+// document reads the layout or the journal from the named topic into value.
 func (c *cluster) document(ctx context.Context, name string, value any) error {
 	found, err := c.kafka.Topics(ctx, name)
 	if err != nil {
@@ -165,7 +170,7 @@ func (c *cluster) document(ctx context.Context, name string, value any) error {
 	return layout.Load(ctx, c.kafka, name, found, value)
 }
 
-// create makes topics.
+// create creates topics, and waits until the brokers list them.
 func (c *cluster) create(ctx context.Context, list []kafkaio.NewTopic) error {
 	var names []string
 	for batch := range slices.Chunk(list, topicsAtOnce(list)) {
@@ -188,7 +193,8 @@ func (c *cluster) create(ctx context.Context, list []kafkaio.NewTopic) error {
 	return cmp.Or(err, wrong)
 }
 
-// topicsAtOnce keeps a request below the 10,000 records of metadata that Apache Kafka allows it.
+// topicsAtOnce returns how many topics to create per request, to stay below Apache Kafka's limit of 10,000 metadata
+// records.
 func topicsAtOnce(list []kafkaio.NewTopic) int {
 	most := 1
 	for _, t := range list {
@@ -197,7 +203,7 @@ func topicsAtOnce(list []kafkaio.NewTopic) int {
 	return max(1, 5000/most)
 }
 
-// drop deletes topics, as far as they exist.
+// drop deletes topics, ignoring missing ones.
 func (c *cluster) drop(ctx context.Context, names ...string) error {
 	if len(names) == 0 {
 		return nil
@@ -216,18 +222,18 @@ func (c *cluster) drop(ctx context.Context, names ...string) error {
 		}
 	}
 	return c.await(ctx, names, func(found map[string]kafkaio.Topic) bool {
-		maps.DeleteFunc(found, func(name string, t kafkaio.Topic) bool { return t.ID != before[name].ID }) // a client has made it again
+		maps.DeleteFunc(found, func(name string, t kafkaio.Topic) bool { return t.ID != before[name].ID }) // a client has recreated it
 		return len(found) == 0
 	})
 }
 
-// grow gives topics n partitions, or only asks whether they could get them.
-func (c *cluster) grow(ctx context.Context, n int32, names []string, onlyAsk bool) error {
+// grow increases topics to n partitions. With validateOnly, it only checks that this is possible.
+func (c *cluster) grow(ctx context.Context, n int32, names []string, validateOnly bool) error {
 	if len(names) == 0 {
 		return nil
 	}
 	request := c.admin.UpdatePartitions
-	if onlyAsk {
+	if validateOnly {
 		request = c.admin.ValidateUpdatePartitions
 	}
 	for _, name := range names {
@@ -237,11 +243,12 @@ func (c *cluster) grow(ctx context.Context, n int32, names []string, onlyAsk boo
 		}
 	}
 	return c.await(ctx, names, func(found map[string]kafkaio.Topic) bool {
-		return onlyAsk || !slices.ContainsFunc(names, func(name string) bool { return found[name].Partitions < n })
+		return validateOnly || !slices.ContainsFunc(names, func(name string) bool { return found[name].Partitions < n })
 	})
 }
 
-// commit commits offsets of a group without members. Its coordinator may not know the topics yet.
+// commit commits offsets for a group without members. It retries, because the coordinator may not know the new topics
+// yet.
 func (c *cluster) commit(ctx context.Context, offsets kadm.Offsets) error {
 	for try := 0; ; try++ {
 		done, err := c.admin.CommitOffsets(ctx, c.cfg.Group, offsets)

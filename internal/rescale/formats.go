@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A format is what a rescale knows of the records of a changelog. docs/reference/store.md describes them.
+// A format describes how to move the records of one kind of changelog. docs/reference/store.md describes the records.
 type format struct {
-	// adapt changes the parts of a row that speak of its old partition; false: the row is damaged.
+	// adapt rewrites the parts of a row that refer to its old partition. It returns false if the row is damaged.
 	adapt func(*rowMover, *plan.Raw) bool
-	// timeAt is where the time of a row begins, counted from the end of its key; 0: the store has no clock.
+	// timeAt is the position of a row's time, counted from the end of its key; 0: the store has no clock record.
 	timeAt int
-	// numbered is set if keys end with a number of the task's. It finds the key of the record in the value.
+	// numbered is set if store keys end with a sequence number of the task. It extracts the record key from the value.
 	numbered layout.RowKey
-	// anywhere says that a row is right in any partition.
+	// anywhere is true if a row is valid in any partition.
 	anywhere bool
 }
 
@@ -49,7 +49,7 @@ func waitingKey(r *plan.Raw) ([]byte, bool) {
 	return c.Bytes()
 }
 
-// renumber gives a row a number that no row of another old partition has.
+// renumber gives a row a new sequence number, so that rows from different old partitions do not collide.
 func renumber(m *rowMover, r *plan.Raw) bool {
 	if len(r.Key) < 8 {
 		return false
@@ -59,7 +59,7 @@ func renumber(m *rowMover, r *plan.Raw) bool {
 	return true
 }
 
-// readdress has answers go to the new partition of the left row.
+// readdress updates a subscription so that responses go to the new partition of the left row.
 func readdress(m *rowMover, r *plan.Raw) bool {
 	if len(r.Value) != 4 {
 		return r.Value == nil
@@ -68,7 +68,8 @@ func readdress(m *rowMover, r *plan.Raw) bool {
 	return true
 }
 
-// Marks and patterns know a record that is processed again by its offset. In a new partition, new records have lower ones.
+// forgetOffset clears the offset in a mark of package dedup, and forgetOrigin does the same for the rows of a pattern.
+// These operators recognize a reprocessed record by its offset, and in a new partition new records have lower offsets.
 
 func forgetOffset(_ *rowMover, r *plan.Raw) bool {
 	if len(r.Value) != 24 {
@@ -81,7 +82,7 @@ func forgetOffset(_ *rowMover, r *plan.Raw) bool {
 func forgetOrigin(_ *rowMover, r *plan.Raw) bool {
 	const early, partials = 1, 2
 	switch {
-	case r.Key[0] == early: // a negative number is no origin, and keeps the order
+	case r.Key[0] == early: // make the number negative, which means no origin, and keep the order
 		if turned := binary.BigEndian.Uint64(r.Key[9:]); turned <= math.MaxInt64 {
 			binary.BigEndian.PutUint64(r.Key[9:], turned+1<<62)
 		}
@@ -92,12 +93,12 @@ func forgetOrigin(_ *rowMover, r *plan.Raw) bool {
 		if c.Varint(); c.Err != nil {
 			return false
 		}
-		r.Value = append(binary.AppendVarint(head, -1), c.Rest...) // no number is shorter
+		r.Value = append(binary.AppendVarint(head, -1), c.Rest...) // fits in place: no varint is shorter
 	}
 	return true
 }
 
-// A clock is the record that stores of windows and sessions have beside their rows.
+// A clock is the extra record in which a window or session store keeps its time.
 type clock struct {
 	observed, reach int64
 	seq             uint32
@@ -113,7 +114,7 @@ func parseClock(b []byte) (clock, bool) {
 	return clock{int64(e.Uint64(b)), int64(e.Uint64(b[8:])), e.Uint32(b[16:])}, true
 }
 
-// merge returns the clock of a store with the rows of two.
+// merge returns the clock for a store that combines the rows of two stores.
 func (c clock) merge(other clock) clock {
 	return clock{task.Earlier(c.observed, other.observed), max(c.reach, other.reach), max(c.seq, other.seq)}
 }

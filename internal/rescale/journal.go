@@ -14,35 +14,35 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A journal has all that is needed to go on with a rescale whose topics may be gone.
+// A journal holds everything needed to resume a rescale, even after the old topics were deleted.
 type journal struct {
 	Version int            `json:"version"`
-	Owner   uint64         `json:"owner"` // the run that has written it last
+	Owner   uint64         `json:"owner"` // the run that wrote it last
 	App     string         `json:"app"`
 	Target  int32          `json:"target"`
 	Layout  *layout.Layout `json:"layout"`
-	// Stateless says that the application has no internal topics, and keeps no layout.
+	// Stateless is true if the application has no internal topics, and therefore no layout topic.
 	Stateless bool `json:"stateless,omitempty"`
-	// Before has the application's topics as they were found, and After the numbers of partitions that they get.
-	Before map[string]found `json:"before"`
-	After  map[string]int32 `json:"after"`
-	Moves  []*move          `json:"moves"`
-	Notes  []string         `json:"notes"`
-	// Switching says that there is no way back.
+	// Before holds the application's topics as they were at the start, and After their new partition counts.
+	Before map[string]oldTopic `json:"before"`
+	After  map[string]int32    `json:"after"`
+	Moves  []*move             `json:"moves"`
+	Notes  []string            `json:"notes"`
+	// Switching is true once the copies are complete and the rescale can't be canceled any more.
 	Switching bool `json:"switching"`
 }
 
-// A found is a topic before the rescale.
-type found struct {
+// An oldTopic is the state of a topic before the rescale.
+type oldTopic struct {
 	ID         [16]byte `json:"id"`
 	Partitions int32    `json:"partitions"`
 	Ends       []int64  `json:"ends"`
-	// Next is where each partition of a source goes on, and Metadata what is committed there.
+	// Next is the offset at which each partition of a source resumes, and Metadata is the metadata committed with it.
 	Next     []int64  `json:"next,omitempty"`
 	Metadata []string `json:"metadata,omitempty"`
 }
 
-// A Role is what a topic is to the application.
+// A Role is the purpose of a topic in the application.
 type Role string
 
 // The roles.
@@ -53,42 +53,42 @@ const (
 	Changelog   Role = "changelog"
 )
 
-// A move is a topic that is written anew.
+// A move describes a topic that the rescale rewrites, and the progress of that.
 type move struct {
-	Topic      string   `json:"topic"`
-	Role       Role     `json:"role"`
-	Input      string   `json:"input,omitempty"` // of a backlog
-	Partitions int32    `json:"partitions"`
-	Settings   settings `json:"settings"`
-	Copy       *copied  `json:"copy,omitempty"`     // nil until the copy is whole
-	Deleting   bool     `json:"deleting,omitempty"` // the old topic may be gone
-	Filled     bool     `json:"filled,omitempty"`
+	Topic      string      `json:"topic"`
+	Role       Role        `json:"role"`
+	Input      string      `json:"input,omitempty"` // for a backlog: its input topic
+	Partitions int32       `json:"partitions"`
+	Settings   settings    `json:"settings"`
+	Copy       *copyResult `json:"copy,omitempty"`     // nil until the copy is complete
+	Deleting   bool        `json:"deleting,omitempty"` // the old topic may already be deleted
+	Filled     bool        `json:"filled,omitempty"`
 }
 
-// A copied says what the copy of a topic has, by partition.
-type copied struct {
-	Of     []int64 `json:"of"` // the ends of the topic that was copied
+// A copyResult describes the copy of a topic, by partition.
+type copyResult struct {
+	Of     []int64 `json:"of"` // the end offsets of the topic that was copied
 	Counts []int64 `json:"counts"`
-	Read   []int64 `json:"read,omitempty"` // of an input: so many records at the front were processed already
-	Cut    []int64 `json:"cut,omitempty"`  // of a backlog: where its input goes on; nil if that is written anew
+	Read   []int64 `json:"read,omitempty"` // for an input: the number of already processed records at the front
+	Cut    []int64 `json:"cut,omitempty"`  // for a backlog: where its input resumes; nil if the input is rewritten
 }
 
-func (c *copied) records() (n int64) {
+func (c *copyResult) records() (n int64) {
 	for _, count := range c.Counts {
 		n += count
 	}
 	return n
 }
 
-// needless reports whether a topic that is copied need not be made.
-func (m *move) needless() bool { return m.Role == Backlog && m.Copy.records() == 0 }
+// isEmptyBacklog reports whether m is a backlog without records, whose topic need not be created.
+func (m *move) isEmptyBacklog() bool { return m.Role == Backlog && m.Copy.records() == 0 }
 
-// copyOf names the topic that has the copy.
+// copyOf returns the name of the topic that holds the copy for m.
 func (j *job) copyOf(m *move) string {
 	return fmt.Sprintf("%s.%d", plan.RescaleTopic(j.app), slices.Index(j.Moves, m))
 }
 
-// load reads the journal, nil if there is none.
+// load reads the journal. It returns nil if there is none.
 func (j *job) load(ctx context.Context) (last *journal, err error) {
 	if err := j.document(ctx, plan.RescaleTopic(j.app), &last); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (j *job) load(ctx context.Context) (last *journal, err error) {
 	return last, nil
 }
 
-// claim makes this run the owner of the journal. An earlier run that is still alive ends at its next step.
+// claim makes this run the owner of the journal. An earlier run that is still alive fails at its next step.
 func (j *job) claim(ctx context.Context) error {
 	j.Tell("writing the journal")
 	if err := layout.Create(ctx, j.kafka, plan.RescaleTopic(j.app), j.Moves[0].Settings.Replication); err != nil {
@@ -119,7 +119,7 @@ func (j *job) claim(ctx context.Context) error {
 
 var errTakenOver = errors.New("another run of the command has taken the rescale over")
 
-// step tells of a step, and fails unless this run may take it.
+// step reports the next step to the user, and fails if this run has lost ownership of the journal.
 func (j *job) step(ctx context.Context, format string, args ...any) error {
 	j.Tell(fmt.Sprintf(format, args...))
 	return j.owns(ctx)
@@ -142,7 +142,8 @@ func (j *job) save(ctx context.Context) error {
 	return layout.Save(ctx, j.kafka, plan.RescaleTopic(j.app), j.journal)
 }
 
-// saveNowAndThen saves the journal if the last time is a while ago: its size grows with the number of topics, too.
+// saveNowAndThen saves the journal at most once a second. Saving it after every topic would be slow, because its size
+// grows with the number of topics too.
 func (j *job) saveNowAndThen(ctx context.Context) error {
 	if time.Since(j.saved) < time.Second {
 		return nil
@@ -156,7 +157,7 @@ func (j *job) cleanUp(ctx context.Context) error {
 	var copies []string
 	for _, m := range j.Moves {
 		copies = append(copies, j.copyOf(m))
-		if !j.Switching { // a run that goes on must not believe in them
+		if !j.Switching { // a resumed run must not rely on the deleted copies
 			m.Copy = nil
 		}
 	}

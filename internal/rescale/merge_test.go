@@ -32,7 +32,7 @@ func TestRecordsWithoutStampsAreStreamedAndTheOthersSorted(t *testing.T) {
 	a := &oneByOne{[]plan.Raw{{Timestamp: 1}, {Timestamp: 4}, stamped(0, 30, 5), stamped(1, 10, 7)}}
 	b := &oneByOne{[]plan.Raw{{Timestamp: 2}, {Timestamp: 3}, stamped(0, 20, 6)}}
 	var got []int64
-	err := mergeHop(t.Context(), []kafkaio.Reader{a, b}, found{}, func(_ int32, r *plan.Raw) error {
+	err := mergeRepartition(t.Context(), []kafkaio.Reader{a, b}, oldTopic{}, func(_ int32, r *plan.Raw) error {
 		if unread := len(a.unread) + len(b.unread); len(got) == 0 && unread != 5 {
 			t.Errorf("%d records are unread when the first is routed, want 5", unread)
 		}

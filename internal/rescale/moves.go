@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// planMoves lists the topics that are to be written anew.
+// planMoves lists the topics that must be rewritten.
 func (j *job) planMoves(ctx context.Context) error {
 	for _, input := range j.inputs() {
 		if err := j.planInput(ctx, input); err != nil {
@@ -25,7 +25,7 @@ func (j *job) planMoves(ctx context.Context) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(j.Layout.Sources)) {
-		if j.Layout.Sources[name].Internal && (j.changes(name) || j.changes(j.answersTo(name))) {
+		if j.Layout.Sources[name].Internal && (j.changes(name) || j.changes(j.responseTopic(name))) {
 			j.Moves = append(j.Moves, &move{Topic: name, Role: Repartition, Partitions: j.After[name]})
 		}
 	}
@@ -50,13 +50,14 @@ func (j *journal) note(format string, args ...any) {
 	j.Notes = append(j.Notes, fmt.Sprintf(format, args...))
 }
 
-// changes reports whether a source gets another number of partitions than the application has last run with.
+// changes reports whether a source's new partition count differs from the count that the application last ran with.
 func (j *journal) changes(source string) bool {
 	return j.Layout.Sources[source].Partitions != j.After[source]
 }
 
-// answersTo returns the topic of the answers to the subscriptions in a topic, "" if it has no subscriptions.
-func (j *journal) answersTo(topic string) string {
+// responseTopic returns the response topic of the foreign-key join whose subscription topic is topic, or "" if there is
+// none.
+func (j *journal) responseTopic(topic string) string {
 	for _, s := range j.Layout.Stores {
 		if f := s.Rows.Foreign; f != nil && f.Subscriptions == topic {
 			return f.Answers
@@ -92,15 +93,15 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	return nil
 }
 
-// rewrites reports whether an input is written anew.
+// rewrites reports whether an input is deleted and rewritten.
 func (j *journal) rewrites(input string) bool {
 	return slices.ContainsFunc(j.Moves, func(m *move) bool { return m.Topic == input })
 }
 
 func (j *job) planStore(s layout.Store) error {
-	answersMove := s.Rows.Foreign != nil && j.changes(s.Rows.Foreign.Answers)
-	offsetsChange := slices.ContainsFunc(j.Layout.Group(s.Place.Like), j.rewrites) // which rows and headers have
-	if !j.changes(s.Place.Like) && !answersMove && !offsetsChange && j.Before[s.Changelog].Partitions == j.After[s.Changelog] {
+	responsesMove := s.Rows.Foreign != nil && j.changes(s.Rows.Foreign.Answers)
+	offsetsChange := slices.ContainsFunc(j.Layout.Group(s.Place.Like), j.rewrites) // rows and headers contain input offsets
+	if !j.changes(s.Place.Like) && !responsesMove && !offsetsChange && j.Before[s.Changelog].Partitions == j.After[s.Changelog] {
 		return nil
 	}
 	from, to := j.Layout.Sources[s.Place.Like].Partitions, j.After[s.Place.Like]
@@ -117,8 +118,9 @@ func (j *job) planStore(s layout.Store) error {
 	return nil
 }
 
-// checkRights finds what would stop the rescale when there is no way back, or would harm others.
-func (j *job) checkRights(ctx context.Context) error {
+// checkPreconditions detects problems that would stop the rescale once it can't be canceled, or would harm other
+// consumers.
+func (j *job) checkPreconditions(ctx context.Context) error {
 	if err := j.drop(ctx, plan.RescaleTopic(j.app)+".none"); err != nil {
 		return fmt.Errorf("a rescale must be able to delete topics: %w", err)
 	}

@@ -16,20 +16,21 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A router takes a record of an old partition.
+// A router writes a record from an old partition to its new partition.
 type router func(from int32, r *plan.Raw) error
 
-// router sends the records of a source to the partitions of their keys. Records without a key stay together.
+// router returns a router that partitions the records of a source by key. Keyless records of one partition stay
+// together.
 func (j *journal) router(source string, to writer) router {
 	hash, n := j.Layout.Hash(j.Layout.Sources[source].Place), j.After[source]
 	var home func(key []byte) int32
-	if answers := j.answersTo(source); answers != "" {
-		home = j.homeOf(answers)
+	if responses := j.responseTopic(source); responses != "" {
+		home = j.partitionerFor(responses)
 	}
 	return func(from int32, r *plan.Raw) error {
 		if home != nil { // order | partition of the left row | its key
 			if len(r.Value) < 5 {
-				return refuse("record %s-%d@%d is no subscription of a join", source, from, r.Offset)
+				return permanentf("record %s-%d@%d is no subscription of a join", source, from, r.Offset)
 			}
 			binary.BigEndian.PutUint32(r.Value[1:], uint32(home(r.Value[5:])))
 		}
@@ -40,13 +41,13 @@ func (j *journal) router(source string, to writer) router {
 	}
 }
 
-// homeOf returns the function that gives the keys of a source their new partitions.
-func (j *journal) homeOf(source string) func(key []byte) int32 {
+// partitionerFor returns a function that maps the keys of a source to their new partitions.
+func (j *journal) partitionerFor(source string) func(key []byte) int32 {
 	hash, n := j.Layout.Hash(j.Layout.Sources[source].Place), j.After[source]
 	return func(key []byte) int32 { return hash.Of(key, n) }
 }
 
-// A cursor is a reader whose next record can be looked at.
+// A cursor is a reader that can peek at its next record.
 type cursor struct {
 	kafkaio.Reader
 	partition int32
@@ -54,13 +55,13 @@ type cursor struct {
 	key       order.Key // of rest[0], in a repartition topic
 }
 
-// more reports whether there is another record, rest[0].
+// more reports whether there is another record, and makes it available as rest[0].
 func (c *cursor) more(ctx context.Context) (_ bool, err error) {
 	for len(c.rest) == 0 && err == nil {
 		c.rest, _, err = c.Next(ctx)
 	}
-	if hop, ok := c.Reader.(*hopReader); ok {
-		c.key = hop.key
+	if ordered, ok := c.Reader.(*orderedReader); ok {
+		c.key = ordered.key
 	}
 	if errors.Is(err, io.EOF) {
 		return false, nil
@@ -68,8 +69,8 @@ func (c *cursor) more(ctx context.Context) (_ bool, err error) {
 	return err == nil, err
 }
 
-// merge routes the records of all partitions, each in its own order, the one with the oldest next record first. If one
-// partition came after the other, time would jump back, and windows would drop records as late.
+// merge routes the records of all partitions, always taking the oldest next record, and keeping the order within each
+// partition. If it copied one partition after the other, time would jump back, and windows would drop records as late.
 func merge(ctx context.Context, readers []kafkaio.Reader, route router) error {
 	var open byTime
 	for n, r := range readers {
@@ -100,7 +101,7 @@ func merge(ctx context.Context, readers []kafkaio.Reader, route router) error {
 	return nil
 }
 
-// byTime is a heap of cursors that have a next record. Between equal keys the timestamps decide.
+// byTime is a heap of cursors that have a next record, ordered by that record's order key and then by its timestamp.
 type byTime []*cursor
 
 func (h byTime) Len() int      { return len(h) }

@@ -1,20 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rescale gives a stopped application another number of partitions, and keeps its state and its place in the input.
+// Package rescale changes the number of partitions of a stopped application, and preserves its state and its position
+// in the input.
 //
-// Kafka can neither rename a topic nor take partitions from it. So each topic is first copied, with every record in the
-// partition that its key will have. Until then nothing has changed, and a refusal leaves the application as it was. Then
-// inputs get their partitions, and the other topics are deleted, made again and filled from their copies. A journal
-// says how far that is, so each step can be taken up again. docs/reference/rescale.md has the formats.
+// Kafka can neither rename a topic nor remove partitions from it. So each topic is first copied, with every record in
+// the new partition of its key. Up to this point nothing has changed, and a failed check leaves the application as it
+// was. Then the inputs get their new partitions, and the other topics are deleted, recreated and filled from their
+// copies. docs/reference/rescale.md describes the formats.
 //
-//	survey.go, moves.go        what there is, and what is to be done
-//	stage.go, switch.go        the two halves of the work
-//	rows.go, formats.go        where a row of a store goes; no I/O
-//	records.go                 where an unread record goes, and in which order
-//	times.go                   what the new tasks know of time
-//	journal.go, cluster.go     the journal; requests to the brokers
-//	settings.go                what a topic keeps when it is made again
-//	rewind.go                  what a reset must know of earlier rescales
+// The journal is a topic that records the progress, so that an interrupted rescale can be resumed. The layout is the
+// description of its topics and stores that an application publishes. A backlog is a topic with the unread records of
+// an input, moved to the new partitions of their keys.
+//
+//	survey.go, moves.go           inspect the application, and plan the work
+//	stage.go, switch.go           copy the topics, and then replace them
+//	rows.go, formats.go           find the new partition of a store's row; no I/O
+//	records.go, repartition.go    route and order unread records
+//	times.go                      derive the times of the new tasks
+//	journal.go, cluster.go        the journal; requests to the brokers
+//	settings.go                   preserve the settings of recreated topics
+//	rewind.go                     check a reset against earlier rescales
 package rescale
 
 import (
@@ -30,32 +35,34 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// MaxPartitions is the most that can be asked for.
+// MaxPartitions is the highest supported partition count.
 const MaxPartitions = 10_000
 
-// Options say what is to be done.
+// Options configures a rescale.
 type Options struct {
-	// Link is the way to the cluster. Its Group is the id of the application.
+	// Link configures the connection to the cluster. Its Group is the id of the application.
 	Link kafkaio.Config
-	// Partitions is how many each input is to have. 0: go on with the rescale that was begun.
+	// Partitions is the new partition count of each input. 0: resume an unfinished rescale.
 	Partitions int32
-	// Partitioner is that of the producers of the inputs. "": murmur2.
+	// Partitioner is the partitioner of the inputs' producers. Default: the one in the application's layout, or
+	// murmur2.
 	Partitioner partitioning.Partitioner
-	// RewriteInputs allows that inputs are deleted and written again, which fewer partitions need.
+	// RewriteInputs allows deleting and rewriting the inputs, which is necessary to reduce their partitions.
 	RewriteInputs bool
-	// KeyedByRecord promises that the program uses the keys of the records in its own stores, where that can't be checked.
+	// KeyedByRecord promises that user-defined stores are keyed by the record keys, for cases in which that can't be
+	// verified.
 	KeyedByRecord bool
-	// Settle is how long producers that write during the rescale get to notice the new partitions.
+	// Settle is how long to wait for active producers to notice the new partitions.
 	Settle time.Duration
 	// DryRun reads and checks all rows, and changes nothing.
 	DryRun bool
-	// Stopped fails if an instance of the application runs.
+	// Stopped returns an error if an instance of the application is running.
 	Stopped func(context.Context) error
-	// Tell is told of each step before it is taken.
+	// Progress is called with a description of each step before it is taken.
 	Tell func(step string)
 }
 
-// A Report says what was done.
+// A Report summarizes a rescale.
 type Report struct {
 	Application string   `json:"application"`
 	Executed    bool     `json:"executed"`
@@ -63,27 +70,27 @@ type Report struct {
 	Notes       []string `json:"notes"`
 }
 
-// A Change is what was done to a topic.
+// A Change describes how one topic was changed.
 type Change struct {
 	Topic   string `json:"topic"`
 	Role    Role   `json:"role"`
 	From    int32  `json:"from"` // partitions
 	To      int32  `json:"to"`
-	Records int64  `json:"records"` // that were moved
+	Records int64  `json:"records"` // number of records moved
 }
 
-// A refusal is an error that another try would meet again.
-type refusal struct{ error }
+// A permanentError is an error that a retry would not fix.
+type permanentError struct{ error }
 
-func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
+func permanentf(format string, args ...any) error { return permanentError{fmt.Errorf(format, args...)} }
 
 // A job is one run of the command.
 type job struct {
 	Options
 	*cluster
-	*journal // nil until it is read or made
+	*journal // nil until it is loaded or created
 	app      string
-	owner    uint64 // tells this run from others
+	owner    uint64 // distinguishes this run from others
 	saved    time.Time
 }
 
@@ -100,7 +107,7 @@ func open(ctx context.Context, o Options) (*job, error) {
 	return j, nil
 }
 
-// Run rescales an application, or goes on with a rescale that was stopped.
+// Run rescales an application, or resumes an unfinished rescale.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	j, err := open(ctx, o)
 	if err != nil {
@@ -114,13 +121,13 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		return j.report(), nil
 	}
 	if o.DryRun {
-		if err := j.rehearse(ctx); err != nil {
+		if err := j.dryRun(ctx); err != nil {
 			return nil, err
 		}
 		return j.report(), nil
 	}
 	err = steps(ctx, j.claim, j.stage, j.switchOver)
-	if _, refused := errors.AsType[refusal](err); refused && !j.Switching {
+	if _, permanent := errors.AsType[permanentError](err); permanent && !j.Switching {
 		return nil, errors.Join(fmt.Errorf("%w. Nothing was changed", err), j.cleanUp(ctx))
 	}
 	if err != nil {
@@ -129,7 +136,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	return j.report(), nil
 }
 
-// Cancel gives up a rescale that has changed nothing yet.
+// Cancel abandons a rescale that has not changed anything yet.
 func Cancel(ctx context.Context, o Options) error {
 	j, err := open(ctx, o)
 	if err != nil {
@@ -137,7 +144,7 @@ func Cancel(ctx context.Context, o Options) error {
 	}
 	defer j.close()
 	switch {
-	case j.journal == nil: // its topic may be there, and empty
+	case j.journal == nil: // the journal topic may exist and be empty
 		return j.drop(ctx, plan.RescaleTopic(j.app))
 	case j.Switching:
 		return fmt.Errorf("topics of application %s are being replaced already: finish the rescale, and rescale again", j.app)
@@ -145,13 +152,13 @@ func Cancel(ctx context.Context, o Options) error {
 	return steps(ctx, j.claim, j.cleanUp)
 }
 
-// prepare makes the journal of a new rescale, or checks that the one found is what was asked for.
+// prepare creates the journal for a new rescale, or checks that the existing journal matches the options.
 func (j *job) prepare(ctx context.Context) error {
 	switch {
 	case j.journal == nil && j.Partitions == 0:
 		return fmt.Errorf("no rescale of application %s is under way: --partitions begins one", j.app)
 	case j.journal == nil:
-		return steps(ctx, j.Stopped, j.survey, j.planMoves, j.checkRights)
+		return steps(ctx, j.Stopped, j.survey, j.planMoves, j.checkPreconditions)
 	case j.DryRun || cmp.Or(j.Partitions, j.Target) != j.Target || cmp.Or(j.Partitioner, j.Layout.Partitioner) != j.Layout.Partitioner:
 		return fmt.Errorf("a rescale of application %s to %d partitions by %s is not finished: go on with it (millrace app rescale %[1]s), or --cancel it",
 			j.app, j.Target, j.Layout.Partitioner)
@@ -178,7 +185,7 @@ func (j *job) report() *Report {
 				r.Topics = append(r.Topics, Change{m.Input, Input, from, m.Partitions, 0})
 			}
 		}
-		if !m.needless() {
+		if !m.isEmptyBacklog() {
 			r.Topics = append(r.Topics, Change{m.Topic, m.Role, j.Before[m.Topic].Partitions, m.Partitions, m.Copy.records()})
 		}
 	}

@@ -12,27 +12,27 @@ import (
 )
 
 // ReadLayout returns the layout of an application, which is empty if the application has written none.
-func ReadLayout(ctx context.Context, way kafkaio.Config) (*layout.Layout, error) {
-	c, err := connect(way, nil)
+func ReadLayout(ctx context.Context, cfg kafkaio.Config) (*layout.Layout, error) {
+	c, err := connect(cfg, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
 	l := new(layout.Layout)
-	return l, c.document(ctx, plan.LayoutTopic(way.Group), l)
+	return l, c.document(ctx, plan.LayoutTopic(cfg.Group), l)
 }
 
-// CheckRewind fails if stores of an application would get records from before a rescale, when it goes back to some offsets.
-// These lie in the partitions that their keys had then.
-func CheckRewind(ctx context.Context, way kafkaio.Config, to map[kafkaio.Partition]int64) error {
-	l, err := ReadLayout(ctx, way)
+// CheckRewind returns an error if resetting an application to the given offsets would feed its stores records from
+// before a rescale. Those records are still partitioned by the old partition count.
+func CheckRewind(ctx context.Context, cfg kafkaio.Config, to map[kafkaio.Partition]int64) error {
+	l, err := ReadLayout(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	for p, offset := range to {
 		if offset < offsetIn(l.Grown[p.Topic], int(p.Num)) && l.Group(p.Topic) != nil {
 			return fmt.Errorf("topic %q has records from before a rescale in the partitions that their keys had then, so a key would be counted in two tasks: "+
-				"sort them first (millrace app rescale %s --partitions %d --rewrite-inputs), or go back to a later time", p.Topic, way.Group, l.Sources[p.Topic].Partitions)
+				"sort them first (millrace app rescale %s --partitions %d --rewrite-inputs), or go back to a later time", p.Topic, cfg.Group, l.Sources[p.Topic].Partitions)
 		}
 	}
 	return nil

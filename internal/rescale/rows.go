@@ -15,30 +15,30 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// A rowMover gives the records of a changelog to their new partitions, one old partition after the other.
+// A rowMover writes the records of a changelog to their new partitions, one old partition after the other.
 type rowMover struct {
 	store    layout.Store
 	format   format
 	hash     layout.Hash
-	from, to int32                  // the numbers of partitions that keys are spread over
-	left     func(key []byte) int32 // of subscriptions: the new partition of a left row
-	grown    bool                   // somebody has added partitions to the source
+	from, to int32                  // the old and new partition counts
+	left     func(key []byte) int32 // for subscriptions: returns the new partition of a left row
+	grown    bool                   // partitions were added to the source earlier
 	times    times
 	write    writer
 
-	clocks map[int]clock // by the remainder of the partitions that get them
+	clocks map[int]clock // by remainder class; see times
 	number uint64        // of the next numbered row
 
-	// Of the old partition in hand:
+	// State of the current old partition:
 	partition     int32
-	commit        int64                // the number of the last one in the changelog
-	clock         opt.V[clock]         // the last one
-	sent, resumed int64                // how far closed windows were sent on, and where the new tasks go on with that
-	numbered      map[string]*plan.Raw // the rows that are not deleted, if only values say where they go
-	strays        map[string]bool      // rows that are not in the partition of their key, and not deleted
+	commit        int64                // the number of the last commit in the changelog
+	clock         opt.V[clock]         // the last clock record
+	sent, resumed int64                // the time up to which the old task emitted closed windows, and from which the new tasks do
+	numbered      map[string]*plan.Raw // the live rows, for formats in which the value determines the partition
+	strays        map[string]bool      // live rows that are not in the partition of their key
 }
 
-// maxStrays bounds the misplaced rows that are remembered in case that a later record deletes them.
+// maxStrays limits the misplaced rows that are remembered in case a later record deletes them.
 const maxStrays = 100_000
 
 func newRowMover(j *journal, changelog string, write writer) *rowMover {
@@ -49,21 +49,21 @@ func newRowMover(j *journal, changelog string, write writer) *rowMover {
 	}
 	m.grown = j.Before[s.Place.Like].Partitions > m.from || j.Layout.Grown[s.Place.Like] != nil
 	if s.Rows.Foreign != nil {
-		m.left = j.homeOf(s.Rows.Foreign.Answers)
+		m.left = j.partitionerFor(s.Rows.Foreign.Answers)
 	}
 	return m
 }
 
-// begin begins an old partition.
+// begin starts an old partition.
 func (m *rowMover) begin(partition int32) {
 	m.partition, m.commit, m.clock = partition, 0, opt.None[clock]()
 	m.numbered, m.strays = map[string]*plan.Raw{}, map[string]bool{}
-	m.sent, m.resumed = m.times.old[partition].Observed(m.store.Rows.Sent), m.times.heir(partition).Observed(m.store.Rows.Sent)
+	m.sent, m.resumed = m.times.old[partition].Observed(m.store.Rows.Sent), m.times.inheritedBy(partition).Observed(m.store.Rows.Sent)
 }
 
-// move takes its next record.
+// move handles the next record of the current old partition.
 func (m *rowMover) move(r *plan.Raw) error {
-	m.commit, r.Headers = max(m.commit, engine.CommitNumber(r.Headers)), nil // they have the offsets of the old task
+	m.commit, r.Headers = max(m.commit, engine.CommitNumber(r.Headers)), nil // the headers hold the offsets of the old task
 	switch {
 	case m.format.timeAt > 0 && string(r.Key) == clockKey:
 		if m.clock.Value, m.clock.OK = parseClock(r.Value); !m.clock.OK {
@@ -104,7 +104,7 @@ func (m *rowMover) place(r *plan.Raw) error {
 	return nil
 }
 
-// wasSent reports whether a row is a closed window that the old task has sent on, and a new one would send again.
+// wasSent reports whether a row is a closed window that the old task has emitted, and a new task would emit again.
 func (m *rowMover) wasSent(r *plan.Raw) bool {
 	if m.store.Rows.DoneAfter == 0 {
 		return false
@@ -113,7 +113,7 @@ func (m *rowMover) wasSent(r *plan.Raw) bool {
 	return m.resumed < done && done <= m.sent
 }
 
-// end ends an old partition.
+// end finishes the current old partition.
 func (m *rowMover) end() error {
 	for _, key := range slices.Sorted(maps.Keys(m.numbered)) {
 		if err := m.place(m.numbered[key]); err != nil {
@@ -124,10 +124,10 @@ func (m *rowMover) end() error {
 		return m.misplaced()
 	}
 	if n := m.times.old[m.partition].Number(); n > 0 && m.commit > n {
-		return refuse("the application has ended in the middle of a commit of store %q: start it, and stop it in good order", m.store.Name)
+		return permanentf("the application has ended in the middle of a commit of store %q: start it, and stop it in good order", m.store.Name)
 	}
 	if m.clock.OK {
-		class := int(m.partition) % len(m.times.heirs)
+		class := int(m.partition) % len(m.times.inherited)
 		if other, ok := m.clocks[class]; ok {
 			m.clock.Value = m.clock.Value.merge(other)
 		}
@@ -139,7 +139,7 @@ func (m *rowMover) end() error {
 // finish writes the clocks, after the last old partition.
 func (m *rowMover) finish() error {
 	for n := range m.to {
-		if c, ok := m.clocks[int(n)%len(m.times.heirs)]; ok {
+		if c, ok := m.clocks[int(n)%len(m.times.inherited)]; ok {
 			if err := m.write(n, c.record()); err != nil {
 				return err
 			}
@@ -149,7 +149,7 @@ func (m *rowMover) finish() error {
 }
 
 func (m *rowMover) damaged(r *plan.Raw) error {
-	return refuse("record %s-%d@%d is no row of the format %q", m.store.Changelog, m.partition, r.Offset, m.store.Rows.Format)
+	return permanentf("record %s-%d@%d is no row of the format %q", m.store.Changelog, m.partition, r.Offset, m.store.Rows.Format)
 }
 
 func (m *rowMover) misplaced() error {
@@ -161,6 +161,6 @@ func (m *rowMover) misplaced() error {
 	if m.store.Rows.OwnKeys {
 		cause = "only stores with the keys of their records can be moved; " + cause
 	}
-	return refuse("store %q has the row %.80q in partition %d of %d, where %s does not put its key: %s",
+	return permanentf("store %q has the row %.80q in partition %d of %d, where %s does not put its key: %s",
 		m.store.Name, slices.Min(slices.Collect(maps.Keys(m.strays))), m.partition, m.from, m.hash.By, cause)
 }

@@ -22,7 +22,7 @@ func twoToOne(format plan.RowFormat) (*rowMover, *[]plan.Raw) {
 			Sources: map[string]layout.Source{"in": {Partitions: 2}},
 			Stores:  []layout.Store{{Changelog: "log", Place: layout.Place{Like: "in"}, Rows: plan.Rows{Format: format, Foreign: &plan.Foreign{Answers: "in"}}}},
 		},
-		Before: map[string]found{"in": {Metadata: []string{"", ""}}}, After: map[string]int32{"in": 1},
+		Before: map[string]oldTopic{"in": {Metadata: []string{"", ""}}}, After: map[string]int32{"in": 1},
 	}
 	var written []plan.Raw
 	return newRowMover(j, "log", func(_ int32, r *plan.Raw) error { written = append(written, *r); return nil }), &written
@@ -88,7 +88,7 @@ func FuzzRows(f *testing.F) {
 			m, written := twoToOne(name)
 			m.begin(0)
 			err := cmp.Or(m.move(&plan.Raw{Key: append([]byte{}, key...), Value: append([]byte{}, value...)}), m.end(), m.finish())
-			if _, refused := errors.AsType[refusal](err); refused == (len(*written) == 1) {
+			if _, refused := errors.AsType[permanentError](err); refused == (len(*written) == 1) {
 				t.Errorf("%s: %d rows are written, with error %v", name, len(*written), err)
 			}
 		}

@@ -16,16 +16,16 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// settings are what a topic keeps when it is made again.
+// settings are the properties of a topic that are preserved when it is recreated.
 type settings struct {
 	Replication int16             `json:"replication"`
-	Configs     map[string]string `json:"configs"`  // those that are set on the topic itself
-	MaxBytes    int32             `json:"maxBytes"` // of a batch, wherever it is set
+	Configs     map[string]string `json:"configs"`  // only the configs set on the topic itself
+	MaxBytes    int32             `json:"maxBytes"` // the effective maximum batch size
 }
 
 const maxBytesConfig = "max.message.bytes"
 
-// settingsOf describes topics.
+// settingsOf returns the settings of the named topics.
 func (c *cluster) settingsOf(ctx context.Context, names []string) (map[string]settings, error) {
 	details, err := c.admin.ListTopics(ctx, names...)
 	if err != nil {
@@ -54,23 +54,23 @@ func (c *cluster) settingsOf(ctx context.Context, names []string) (map[string]se
 	return all, nil
 }
 
-// keeping returns a topic that takes all records of m, and deletes none of them by itself.
-func (m *move) keeping(name string) kafkaio.NewTopic {
+// retainingTopic returns the definition of a topic that accepts all records of m, and never deletes any by retention.
+func (m *move) retainingTopic(name string) kafkaio.NewTopic {
 	t := topics.NewInternal(plan.Internal{Name: name}, m.Partitions, m.Settings.Replication)
 	t.Configs["retention.bytes"], t.Configs[maxBytesConfig] = "-1", strconv.Itoa(int(m.Settings.MaxBytes))
 	return t
 }
 
-// again returns the topic that takes the place of the old one. An input gets its own configs once it is filled, since they
-// may refuse or replace old timestamps.
-func (m *move) again() kafkaio.NewTopic {
+// replacement returns the definition of the topic that replaces the old one. An input gets its own configs only after
+// it is filled, because they may reject or overwrite old timestamps.
+func (m *move) replacement() kafkaio.NewTopic {
 	if m.Role == Input || m.Role == Backlog {
-		return m.keeping(m.Topic)
+		return m.retainingTopic(m.Topic)
 	}
 	return kafkaio.NewTopic{Name: m.Topic, Partitions: m.Partitions, Replication: m.Settings.Replication, Configs: m.Settings.Configs}
 }
 
-// restoreConfigs gives an input the configs that it had.
+// restoreConfigs restores the original configs of an input.
 func (c *cluster) restoreConfigs(ctx context.Context, m *move) error {
 	var configs []kadm.AlterConfig
 	for key, value := range m.Settings.Configs {

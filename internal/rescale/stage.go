@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// stage copies all topics but the backlogs, whose inputs have to grow first. Then it decides that the rescale is carried out.
+// stage copies all topics except the backlogs, whose inputs must grow first. If the application has not changed
+// meanwhile, it then sets Switching.
 func (j *job) stage(ctx context.Context) error {
 	if j.Switching {
 		return nil
@@ -34,21 +35,21 @@ func (j *job) stage(ctx context.Context) error {
 		case err != nil:
 			return err
 		case now.ID != was.ID || !slices.Equal(now.Metadata, was.Metadata):
-			return refuse("topic %q or its committed offsets have changed since the rescale was begun", name)
+			return permanentf("topic %q or its committed offsets have changed since the rescale was begun", name)
 		case j.rewrites(name) && !slices.Equal(now.Ends, was.Ends):
-			return refuse("topic %q was written to since the rescale was begun: stop its producers", name)
+			return permanentf("topic %q was written to since the rescale was begun: stop its producers", name)
 		}
 	}
 	j.Switching = true
 	return j.save(ctx)
 }
 
-// pending lists the moves that are not finished, and of which a condition holds.
+// pending lists the unfinished moves that satisfy condition.
 func (j *journal) pending(condition func(*move) bool) []*move {
 	return slices.DeleteFunc(slices.Clone(j.Moves), func(m *move) bool { return m.Filled || !condition(m) })
 }
 
-// copyAll makes the copies of topics, from the start.
+// copyAll copies the topics of moves, discarding any earlier copies.
 func (j *job) copyAll(ctx context.Context, moves []*move) error {
 	if len(moves) == 0 {
 		return nil
@@ -57,7 +58,7 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 	var copies []kafkaio.NewTopic
 	for _, m := range moves {
 		m.Copy = nil
-		names, copies = append(names, j.copyOf(m)), append(copies, m.keeping(j.copyOf(m)))
+		names, copies = append(names, j.copyOf(m)), append(copies, m.retainingTopic(j.copyOf(m)))
 	}
 	j.Tell("making topics for copies")
 	if err := j.save(ctx); err != nil {
@@ -71,9 +72,9 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 	}
 	for _, m := range moves {
 		j.Tell("copying " + m.Topic)
-		c := &copied{}
+		c := &copyResult{}
 		if err := j.write(ctx, j.copyOf(m), m, func(w writer) ([]int64, error) {
-			err := j.deal(ctx, m, c, w)
+			err := j.distribute(ctx, m, c, w)
 			return c.Counts, err
 		}); err != nil {
 			return err
@@ -86,20 +87,20 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 	return j.save(ctx)
 }
 
-// rehearse counts and checks what would be copied.
-func (j *job) rehearse(ctx context.Context) error {
+// dryRun counts and checks the records that would be copied.
+func (j *job) dryRun(ctx context.Context) error {
 	for _, m := range j.Moves {
 		j.Tell("reading " + cmp.Or(m.Input, m.Topic))
-		m.Copy = &copied{}
-		if err := j.deal(ctx, m, m.Copy, func(int32, *plan.Raw) error { return nil }); err != nil {
+		m.Copy = &copyResult{}
+		if err := j.distribute(ctx, m, m.Copy, func(int32, *plan.Raw) error { return nil }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// deal gives the records of a topic to their new partitions, and notes in c what it has done.
-func (j *job) deal(ctx context.Context, m *move, c *copied, to writer) error {
+// distribute writes the records of a topic to their new partitions, and records the result in c.
+func (j *job) distribute(ctx context.Context, m *move, c *copyResult, to writer) error {
 	l, err := j.log(ctx, m.Topic)
 	if err != nil {
 		return err
@@ -110,14 +111,14 @@ func (j *job) deal(ctx context.Context, m *move, c *copied, to writer) error {
 		return to(n, r)
 	}
 	if m.Role == Changelog {
-		return j.dealRows(ctx, l, counting)
+		return j.distributeRows(ctx, l, counting)
 	}
 	next, route := j.Before[m.Topic].Next, j.router(cmp.Or(m.Input, m.Topic), counting)
 	if m.Role == Repartition {
-		return mergeHop(ctx, j.readers(l, next, l.ends), j.Before[m.Topic], route)
+		return mergeRepartition(ctx, j.readers(l, next, l.ends), j.Before[m.Topic], route)
 	}
 	if m.Role == Input {
-		if err := j.dealRead(ctx, l, route); err != nil {
+		if err := j.distributeProcessed(ctx, l, route); err != nil {
 			return err
 		}
 		c.Read = slices.Clone(c.Counts)
@@ -125,12 +126,12 @@ func (j *job) deal(ctx context.Context, m *move, c *copied, to writer) error {
 	if err := merge(ctx, j.readers(l, next, l.ends), route); err != nil || m.Role != Backlog || j.rewrites(m.Input) {
 		return err
 	}
-	c.Cut, err = j.dealUnread(ctx, m.Input, route)
+	c.Cut, err = j.distributeUnread(ctx, m.Input, route)
 	return err
 }
 
-// dealRows moves the rows of a store.
-func (j *job) dealRows(ctx context.Context, l log, to writer) error {
+// distributeRows moves the rows of a store.
+func (j *job) distributeRows(ctx context.Context, l log, to writer) error {
 	rows := newRowMover(j.journal, l.name, to)
 	for n, r := range j.readers(l, l.starts, l.ends) {
 		rows.begin(int32(n))
@@ -144,8 +145,9 @@ func (j *job) dealRows(ctx context.Context, l log, to writer) error {
 	return rows.finish()
 }
 
-// dealRead moves the records of an input that were processed already: first those from before it has grown.
-func (j *job) dealRead(ctx context.Context, l log, route router) error {
+// distributeProcessed moves the already processed records of an input, starting with the records from before it last
+// got more partitions.
+func (j *job) distributeProcessed(ctx context.Context, l log, route router) error {
 	next := j.Before[l.name].Next
 	grown := make([]int64, len(next))
 	for n := range next {
@@ -157,9 +159,9 @@ func (j *job) dealRead(ctx context.Context, l log, route router) error {
 	return merge(ctx, j.readers(l, grown, next), route)
 }
 
-// dealUnread moves the unread records of an input, unless all are in the partitions of their keys. It returns where the input
-// goes on.
-func (j *job) dealUnread(ctx context.Context, input string, route router) ([]int64, error) {
+// distributeUnread moves the unread records of an input, unless all are already in the right partitions. It returns the
+// offsets at which the input resumes.
+func (j *job) distributeUnread(ctx context.Context, input string, route router) ([]int64, error) {
 	l, err := j.log(ctx, input)
 	if err != nil {
 		return nil, err
@@ -171,7 +173,7 @@ func (j *job) dealUnread(ctx context.Context, input string, route router) ([]int
 	return l.ends, merge(ctx, j.readers(l, next, l.ends), route)
 }
 
-// hasStrays reports whether an unread record of an input is not in the partition that its key gets.
+// hasStrays reports whether any unread record of an input is outside the new partition of its key.
 func (j *job) hasStrays(ctx context.Context, l log) (bool, error) {
 	hash := j.Layout.Hash(j.Layout.Sources[l.name].Place)
 	for n, r := range j.readers(l, j.Before[l.name].Next, l.ends) {

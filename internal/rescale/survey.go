@@ -22,9 +22,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// survey begins a journal with what the cluster has of the application.
+// survey starts a journal with the application's current topics and offsets.
 func (j *job) survey(ctx context.Context) (err error) {
-	j.journal = &journal{Version: layout.Version, App: j.app, Target: j.Partitions, Before: map[string]found{}}
+	j.journal = &journal{Version: layout.Version, App: j.app, Target: j.Partitions, Before: map[string]oldTopic{}}
 	if j.Layout, err = j.findLayout(ctx); err != nil {
 		return err
 	}
@@ -57,12 +57,12 @@ func (j *job) survey(ctx context.Context) (err error) {
 	return nil
 }
 
-// inputs lists the sources that others write.
+// inputs lists the source topics that are not internal.
 func (j *journal) inputs() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(j.Layout.Sources)), func(name string) bool { return j.Layout.Sources[name].Internal })
 }
 
-// findLayout reads the layout. For an application without internal topics, it makes one from the committed offsets.
+// findLayout reads the layout. For an application without internal topics, it derives one from the committed offsets.
 func (j *job) findLayout(ctx context.Context) (l *layout.Layout, err error) {
 	if err := j.document(ctx, plan.LayoutTopic(j.app), &l); err != nil {
 		return nil, err
@@ -100,9 +100,9 @@ func (j *job) findLayout(ctx context.Context) (l *layout.Layout, err error) {
 	return l, nil
 }
 
-// find describes a topic, with where the application would go on in it.
-func (j *job) find(ctx context.Context, l log, backlog bool) (found, error) {
-	f := found{ID: l.id, Partitions: l.partitions(), Ends: l.ends}
+// find describes a topic, including the offsets at which the application would resume.
+func (j *job) find(ctx context.Context, l log, backlog bool) (oldTopic, error) {
+	f := oldTopic{ID: l.id, Partitions: l.partitions(), Ends: l.ends}
 	source, ok := j.Layout.Sources[l.name]
 	if !ok && !backlog {
 		return f, nil
@@ -129,7 +129,7 @@ func (j *job) find(ctx context.Context, l log, backlog bool) (found, error) {
 	return f, nil
 }
 
-// firstOffset returns where a source would begin in a partition for which nothing is committed.
+// firstOffset returns where a source would start in a partition without a committed offset.
 func (j *job) firstOffset(ctx context.Context, p kafkaio.Partition, reset plan.Reset, end int64) (int64, error) {
 	switch {
 	case j.Layout.Group(p.Topic) != nil || reset.From == plan.ResetNever:

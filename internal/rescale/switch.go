@@ -18,12 +18,12 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// switchOver changes the application's topics. Each step finds out how much of it was done before.
+// switchOver replaces the application's topics. Each step detects how much of it an earlier run has done.
 func (j *job) switchOver(ctx context.Context) error {
 	return steps(ctx, j.growInputs, j.copyRest, j.replace, j.fill, j.commitOffsets, j.publish, j.cleanUp)
 }
 
-// growInputs adds the partitions, and waits for producers that are at work to notice them.
+// growInputs adds the partitions, and waits for active producers to notice them.
 func (j *job) growInputs(ctx context.Context) error {
 	var inputs []string
 	for _, m := range j.pending(func(m *move) bool { return m.Role == Backlog && m.Copy == nil && !j.rewrites(m.Input) }) {
@@ -49,7 +49,7 @@ func (j *job) growInputs(ctx context.Context) error {
 	return nil
 }
 
-// copyRest copies the backlogs, and inputs that got more records while the rescale was stopped.
+// copyRest copies the backlogs, and recopies inputs that got more records while the rescale was interrupted.
 func (j *job) copyRest(ctx context.Context) error {
 	logs, err := j.logs(ctx, j.inputs()...)
 	if err != nil {
@@ -61,13 +61,13 @@ func (j *job) copyRest(ctx context.Context) error {
 	}))
 }
 
-// isOld reports whether a topic that has a copy is still the one that the rescale has found. Without topic ids, one that
-// may have been deleted counts as that only if it is unchanged.
+// isOld reports whether a copied topic is still the original, and not its replacement. Without topic ids, a topic that
+// may have been deleted counts as the original only if it is unchanged.
 func (j *job) isOld(m *move, l log) bool {
 	return l.id == j.Before[m.Topic].ID && (l.id != [16]byte{} || !m.Deleting || slices.Equal(l.ends, m.Copy.Of))
 }
 
-// replace puts empty topics in the place of the old ones, and of those that were filled in part.
+// replace replaces the old topics, and any partly filled new ones, by empty topics.
 func (j *job) replace(ctx context.Context) error {
 	if err := j.step(ctx, "deleting the old topics"); err != nil {
 		return err
@@ -75,12 +75,12 @@ func (j *job) replace(ctx context.Context) error {
 	var names []string
 	var fresh []kafkaio.NewTopic
 	moves := j.pending(func(*move) bool { return true })
-	for _, m := range slices.Backward(moves) { // inputs last: others may write to them
+	for _, m := range slices.Backward(moves) { // inputs last, because other clients may write to them
 		if err := j.checkCopy(ctx, m); err != nil {
 			return err
 		}
-		if names = append(names, m.Topic); !m.needless() {
-			fresh = append(fresh, m.again())
+		if names = append(names, m.Topic); !m.isEmptyBacklog() {
+			fresh = append(fresh, m.replacement())
 		}
 	}
 	for _, m := range moves {
@@ -98,7 +98,7 @@ func (j *job) replace(ctx context.Context) error {
 	return j.create(ctx, fresh)
 }
 
-// checkCopy fails unless a topic can be deleted without a loss.
+// checkCopy returns an error unless a topic can be deleted without losing data.
 func (j *job) checkCopy(ctx context.Context, m *move) error {
 	logs, err := j.logs(ctx, m.Topic, j.copyOf(m))
 	l, c := logs[m.Topic], logs[j.copyOf(m)]
@@ -130,7 +130,7 @@ func (j *job) checkCopy(ctx context.Context, m *move) error {
 
 // fill writes the copies into the new topics.
 func (j *job) fill(ctx context.Context) error {
-	for _, m := range j.pending(func(m *move) bool { return !m.needless() }) {
+	for _, m := range j.pending(func(m *move) bool { return !m.isEmptyBacklog() }) {
 		j.Tell("filling " + m.Topic)
 		c, err := j.log(ctx, j.copyOf(m))
 		if err != nil {
@@ -157,7 +157,7 @@ func (j *job) fill(ctx context.Context) error {
 	return j.save(ctx)
 }
 
-// commitOffsets says where the new tasks go on, and what they know of time.
+// commitOffsets commits the offsets at which the new tasks start, with their times as metadata.
 func (j *job) commitOffsets(ctx context.Context) error {
 	if err := j.step(ctx, "committing the offsets"); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (j *job) commitOffsets(ctx context.Context) error {
 	for _, m := range j.Moves {
 		source := cmp.Or(m.Input, m.Topic)
 		next := map[string][]int64{}
-		if m.Role != Changelog && !m.needless() {
+		if m.Role != Changelog && !m.isEmptyBacklog() {
 			next[m.Topic] = m.Copy.Read
 		}
 		if m.Copy.Cut != nil {
@@ -175,7 +175,7 @@ func (j *job) commitOffsets(ctx context.Context) error {
 			var offsets kadm.Offsets
 			times := j.timesOf(source)
 			for n := range m.Partitions {
-				offsets.Add(kadm.Offset{Topic: name, Partition: n, At: offsetIn(at, int(n)), LeaderEpoch: -1, Metadata: times.heir(n).Metadata(source)})
+				offsets.Add(kadm.Offset{Topic: name, Partition: n, At: offsetIn(at, int(n)), LeaderEpoch: -1, Metadata: times.inheritedBy(n).Metadata(source)})
 			}
 			if err := j.commit(ctx, offsets); err != nil {
 				return err
@@ -185,7 +185,7 @@ func (j *job) commitOffsets(ctx context.Context) error {
 	return nil
 }
 
-// publish gives inputs their configs back, and writes the layout as it is now.
+// publish restores the configs of the inputs, and writes the new layout.
 func (j *job) publish(ctx context.Context) error {
 	if err := j.step(ctx, "writing the layout"); err != nil {
 		return err

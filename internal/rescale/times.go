@@ -7,17 +7,19 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// times are those of the tasks of a sub-topology, before and after the rescale. A key keeps the remainder of its partition by
-// the greatest common divisor of the two numbers of partitions. So a new task gets keys of the old tasks with its own
-// remainder: of just one, if the number is multiplied.
+// times holds the committed times of a sub-topology's tasks, before and after the rescale. Let g be the greatest common
+// divisor of the old and new partition counts. A key's partition keeps its remainder modulo g. So a new task inherits
+// keys only from the old tasks with the same remainder: from exactly one, if the count is multiplied.
 type times struct {
-	old   []task.RescaledTimes // by partition
-	heirs []task.RescaledTimes // by remainder
+	old       []task.RescaledTimes // by partition
+	inherited []task.RescaledTimes // for the new tasks, by remainder
 }
 
-func (t times) heir(partition int32) task.RescaledTimes { return t.heirs[int(partition)%len(t.heirs)] }
+func (t times) inheritedBy(partition int32) task.RescaledTimes {
+	return t.inherited[int(partition)%len(t.inherited)]
+}
 
-// timesOf returns those of the tasks that read a source.
+// timesOf returns the times of the tasks that read a source.
 func (j *journal) timesOf(source string) times {
 	var classes int32
 	var metadata []map[string]string
@@ -35,10 +37,10 @@ func (j *journal) timesOf(source string) times {
 			}
 		}
 	}
-	t := times{heirs: make([]task.RescaledTimes, classes)}
+	t := times{inherited: make([]task.RescaledTimes, classes)}
 	for n, texts := range metadata {
 		t.old = append(t.old, task.RescaledTimesOf(texts))
-		t.heirs[n%len(t.heirs)].Merge(t.old[n])
+		t.inherited[n%len(t.inherited)].Merge(t.old[n])
 	}
 	return t
 }

@@ -40,14 +40,14 @@ const (
 
 // A Watchdog watches the connections of its clients. It runs while one of them is open.
 type Watchdog struct {
-	dial     Dialer
-	log      *slog.Logger
-	unreachable     func(cause error)
-	rejected chan struct{} // capacity 1: a client has dialed an abandoned broker
+	dial        Dialer
+	log         *slog.Logger
+	unreachable func(cause error)
+	rejected    chan struct{} // capacity 1: a client has dialed an abandoned broker
 
-	lifecycle    sync.Mutex // held while the watchdog is started or stopped
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	lifecycle sync.Mutex // held while the watchdog is started or stopped
+	stop      context.CancelFunc
+	running   sync.WaitGroup
 
 	mu        sync.Mutex
 	clients   []*kgo.Client

@@ -43,7 +43,7 @@ func (a *Answer) allocate(n int) []byte {
 
 type fetch struct {
 	versionedFetch
-	ticket ticket
+	ticket   ticket
 	response Answer // filled by the goroutine that reads the connection
 }
 

@@ -14,12 +14,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// The memory for sorting the unprocessed records of a repartition topic. The rest goes to temporary files.
+// The memory for sorting the unprocessed records of a repartition topic. Any excess spills to temporary files.
 const sortMemory, sortChunk = 256 << 20, 8 << 10
 
-// mergeHop routes the unprocessed records of a repartition topic in the order of their keys: see package order. They keep
-// these, so that they take their places among the records that the application has yet to write.
-func mergeHop(ctx context.Context, readers []kafkaio.Reader, was found, route router) error {
+// mergeRepartition routes the unprocessed records of a repartition topic, sorted by their [order.Key]. The records keep
+// these order keys, so that they are merged correctly with the records that the application has yet to write.
+func mergeRepartition(ctx context.Context, readers []kafkaio.Reader, was oldTopic, route router) error {
 	space, sorted := &order.Space{Limit: sortMemory, Chunk: sortChunk}, make([]kafkaio.Reader, len(readers))
 	for n, r := range readers {
 		done := order.NewCursor(0)
@@ -28,15 +28,16 @@ func mergeHop(ctx context.Context, readers []kafkaio.Reader, was found, route ro
 		}
 		buffer := order.NewBuffer(space, &done)
 		defer buffer.Close()
-		sorted[n] = &hopReader{log: r, buffer: buffer, done: done}
+		sorted[n] = &orderedReader{log: r, buffer: buffer, done: done}
 	}
 	return merge(ctx, sorted, route)
 }
 
-// A hopReader reads the unprocessed records of a partition one by one, in the order of their keys. Records without a stamp
-// come first, so it streams an unordered topic. From the first stamp on, it buffers the rest of the partition.
-type hopReader struct {
-	log    kafkaio.Reader // nil: it was read to its end
+// An orderedReader reads the unprocessed records of a partition one by one, sorted by their [order.Key]. Records
+// without an order stamp come first, so it streams an unordered topic. From the first stamp on, it buffers the rest of
+// the partition.
+type orderedReader struct {
+	log    kafkaio.Reader // nil once it is exhausted
 	buffer *order.Buffer
 	done   order.Cursor
 	record [1]plan.Raw
@@ -44,7 +45,7 @@ type hopReader struct {
 }
 
 // Next implements [kafkaio.Reader], without positions.
-func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) {
+func (h *orderedReader) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) {
 	if err := h.fill(ctx); err != nil {
 		return nil, kafkaio.Position{}, err
 	}
@@ -63,8 +64,8 @@ func (h *hopReader) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, err
 	return h.record[:], kafkaio.Position{}, nil
 }
 
-// fill reads until no unread record can come before the first one of the buffer.
-func (h *hopReader) fill(ctx context.Context) error {
+// fill reads until no unread record can sort before the first record in the buffer.
+func (h *orderedReader) fill(ctx context.Context) error {
 	for h.log != nil {
 		if e := h.buffer.First(order.Always); e != nil && e.Stamp == (order.Stamp{Writer: order.NoWriter, Key: order.MinKey}) {
 			return nil
