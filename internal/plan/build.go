@@ -48,7 +48,7 @@ type Sub struct {
 // Build validates the graph and splits it into sub-topologies.
 func (g *Graph) Build() (*Plan, error) {
 	if g.topology != "" {
-		return nil, fmt.Errorf("%s: topology %q is only a part of the application: run or describe the one that NewTopology has returned", g.site, g.topology)
+		return nil, fmt.Errorf("%s: topology %q is only a part of the application: run or describe the topology that NewTopology returned", g.site, g.topology)
 	}
 	g.building.Lock() // several instances may start with one graph, and the first one modifies it
 	defer g.building.Unlock()

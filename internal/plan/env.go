@@ -15,7 +15,7 @@ const NoTime int64 = math.MinInt64
 
 // ErrTooLarge means that a record exceeds the maximum size of its topic. An [Output] returns it before any part of the
 // record is sent.
-var ErrTooLarge = errors.New("the record is larger than its topic takes")
+var ErrTooLarge = errors.New("the record exceeds the maximum size of its topic")
 
 // NoRow is the drop reason of an inner join with a table, for a record that has no matching row.
 const NoRow = "no row to join"

@@ -64,7 +64,7 @@ func (g *Graph) Run() { g.runs = true }
 // Add adds n to the graph as a child of parents, and returns it.
 func (g *Graph) Add(n *Node, parents ...*Node) *Node {
 	if g.runs {
-		g.Fail(Site(), "a step was added after the application had started")
+		g.Fail(Site(), "an operator was added after the application had started")
 		return n
 	}
 	n.ID, n.Topology, n.number = len(g.Nodes), g.topology, g.added
@@ -83,7 +83,7 @@ func (g *Graph) AddStore(s *Store) *Store {
 		g.Fail(s.Site, "store %q: %w", s.Name, err)
 	}
 	if first, ok := g.stores[s.Name]; ok {
-		g.Fail(g.Place(s.Site), "store %q: the name is taken by the store of %s", s.Name, place(first.Site, first.topology))
+		g.Fail(g.Place(s.Site), "store %q: the name is taken by the store at %s", s.Name, place(first.Site, first.topology))
 	}
 	g.stores[s.Name], s.topology = s, g.topology
 	return s
@@ -146,13 +146,13 @@ func (g *Graph) checkTimes() []error {
 			first[n.origin()] = n
 		} else if f.Global != n.Global {
 			errs = append(errs, fmt.Errorf(
-				"%s: %s is read here and at %s, and one of them is a global table: a topic is either", n.Site, n.reads(), f.Site))
+				"%s: %s is read here and at %s, and one of them is a global table: a global table's topic can have no other source", n.Site, n.reads(), f.Site))
 		} else if (f.Extracts || n.Extracts) && (n.TimeField == 0 || n.TimeField != f.TimeField) {
 			errs = append(errs, fmt.Errorf(
-				"%s: %s is read here and at %s, and one of them takes the time from elsewhere: read it once, or declare the time by the topic's Time and use no Only", n.Site, n.reads(), f.Site))
+				"%s: %s is read here and at %s, and one of them takes the time from elsewhere: read it once, or declare the time with the topic's Time and do not use Only", n.Site, n.reads(), f.Site))
 		} else if f.Reset != n.Reset {
 			errs = append(errs, fmt.Errorf(
-				"%s: %s is read here and at %s, and they begin at different places: say the same, or read it once", n.Site, n.reads(), f.Site))
+				"%s: %s is read here and at %s, with different start offsets: use the same for both, or read it once", n.Site, n.reads(), f.Site))
 		}
 	}
 	return errs

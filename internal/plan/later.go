@@ -37,7 +37,7 @@ func (l *Later) Check() error {
 func (p Policies) Check() error {
 	for stage, field := range [...]string{Decoding: "OnDecodeError", Processing: "OnProcessError", Producing: "OnProduceError"} {
 		if p[stage].Later != nil {
-			return fmt.Errorf("%s: RetryLater needs a store in the topology, so it is a policy of one step: give it to the step's OnError", field)
+			return fmt.Errorf("%s: RetryLater needs a store in the topology, so it cannot be a default policy: pass it to an operator's OnError", field)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (g *Graph) AddRoute(name string, r *Route) *Route {
 		return r // checkRepartitions reports the second sink
 	}
 	if conflict := first.conflict(r); conflict != "" {
-		g.Fail(Site(), "repartition topic %q is shared with the step of %s, %s, or give this step another name",
+		g.Fail(Site(), "repartition topic %q is shared with the operator at %s, %s, or give this operator another name",
 			g.Repartition(name), first.Source.Site, conflict)
 	}
 	first.DropsNullKeys = first.DropsNullKeys && r.DropsNullKeys
@@ -45,10 +45,10 @@ func (g *Graph) AddRoute(name string, r *Route) *Route {
 func (r *Route) conflict(other *Route) string {
 	switch {
 	case r.Keys != other.Keys || r.Values != other.Values:
-		return fmt.Sprintf("which encodes keys and values as %s and %s, not as %s and %s: set the encodings before both steps",
+		return fmt.Sprintf("which encodes keys and values as %s and %s, not as %s and %s: set the encodings before both operators",
 			r.Keys, r.Values, other.Keys, other.Values)
 	case r.Partitions != other.Partitions:
-		return "which asks for another number of partitions: put one Repartition before both steps"
+		return "which asks for another number of partitions: put one Repartition before both operators"
 	}
 	return ""
 }
@@ -62,8 +62,8 @@ func (g *Graph) checkRepartitions() []error {
 			continue
 		}
 		if f := first[n.Topic]; f != nil {
-			errs = append(errs, fmt.Errorf("%s: repartition topic %q: the name is taken by the step of %s, for another stream or key function: "+
-				"choose another name, or, to share the topic, call both steps on the result of one SelectKey or GroupBy", n.Place(), n.Topic, f.Place()))
+			errs = append(errs, fmt.Errorf("%s: repartition topic %q: the name is taken by the operator at %s, for another stream or key function: "+
+				"choose another name, or, to share the topic, call both operators on the result of one SelectKey or GroupBy", n.Place(), n.Topic, f.Place()))
 		} else {
 			first[n.Topic] = n
 		}

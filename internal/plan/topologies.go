@@ -16,9 +16,9 @@ func (g *Graph) AddTopology(name string) *Graph {
 	case err != nil:
 		g.Fail(t.site, "topology %q: %w", name, err)
 	case g.topology != "":
-		g.Fail(t.site, "topology %q is added to topology %q: add it to the one that NewTopology has returned", name, g.topology)
+		g.Fail(t.site, "topology %q is added to topology %q: add it to the topology that NewTopology returned", name, g.topology)
 	case taken >= 0:
-		g.Fail(t.site, "topology %q: the name is taken by the topology of %s", name, g.topologies[taken].site)
+		g.Fail(t.site, "topology %q: the name is taken by the topology at %s", name, g.topologies[taken].site)
 	default:
 		g.topologies = append(g.topologies, t)
 	}
@@ -44,7 +44,7 @@ func (g *Graph) checkTopologies() []error {
 		for _, s := range n.Stores {
 			if other := claim(users, s, n); other != nil {
 				errs = append(errs, fmt.Errorf("%s: store %q is used here and at %s, and topologies share no state: "+
-					"pass the rows through a topic, or put both steps into one topology", n.Place(), s.Name, other.Place()))
+					"pass the rows through a topic, or put both operators into one topology", n.Place(), s.Name, other.Place()))
 			}
 		}
 	}

@@ -32,7 +32,7 @@ func (g *Graph) checkUpgrades() (errs []error) {
 			serdes := s.Empty().Serdes()
 			for _, name := range slices.Sorted(maps.Keys(upgraded)) {
 				if storeformat.Uses(serdes, name) {
-					errs = append(errs, fmt.Errorf("%s: store %q holds %s without the upgrade that the type has elsewhere, so it could misread old values: give it that serde by Values; if it has new values already, give it an upgrade that changes nothing", s.Site, s.Name, name))
+					errs = append(errs, fmt.Errorf("%s: store %q holds %s without the upgrade that the type has elsewhere, so it could misread old values: give it that serde with Values; if it has new values already, give it an upgrade that changes nothing", s.Site, s.Name, name))
 				}
 			}
 		}

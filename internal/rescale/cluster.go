@@ -156,7 +156,7 @@ func (c *cluster) write(ctx context.Context, name string, m *move, fn func(write
 	}
 	l, err := c.log(ctx, name)
 	if err == nil && !slices.Equal(l.ends, counts) {
-		err = fmt.Errorf("the partitions of topic %q have %v records, not %v: somebody else writes or deletes them", name, l.ends, counts)
+		err = fmt.Errorf("the partitions of topic %q have %v records, not %v: another client writes or deletes them", name, l.ends, counts)
 	}
 	return err
 }
@@ -185,7 +185,7 @@ func (c *cluster) create(ctx context.Context, list []kafkaio.NewTopic) error {
 	err := c.await(ctx, names, func(found map[string]kafkaio.Topic) bool {
 		for _, t := range list {
 			if n := found[t.Name].Partitions; n != 0 && n != t.Partitions {
-				wrong = fmt.Errorf("somebody else has made topic %q, with %d partitions: stop the clients that use it", t.Name, n)
+				wrong = fmt.Errorf("another client has created topic %q, with %d partitions: stop the clients that use it", t.Name, n)
 			}
 		}
 		return len(found) == len(names)

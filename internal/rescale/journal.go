@@ -94,7 +94,7 @@ func (j *job) load(ctx context.Context) (last *journal, err error) {
 		return nil, err
 	}
 	if last != nil && (last.Version != layout.Version || last.Layout == nil) {
-		return nil, fmt.Errorf("the rescale of application %s was begun by another version of millrace: go on with that one", j.app)
+		return nil, fmt.Errorf("the rescale of application %s was started by another version of millrace: resume it with that version", j.app)
 	}
 	return last, nil
 }

@@ -73,11 +73,11 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	}
 	switch have := j.Before[input].Partitions; {
 	case have > j.Target && !j.RewriteInputs:
-		return fmt.Errorf("input %q has %d partitions, and Kafka can't take any from a topic: stop its producers, and allow by --rewrite-inputs that it is deleted and written again with %d",
+		return fmt.Errorf("input %q has %d partitions, and Kafka can't remove partitions: stop its producers, and pass --rewrite-inputs to delete it and write it again with %d",
 			input, have, j.Target)
 	case j.RewriteInputs && (j.Stateless || have != j.Target || j.changes(input) || j.Layout.Grown[input] != nil):
 		j.Moves = append(j.Moves, &move{Topic: input, Role: Input, Partitions: j.Target})
-		j.note("topic %s is a new one with the same records at other offsets: restart its producers", input)
+		j.note("topic %s is recreated with the same records at other offsets: restart its producers", input)
 	case j.changes(input):
 		j.note("producers of %s must hash keys by %s over %d partitions before the application starts: restart those that were idle", input, j.Layout.Partitioner, j.Target)
 	default:
@@ -109,7 +109,7 @@ func (j *job) planStore(s layout.Store) error {
 		return fmt.Errorf("store %q has rows of the format %q: use the millrace command of the program's release", s.Name, s.Rows.Format)
 	}
 	if s.Rows.OwnKeys && from == 1 && to > 1 && !j.KeyedByRecord {
-		return fmt.Errorf("the program chooses the keys of store %q, and one partition does not show whether they are those of its records: if they are, say --keyed-by-record", s.Name)
+		return fmt.Errorf("the program chooses the keys of store %q, and one partition does not show whether they are those of its records: if they are, pass --keyed-by-record", s.Name)
 	}
 	if s.Rows.Sent != "" && s.Rows.DoneAfter == 0 && to%from != 0 {
 		j.note("store %s may send final results again: of windows that had closed in one partition and not yet in another", s.Name)
@@ -139,7 +139,7 @@ func (j *job) checkPreconditions(ctx context.Context) error {
 			switch {
 			case len(others[group].Fetched[input]) == 0:
 			case j.rewrites(input):
-				return fmt.Errorf("group %q reads topic %q too, and would lose its place there: if it may, delete its offsets first (millrace offsets delete)", group, input)
+				return fmt.Errorf("group %q reads topic %q too, and would lose its position there: if that is acceptable, delete its offsets first (millrace offsets delete)", group, input)
 			case slices.Contains(growing, input):
 				j.note("group %q reads %s too: if it is an application with state, it needs the same rescale", group, input)
 			}

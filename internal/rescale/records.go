@@ -30,7 +30,7 @@ func (j *journal) router(source string, to writer) router {
 	return func(from int32, r *plan.Raw) error {
 		if home != nil { // order | partition of the left row | its key
 			if len(r.Value) < 5 {
-				return permanentf("record %s-%d@%d is no subscription of a join", source, from, r.Offset)
+				return permanentf("record %s-%d@%d is not a subscription of a join", source, from, r.Offset)
 			}
 			binary.BigEndian.PutUint32(r.Value[1:], uint32(home(r.Value[5:])))
 		}

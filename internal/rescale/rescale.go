@@ -131,7 +131,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		return nil, errors.Join(fmt.Errorf("%w. Nothing was changed", err), j.cleanUp(ctx))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w. The rescale is not finished: the same command goes on with it", err)
+		return nil, fmt.Errorf("%w. The rescale is not finished: run the same command to resume it", err)
 	}
 	return j.report(), nil
 }
@@ -156,14 +156,14 @@ func Cancel(ctx context.Context, o Options) error {
 func (j *job) prepare(ctx context.Context) error {
 	switch {
 	case j.journal == nil && j.Partitions == 0:
-		return fmt.Errorf("no rescale of application %s is under way: --partitions begins one", j.app)
+		return fmt.Errorf("no rescale of application %s is in progress: start one with --partitions", j.app)
 	case j.journal == nil:
 		return steps(ctx, j.Stopped, j.survey, j.planMoves, j.checkPreconditions)
 	case j.DryRun || cmp.Or(j.Partitions, j.Target) != j.Target || cmp.Or(j.Partitioner, j.Layout.Partitioner) != j.Layout.Partitioner:
-		return fmt.Errorf("a rescale of application %s to %d partitions by %s is not finished: go on with it (millrace app rescale %[1]s), or --cancel it",
+		return fmt.Errorf("a rescale of application %s to %d partitions by %s is not finished: resume it (millrace app rescale %[1]s), or --cancel it",
 			j.app, j.Target, j.Layout.Partitioner)
 	}
-	j.Tell(fmt.Sprintf("going on with the rescale to %d partitions", j.Target))
+	j.Tell(fmt.Sprintf("resuming the rescale to %d partitions", j.Target))
 	return j.Stopped(ctx)
 }
 

@@ -42,7 +42,7 @@ func TestResultsAreThoseOfARunWithoutTheChange(t *testing.T) {
 			s.send(300)
 			s.must(s.run())
 			s.send(60)
-			s.stopAt(s.options(24), at("making the new topics"))
+			s.stopAt(s.options(24), at("creating the new topics"))
 			wantError(t, s.run(), "a rescale of the application is not finished")
 			s.rescale(s.options(0))
 			for name, n := range s.partitions() {

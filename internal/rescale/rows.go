@@ -124,7 +124,7 @@ func (m *rowMover) end() error {
 		return m.misplaced()
 	}
 	if n := m.times.old[m.partition].Number(); n > 0 && m.commit > n {
-		return permanentf("the application has ended in the middle of a commit of store %q: start it, and stop it in good order", m.store.Name)
+		return permanentf("the application has ended in the middle of a commit of store %q: start it, and stop it gracefully", m.store.Name)
 	}
 	if m.clock.OK {
 		class := int(m.partition) % len(m.times.inherited)
@@ -149,11 +149,11 @@ func (m *rowMover) finish() error {
 }
 
 func (m *rowMover) damaged(r *plan.Raw) error {
-	return permanentf("record %s-%d@%d is no row of the format %q", m.store.Changelog, m.partition, r.Offset, m.store.Rows.Format)
+	return permanentf("record %s-%d@%d is not a row of the format %q", m.store.Changelog, m.partition, r.Offset, m.store.Rows.Format)
 }
 
 func (m *rowMover) misplaced() error {
-	cause := fmt.Sprintf("if the producers of %q hash keys otherwise, name their --partitioner", m.store.Place.Like)
+	cause := fmt.Sprintf("if the producers of %q hash keys differently, name their --partitioner", m.store.Place.Like)
 	if m.grown {
 		cause += "; if the application ran while they used another number of partitions, keys have rows in two tasks: " +
 			"reset it (millrace app reset --force), and rescale with --rewrite-inputs before it starts"

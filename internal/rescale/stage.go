@@ -35,9 +35,9 @@ func (j *job) stage(ctx context.Context) error {
 		case err != nil:
 			return err
 		case now.ID != was.ID || !slices.Equal(now.Metadata, was.Metadata):
-			return permanentf("topic %q or its committed offsets have changed since the rescale was begun", name)
+			return permanentf("topic %q or its committed offsets have changed since the rescale started", name)
 		case j.rewrites(name) && !slices.Equal(now.Ends, was.Ends):
-			return permanentf("topic %q was written to since the rescale was begun: stop its producers", name)
+			return permanentf("topic %q was written to since the rescale started: stop its producers", name)
 		}
 	}
 	j.Switching = true
@@ -60,7 +60,7 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 		m.Copy = nil
 		names, copies = append(names, j.copyOf(m)), append(copies, m.retainingTopic(j.copyOf(m)))
 	}
-	j.Tell("making topics for copies")
+	j.Tell("creating topics for copies")
 	if err := j.save(ctx); err != nil {
 		return err
 	}

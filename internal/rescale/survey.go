@@ -121,7 +121,7 @@ func (j *job) find(ctx context.Context, l log, backlog bool) (oldTopic, error) {
 		}
 		done := task.CursorOf(task.Origin{Position: task.Position{Offset: at.Offset}, Metadata: at.Metadata})
 		if !source.Internal && done.IsAhead(at.Offset) {
-			return f, fmt.Errorf("the application writes and reads topic %q, and was stopped while it had records of it waiting for their turn: "+
+			return f, fmt.Errorf("the application writes and reads topic %q, and was stopped while it had records of it waiting to be processed in order: "+
 				"run it until it has caught up, stop it, and rescale then", l.name)
 		}
 		f.Next, f.Metadata = append(f.Next, min(max(at.Offset, l.starts[n]), l.ends[n])), append(f.Metadata, at.Metadata)
@@ -133,7 +133,7 @@ func (j *job) find(ctx context.Context, l log, backlog bool) (oldTopic, error) {
 func (j *job) firstOffset(ctx context.Context, p kafkaio.Partition, reset plan.Reset, end int64) (int64, error) {
 	switch {
 	case j.Layout.Group(p.Topic) != nil || reset.From == plan.ResetNever:
-		return 0, fmt.Errorf("the group has no offset of %s: start the application, which finds it, and stop it once all tasks run", p)
+		return 0, fmt.Errorf("the group has no offset of %s: start the application, so that it commits one, and stop it once all tasks run", p)
 	case reset.From == plan.ResetStart:
 		return 0, nil
 	case reset.From == plan.ResetAgo:

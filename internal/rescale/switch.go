@@ -92,7 +92,7 @@ func (j *job) replace(ctx context.Context) error {
 	if err := j.drop(ctx, names...); err != nil {
 		return err
 	}
-	if err := j.step(ctx, "making the new topics"); err != nil {
+	if err := j.step(ctx, "creating the new topics"); err != nil {
 		return err
 	}
 	return j.create(ctx, fresh)

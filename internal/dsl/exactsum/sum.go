@@ -139,7 +139,7 @@ func (s *Sum) Redundant() bool {
 
 const format = 1
 
-var errDamaged = errors.New("the bytes are not those of an exact sum")
+var errDamaged = errors.New("the bytes are not a valid exact sum")
 
 // Serde encodes a Sum for a store. docs/reference/store.md describes the format.
 var Serde = serde.Serde[Sum]{Name: "exact-sum", Append: appendSum, Decode: decodeSum}

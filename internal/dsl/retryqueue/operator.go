@@ -23,7 +23,7 @@ import (
 // SetPolicy sets the error policy of n, and adds the store that RetryLater needs.
 func SetPolicy(g *plan.Graph, n *plan.Node, p *plan.Policy) {
 	if n.Policy != nil && n.Policy.Later != nil {
-		g.Fail(plan.Site(), "%s: the step has a policy with RetryLater already", n.Op)
+		g.Fail(plan.Site(), "%s: the operator already has a policy with RetryLater", n.Op)
 		return
 	}
 	if n.Policy = p; p == nil || p.Later == nil {
@@ -37,11 +37,11 @@ func SetPolicy(g *plan.Graph, n *plan.Node, p *plan.Policy) {
 	case err != nil:
 		g.Fail(plan.Site(), "%s: %w", n.Op, err)
 	case n.Calls != nil:
-		g.Fail(plan.Site(), "%s: RetryLater is not for a step that runs on other goroutines: use Retry, which holds up no other call there", n.Op)
+		g.Fail(plan.Site(), "%s: RetryLater does not support concurrent operators: use Retry, which does not block their other calls", n.Op)
 	case n.RetryLater == nil:
-		g.Fail(plan.Site(), "%s: RetryLater is for the steps TryMap, TryMapValues, TryFlatMapValues, TryFilter, TryForeach and Process…, and this is none of them", n.Op)
+		g.Fail(plan.Site(), "%s: RetryLater supports only the operators TryMap, TryMapValues, TryFlatMapValues, TryFilter, TryForeach and Process…", n.Op)
 	case taken >= 0:
-		g.Fail(plan.Site(), "%s: RetryLater: the step of %s has the store %q: give the policy of the step that is new another one, by StoredIn",
+		g.Fail(plan.Site(), "%s: RetryLater: the operator at %s already uses the store %q: give the new operator's policy another store with StoredIn",
 			n.Op, g.Nodes[taken].Site, store)
 	default:
 		n.RetryLater(store)
@@ -127,7 +127,7 @@ func (s *operator) try(raw *plan.Raw) (err error) {
 		err = s.values.Decode(r.Value, raw.Value)
 	}
 	if err != nil {
-		return s.queue.giveUp(fmt.Errorf("decode the record that has waited: %w", err))
+		return s.queue.giveUp(fmt.Errorf("decode the record to retry: %w", err))
 	}
 	return s.entry(r)
 }

@@ -161,14 +161,14 @@ func (q *queue) add(failure error) error {
 // newRow returns the row for the current new record, or an error if the record cannot be queued.
 func (q *queue) newRow() (r row, err error) {
 	if q.waiting >= q.policy.Most {
-		return r, fmt.Errorf("%d records wait already (MaxWaiting)", q.waiting)
+		return r, fmt.Errorf("%d records are already waiting (MaxWaiting)", q.waiting)
 	}
 	r = row{due: q.WallTime(), topic: q.Current().Topic, source: q.Current().AsFetched()}
 	if r.record, err = q.op.encode(); err != nil {
 		return r, err
 	}
 	if size, most := r.size(), q.task.MaxRow(q.store.Name()); size > most {
-		return r, fmt.Errorf("it takes up to %d bytes with its source record, and the changelog takes %d", size, most)
+		return r, fmt.Errorf("it needs up to %d bytes with its source record, and the changelog accepts at most %d", size, most)
 	}
 	return r, nil
 }

@@ -132,7 +132,7 @@ func (s *Sorter) take() (key []byte, slot int, err error) {
 	}
 	slot = s.held[0]
 	if key = s.keys[slot]; s.taken != nil && s.compare(key, s.taken) < 0 {
-		return nil, 0, fmt.Errorf("%w: the windows of keys %q and %q are stored too far out of order, since one key continues the other",
+		return nil, 0, fmt.Errorf("%w: the windows of keys %q and %q are stored too far out of order, since one key is a prefix of the other",
 			ErrUnordered, withoutWindow(key, s.windows.Suffix), withoutWindow(s.taken, s.windows.Suffix))
 	}
 	if len(s.held) == 1 {

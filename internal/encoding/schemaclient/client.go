@@ -142,7 +142,7 @@ func (cfg *Config) addresses() (urls []string, _ error) {
 		case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 			return nil, errors.New("the URL must look like http://host:8081 or https://host")
 		case cfg.TLS != nil && u.Scheme != "https":
-			return nil, errors.New("settings of TLS need a URL with https")
+			return nil, errors.New("TLS settings need a URL with https")
 		case u.User != nil && cfg.User != "" && cfg.User != u.User.Username():
 			return nil, errors.New("two different users are given")
 		case u.User != nil:

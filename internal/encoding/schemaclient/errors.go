@@ -46,7 +46,7 @@ func classify(err error) error {
 	case status == http.StatusConflict:
 		return fmt.Errorf("%w: %s", ErrIncompatible, response.Error())
 	case status == http.StatusUnprocessableEntity:
-		return fmt.Errorf("the registry refuses it: %s", response.Error())
+		return fmt.Errorf("the registry rejects it: %s", response.Error())
 	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout:
 		kind = schemabinding.ErrUnavailable
 	}

@@ -108,10 +108,10 @@ func (b *backend) fetch(ctx context.Context, depth int, get func(context.Context
 		return version{}, classify(err)
 	}
 	if s.Schema.Schema == "" {
-		return version{}, fmt.Errorf("%w: its answer has no schema", errAccess)
+		return version{}, fmt.Errorf("%w: its response has no schema", errAccess)
 	}
 	if s.Type == sr.TypeProtobuf && !isBase64(s.Schema.Schema) {
-		return version{}, fmt.Errorf("%w: it gives Protobuf as text although format=serialized was asked for, as Redpanda does before 25.2", errAccess)
+		return version{}, fmt.Errorf("%w: it returns Protobuf as text although format=serialized was requested, as Redpanda does before 25.2", errAccess)
 	}
 	doc := &Doc{Type: s.Type, Text: s.Schema.Schema}
 	for _, r := range s.References {
@@ -168,7 +168,7 @@ func (b *backend) find(ctx context.Context, subject string, doc *Doc, register b
 	}
 	there, err = b.LookupSchema(ctx, subject, s)
 	if err = classify(err); errors.Is(err, errNotFound) { // another server of the registry lags behind
-		err = fmt.Errorf("%w: it does not yet show the schema that it has taken", schemabinding.ErrUnavailable)
+		err = fmt.Errorf("%w: it does not yet list the schema that it has accepted", schemabinding.ErrUnavailable)
 	}
 	return there, err
 }

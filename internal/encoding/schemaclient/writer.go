@@ -117,7 +117,7 @@ func (m *member[T]) forKeys(ctx context.Context, b *backend, subject string) (ve
 	case err == nil:
 		return v, nil
 	case len(all) > 0 && !b.local:
-		return v, fmt.Errorf("%w: keys of another schema would lie in other partitions: %w", ErrIncompatible, err)
+		return v, fmt.Errorf("%w: keys with another schema would go to other partitions: %w", ErrIncompatible, err)
 	case inherited:
 		return v, errNoKeySchema{}
 	case !m.registers(b):

@@ -155,7 +155,7 @@ func earlier(versions []string) []string {
 // CheckKeys returns an error if the encoding of that name has upgrades.
 func CheckKeys(encoding string) error {
 	if Upgrades(encoding) > 0 {
-		return errors.New("keys have no upgrades: their bytes choose the partition and the row")
+		return errors.New("keys cannot have upgrades: their bytes determine the partition and the row")
 	}
 	return nil
 }

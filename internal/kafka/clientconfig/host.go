@@ -17,7 +17,7 @@ func CheckHost(r *http.Request) error {
 	if r.TLS != nil || !isLoopback(r) || isLocalName(r.Host) {
 		return nil
 	}
-	return fmt.Errorf("this loopback address is asked by the name %.200q: use localhost or a number", r.Host)
+	return fmt.Errorf("this loopback address was requested under the name %.200q: use localhost or an IP address", r.Host)
 }
 
 // isLoopback reports whether a request arrived on a loopback address.

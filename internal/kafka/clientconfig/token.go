@@ -110,7 +110,7 @@ func (b bearer) Authenticate(ctx context.Context, host string) (sasl.Session, []
 
 func (bearer) Challenge(reason []byte) (done bool, _ []byte, _ error) {
 	if len(reason) > 0 {
-		return false, nil, fmt.Errorf("the broker refuses the token with %#.200q: %w", reason, kerr.SaslAuthenticationFailed)
+		return false, nil, fmt.Errorf("the broker rejects the token with %#.200q: %w", reason, kerr.SaslAuthenticationFailed)
 	}
 	return true, nil, nil
 }

@@ -44,10 +44,10 @@ type partition struct {
 // Found returns the error for a gap, or logs it and returns nil.
 func (g *Guard) Found(cause, remedy string) error {
 	if g.Warn {
-		g.Log.Warn("going on after a gap", "gap", cause)
+		g.Log.Warn("continuing after a gap", "gap", cause)
 		return nil
 	}
-	return fmt.Errorf("%s: %s, or set %s to go on without them", cause, remedy, GoOn)
+	return fmt.Errorf("%s: %s, or set %s to continue without them", cause, remedy, GoOn)
 }
 
 // Resume records the offset at which a partition is read next, and checks it against the start of the log.

@@ -20,7 +20,7 @@ import (
 )
 
 // ErrConfig means that a broker rejects a topic's config, or does not know it.
-var ErrConfig = errors.New("the broker refuses a config")
+var ErrConfig = errors.New("the broker rejects a config")
 
 // MinInSync is an optional config of topics with three or more replicas. Others are created without it.
 const MinInSync = "min.insync.replicas"

@@ -23,7 +23,7 @@ import (
 )
 
 // ErrLost means that records that were read from the topic have disappeared from it.
-var ErrLost = errors.New("the topic was truncated or created anew")
+var ErrLost = errors.New("the topic was truncated or recreated")
 
 const (
 	fetchBytes = 8 << 20
@@ -135,7 +135,7 @@ func (r *Reader) fetch(ctx context.Context, offset int64) (*kmsg.FetchResponseTo
 	case resp.ErrorCode != 0:
 		return nil, kerr.ErrorForCode(resp.ErrorCode)
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		return nil, fmt.Errorf("the answer lacks the partition: %w", kerr.OffsetNotAvailable)
+		return nil, fmt.Errorf("the response lacks the partition: %w", kerr.OffsetNotAvailable)
 	}
 	return &resp.Topics[0].Partitions[0], nil
 }

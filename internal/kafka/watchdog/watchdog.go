@@ -203,7 +203,7 @@ func (w *Watchdog) check(ctx context.Context, e *endpoint) {
 	case len(listed) == 0:
 		w.unreachable(fmt.Errorf("broker %s does not respond: %w", e.address, err))
 	case gone && changed:
-		w.log.Info("a broker does not respond and the cluster goes on without it: its requests go to the others", "broker", e.address, "err", err)
+		w.log.Info("a broker does not respond and the cluster continues without it: its requests go to the others", "broker", e.address, "err", err)
 		e.warned = false
 		for _, client := range clients { // or they keep routing its partitions to it for up to kgo.MetadataMinAge
 			client.ForceMetadataRefresh()

@@ -38,7 +38,7 @@ func newConn(c net.Conn, pending *sync.Map) *conn {
 
 // errGivenUp is returned for a ticket whose caller has already returned. The client then closes the connection, as it
 // does when a context ends during a write.
-var errGivenUp = errors.New("the request was given up")
+var errGivenUp = errors.New("the request was canceled")
 
 // Write expects one whole request per call, which is how the client writes them.
 func (c *conn) Write(frame []byte) (int, error) {

@@ -233,7 +233,7 @@ func (m *Mem) Remove(name string) error {
 			return 0, &fs.PathError{Op: "remove", Path: name, Err: fs.ErrNotExist}
 		}
 		if len(n.entries) > 0 {
-			return 0, &fs.PathError{Op: "remove", Path: name, Err: fmt.Errorf("folder is not empty: %w", fs.ErrExist)}
+			return 0, &fs.PathError{Op: "remove", Path: name, Err: fmt.Errorf("directory is not empty: %w", fs.ErrExist)}
 		}
 		m.move(movePart{dir, base, nil})
 		return 1, nil

@@ -14,7 +14,7 @@ import (
 func (OS) Space(name string) (total, usable int64, err error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(name, &st); err != nil {
-		return 0, 0, fmt.Errorf("room on the disk of %s: %w", name, err)
+		return 0, 0, fmt.Errorf("free space on the disk of %s: %w", name, err)
 	}
 	bytes := func(blocks uint64) int64 {
 		return int64(min(blocks, math.MaxInt64/uint64(st.Bsize)) * uint64(st.Bsize))

@@ -40,7 +40,7 @@ func DescribeQuorum(ctx context.Context, cl *kgo.Client) (*Quorum, error) {
 	case resp.ErrorCode != 0:
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		err = errors.New("the answer lacks the log of the metadata")
+		err = errors.New("the response lacks the metadata log")
 	default:
 		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}
