@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// NoTime is a time before all others: that of a clock that has seen no record.
+// NoTime is earlier than all other times. It is the time of a clock that has seen no record.
 const NoTime int64 = math.MinInt64
 
 // ErrTooLarge means that a record exceeds the maximum size of its topic. An [Output] returns it before any part of the

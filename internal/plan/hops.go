@@ -30,12 +30,12 @@ type Writer struct {
 
 // An ordering holds the event-time ordering rules that all sub-topologies of a plan share.
 type ordering struct {
-	hops   map[string]*Hop  // by topic
-	places map[string]int32 // the tie-break position of each origin
-	unordered  map[string]bool  // repartition topics whose order does not matter, and which are therefore not hops
-	stages stages
-	rules  map[*Node]TimeRule
-	timers map[*Sub][]*Node
+	hops      map[string]*Hop  // by topic
+	places    map[string]int32 // the tie-break position of each origin
+	unordered map[string]bool  // repartition topics whose order does not matter, and which are therefore not hops
+	stages    stages
+	rules     map[*Node]TimeRule
+	timers    map[*Sub][]*Node
 }
 
 // Hop returns the Hop of a topic, or nil if the topic is not ordered.

@@ -12,8 +12,8 @@ type Java struct {
 	// Source is the topic whose records equal the store's rows, byte for byte. Kafka Streams may use that topic in
 	// place of a changelog.
 	Source string
-	// Advance is the time in ms between the starts of an aggregation's windows: 1 if it varies, 0 if the store is not
-	// that of a windowed aggregation.
+	// Advance is the time in ms between the starts of an aggregation's windows: 1 if it varies, 0 for a store that
+	// belongs to no windowed aggregation.
 	Advance int64
 }
 

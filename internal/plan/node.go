@@ -122,7 +122,7 @@ type Node struct {
 	MayRetime bool
 	// Expires is true if an operator deletes rows by stream time, or by its watermark if [TimeRule.Follows] is set.
 	Expires bool
-	// Shortcut is true for the operator of a foreign-key join that is idle as long as the join's topics are ordered.
+	// Shortcut is true for the operators of a foreign-key join that are idle as long as the join's topics are ordered.
 	Shortcut bool
 	// LooksUp is the node whose rows an operator reads; nil: it uses only its own stores.
 	LooksUp *Node

@@ -12,9 +12,9 @@ import (
 // ordered repartition topic that it feeds itself, every record would need a round trip through the broker. So each
 // input has a stage. It waits for inputs of the same or a higher stage, and runs ahead of inputs of a lower stage:
 //
-//	drivers (2) --> subscriptions (1) --> answers (0) --> result <-- trips (0)
-//	   |            cities (1) ------------^    |
-//	   +---------------- earlier rows <---------+
+//	drivers (2) --> subscriptions (1) --> responses (0) --> result <-- trips (0)
+//	   |            cities (1) --------------^    |
+//	   +---------------- earlier rows <-----------+
 //
 // An operator that looks up a table of a higher stage would see rows from the future, so earlier versions of that
 // table's rows are kept. Records that would reach an operator before the records they must be combined with take a

@@ -11,14 +11,15 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// A Field is a field of a struct under the name that a format gives it.
+// A Field is a struct field with its name in a serialization format.
 type Field struct {
 	Name    string
 	Type    reflect.Type
 	Options []string // of its tag
 }
 
-// Fields returns the fields of a struct by a tag, with those of embedded structs. An outer field hides an inner one.
+// Fields returns the fields of a struct, named by the given struct tag, including the fields of embedded structs. An
+// outer field hides an inner one.
 func Fields(t reflect.Type, tag string) (all []Field) {
 	names, queue := map[string]bool{}, []reflect.Type{t}
 	for i := 0; i < len(queue); i++ {
