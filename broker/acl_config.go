@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millrace/millrace/broker/internal/acls"
+	"github.com/millrace/millrace/broker/internal/handler"
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
@@ -67,10 +68,17 @@ func (b *Broker) openACLs() {
 	case c.ACLs && n+len(c.SuperUsers) == 0 && !c.AllowEveryoneIfNoACL && c.Authorizer == nil:
 		b.log.Warn("all clients are refused: there are no ACLs, and super.users names nobody who could create some")
 	}
-	b.counts.denied = prometheus.NewCounterVec(prometheus.CounterOpts{
+	denied := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "millrace_broker_authorization_failures_total", Help: "Operations that were refused to clients.",
 	}, []string{"operation", "resource_type"})
-	b.counts.more = append(b.counts.more, b.counts.denied, prometheus.NewGaugeFunc(
+	b.counts.more = append(b.counts.more, denied, prometheus.NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "millrace_broker_acls", Help: "ACLs that the broker has."},
 		func() float64 { return float64(b.acls.Set().Len()) }))
+	b.auth = &handler.Authorizer{
+		Enabled: b.cfg.ACLs, SuperUsers: b.cfg.SuperUsers, AllowIfNoACL: b.cfg.AllowEveryoneIfNoACL,
+		ACLs: b.acls, Topics: b.topics, Denied: denied, Logger: b.log,
+	}
+	if b.cfg.Authorizer != nil {
+		b.auth.Custom = b.askAuthorizer
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/handler"
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
@@ -32,10 +33,10 @@ type Access struct {
 }
 
 // askAuthorizer returns the decision of [Config.Authorizer].
-func (b *Broker) askAuthorizer(who asker, op acl.Operation, on acl.Resource, byACLs bool) bool {
+func (b *Broker) askAuthorizer(who handler.Requester, op acl.Operation, on acl.Resource, byACLs bool) bool {
 	defer b.survive("the authorizer has panicked")
 	return b.cfg.Authorizer(Access{
-		Principal: who.Principal, Addr: who.Addr, Listener: who.listener.Name, Request: who.request,
+		Principal: who.Principal, Addr: who.Addr, Listener: who.Listener.Name, Request: who.Request,
 		Operation: kmsg.ACLOperation(op), ResourceType: kmsg.ACLResourceType(on.Type), Resource: on.Name,
 		AllowedByACLs: byACLs,
 	})

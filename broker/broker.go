@@ -19,14 +19,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/acls"
 	"github.com/millrace/millrace/broker/internal/cleaner"
 	"github.com/millrace/millrace/broker/internal/clientmetrics"
-	"github.com/millrace/millrace/broker/internal/control"
 	"github.com/millrace/millrace/broker/internal/group"
+	"github.com/millrace/millrace/broker/internal/handler"
 	"github.com/millrace/millrace/broker/internal/meta"
-	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/mirror"
 	"github.com/millrace/millrace/broker/internal/quota"
 	"github.com/millrace/millrace/broker/internal/server"
 	"github.com/millrace/millrace/broker/internal/share"
+	"github.com/millrace/millrace/broker/internal/statelog"
 	"github.com/millrace/millrace/broker/internal/topics"
 	"github.com/millrace/millrace/internal/sys/vfs"
 	"github.com/millrace/millrace/internal/sys/vnet"
@@ -48,18 +48,16 @@ type Broker struct {
 	topics     *topics.Registry
 	groups     *group.Coordinator
 	shares     *share.Coordinator
-	txns       transactions
+	txns       *statelog.Transactions
+	states     *statelog.Store
+	auth       *handler.Authorizer
+	handler    *handler.Handler
 	mirror     *mirror.Manager
-	late       lateRequests
 	telemetry  *clientmetrics.Receiver
 	followers  configFollowers
 	ids        *topics.ProducerIDs
 	server     *server.Server
-	sessions   *fetchSessions
-	unpackers  *unpackers
 	quotas     *quota.Manager
-	unknown    unknownTopics // was asked for
-	apis       map[int16]*api
 	counts     *brokerMetrics
 	registered prometheus.Collector // nil: none
 
@@ -85,22 +83,8 @@ func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{
-		cfg:      cfg,
-		log:      cfg.Logger,
-		quotas:   quota.New(cfg.Logger),
-		sessions: newFetchSessions(cfg.FetchSessions),
-		apis:     make(map[int16]*api),
-
-		counts: newBrokerMetrics(),
-
-		unpackers: newUnpackers(),
-	}
+	b := &Broker{cfg: cfg, log: cfg.Logger, quotas: quota.New(cfg.Logger), counts: newBrokerMetrics()}
 	b.server = b.newServer()
-	for _, a := range apis() {
-		a.metrics, a.longest = new(metrics.Request), new(atomic.Int64)
-		b.apis[a.key.Int16()] = &a
-	}
 	serving, cancel := context.WithCancel(context.Background())
 	b.cancel = cancel
 	if err := b.open(ctx, serving); err != nil {
@@ -136,6 +120,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 		return err
 	}
 	b.openACLs()
+	b.states = b.newStateLogs()
 	b.ids = topics.NewProducerIDs(b.meta)
 	if err := b.startGroups(ctx, serving); err != nil {
 		return err
@@ -162,6 +147,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := b.newMirror(); err != nil {
 		return err
 	}
+	b.handler = b.newHandler()
 	if err := b.registerMetrics(); err != nil {
 		return err
 	}
@@ -198,6 +184,45 @@ func (b *Broker) takeDir() (err error) {
 	return topics.CheckDir(b.cfg.FS, b.cfg.Dir, b.cfg.Cluster.enabled())
 }
 
+func (b *Broker) newStateLogs() *statelog.Store {
+	s := &statelog.Store{
+		Topics: b.topics, Meta: b.meta, Logger: b.log, NodeID: b.cfg.NodeID,
+		Replicas: b.cfg.Cluster.internalReplicas(), CallTimeout: b.cfg.Cluster.SessionTimeout,
+	}
+	if b.cluster != nil {
+		s.Cluster = b.cluster.Member
+	}
+	return s
+}
+
+// newHandler creates the request handler. All other components and the listeners must exist.
+func (b *Broker) newHandler() *handler.Handler {
+	c := &b.cfg
+	d := handler.Deps{
+		Logger: b.log, Auth: b.auth, Topics: b.topics, Meta: b.meta, ProducerIDs: b.ids, Groups: b.groups, Shares: b.shares,
+		Transactions: b.txns, Mirror: b.mirror, Telemetry: b.telemetry, LocalListener: b.localListener(),
+		Settings: handler.Settings{
+			NodeID: c.NodeID, Rack: c.Cluster.Rack, FS: c.FS, Dir: c.Dir, AutoCreateTopics: c.AutoCreateTopics,
+			NumPartitions: c.NumPartitions, FetchMaxBytes: c.FetchMaxBytes, FetchSessions: c.FetchSessions,
+		},
+		Hooks: handler.Hooks{
+			RecordCheck: b.programCheck, ConfigsChanged: b.configsChanged, Go: b.wg.Go,
+			SetLogLevel:      b.log.Handler().(*logLimit).setLevel,
+			IsStaticConfig:   func(name string) bool { return properties()[name] != nil },
+			IsSecurityConfig: isSecurityProperty,
+		},
+	}
+	if b.cluster != nil {
+		d.Cluster, d.Replicas = b.cluster.Member, b.cluster.replicas
+	}
+	return handler.New(d)
+}
+
+// handle passes a request to the handler. The servers are created before the handler, but serve only after it exists.
+func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *server.Answer) error {
+	return b.handler.Handle(ctx, c, frame, out)
+}
+
 func (b *Broker) topicsConfig() topics.Config {
 	c := &b.cfg
 	return topics.Config{
@@ -207,85 +232,6 @@ func (b *Broker) topicsConfig() topics.Config {
 		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
 		Static:        c.static(),
 	}
-}
-
-// offsetsTopic holds the groups and their committed offsets.
-const offsetsTopic = "__consumer_offsets"
-
-// maxGroupAppend leaves room in a batch of Kafka's largest size, of which the
-// overhead of its records is a part.
-const maxGroupAppend = 1_000_000
-
-// stateSegmentBytes is segment.bytes of the topics with the state of coordinators, less than Kafka's 100
-// MiB: what is in the active segment can't be compacted, and is read when the state is loaded.
-const stateSegmentBytes = "16777216"
-
-// stateTopic returns the internal topic of a name, which it makes if it is missing.
-func (b *Broker) stateTopic(ctx context.Context, name string, partitions int32) (*topics.Topic, error) {
-	if t := b.topics.Named(name); t != nil {
-		return t, nil
-	}
-	t, err := b.topics.Create(ctx, topics.NewTopic{
-		Name: name, Partitions: partitions, Internal: true, Factor: min(b.cfg.Cluster.internalReplicas(), len(control.Takers(b.meta.Image()))),
-		Configs: map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": stateSegmentBytes},
-	})
-	if other := b.topics.Named(name); other != nil && errors.Is(err, topics.ErrExists) { // another broker was faster
-		return other, nil
-	}
-	return t, err
-}
-
-// startGroups makes the offsets topic if it is missing, and begins to load the
-// groups.
-func (b *Broker) startGroups(ctx, serving context.Context) error {
-	t, err := b.stateTopic(ctx, offsetsTopic, b.cfg.OffsetsPartitions)
-	if err != nil {
-		return err
-	}
-	b.groups = group.New(group.Config{
-		Log:                   b.stateLog(t),
-		Partitions:            int32(len(t.Partitions())),
-		InitialRebalanceDelay: b.cfg.GroupInitialRebalanceDelay,
-		MinSessionTimeout:     b.cfg.GroupMinSessionTimeout,
-		MaxSessionTimeout:     b.cfg.GroupMaxSessionTimeout,
-		GroupMaxSize:          b.cfg.GroupMaxSize,
-		OffsetRetention:       b.cfg.OffsetsRetention,
-		MaxMetadataBytes:      b.cfg.OffsetMetadataMaxBytes,
-		MaxRecordBytes:        min(maxGroupAppend, t.Config().MaxMessageBytes),
-
-		ConsumerSessionTimeout:    b.cfg.ConsumerSessionTimeout,
-		ConsumerHeartbeatInterval: b.cfg.ConsumerHeartbeatInterval,
-		ConsumerMaxSize:           b.cfg.ConsumerGroupMaxSize,
-		Migration:                 group.MigrationPolicy(b.cfg.ConsumerMigration),
-		ConsumerTimes:             b.topics.GroupTimes,
-
-		Streams:   b.streamsConfig,
-		EndOffset: b.endOffset,
-
-		TopicName:       b.topicName,
-		TopicID:         b.topicID,
-		PartitionExists: b.partitionExists,
-		Topics:          (&groupTopics{topics: b.topics, rights: b.rightsVersion}).view,
-		HidesTopics:     b.cfg.ACLs,
-		Share:           b.topics.ShareConfig,
-		Logger:          b.log,
-	})
-	b.groups.Start(serving)
-	return nil
-}
-
-func (b *Broker) topicName(id [16]byte) (string, bool) {
-	if t := b.topics.WithID(id); t != nil {
-		return t.Name, true
-	}
-	return "", false
-}
-
-func (b *Broker) topicID(name string) (id [16]byte, ok bool) {
-	if t := b.topics.Named(name); t != nil {
-		return t.ID, true
-	}
-	return id, false
 }
 
 // Close stops serving, waits for the requests under way, flushes and closes the
@@ -310,8 +256,8 @@ func (b *Broker) Close() error {
 		if b.cluster != nil {
 			b.cluster.server.Wait()
 		}
-		if c := b.txns.running.Load(); c != nil {
-			c.Close()
+		if b.txns != nil {
+			b.txns.Close()
 		}
 		if b.shares != nil {
 			b.shares.Close()

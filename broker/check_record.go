@@ -30,7 +30,7 @@ type Header struct {
 var errCheckPanicked = fmt.Errorf("%w: the broker's check of records has failed, see its log", seglog.ErrInvalidRecord)
 
 // programCheck returns [Config.CheckRecord] for the records of one batch, or nil if there is none.
-func (b *Broker) programCheck(r *request, topic string, partition int32) func(seglog.Record) error {
+func (b *Broker) programCheck(principal, topic string, partition int32) func(seglog.Record) error {
 	if b.cfg.CheckRecord == nil {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (b *Broker) programCheck(r *request, topic string, partition int32) func(se
 		}
 		err = errCheckPanicked //nolint:wastedassign // it is the result after a panic
 		defer b.survive("the check of records has panicked")
-		if why := b.cfg.CheckRecord(Record{r.conn.Principal, topic, partition, rec.Timestamp, rec.Key, rec.Value, headers}); why != nil {
+		if why := b.cfg.CheckRecord(Record{principal, topic, partition, rec.Timestamp, rec.Key, rec.Value, headers}); why != nil {
 			return fmt.Errorf("%w: %.1000s", seglog.ErrInvalidRecord, strings.ToValidUTF8(why.Error(), "?"))
 		}
 		return nil

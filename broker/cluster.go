@@ -4,9 +4,10 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -83,7 +84,7 @@ func (b *Broker) awaitFounders(ctx context.Context, to string, fits func(*meta.B
 func (b *Broker) serveCluster(ctx, serving context.Context) error {
 	c := b.cluster
 	b.followMetadata()
-	b.answerTransactionCalls()
+	b.txns.HandleCalls()
 	streams := server.NewStreams()
 	c.Mesh.AcceptStreams(streams.Take)
 	c.server.SetLimits(&server.Limits{Total: b.cfg.MaxConnections})
@@ -189,5 +190,15 @@ func (b *Broker) Failed() <-chan struct{} {
 	return b.cluster.Done()
 }
 
-// errIsolated closes the connections of clients, so that they turn to other brokers.
-var errIsolated = errors.New("this broker is out of touch with the cluster's controller")
+// peerAt returns the inter-broker address of the broker whose first listener advertises addr.
+func (b *Broker) peerAt(addr string) (string, bool) {
+	if b.cluster == nil {
+		return "", false
+	}
+	for other := range b.meta.Image().Brokers.All() {
+		if e := other.Endpoints; len(e) > 0 && net.JoinHostPort(e[0].Host, strconv.Itoa(int(e[0].Port))) == addr {
+			return other.Addr, true
+		}
+	}
+	return "", false
+}

@@ -133,12 +133,12 @@ func (c *collector) node(ch chan<- prometheus.Metric) {
 	gauge(ch, c.desc.connections, b.server.Connections())
 	counter(ch, c.desc.accepted, m.accepted.Load())
 	counter(ch, c.desc.refused, m.refused.Load())
-	sessions, parts, evicted, refused := b.sessions.counts()
-	gauge(ch, c.desc.sessions, sessions)
-	gauge(ch, c.desc.sessionParts, parts)
-	counter(ch, c.desc.sessionsEvicted, evicted)
-	counter(ch, c.desc.sessionsRefused, refused)
-	counter(ch, c.desc.reads, m.partitionReads.Load())
+	fetches := b.handler.FetchStats()
+	gauge(ch, c.desc.sessions, fetches.Sessions)
+	gauge(ch, c.desc.sessionParts, fetches.SessionPartitions)
+	counter(ch, c.desc.sessionsEvicted, fetches.Evicted)
+	counter(ch, c.desc.sessionsRefused, fetches.Rejected)
+	counter(ch, c.desc.reads, fetches.PartitionReads)
 	counter(ch, c.desc.recent, b.topics.Recent.Served())
 	gauge(ch, c.desc.memory, b.server.RequestMemory())
 	gauge(ch, c.desc.memoryLimit, b.cfg.RequestMemory)
@@ -148,12 +148,11 @@ func (c *collector) node(ch chan<- prometheus.Metric) {
 
 // requests sends the keys that somebody has used.
 func (c *collector) requests(ch chan<- prometheus.Metric) {
-	for _, a := range c.b.apis {
-		r := a.metrics
+	for key, r := range c.b.handler.RequestMetrics() {
 		if r.Count.Load() == 0 {
 			continue
 		}
-		api := a.key.Name()
+		api := key.Name()
 		counter(ch, c.desc.requests, r.Count.Load(), api)
 		counter(ch, c.desc.requestBytes, r.InBytes.Load(), api)
 		counter(ch, c.desc.responseBytes, r.OutBytes.Load(), api)
@@ -231,7 +230,7 @@ func (c *collector) transactions(ch chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsTimeout)
 	defer cancel()
 	n := make(map[string]int)
-	for _, t := range c.b.transactionsAs(ctx, kmsg.NewPtrListTransactionsRequest()).TransactionStates {
+	for _, t := range c.b.txns.List(ctx, kmsg.NewPtrListTransactionsRequest()).TransactionStates {
 		n[t.TransactionState]++
 	}
 	for state, v := range n {

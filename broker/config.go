@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/seglog"
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
@@ -356,4 +357,9 @@ func splitAddr(addr string) (host string, port int32, err error) {
 func (p FlushPolicy) seglog() seglog.FlushPolicy {
 	modes := [...]seglog.FlushMode{FlushAuto: seglog.FlushOS, FlushBatch: seglog.FlushBatch, FlushInterval: seglog.FlushInterval, FlushOS: seglog.FlushOS}
 	return seglog.FlushPolicy{Mode: modes[p.Mode], Interval: p.Interval}
+}
+
+// checkStreams checks the defaults of streams groups against each other.
+func (c *Config) checkStreams() error {
+	return (&conf.Defaults{Static: c.topicDefaults}).CheckStreams(nil)
 }

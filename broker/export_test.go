@@ -73,12 +73,12 @@ func (b *Broker) HandleFrame(ctx context.Context, nc net.Conn, frame []byte) ([]
 
 // FetchSessions is how many there are, and how many partitions they have.
 func (b *Broker) FetchSessions() (n, partitions int) {
-	n, partitions, _, _ = b.sessions.counts()
-	return n, partitions
+	s := b.handler.FetchStats()
+	return s.Sessions, s.SessionPartitions
 }
 
 // SetFetchEpoch sets the epoch that a fetch session waits for.
-func (b *Broker) SetFetchEpoch(id, epoch int32) { b.sessions.byID[id].epoch = epoch }
+func (b *Broker) SetFetchEpoch(id, epoch int32) { b.handler.SetFetchEpoch(id, epoch) }
 
 // LimitMetrics says how many topics have metrics of their own, up to how many
 // partitions logs are told one by one, and how many lags of groups are. It is called

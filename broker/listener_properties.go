@@ -197,3 +197,8 @@ func (c *Config) staticListeners(set map[string]string) {
 	set["advertised.listeners"] = cmp.Or(strings.Join(advertised, ","), "PLAINTEXT://"+c.Advertise)
 	set["listener.security.protocol.map"] = cmp.Or(c.security.For("", "").Text("listener.security.protocol.map"), strings.Join(protocols, ","))
 }
+
+func isSecurityProperty(name string) bool {
+	known, _ := new(Config).setSecurity(name, "")
+	return known
+}

@@ -45,6 +45,9 @@ func newLogLimit(next slog.Handler) *logLimit {
 	return &logLimit{next: next, seen: &logCounts{byMessage: make(map[string]*logCount)}}
 }
 
+// setLevel overrides the level of the next handler, for l and all handlers derived from it.
+func (l *logLimit) setLevel(level slog.Level) { l.seen.level.Store(&level) }
+
 // Enabled implements [slog.Handler].
 func (l *logLimit) Enabled(ctx context.Context, level slog.Level) bool {
 	if lowest := l.seen.level.Load(); lowest != nil {

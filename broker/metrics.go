@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/broker/internal/handler"
 	"github.com/millrace/millrace/broker/internal/metrics"
 )
 
@@ -25,10 +25,8 @@ const (
 // brokerMetrics is what the parts of a broker count into.
 type brokerMetrics struct {
 	topics            *metrics.Topics
-	denied            *prometheus.CounterVec // refused operations
 	flushes           metrics.Histogram
 	flushFailures     atomic.Uint64
-	partitionReads    atomic.Uint64 // by fetches
 	accepted, refused atomic.Uint64 // connections
 
 	maxPartitions int
@@ -51,22 +49,6 @@ func (m *brokerMetrics) flushed(took time.Duration, err error) {
 		return
 	}
 	m.flushes.Observe(took)
-}
-
-// coordinated tells whether a request's handler does nothing but ask a group's
-// coordinator: all its time is spent waiting, for the coordinator's log or for
-// other members.
-func coordinated(key kmsg.Key) bool {
-	switch key {
-	case kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.SyncGroup,
-		kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe, kmsg.ShareAcknowledge,
-		kmsg.DescribeGroups, kmsg.ListGroups, kmsg.DeleteGroups, kmsg.OffsetDelete,
-		kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe,
-		kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupDescribe, kmsg.StreamsGroupTopologyDescriptionUpdate:
-		return true
-	default:
-		return false
-	}
 }
 
 func (b *Broker) registerMetrics() error {
@@ -98,7 +80,7 @@ func (b *Broker) Health() error {
 		return errClosing
 	}
 	if c := b.cluster; c != nil && c.Isolated() {
-		return cmp.Or(c.Err(), errIsolated)
+		return cmp.Or(c.Err(), handler.ErrIsolated)
 	}
 	offline, first := 0, error(nil)
 	for p := range b.topics.Partitions() {

@@ -4,18 +4,15 @@ package broker
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/broker/internal/mirror"
-	"github.com/millrace/millrace/broker/mirrors"
+	"github.com/millrace/millrace/broker/internal/statelog"
 )
 
 // Mirror names the source of a broker's mirror topics: any Kafka cluster. A mirror topic has the name, the partitions, the
@@ -60,7 +57,7 @@ func (b *Broker) newMirror() (err error) {
 	cfg := mirror.Config{
 		Topics: b.topics, Meta: b.meta, Logger: b.log, Interval: cmp.Or(m.Interval, 5*time.Second),
 		Local: []kgo.Opt{kgo.SeedBrokers(b.advertise), kgo.Dialer(b.Dial)},
-		Leads: func() bool { return b.topics.Named(offsetsTopic).Partition(0).Leads() },
+		Leads: func() bool { return b.topics.Named(statelog.OffsetsTopic).Partition(0).Leads() },
 	}
 	if len(m.From) > 0 {
 		cfg.Source = append([]kgo.Opt{kgo.SeedBrokers(m.From...)}, m.ClientOptions...)
@@ -75,20 +72,4 @@ func (b *Broker) newMirror() (err error) {
 	}
 	b.counts.more = append(b.counts.more, b.mirror)
 	return nil
-}
-
-// mirrorStatus returns [mirrors.StatusConfig] if q asks for it. Before version 4 an answer could not hold it.
-func (b *Broker) mirrorStatus(version int16, q *kmsg.DescribeConfigsRequestResource) []describedConfig {
-	if version < 4 || q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, mirrors.StatusConfig) {
-		return nil
-	}
-	t := b.topics.Named(q.ResourceName)
-	if t == nil || !t.IsMirror() {
-		return nil
-	}
-	status, _ := json.Marshal(b.mirror.Status(t)) // numbers, texts and times of today
-	return []describedConfig{{
-		Name: mirrors.StatusConfig, Value: new(string(status)), ReadOnly: true,
-		Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString,
-	}}
 }

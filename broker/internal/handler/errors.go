@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package handler
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/meta"
+	"github.com/millrace/millrace/broker/internal/quota"
+	"github.com/millrace/millrace/broker/internal/refusal"
+	"github.com/millrace/millrace/broker/internal/seglog"
+	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/internal/kafka/acl"
+)
+
+// codes maps what goes wrong inside to what the protocol says, first match
+// first.
+var codes = []struct {
+	err  error
+	code *kerr.Error
+}{
+	{seglog.ErrCorruptBatch, kerr.CorruptMessage},
+	{seglog.ErrUnsupportedMagic, kerr.UnsupportedForMessageFormat},
+	{seglog.ErrInvalidRecord, kerr.InvalidRecord},
+	{errInvalidTimestamp, kerr.InvalidTimestamp},
+	{seglog.ErrTooLarge, kerr.MessageTooLarge},
+	{seglog.ErrBadCodec, kerr.UnsupportedCompressionType},
+	{seglog.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
+	{seglog.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	{seglog.ErrUnknownProducer, kerr.UnknownProducerID},
+	{seglog.ErrUnverified, kerr.InvalidTxnState}, // it was ended while it was verified
+	{seglog.ErrTransactionState, kerr.InvalidTxnState},
+	{seglog.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+	{seglog.ErrStaleLeaderEpoch, kerr.NotLeaderForPartition},
+	{seglog.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
+	{seglog.ErrLogFailed, kerr.KafkaStorageError},
+	{seglog.ErrClosed, kerr.UnknownTopicOrPartition}, // the topic was deleted, or the broker closes
+	{topics.ErrNotAcknowledged, kerr.RequestTimedOut},
+	{topics.ErrNotLeader, kerr.NotLeaderForPartition},
+	{topics.ErrUnderMinISR, kerr.NotEnoughReplicasAfterAppend},
+	{topics.ErrExists, kerr.TopicAlreadyExists},
+	{topics.ErrUnknown, kerr.UnknownTopicOrPartition},
+	{topics.ErrInvalid, kerr.InvalidTopicException},
+	{topics.ErrPartitions, kerr.InvalidPartitions},
+	{errTimedOut, kerr.RequestTimedOut},
+	{quota.ErrInvalid, kerr.InvalidRequest},
+	{errNoACLs, kerr.SecurityDisabled},
+	{acl.ErrInvalid, kerr.InvalidRequest},
+	{errPolicy, kerr.PolicyViolation},
+	{conf.ErrInvalid, kerr.InvalidConfig},
+	{meta.ErrInvalid, kerr.InvalidRequest},
+	{context.Canceled, kerr.RequestTimedOut},
+	{context.DeadlineExceeded, kerr.RequestTimedOut},
+}
+
+// codeOf is the protocol's code for err, 0 for nil. What is not in the table
+// came from the disk.
+func codeOf(err error) int16 {
+	if err == nil {
+		return 0
+	}
+	if errors.As(err, new(*seglog.CorruptError)) { // whatever its cause: clients try again, and another replica may lead by then
+		return kerr.KafkaStorageError.Code
+	}
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return c.code.Code
+		}
+	}
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
+		return k.Code
+	}
+	return kerr.KafkaStorageError.Code
+}
+
+func invalidRequest(format string, args ...any) error {
+	return refusal.New(kerr.InvalidRequest, format, args...)
+}
+
+// isStorage tells whether a code is the broker's trouble, to be logged, and not
+// the client's.
+func isStorage(code int16) bool { return code == kerr.KafkaStorageError.Code }
+
+// message is the text of an error for answers that carry one.
+func message(err error) *string {
+	if err == nil {
+		return nil
+	}
+	if k, ok := err.(*kerr.Error); ok { //nolint:errorlint // a wrapped one has a text of its own
+		return &k.Description
+	}
+	s := err.Error()
+	return &s
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package handler
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/isr"
+)
+
+// member returns the follower that has sent the request.
+func (f *fetching) member() isr.Member {
+	return isr.Member{ID: f.req.ReplicaState.ID, Epoch: f.req.ReplicaState.Epoch}
+}
+
+// readForFollower is readPartition for another broker, which may read up to the end of the log. Its offset says how far
+// it is.
+func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code int16) {
+	part, who := p.part, f.member()
+	if !part.Leads() || !slices.Contains(part.State().Replicas, who.ID) {
+		return kerr.NotLeaderForPartition.Code
+	}
+	p.logStart, p.logEnd = part.Log.LogStartOffset(), part.Log.LogEndOffset()
+	if at, diverges := isr.Diverges(part.Log, isr.EpochEnd{Epoch: p.lastEpoch, End: p.offset}); diverges {
+		p.diverged = &at
+		return 0
+	}
+	if p.offset <= p.logStart || p.offset > p.logEnd {
+		if first := part.Log.FirstBatchOffset(); p.offset != first { // a follower begins with a whole batch
+			p.logStart = first
+			return kerr.OffsetOutOfRange.Code
+		}
+	}
+	if !f.parked {
+		part.Fetched(who, p.start, p.offset)
+	}
+	p.hw, p.stable = part.HighWatermark(), part.Stable()
+	throttle := &f.api.replicas.Outbound
+	throttled := part.Topic.Config().LeaderThrottled.Has(part.Index, part.Leader) && !part.Awaits(who.ID)
+	if throttled {
+		limit = throttle.Allowed(limit)
+	}
+	if p.held = limit <= 0; p.held || p.offset == p.logEnd {
+		p.logEnd = p.offset
+		return 0
+	}
+	s, err := part.Log.Slice(max(p.offset, p.logStart), limit, p.logEnd, minOne)
+	if err != nil {
+		f.api.logFetch(part, p.offset, err)
+		p.logStart = -1
+		return codeOf(err)
+	}
+	if p.slice = s; s.Len() == 0 && s.NextOffset == p.logEnd {
+		p.filler = part.Log.Filler(p.logEnd)
+	}
+	if throttled {
+		throttle.Charge(s.Len())
+	}
+	return 0
+}
+
+// followerHasNews reports whether a follower's fetch must be answered now: for records, for deleted ones, and, if
+// consumers may read from followers, for a high watermark that it does not know.
+func (f *fetching) followerHasNews(p *fetchPart) bool {
+	log, m := p.part.Log, p.member
+	return !p.held && log.LogEndOffset() > p.offset || m != nil && log.LogStartOffset() != m.toldStart.Load() ||
+		m != nil && f.api.rack != "" && p.part.HighWatermark() != m.toldHW.Load()
+}
+
+// readsFromFollower reports whether a consumer that names its rack may read this broker's replica of a partition
+// that it does not lead (KIP-392). For all but a plain read it must go back to the leader.
+func (f *fetching) readsFromFollower(p *fetchPart) bool {
+	part := p.part
+	if f.req.Rack == "" || !part.Follows() || !slices.Contains(part.State().ISR, f.api.nodeID) {
+		return false
+	}
+	_, diverges := isr.Diverges(part.Log, isr.EpochEnd{Epoch: p.lastEpoch, End: p.offset})
+	return !diverges && p.offset >= part.Log.LogStartOffset() && p.offset <= part.Log.LogEndOffset()
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package handler
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/broker/internal/conf"
+	"github.com/millrace/millrace/broker/internal/refusal"
+	"github.com/millrace/millrace/broker/internal/topics"
+)
+
+// IncrementalAlterConfigs (44), versions 0-1: SET and DELETE of all options,
+// APPEND and SUBTRACT of lists. The changes of one resource are made all or none.
+
+func (h *configAPI) incrementalAlterConfigs(ctx context.Context, r *request) kmsg.Response {
+	req := r.Request.(*kmsg.IncrementalAlterConfigsRequest)
+	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+	var changes []resourceChange
+	for i := range req.Resources {
+		q := &req.Resources[i]
+		rs := resource{q.ResourceType, q.ResourceName}
+		changes = append(changes, resourceChange{rs, h.changeSome(rs, q.Configs)})
+	}
+	for i, err := range h.changeConfigs(ctx, r, changes, req.ValidateOnly) {
+		a := kmsg.NewIncrementalAlterConfigsResponseResource()
+		a.ResourceType, a.ResourceName = changes[i].kind, changes[i].name
+		a.ErrorCode, a.ErrorMessage = codeOf(err), message(err)
+		resp.Resources = append(resp.Resources, a)
+	}
+	return resp
+}
+
+// changeSome returns the change that makes changes in order. To remove an unknown config is
+// allowed: nobody can rely on one that is not set.
+func (h *configAPI) changeSome(r resource, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) topics.ConfigChange {
+	return func(old map[string]string) (map[string]string, error) {
+		seen := make(map[string]bool)
+		for _, c := range changes {
+			if seen[c.Name] {
+				return nil, errConfigTwice
+			}
+			if c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete {
+				return nil, nullConfig(c.Name)
+			}
+			seen[c.Name] = true
+		}
+		set := make(map[string]string)
+		maps.Copy(set, old)
+		for i := range changes {
+			c := &changes[i]
+			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
+				delete(set, c.Name)
+				continue
+			}
+			value, err := h.changed(r, set, c)
+			if err != nil {
+				return nil, err
+			}
+			set[c.Name] = *value
+		}
+		return set, nil
+	}
+}
+
+// changed is the new value of an option.
+func (h *configAPI) changed(r resource, set map[string]string, c *kmsg.IncrementalAlterConfigsRequestResourceConfig) (*string, error) {
+	if r.kind == kmsg.ConfigResourceTypeBrokerLogger {
+		return c.Value, checkLogLevel(c)
+	}
+	o, err := h.option(r, c.Name)
+	onList := c.Op == kmsg.IncrementalAlterConfigOpAppend || c.Op == kmsg.IncrementalAlterConfigOpSubtract
+	if onList && (o == nil || o.Type != kmsg.ConfigTypeList) {
+		return nil, r.noList(c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var value string
+	switch c.Op {
+	case kmsg.IncrementalAlterConfigOpSet:
+		value = *c.Value
+	case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
+		before, ok := set[c.Name]
+		if !ok {
+			before = h.topics.Defaults().StaticValue(o)
+		}
+		value = changeList(before, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpAppend)
+	default:
+		return nil, invalidRequest("Unknown operations type %d", c.Op)
+	}
+	return &value, r.checkValue(o, c.Name, value)
+}
+
+func (r resource) noList(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	if r.kind == kmsg.ConfigResourceTypeBroker {
+		return refusal.New(conf.ErrInvalid, "Config value %s is not allowed for config key: %s", strings.ToLower(c.Op.String()), c.Name)
+	}
+	return refusal.New(conf.ErrInvalid, "Can't %v to key %s because its type is not LIST.", c.Op, c.Name)
+}
+
+// changeList adds the elements of one list to another, or takes them out.
+func changeList(before, elems string, add bool) string {
+	list, skip := conf.Elements(before), make(map[string]bool)
+	for _, e := range conf.Elements(elems) {
+		if add {
+			list = append(list, e)
+		} else {
+			skip[e] = true
+		}
+	}
+	list = slices.DeleteFunc(list, func(e string) bool {
+		skipped := skip[e]
+		skip[e] = true
+		return skipped
+	})
+	return strings.Join(list, ",")
+}

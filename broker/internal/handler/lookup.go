@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package handler
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/topics"
+)
+
+// lookup finds a topic by its id if byID is set, else by its name. Without one it returns an error code.
+func lookup(all *topics.Registry, byID bool, name string, id topics.ID) (*topics.Topic, int16) {
+	if byID {
+		if t := all.WithID(id); t != nil {
+			return t, 0
+		}
+		return nil, kerr.UnknownTopicID.Code
+	}
+	if t := all.Named(name); t != nil {
+		return t, 0
+	}
+	return nil, kerr.UnknownTopicOrPartition.Code
+}
+
+// lookupPartition finds a partition for a client that knows the leader epoch epoch, -1 for none. It returns an
+// error code if there is no such partition, if it has another epoch, or if this broker does not lead it.
+func (e *env) lookupPartition(name string, partition, epoch int32) (*topics.Partition, int16) {
+	t, code := lookup(e.topics, false, name, topics.ID{})
+	if code != 0 {
+		return nil, code
+	}
+	p := t.Partition(partition)
+	if p == nil {
+		return nil, kerr.UnknownTopicOrPartition.Code
+	}
+	if code = checkEpoch(p, epoch); code == 0 && !p.Leads() {
+		code = kerr.NotLeaderForPartition.Code
+	}
+	return p, code
+}
+
+// checkEpoch compares the leader epoch that a client knows, -1 for none, with that of the partition. It
+// returns an error code if they differ.
+func checkEpoch(p *topics.Partition, known int32) int16 {
+	switch {
+	case known == -1 || known == p.Epoch:
+		return 0
+	case known < p.Epoch:
+		return kerr.FencedLeaderEpoch.Code
+	default:
+		return kerr.UnknownLeaderEpoch.Code
+	}
+}
+
+// partitionExists reports whether there is a partition.
+func (e *env) partitionExists(topic string, partition int32) bool {
+	t := e.topics.Named(topic)
+	return t != nil && t.Partition(partition) != nil
+}
+
+func (e *env) topicName(id [16]byte) (string, bool) {
+	if t := e.topics.WithID(id); t != nil {
+		return t.Name, true
+	}
+	return "", false
+}

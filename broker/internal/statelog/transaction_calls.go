@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statelog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/broker/internal/machine"
+	"github.com/millrace/millrace/broker/internal/mesh"
+	"github.com/millrace/millrace/broker/internal/topics"
+	"github.com/millrace/millrace/broker/internal/txn"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// In a cluster the coordinator of a transaction and the leaders of its partitions call each other.
+const (
+	callWork    mesh.Method[txnWork, []int64]  = "transaction work"
+	callTickets mesh.Method[txnWork, []ticket] = "transaction tickets"
+	callAdd     mesh.Method[Addition, []int16] = "transaction add"
+)
+
+// leaderPatience is how long a coordinator tries to reach the leaders before it answers its client.
+const leaderPatience = 15 * time.Second
+
+var leaderBackoff = backoff.Exponential{First: loadPause, Max: 200 * time.Millisecond}
+
+// HandleCalls has the broker answer each call once it knows the metadata that the caller has known: a topic
+// that it does not know then was deleted.
+func (ts *Transactions) HandleCalls() {
+	l := ts.logs
+	mesh.Handle(l.Cluster.Mesh, callWork, func(ctx context.Context, w txnWork) ([]int64, error) {
+		if err := l.Cluster.AwaitOffset(ctx, w.Known); err != nil {
+			return nil, err
+		}
+		return l.work(ctx, w)
+	})
+	mesh.Handle(l.Cluster.Mesh, callTickets, func(ctx context.Context, w txnWork) ([]ticket, error) {
+		err := l.Cluster.AwaitOffset(ctx, w.Known)
+		return l.tickets(&w), err
+	})
+	mesh.Handle(l.Cluster.Mesh, callAdd, func(ctx context.Context, a Addition) ([]int16, error) {
+		if err := l.Cluster.AwaitOffset(ctx, a.Known); err != nil {
+			return nil, err
+		}
+		return ts.Add(ctx, a), nil
+	})
+}
+
+// call has another broker answer a request within a session.
+func call[Q, A any](ctx context.Context, l *txnLogs, node int32, method mesh.Method[Q, A], request Q) (none A, _ error) {
+	other, ok := l.Meta.Image().Broker(node)
+	if !ok {
+		return none, kerr.LeaderNotAvailable
+	}
+	return mesh.Call(ctx, l.Cluster.Mesh, other.Addr, method, request, l.CallTimeout)
+}
+
+// AddAtCoordinator is Add on whichever broker coordinates the transaction.
+func (ts *Transactions) AddAtCoordinator(ctx context.Context, a Addition) []int16 {
+	l := ts.logs
+	if l.Cluster == nil {
+		return ts.Add(ctx, a)
+	}
+	var codes []int16
+	if leader := CoordinatorOf(l.Topics, TransactionsTopic, string(a.ID)); leader == l.NodeID {
+		codes = ts.Add(ctx, a)
+	} else {
+		a.Known = l.Meta.Image().Offset
+		codes, _ = call(ctx, l, leader, callAdd, a)
+	}
+	if len(codes) != len(a.Partitions) || slices.Contains(codes, kerr.NotCoordinator.Code) {
+		return slices.Repeat([]int16{kerr.CoordinatorNotAvailable.Code}, len(a.Partitions))
+	}
+	return codes
+}
+
+// atLeaders has the leader of each place do w, and follows leaders that move.
+func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
+	if l.Cluster == nil {
+		return l.work(ctx, w)
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
+	defer cancel()
+	ends, errs := make([]int64, len(w.Places)), slices.Repeat([]error{topics.ErrNotLeader}, len(w.Places))
+	for try := 1; ; try++ {
+		byLeader := make(map[int32][]int) // indexes of the places that are not done
+		for i, p := range w.Places {
+			if part := l.find(p.Partition); errs[i] != nil && part != nil {
+				byLeader[part.Leader] = append(byLeader[part.Leader], i)
+			} else if errs[i] != nil {
+				ends[i], errs[i] = -1, nil
+			}
+		}
+		var wg sync.WaitGroup
+		for leader, indexes := range byLeader {
+			wg.Go(func() { l.atLeader(ctx, leader, w, indexes, ends, errs) })
+		}
+		wg.Wait()
+		if err := cmp.Or(errs...); err == nil || !machine.Pause(ctx, leaderBackoff.Delay(try)) {
+			return ends, err
+		}
+	}
+}
+
+// atLeader has one broker do w for some of its places, and sets their ends and errors.
+func (l *txnLogs) atLeader(ctx context.Context, leader int32, w txnWork, indexes []int, ends []int64, errs []error) {
+	some := txnWork{Marker: w.Marker, Known: l.Meta.Image().Offset}
+	for _, i := range indexes {
+		some.Places = append(some.Places, w.Places[i])
+	}
+	got, err := l.workAt(ctx, leader, some)
+	for j, i := range indexes {
+		if errs[i] = err; err == nil {
+			ends[i] = got[j]
+		}
+	}
+}
+
+// workAt has a broker do w. A call that was given up may still arrive after its repetition has succeeded, so a marker
+// that is not bound to one transaction by an offset goes with tickets.
+func (l *txnLogs) workAt(ctx context.Context, node int32, w txnWork) (_ []int64, err error) {
+	if node == l.NodeID {
+		return l.work(ctx, w)
+	}
+	if w.Marker != nil && slices.ContainsFunc(w.Places, func(p txn.Place) bool { return p.Before == 0 }) {
+		if w.Tickets, err = call(ctx, l, node, callTickets, w); err != nil {
+			return nil, err
+		}
+	}
+	return call(ctx, l, node, callWork, w)
+}
+
+// A ticket is good until the partition gets another marker of the producer, or another leader epoch.
+type ticket struct {
+	LeaderEpoch int32
+	Ticket      uint32
+}
+
+func (l *txnLogs) tickets(w *txnWork) []ticket {
+	all := make([]ticket, len(w.Places))
+	for i, p := range w.Places {
+		if all[i].LeaderEpoch = -1; w.Marker == nil {
+			continue
+		}
+		if part := l.find(p.Partition); part != nil && part.Leads() {
+			all[i] = ticket{part.Epoch, part.Log.Ticket(w.Marker.ProducerID)}
+		}
+	}
+	return all
+}
