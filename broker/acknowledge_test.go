@@ -32,7 +32,7 @@ func TestNothingIsShownBeforeItsFlush(t *testing.T) {
 			}
 			return nil
 		})
-		b := open(t, broker.Config{FS: fsys, Dir: "/d", Flush: broker.FlushPolicy{Mode: broker.FlushBatch}})
+		b := open(t, broker.Config{Dir: "/d", Flush: broker.FlushPolicy{Mode: broker.FlushBatch}}.On(fsys))
 		producer, reader := dial(t, b), dial(t, b)
 		mustCreate(producer, "t", 1)
 		mustProduce(producer, "t", "a")
@@ -65,7 +65,7 @@ func TestOffsetsOfLostRecordsHaveANewEpoch(t *testing.T) {
 	cut := 0
 	for _, seed := range testkit.Seeds(t, 12) {
 		mem := vfs.NewCrashMem()
-		cfg := broker.Config{FS: mem, Dir: "/d", OffsetsPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}
+		cfg := broker.Config{Dir: "/d", OffsetsPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}.On(mem)
 		b, err := broker.Open(context.Background(), cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -76,7 +76,7 @@ func TestOffsetsOfLostRecordsHaveANewEpoch(t *testing.T) {
 			mustProduce(c, "t", v)
 		}
 		seen := epochsOf(t, fetch(c, "t", 0).RecordBatches)
-		cfg.FS = mem.Crash(rand.New(rand.NewPCG(seed, 0)))
+		cfg = cfg.On(mem.Crash(rand.New(rand.NewPCG(seed, 0))))
 		if err := b.Close(); err != nil {
 			t.Fatal(err)
 		}

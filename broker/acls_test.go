@@ -154,7 +154,7 @@ func TestOneRefusedTopicLeavesTheOthersOfARequestAlone(t *testing.T) {
 
 func TestARegularExpressionFollowsTheRightsOfItsMemberOverARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := broker.Config{ACLs: true, FS: vfs.NewMem()}
+		cfg := broker.Config{ACLs: true}.On(vfs.NewMem())
 		b := open(t, cfg)
 		join := func(c *client, member, expr string) {
 			synctest.Wait()

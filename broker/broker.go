@@ -111,7 +111,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if b.cfg.Cluster.enabled() {
 		err = b.join(ctx)
 	} else {
-		b.meta, err = meta.Open(b.cfg.FS, b.cfg.Dir, b.cfg.now(), b.log)
+		b.meta, err = meta.Open(b.cfg.fs, b.cfg.Dir, b.cfg.now(), b.log)
 	}
 	if err != nil {
 		return err
@@ -168,10 +168,10 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 
 // takeDir makes and locks the data directory, and checks that it is one of this broker.
 func (b *Broker) takeDir() (err error) {
-	if err := makeDurable(b.cfg.FS, b.cfg.Dir); err != nil {
+	if err := makeDurable(b.cfg.fs, b.cfg.Dir); err != nil {
 		return fmt.Errorf("make data directory: %w", err)
 	}
-	b.lock, err = b.cfg.FS.Lock(filepath.Join(b.cfg.Dir, "lock"))
+	b.lock, err = b.cfg.fs.Lock(filepath.Join(b.cfg.Dir, "lock"))
 	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("%s: %w", b.cfg.Dir, ErrLocked)
 	}
@@ -181,7 +181,7 @@ func (b *Broker) takeDir() (err error) {
 	if err := checkNotKafkas(&b.cfg); err != nil {
 		return err
 	}
-	return topics.CheckDir(b.cfg.FS, b.cfg.Dir, b.cfg.Cluster.enabled())
+	return topics.CheckDir(b.cfg.fs, b.cfg.Dir, b.cfg.Cluster.enabled())
 }
 
 func (b *Broker) newStateLogs() *statelog.Store {
@@ -202,7 +202,7 @@ func (b *Broker) newHandler() *handler.Handler {
 		Logger: b.log, Auth: b.auth, Topics: b.topics, Meta: b.meta, ProducerIDs: b.ids, Groups: b.groups, Shares: b.shares,
 		Transactions: b.txns, Mirror: b.mirror, Telemetry: b.telemetry, LocalListener: b.localListener(),
 		Settings: handler.Settings{
-			NodeID: c.NodeID, Rack: c.Cluster.Rack, FS: c.FS, Dir: c.Dir, AutoCreateTopics: c.AutoCreateTopics,
+			NodeID: c.NodeID, Rack: c.Cluster.Rack, FS: c.fs, Dir: c.Dir, AutoCreateTopics: c.AutoCreateTopics,
 			NumPartitions: c.NumPartitions, FetchMaxBytes: c.FetchMaxBytes, FetchSessions: c.FetchSessions,
 		},
 		Hooks: handler.Hooks{
@@ -226,7 +226,7 @@ func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *
 func (b *Broker) topicsConfig() topics.Config {
 	c := &b.cfg
 	return topics.Config{
-		FS: c.FS, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
+		FS: c.fs, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
 		Node: c.NodeID, Cluster: b.cluster != nil, DefaultReplicas: c.Cluster.Replicas, ReplicaLag: c.Cluster.ReplicaLag,
 		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(), SyncUnreplicated: c.Flush.Mode == FlushAuto,
 		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
@@ -291,7 +291,7 @@ func (b *Broker) Close() error {
 // checkNotKafkas refuses a folder with data of Apache Kafka, which a server.properties may
 // name: neither broker could make sense of it afterwards.
 func checkNotKafkas(cfg *Config) error {
-	_, err := cfg.FS.Stat(filepath.Join(cfg.Dir, "meta.properties"))
+	_, err := cfg.fs.Stat(filepath.Join(cfg.Dir, "meta.properties"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -87,7 +87,7 @@ func latest(c *client, topic string, end int64) (map[string]int, int) {
 // compacted them.
 func TestCompactedTopic(t *testing.T) {
 	heard := newHearing("compacted")
-	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/data", CleanerBackoff: 10 * time.Millisecond, Logger: slog.New(heard)}
+	cfg := broker.Config{Dir: "/data", CleanerBackoff: 10 * time.Millisecond, Logger: slog.New(heard)}.On(vfs.NewMem())
 	b := open(t, cfg)
 	c := dial(t, b)
 	mustCreate(c, "state", 1, "cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0.1", "file.delete.delay.ms", "0")

@@ -22,7 +22,7 @@ func announcesTelemetry(c *client) bool {
 }
 
 func TestClientsHearOfMetricsOnlyWhileASubscriptionExists(t *testing.T) {
-	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/data"}
+	cfg := broker.Config{Dir: "/data"}.On(vfs.NewMem())
 	b := open(t, cfg)
 	set(dial(t, b), kmsg.ConfigResourceTypeClientMetrics, "all", "metrics", "*")
 	b.Close()

@@ -26,8 +26,8 @@ import (
 // newKgo is a client of b over TCP, or if the broker has none in the process.
 func newKgo(t testing.TB, b *broker.Broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	all := []kgo.Opt{kgo.SeedBrokers(b.Bootstrap()...)}
-	if b.ListenAddr() == "millrace.invalid:9092" {
+	all := []kgo.Opt{kgo.SeedBrokers(b.Addr())}
+	if b.Addr() == "millrace.invalid:9092" {
 		all = append(all, kgo.Dialer(b.Dial))
 	}
 	cl, err := kgo.NewClient(append(all, opts...)...)
@@ -132,7 +132,7 @@ func TestFranzGo(t *testing.T) {
 func TestGroupsSurviveARestart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Limit(time.Minute))
 	defer cancel()
-	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/d"}
+	cfg := broker.Config{Dir: "/d"}.On(vfs.NewMem())
 	b := open(t, cfg)
 	mustCreate(dial(t, b), "t", 2)
 	admin := kadm.NewClient(newKgo(t, b))

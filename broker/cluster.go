@@ -40,8 +40,8 @@ func (b *Broker) join(ctx context.Context) error {
 	}
 	static := &conf.Defaults{Static: b.cfg.static()}
 	m, err := cluster.Join(ctx, cluster.Config{
-		FS: b.cfg.FS, Dir: b.cfg.Dir, Secret: c.Secret, Dial: c.Dial, Isolated: b.server.ResetAll, Now: b.cfg.now(),
-		ClosedLogs: func() (int, int64) { return topics.ClosedLogs(b.cfg.FS, b.cfg.Dir) },
+		FS: b.cfg.fs, Dir: b.cfg.Dir, Secret: c.Secret, Dial: c.Dial, Isolated: b.server.ResetAll, Now: b.cfg.now(),
+		ClosedLogs: func() (int, int64) { return topics.ClosedLogs(b.cfg.fs, b.cfg.Dir) },
 		Encrypt:    slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.TLS != nil }),
 		Quorum: quorum.Config{
 			Addr: c.Addr, Seeds: c.Peers, Node: b.cfg.NodeID, Place: int32(slices.Index(c.Peers, c.Addr) + 1), Rack: c.Rack, Logger: b.log,

@@ -17,29 +17,40 @@ import (
 	"github.com/millrace/millrace/broker/internal/mesh"
 )
 
-// Cluster makes a broker one of several. The zero value is a single broker. docs/guide/cluster.md has the steps.
+// Cluster makes a broker a member of a cluster. The zero value is a single broker. See docs/guide/cluster.md.
 type Cluster struct {
-	// Peers are the addresses at which brokers reach each other, "host" for port 9093 or "host:port", this broker's
-	// among them. The brokers of a new cluster must all have the same list. One that joins later needs only itself
-	// and, before it, one that is running.
+	// Peers are the inter-broker addresses, including this broker's, each as "host:port" or as "host" for port 9093.
+	// All brokers of a new cluster must have the same list. A broker that joins later lists only a running broker and
+	// then itself. Default: none, which means a single broker.
 	Peers []string
-	// Addr is this broker's entry of Peers: the only one that is an address of this machine, or of several the one
-	// whose place in the list is [Config.NodeID].
-	Addr   string
-	Listen string // Addr: what the listener for other brokers binds to
-	// Secret is required, the same on all brokers, and at least 16 bytes long. Whoever has it may do everything.
+	// Addr is this broker's entry in Peers. Default: the only entry that is an address of this machine; if there are
+	// several, the one whose position in the list, counted from 1, is [Config.NodeID].
+	Addr string
+	// Listen is the address that the inter-broker listener binds to. Default: Addr.
+	Listen string
+	// Secret authenticates the brokers to each other. It must be the same on all brokers and at least 16 bytes long.
+	// Anyone who knows it has all permissions. Required.
 	Secret string
 
-	Rack     string // none: broker.rack. The replicas of a partition are in different racks
-	Replicas int    // 3 (Kafka: 1): default.replication.factor, or as many as there are brokers. Internal topics get at least 3
+	// Rack names the broker's rack (broker.rack). The replicas of a partition are placed in different racks.
+	// Default: none.
+	Rack string
+	// Replicas is the replication factor of a topic that is created without one (default.replication.factor), capped at
+	// the number of brokers. Internal topics use at least 3, with the same cap. Default: 3 (Kafka: 1).
+	Replicas int
 
-	SessionTimeout time.Duration // 3s (Kafka: 9s): broker.session.timeout.ms, the silence after which others take over
-	ReplicaLag     time.Duration // 10s (Kafka: 30s): replica.lag.time.max.ms, after which a follower is out of sync
-	// PreferredLeaderInterval is the time after which partitions go back to their preferred leaders:
-	// 30s (Kafka: 5min, leader.imbalance.check.interval.seconds). Below 0: never (auto.leader.rebalance.enable).
+	// SessionTimeout is the time without a heartbeat after which other brokers take over a broker's partitions
+	// (broker.session.timeout.ms). The minimum is 300ms. Default: 3s (Kafka: 9s).
+	SessionTimeout time.Duration
+	// ReplicaLag is how long a follower may lag before it is removed from the in-sync replicas
+	// (replica.lag.time.max.ms). The minimum is 1s. Default: 10s (Kafka: 30s).
+	ReplicaLag time.Duration
+	// PreferredLeaderInterval is the time after which partitions move back to their preferred leaders
+	// (leader.imbalance.check.interval.seconds). A negative value disables this (auto.leader.rebalance.enable=false).
+	// Default: 30s (Kafka: 5min).
 	PreferredLeaderInterval time.Duration
 
-	// Dial connects to other brokers: that of a net.Dialer.
+	// Dial connects to other brokers. Default: the DialContext method of a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 

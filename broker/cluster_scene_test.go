@@ -121,9 +121,9 @@ func (s *site) config(id int32) broker.Config {
 		s.disks[id] = vfs.NewCrashMem()
 	}
 	cfg := broker.Config{
-		FS: s.disks[id], Dir: "/data", Listen: hostOf(id) + ":9092", ListenFunc: s.listen, Logger: quiet, OffsetsPartitions: 2, TransactionPartitions: 2,
+		Dir: "/data", Listen: hostOf(id) + ":9092", ListenFunc: s.listen, Logger: quiet, OffsetsPartitions: 2, TransactionPartitions: 2,
 		Cluster: broker.Cluster{Peers: s.peers, Addr: hostOf(id), Secret: clusterSecret, Dial: s.dialFrom(hostOf(id)), PreferredLeaderInterval: -1},
-	}
+	}.On(s.disks[id])
 	s.tune(id, &cfg)
 	return cfg
 }

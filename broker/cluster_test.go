@@ -268,12 +268,12 @@ func siteWithFailingFsync(t *testing.T, mode broker.FlushMode) (s *site, fails *
 	s, fails = newSite(t, 3), new(atomic.Bool)
 	s.tune = func(id int32, cfg *broker.Config) {
 		cfg.Flush.Mode = mode
-		cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+		*cfg = cfg.On(vfs.Faults(cfg.Disk(), func(op vfs.Op) error {
 			if id == 1 && op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") && fails.Swap(false) {
 				return syscall.EIO
 			}
 			return nil
-		})
+		}))
 	}
 	s.start(all3...)
 	s.create("t", nil, all3)

@@ -60,118 +60,184 @@ func (p MigrationPolicy) String() string {
 	return "unknown"
 }
 
-// FlushPolicy is a mode and the interval of FlushInterval.
+// A FlushPolicy says when the broker calls fsync on its logs.
 type FlushPolicy struct {
-	Mode     FlushMode
-	Interval time.Duration // 1s
+	// Mode selects what an acknowledgement guarantees about the disk. Default: FlushAuto (Kafka behaves like FlushOS).
+	Mode FlushMode
+	// Interval is the longest time that an acknowledged batch stays without an fsync in the mode FlushInterval.
+	// Default: 1s.
+	Interval time.Duration
 }
 
-// Config is what a broker needs to know. The zero value of a field means the
-// default in its comment, which is Kafka's own unless it says otherwise.
+// Config configures a broker. A field with the zero value takes its default, which is the same as Kafka's unless the
+// comment gives Kafka's too. A name in parentheses is Kafka's setting, which [Config.Set] accepts.
 type Config struct {
-	// Dir is the data directory. Empty: the broker lives in memory and forgets
-	// all when it is closed.
+	// Dir is the data directory (log.dirs). Default: none; the broker keeps all data in memory and loses it at Close.
 	Dir string
-	// FS is the disk: the real one, or if Dir is empty one in memory.
-	FS vfs.FS
 
-	// Listen is the TCP address to listen on, "host:port", port 0 for any, without
-	// encryption or authentication. Without it and without Listeners clients come through Broker.Dial.
+	// Listen is the TCP address of a listener without encryption or authentication, as "host:port". Port 0 selects a
+	// free port. Without Listen and Listeners, clients can connect only through [Broker.Dial]. Default: none.
 	Listen string
-	// ListenFunc makes the socket of each listener: net.Listen, without the pacing of TCP on a loopback address.
+	// ListenFunc creates the socket of each listener. Default: net.Listen.
 	ListenFunc func(network, address string) (net.Listener, error)
-	// Advertise is the "host:port" that clients of Listen are told to connect to: the
-	// address listened on, with 127.0.0.1 for an unspecified host.
+	// Advertise is the "host:port" that the broker tells the clients of Listen to connect to (advertised.listeners).
+	// Default: the address listened on; an unspecified host becomes 127.0.0.1, or in a cluster the host of
+	// Cluster.Addr.
 	Advertise string
-	NodeID    int32 // 1: node.id. In a cluster: the id that Dir has had, or else the place in Cluster.Peers if that is free
+	// NodeID is the id of the broker (node.id). Default: 1; in a cluster, the id stored in Dir, or else the broker's
+	// position in Cluster.Peers if that id is free.
+	NodeID int32
 
-	// Cluster makes the broker one of several.
+	// Cluster makes the broker a member of a cluster. Default: a single broker.
 	Cluster Cluster
 
-	// Mirror makes the broker keep copies of another cluster's topics, with equal offsets.
+	// Mirror makes the broker keep copies of another cluster's topics, with equal offsets. Default: nothing is copied.
 	Mirror Mirror
 
-	// Listeners are further addresses, each with its own TLS and SASL.
+	// Listeners are additional listeners, each with its own TLS and SASL settings (listeners). Default: none.
 	Listeners []Listener
-	// FirstUsers are passwords, by the names of users. If the data directory has no user, these are stored.
-	FirstUsers       map[string]string
-	FailedLoginDelay time.Duration // 100ms: connection.failed.authentication.delay.ms; below 0: none
+	// FirstUsers maps user names to passwords. The broker creates these users only if the data directory has no user
+	// yet. Default: none.
+	FirstUsers map[string]string
+	// FailedLoginDelay delays the response to a failed login (connection.failed.authentication.delay.ms). A negative
+	// value disables the delay. Default: 100ms.
+	FailedLoginDelay time.Duration
 
-	AutoCreateTopics bool  // false (Kafka: true): auto.create.topics.enable
-	NumPartitions    int32 // 1: num.partitions, of topics created without a number
-	MaxPartitions    int   // 20000: of all topics together; Kafka has no such limit
+	// AutoCreateTopics creates a missing topic when a client asks for its metadata and allows the creation
+	// (auto.create.topics.enable). Default: false (Kafka: true).
+	AutoCreateTopics bool
+	// NumPartitions is the partition count of a topic that is created without one (num.partitions). Default: 1.
+	NumPartitions int32
+	// MaxPartitions limits the partitions of all topics together. Default: 20000 (Kafka: no limit).
+	MaxPartitions int
 
-	Flush           FlushPolicy   // FlushAuto (Kafka: FlushOS)
-	SegmentBytes    int64         // 1 GiB: log.segment.bytes
-	SegmentAge      time.Duration // 7 days: log.roll.ms
-	MessageMaxBytes int           // 1048588: message.max.bytes, a batch
-	FetchMaxBytes   int           // 55 MiB: fetch.max.bytes, an answer
+	// Flush says when the broker calls fsync, and so which failures an acknowledged record survives. Default: FlushAuto
+	// (Kafka behaves like FlushOS).
+	Flush FlushPolicy
+	// SegmentBytes is the size at which a log starts a new segment file (log.segment.bytes). Default: 1 GiB.
+	SegmentBytes int64
+	// SegmentAge is the age at which a log starts a new segment file (log.roll.ms). Default: 7 days.
+	SegmentAge time.Duration
+	// MessageMaxBytes limits the size of a record batch (message.max.bytes). Default: 1048588.
+	MessageMaxBytes int
+	// FetchMaxBytes limits the size of the records in a fetch response (fetch.max.bytes). Default: 55 MiB.
+	FetchMaxBytes int
+	// MaxOpenSegments limits the open segment files of all topics together. Files with writes that are not synced yet
+	// stay open beyond the limit. Default: 4096 (Kafka: no limit).
+	MaxOpenSegments int
+	// FetchSessions limits the number of incremental fetch sessions (max.incremental.fetch.session.cache.slots).
+	// Default: 1000.
+	FetchSessions int
+	// ProducerExpiry is the idle time after which the broker forgets an idempotent producer
+	// (producer.id.expiration.ms). A batch that the producer resends after that is written again. Default: 24h.
+	ProducerExpiry time.Duration
 
-	MaxOpenSegments int // 4096 (Kafka: no limit): segment files open at a time, of all topics, beside those not synced
-	FetchSessions   int // 1000: max.incremental.fetch.session.cache.slots
+	// RequestMaxBytes limits the size of one request (socket.request.max.bytes). Default: 100 MiB.
+	RequestMaxBytes int
+	// RequestMemory limits the bytes of all requests that are being read or handled (queued.max.request.bytes). A
+	// quarter of it is reserved for the first 64 KiB of each request. Default: 256 MiB (Kafka: no limit).
+	RequestMemory int64
+	// RequestTimeout limits the time that a whole request may take to arrive, and the time that sending a response may
+	// make no progress. Default: 30s (Kafka: no limit).
+	RequestTimeout time.Duration
+	// IdleTimeout is the idle time after which the broker closes a connection (connections.max.idle.ms).
+	// Default: 10min.
+	IdleTimeout time.Duration
+	// MaxConnections limits the number of open connections (max.connections). Default: 10000 (Kafka: no limit).
+	MaxConnections int
 
-	// ProducerExpiry is the silence after which an idempotent producer is forgotten:
-	// what it sends once more is then written again.
-	ProducerExpiry time.Duration // 24h: producer.id.expiration.ms
-
-	RequestMaxBytes   int           // 100 MiB: socket.request.max.bytes, a frame
-	RequestMemory     int64         // 256 MiB: queued.max.request.bytes, of all requests being read or handled; a quarter is for the first 64 KiB of each
-	RequestTimeout    time.Duration // 30s (Kafka: none): for a whole frame to arrive, and for progress in sending an answer
-	IdleTimeout       time.Duration // 10min: connections.max.idle.ms
-	MaxConnections    int           // 10000 (Kafka: no limit): max.connections
-	OffsetsPartitions int32         // 8 (Kafka: 50): offsets.topic.num.partitions, when the data directory is made
-
-	// GroupInitialRebalanceDelay is how long the first rebalance of an empty
-	// group waits for more members: none (Kafka: 3s, group.initial.rebalance.delay.ms).
+	// OffsetsPartitions is the partition count of __consumer_offsets (offsets.topic.num.partitions). It applies only
+	// when that topic is created, at the first start. Default: 8 (Kafka: 50).
+	OffsetsPartitions int32
+	// GroupInitialRebalanceDelay is how long the first rebalance of an empty classic group waits for more members
+	// (group.initial.rebalance.delay.ms). Default: 0 (Kafka: 3s).
 	GroupInitialRebalanceDelay time.Duration
-	GroupMinSessionTimeout     time.Duration // 6s: group.min.session.timeout.ms
-	GroupMaxSessionTimeout     time.Duration // 30min: group.max.session.timeout.ms
-	GroupMaxSize               int           // no limit: group.max.size
-	OffsetsRetention           time.Duration // 7 days: offsets.retention.minutes
-	OffsetMetadataMaxBytes     int           // 4096: offset.metadata.max.bytes
+	// GroupMinSessionTimeout is the shortest session timeout that a member of a classic group may ask for
+	// (group.min.session.timeout.ms). Default: 6s.
+	GroupMinSessionTimeout time.Duration
+	// GroupMaxSessionTimeout is the longest session timeout that a member of a classic group may ask for
+	// (group.max.session.timeout.ms). Default: 30min.
+	GroupMaxSessionTimeout time.Duration
+	// GroupMaxSize limits the members of a classic group (group.max.size). Default: no limit.
+	GroupMaxSize int
+	// OffsetsRetention is how long committed offsets are kept after their group has stopped using them
+	// (offsets.retention.minutes). Default: 7 days.
+	OffsetsRetention time.Duration
+	// OffsetMetadataMaxBytes limits the metadata that is stored with a committed offset (offset.metadata.max.bytes).
+	// Default: 4096.
+	OffsetMetadataMaxBytes int
 
-	TransactionPartitions     int32         // 8 (Kafka: 50): transaction.state.log.num.partitions, when the data directory is made
-	TransactionMaxTimeout     time.Duration // 15min: transaction.max.timeout.ms
-	TransactionalIDExpiration time.Duration // 7 days: transactional.id.expiration.ms, after which an id that nobody uses is forgotten
+	// TransactionPartitions is the partition count of __transaction_state (transaction.state.log.num.partitions). It
+	// applies only when that topic is created. Default: 8 (Kafka: 50).
+	TransactionPartitions int32
+	// TransactionMaxTimeout is the longest transaction timeout that a producer may ask for
+	// (transaction.max.timeout.ms). Default: 15min.
+	TransactionMaxTimeout time.Duration
+	// TransactionalIDExpiration is the idle time after which the broker forgets a transactional id
+	// (transactional.id.expiration.ms). Default: 7 days.
+	TransactionalIDExpiration time.Duration
 
-	// Of consumer groups (KIP-848):
-	ConsumerSessionTimeout    time.Duration // 45s: group.consumer.session.timeout.ms
-	ConsumerHeartbeatInterval time.Duration // 5s: group.consumer.heartbeat.interval.ms
-	ConsumerGroupMaxSize      int           // no limit: group.consumer.max.size
-	// What a group's own consumer.session.timeout.ms and consumer.heartbeat.interval.ms
-	// may be. The defaults give way to the two fields above.
-	ConsumerMinSessionTimeout    time.Duration   // 45s: group.consumer.min.session.timeout.ms
-	ConsumerMaxSessionTimeout    time.Duration   // 60s: group.consumer.max.session.timeout.ms
-	ConsumerMinHeartbeatInterval time.Duration   // 5s: group.consumer.min.heartbeat.interval.ms
-	ConsumerMaxHeartbeatInterval time.Duration   // 15s: group.consumer.max.heartbeat.interval.ms
-	ConsumerMigration            MigrationPolicy // MigrateBothWays: group.consumer.migration.policy
+	// ConsumerSessionTimeout is the time without a heartbeat after which a member is removed from a KIP-848 consumer
+	// group (group.consumer.session.timeout.ms). Default: 45s.
+	ConsumerSessionTimeout time.Duration
+	// ConsumerHeartbeatInterval is the heartbeat interval of the members of a KIP-848 consumer group
+	// (group.consumer.heartbeat.interval.ms). Default: 5s.
+	ConsumerHeartbeatInterval time.Duration
+	// ConsumerGroupMaxSize limits the members of a KIP-848 consumer group (group.consumer.max.size). Default: no limit.
+	ConsumerGroupMaxSize int
+	// ConsumerMinSessionTimeout is the lower limit for a group's own consumer.session.timeout.ms
+	// (group.consumer.min.session.timeout.ms). Default: 45s, or ConsumerSessionTimeout if that is shorter.
+	ConsumerMinSessionTimeout time.Duration
+	// ConsumerMaxSessionTimeout is the upper limit for a group's own consumer.session.timeout.ms
+	// (group.consumer.max.session.timeout.ms). Default: 60s, or ConsumerSessionTimeout if that is longer.
+	ConsumerMaxSessionTimeout time.Duration
+	// ConsumerMinHeartbeatInterval is the lower limit for a group's own consumer.heartbeat.interval.ms
+	// (group.consumer.min.heartbeat.interval.ms). Default: 5s, or ConsumerHeartbeatInterval if that is shorter.
+	ConsumerMinHeartbeatInterval time.Duration
+	// ConsumerMaxHeartbeatInterval is the upper limit for a group's own consumer.heartbeat.interval.ms
+	// (group.consumer.max.heartbeat.interval.ms). Default: 15s, or ConsumerHeartbeatInterval if that is longer.
+	ConsumerMaxHeartbeatInterval time.Duration
+	// ConsumerMigration says in which directions a group with members may change between the classic and the KIP-848
+	// protocol (group.consumer.migration.policy). Default: MigrateBothWays.
+	ConsumerMigration MigrationPolicy
 
-	RetentionCheckInterval time.Duration // 5min: log.retention.check.interval.ms
-	CleanerBackoff         time.Duration // 15s: log.cleaner.backoff.ms, between two searches for something to compact
-	CleanerMapBytes        int64         // 128 MiB: log.cleaner.dedupe.buffer.size, of a compaction's table of keys
-	CleanerBytesPerSecond  int64         // no limit: log.cleaner.io.max.bytes.per.second, read and written by compactions
+	// RetentionCheckInterval is the time between two checks for segments to delete (log.retention.check.interval.ms).
+	// Default: 5min.
+	RetentionCheckInterval time.Duration
+	// CleanerBackoff is the time between two searches for a log to compact (log.cleaner.backoff.ms). Default: 15s.
+	CleanerBackoff time.Duration
+	// CleanerMapBytes limits the memory for the table of keys in a compaction (log.cleaner.dedupe.buffer.size).
+	// Default: 128 MiB.
+	CleanerMapBytes int64
+	// CleanerBytesPerSecond limits the rate at which compactions read and write (log.cleaner.io.max.bytes.per.second).
+	// Default: no limit.
+	CleanerBytesPerSecond int64
 
-	// ACLs refuses every operation that no ACL allows (authorizer.class.name). It is true if a listener
-	// authenticates or Authorizer is set. See docs/guide/acls.md.
-	ACLs                 bool
-	SuperUsers           []string   // none: super.users, principals such as "User:admin" that may do everything
-	AllowEveryoneIfNoACL bool       // false: allow.everyone.if.no.acl.found, for resources to which no ACL applies
-	Authorizer           Authorizer // nil: the ACLs decide
+	// ACLs makes the broker deny every operation that no ACL allows (authorizer.class.name). See docs/guide/acls.md.
+	// Default: true if a listener authenticates or Authorizer is set, otherwise false.
+	ACLs bool
+	// SuperUsers are principals, such as "User:admin", that may perform every operation (super.users). Default: none.
+	SuperUsers []string
+	// AllowEveryoneIfNoACL allows every operation on a resource to which no ACL applies
+	// (allow.everyone.if.no.acl.found). Default: false.
+	AllowEveryoneIfNoACL bool
+	// Authorizer makes the final decision about each operation. Default: the ACLs decide.
+	Authorizer Authorizer
 
-	// CheckRecord, if set, is called for each produced record, from many goroutines. An error or a panic
-	// refuses the record's batch with INVALID_RECORD. The producer gets the text of the error.
+	// CheckRecord is called for each produced record, from many goroutines. An error or a panic rejects the record's
+	// batch with INVALID_RECORD, and the producer receives the text of the error. Default: no check.
 	CheckRecord func(Record) error
 
-	Logger *slog.Logger // slog.Default()
-
-	// Metrics is where the broker registers its metrics until it is closed;
-	// nil: nowhere. Two brokers need one each, or one wrapped by
-	// prometheus.WrapRegistererWith.
+	// Logger receives the broker's log. Default: slog.Default().
+	Logger *slog.Logger
+	// Metrics is where the broker registers its metrics until Close. Two brokers need a registry each, or one that is
+	// wrapped by prometheus.WrapRegistererWith. Default: the metrics are not registered.
 	Metrics prometheus.Registerer
 
-	topicDefaults map[string]string  // of Set, by their names on the broker; never changed
-	security      securityProperties // of Set
-	now           func() time.Time   // time.Now, of a start
+	topicDefaults map[string]string  // configs from Set that have no field, by broker config name; copied on write
+	security      securityProperties // listener, TLS and SASL configs from Set
+	fs            vfs.FS             // the real disk, one in memory, or in tests the one given to [vfs.NewContext]
+	now           func() time.Time   // returns the start time; tests replace it
 }
 
 // memoryDir is where the files of a broker without a directory lie on its disk
@@ -180,7 +246,7 @@ const memoryDir = "/millrace"
 
 // where returns the data directory for the log.
 func (c *Config) where() string {
-	if _, ok := c.FS.(*vfs.Mem); ok {
+	if _, ok := c.fs.(*vfs.Mem); ok {
 		return "none: all is in memory, and ends with the broker"
 	}
 	return c.Dir
@@ -226,10 +292,13 @@ func (c Config) withDefaults(ctx context.Context) (Config, error) {
 	setDefault(&c.ConsumerMaxSessionTimeout, max(60*time.Second, c.ConsumerSessionTimeout))
 	setDefault(&c.ConsumerMinHeartbeatInterval, min(5*time.Second, c.ConsumerHeartbeatInterval))
 	setDefault(&c.ConsumerMaxHeartbeatInterval, max(15*time.Second, c.ConsumerHeartbeatInterval))
-	if c.FS == nil {
-		c.FS = vfs.OS{}
+	if c.fs == nil {
+		c.fs = vfs.FromContext(ctx)
+	}
+	if c.fs == nil {
+		c.fs = vfs.OS{}
 		if c.Dir == "" {
-			c.FS = vfs.NewMem()
+			c.fs = vfs.NewMem()
 			setDefault(&c.Flush.Mode, FlushOS) // there is nothing to sync
 		}
 	}

@@ -174,7 +174,7 @@ func TestAlterConfigsRefuses(t *testing.T) {
 }
 
 func TestAlterConfigs(t *testing.T) {
-	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/d", MessageMaxBytes: 700_000}
+	cfg := broker.Config{Dir: "/d", MessageMaxBytes: 700_000}.On(vfs.NewMem())
 	b := open(t, cfg)
 	c := dial(t, b)
 	mustCreate(c, "t", 2, "segment.ms", "1000")
@@ -332,7 +332,7 @@ func TestListConfigResources(t *testing.T) {
 
 // What is set changes how a partition that is open already works.
 func TestConfigsTakeEffectAtOnce(t *testing.T) {
-	b := open(t, broker.Config{FS: vfs.NewMem(), Dir: "/d"})
+	b := open(t, broker.Config{Dir: "/d"}.On(vfs.NewMem()))
 	c := dial(t, b)
 	mustCreate(c, "t", 1)
 	stored := func(offset int64) recordbatch.Header {

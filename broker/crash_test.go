@@ -104,7 +104,7 @@ func crashScript(t *testing.T, at int) (killed *vfs.CrashMem, acked known, done 
 }
 
 func crashConfig(fsys vfs.FS) broker.Config {
-	return broker.Config{FS: fsys, Dir: "/d", OffsetsPartitions: 1, Flush: broker.FlushPolicy{Mode: broker.FlushBatch}, Logger: quiet}
+	return broker.Config{Dir: "/d", OffsetsPartitions: 1, Flush: broker.FlushPolicy{Mode: broker.FlushBatch}, Logger: quiet}.On(fsys)
 }
 
 func cloneSet(m map[string]bool) map[string]bool {

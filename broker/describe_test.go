@@ -212,13 +212,13 @@ func TestDescribeTopicPartitionsHasNoNulls(t *testing.T) {
 // What was acknowledged of configs survives a power cut at once.
 func TestConfigsAreDurable(t *testing.T) {
 	disk := vfs.NewCrashMem()
-	b := open(t, broker.Config{FS: disk, Dir: "/d"})
+	b := open(t, broker.Config{Dir: "/d"}.On(disk))
 	c := dial(t, b)
 	mustCreate(c, "t", 1)
 	set(c, ofTopic, "t", "retention.ms", "4711")
 	set(c, ofBroker, "1", "log.retention.bytes", "815")
 	for _, seed := range testkit.Seeds(t, 10) {
-		after := open(t, broker.Config{FS: disk.Crash(rand.New(rand.NewPCG(seed, 1))), Dir: "/d"})
+		after := open(t, broker.Config{Dir: "/d"}.On(disk.Crash(rand.New(rand.NewPCG(seed, 1)))))
 		c := dial(t, after)
 		got := described(c, ofTopic, "t", "retention.ms", "retention.bytes")
 		if len(got) != 2 || !strings.HasPrefix(got[0], "retention.bytes=815 ") || !strings.HasPrefix(got[1], "retention.ms=4711 ") {
@@ -230,7 +230,7 @@ func TestConfigsAreDurable(t *testing.T) {
 // flush.messages makes an fsync part of every so many acknowledgements.
 func TestFlushMessages(t *testing.T) {
 	disk := vfs.NewCrashMem()
-	b := open(t, broker.Config{FS: disk, Dir: "/d", Flush: broker.FlushPolicy{Mode: broker.FlushOS}})
+	b := open(t, broker.Config{Dir: "/d", Flush: broker.FlushPolicy{Mode: broker.FlushOS}}.On(disk))
 	c := dial(t, b)
 	mustCreate(c, "t", 1, "flush.messages", "3")
 	dropAll := func() *vfs.CrashMem {
@@ -242,14 +242,14 @@ func TestFlushMessages(t *testing.T) {
 	}
 	for i, want := range []int64{0, 0, 3, 3, 3, 6} {
 		mustProduce(c, "t", "x")
-		after := open(t, broker.Config{FS: dropAll(), Dir: "/d"})
+		after := open(t, broker.Config{Dir: "/d"}.On(dropAll()))
 		if end := after.LogEndOffset("t", 0); end != want {
 			t.Errorf("after %d records a power cut leaves %d, want %d", i+1, end, want)
 		}
 	}
 	set(c, ofTopic, "t", "flush.messages", "1")
 	mustProduce(c, "t", "x")
-	if end := open(t, broker.Config{FS: dropAll(), Dir: "/d"}).LogEndOffset("t", 0); end != 7 {
+	if end := open(t, broker.Config{Dir: "/d"}.On(dropAll())).LogEndOffset("t", 0); end != 7 {
 		t.Errorf("with an fsync each, a power cut leaves %d of 7", end)
 	}
 }

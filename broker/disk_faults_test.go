@@ -128,9 +128,9 @@ type ackedRecord struct {
 func (d *failingDisk) open(fsys vfs.FS) {
 	d.t.Helper()
 	b, err := broker.Open(context.Background(), broker.Config{
-		FS: fsys, Dir: "/d", OffsetsPartitions: 1, Flush: broker.FlushPolicy{Mode: broker.FlushBatch}, Logger: quiet,
+		Dir: "/d", OffsetsPartitions: 1, Flush: broker.FlushPolicy{Mode: broker.FlushBatch}, Logger: quiet,
 		SegmentBytes: 2000, CleanerBackoff: time.Second, RetentionCheckInterval: time.Second,
-	})
+	}.On(fsys))
 	if err != nil {
 		d.t.Fatalf("open: %v", err)
 	}

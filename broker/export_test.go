@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/broker/internal/isr"
+	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
 // What the tests of the package's outside see of its inside.
@@ -64,6 +65,15 @@ func (b *Broker) Connections() int { return b.server.Connections() }
 
 // StartAt has brokers start at a time. At the zero time leader epochs count the starts.
 func (c *Config) StartAt(now time.Time) { c.now = func() time.Time { return now } }
+
+// On returns c with a simulated disk in place of the real one.
+func (c Config) On(disk vfs.FS) Config {
+	c.fs = disk
+	return c
+}
+
+// Disk returns the disk given to On.
+func (c *Config) Disk() vfs.FS { return c.fs }
 
 // HandleFrame gives the dispatcher a frame, as from a client on the other end
 // of nc.

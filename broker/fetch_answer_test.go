@@ -149,10 +149,10 @@ func storedAs(b []byte, offset int64) []byte {
 // connect is dial over TCP, if the broker has it.
 func connect(t testing.TB, b *broker.Broker) *client {
 	t.Helper()
-	if b.ListenAddr() == "millrace.invalid:9092" {
+	if b.Addr() == "millrace.invalid:9092" {
 		return dial(t, b)
 	}
-	nc, err := net.Dial("tcp", b.ListenAddr())
+	nc, err := net.Dial("tcp", b.Endpoints()[0].Addr)
 	if err != nil {
 		t.Fatal(err)
 	}

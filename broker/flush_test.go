@@ -20,7 +20,7 @@ import (
 
 func TestByDefaultASingleBrokerKeepsWhatItAcknowledgedThroughAPowerCut(t *testing.T) {
 	config := func(disk vfs.FS) broker.Config {
-		return broker.Config{FS: disk, Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet}
+		return broker.Config{Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet}.On(disk)
 	}
 	disk := vfs.NewCrashMem()
 	c := dial(t, open(t, config(disk)))
@@ -58,12 +58,12 @@ func TestAClusterSyncsAPartitionAsLongAsItHasOneReplica(t *testing.T) {
 			var synced atomic.Bool
 			s.tune = func(_ int32, cfg *broker.Config) {
 				cfg.Flush.Mode = mode
-				cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+				*cfg = cfg.On(vfs.Faults(cfg.Disk(), func(op vfs.Op) error {
 					if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") {
 						synced.Store(true)
 					}
 					return nil
-				})
+				}))
 			}
 			s.start(all3...)
 			s.create("t", nil, []int32{1})

@@ -94,10 +94,10 @@ func configuredGroups(c *client) []string {
 
 func TestGroupConfigsAreDurable(t *testing.T) {
 	disk := vfs.NewCrashMem()
-	c := dial(t, open(t, broker.Config{FS: disk, Dir: "/d"}))
+	c := dial(t, open(t, broker.Config{Dir: "/d"}.On(disk)))
 	set(c, ofGroup, "g", sessionKey, "51000")
 	for _, seed := range testkit.Seeds(t, 10) {
-		after := dial(t, open(t, broker.Config{FS: disk.Crash(rand.New(rand.NewPCG(seed, 1))), Dir: "/d"}))
+		after := dial(t, open(t, broker.Config{Dir: "/d"}.On(disk.Crash(rand.New(rand.NewPCG(seed, 1))))))
 		if got := described(after, ofGroup, "g", sessionKey); len(got) != 1 || got[0][:len(sessionKey)+6] != sessionKey+"=51000" {
 			t.Errorf("seed %d: %q", seed, got)
 		}
@@ -142,7 +142,7 @@ func TestGroupConfigsHold(t *testing.T) {
 func TestIntegrationKafkaConfigsOfGroups(t *testing.T) {
 	b := open(t, broker.Config{Listen: "127.0.0.1:0"})
 	tool := func(args ...string) string {
-		return kafkatest.Tool(t, "configs", append([]string{"--bootstrap-server", b.ListenAddr(), "--entity-type", "groups"}, args...), "")
+		return kafkatest.Tool(t, "configs", append([]string{"--bootstrap-server", b.Endpoints()[0].Addr, "--entity-type", "groups"}, args...), "")
 	}
 	if got := tool("--alter", "--entity-name", "g", "--add-config", sessionKey+"=50000"); !strings.Contains(got, "Completed updating config for group g.") {
 		t.Errorf("alter: %s", got)

@@ -80,9 +80,9 @@ func loopbackCluster(b *testing.B) []*broker.Broker {
 	var wg sync.WaitGroup
 	for i, addr := range peers {
 		cfg := broker.Config{
-			FS: vfs.NewMem(), Dir: "/data", Listen: "127.0.0.1:0", Logger: quiet,
+			Dir: "/data", Listen: "127.0.0.1:0", Logger: quiet,
 			Cluster: broker.Cluster{Peers: peers, Addr: addr, Secret: clusterSecret},
-		}
+		}.On(vfs.NewMem())
 		wg.Go(func() {
 			if nodes[i], errs[i] = broker.Open(b.Context(), cfg); errs[i] == nil {
 				b.Cleanup(func() { nodes[i].Close() })

@@ -90,7 +90,7 @@ func brokerToBeKilled(dir string) {
 		fmt.Println("failed:", err)
 		os.Exit(3)
 	}
-	fmt.Println("ready", b.ListenAddr())
+	fmt.Println("ready", b.Endpoints()[0].Addr)
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	os.Exit(0)
 }

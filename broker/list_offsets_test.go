@@ -63,7 +63,7 @@ func TestListOffsetsOfSpecialTimestamps(t *testing.T) {
 
 // The epoch of an offset is that of its record, or of the leader that will write it.
 func TestListOffsetsTellsEpochs(t *testing.T) {
-	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/d", Logger: quiet}
+	cfg := broker.Config{Dir: "/d", Logger: quiet}.On(vfs.NewMem())
 	cfg.StartAt(time.Time{})
 	both := func(c *client) []string {
 		return []string{listed(c, 11, "t", -2), listed(c, 11, "t", -1)}
@@ -98,7 +98,7 @@ func TestListOffsetsTellsEpochs(t *testing.T) {
 // Epochs that left no record end where the next begins, as in Apache Kafka: a client
 // that was told of one at the end of the log finds that nothing was cut.
 func TestEpochsWithoutRecords(t *testing.T) {
-	cfg := broker.Config{FS: vfs.NewMem(), Dir: "/d", Logger: quiet}
+	cfg := broker.Config{Dir: "/d", Logger: quiet}.On(vfs.NewMem())
 	cfg.StartAt(time.Time{})
 	var got []string
 	for run := range 4 {

@@ -28,15 +28,6 @@ const inProcessAddr = "millrace.invalid:9092"
 // broker without TCP has one that only Dial knows.
 func (b *Broker) Addr() string { return b.advertise }
 
-// ListenAddr is the TCP address of the first listener, with the real port if the Config
-// said 0; Addr if there is no TCP.
-func (b *Broker) ListenAddr() string {
-	if len(b.cfg.Listeners) == 0 {
-		return b.advertise
-	}
-	return b.cfg.Listeners[0].Addr
-}
-
 // An Endpoint is a listener that is open.
 type Endpoint struct {
 	Name          string // in upper case
@@ -54,9 +45,6 @@ func (b *Broker) Endpoints() []Endpoint {
 	}
 	return all
 }
-
-// Bootstrap is Addr as a list, as clients want it.
-func (b *Broker) Bootstrap() []string { return []string{b.advertise} }
 
 // Dial connects to the broker within the process. It has the shape of
 // net.Dialer.DialContext and serves as kgo.Dialer; addr must be Addr, or that of

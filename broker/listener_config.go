@@ -14,60 +14,97 @@ import (
 	"github.com/millrace/millrace/broker/internal/sasl"
 )
 
-// A Listener is a TCP address with its own protocol. docs/guide/security.md has examples.
+// A Listener is a TCP address with its own security protocol. docs/guide/security.md has examples.
 //
-// Fields of TLS and SASL that are left zero take what [Config.Set] has said for the listener.
+// A field of TLS or SASL with the zero value takes the value that [Config.Set] was given for the listener, if any,
+// before its default.
 type Listener struct {
-	Name      string // its protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. Unique, whatever the case
-	Addr      string // required: "host:port" to listen on, port 0 for any
-	Advertise string // Addr, with 127.0.0.1 for an unspecified host: what its clients are told to connect to
+	// Name identifies the listener. Names must be unique, ignoring case. Default: the listener's protocol, one of
+	// PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL.
+	Name string
+	// Addr is the "host:port" to listen on. Port 0 selects a free port. Required.
+	Addr string
+	// Advertise is the "host:port" that the broker tells the listener's clients to connect to (advertised.listeners).
+	// Default: Addr; an unspecified host becomes 127.0.0.1, or in a cluster the host of Cluster.Addr.
+	Advertise string
 
-	TLS  *TLS  // nil: no encryption
-	SASL *SASL // nil: a client is the user of its certificate, or else User:ANONYMOUS
+	// TLS encrypts the listener's connections. Default: no encryption.
+	TLS *TLS
+	// SASL makes the listener's clients log in. Default: no login; a client is the user of its certificate, or else
+	// User:ANONYMOUS.
+	SASL *SASL
 }
 
-// TLS is the encryption of a listener. Cert, Key and ClientCA are each the name of a file, PEM or PKCS #12,
-// or PEM text. When files change, new connections get them within two seconds.
+// TLS configures the encryption of a listener. Cert, Key and ClientCA are each either PEM text or the name of a PEM or
+// PKCS #12 file. When a file changes, new connections use it within two seconds.
 type TLS struct {
-	Cert     string // required: ssl.keystore.location, the certificate and its chain
-	Key      string // Cert
-	Password string // ssl.key.password, ssl.keystore.password: of an encrypted key or store
+	// Cert is the broker's certificate with its chain, as a file name or PEM text (ssl.keystore.location). Required.
+	Cert string
+	// Key is the certificate's private key, as a file name or PEM text (ssl.keystore.key). Default: the key in Cert.
+	Key string
+	// Password decrypts an encrypted key or key store (ssl.key.password, ssl.keystore.password). Default: none.
+	Password string
 
-	ClientCA           string // none: ssl.truststore.location. If set, clients must show a certificate of one of these authorities
-	ClientCAPassword   string // ssl.truststore.password
-	ClientCertOptional bool   // ssl.client.auth=requested: clients may show none
-	PrincipalRules     string // the whole subject: ssl.principal.mapping.rules, such as "RULE:CN=([^,]*).*/$1/"
+	// ClientCA holds certificate authorities, as a file name or PEM text (ssl.truststore.location). If it is set,
+	// clients must present a certificate from one of them. Default: clients are not asked for a certificate.
+	ClientCA string
+	// ClientCAPassword decrypts the store in ClientCA (ssl.truststore.password). Default: none.
+	ClientCAPassword string
+	// ClientCertOptional also accepts clients that present no certificate (ssl.client.auth=requested). Default: false.
+	ClientCertOptional bool
+	// PrincipalRules maps the subject of a client's certificate to a user name, for example "RULE:CN=([^,]*).*/$1/"
+	// (ssl.principal.mapping.rules). Default: the whole subject is the name.
+	PrincipalRules string
 
-	MinVersion, MaxVersion uint16   // tls.VersionTLS12, tls.VersionTLS13: ssl.enabled.protocols
-	CipherSuites           []uint16 // those of package tls: ssl.cipher.suites, for TLS 1.2
+	// MinVersion is the oldest accepted TLS version (ssl.enabled.protocols). Default: tls.VersionTLS12.
+	MinVersion uint16
+	// MaxVersion is the newest accepted TLS version (ssl.enabled.protocols). Default: tls.VersionTLS13.
+	MaxVersion uint16
+	// CipherSuites are the accepted cipher suites for TLS 1.2 (ssl.cipher.suites). Default: the default suites of
+	// crypto/tls.
+	CipherSuites []uint16
 }
 
-// SASL says how the clients of a listener log in.
+// SASL configures how the clients of a listener log in.
 type SASL struct {
-	// Mechanisms (sasl.enabled.mechanisms) are some of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER.
-	// The default is both of SCRAM, PLAIN if there are Passwords, and OAUTHBEARER if there is an OAuth.KeysURL.
+	// Mechanisms are any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER (sasl.enabled.mechanisms).
+	// Default: both SCRAM mechanisms, plus PLAIN if Passwords is set, plus OAUTHBEARER if OAuth.KeysURL is set.
 	Mechanisms []string
-	// Passwords (sasl.jaas.config) are the users of PLAIN, by name. If it is nil, PLAIN takes the users
+	// Passwords maps the user names for PLAIN to their passwords (sasl.jaas.config). Default: PLAIN checks the users
 	// that the broker stores, as SCRAM does.
 	Passwords map[string]string
-	OAuth     OAuth
+	// OAuth says which tokens OAUTHBEARER accepts. Default: none; it must be set to use that mechanism.
+	OAuth OAuth
 
-	// SessionLifetime (connections.max.reauth.ms) is the time after which a client must have logged in
-	// again on its connection: no limit. A session of OAUTHBEARER ends with its token at the latest.
+	// SessionLifetime is the time within which a client must log in again on its connection
+	// (connections.max.reauth.ms). An OAUTHBEARER session also ends when its token expires. Default: no limit.
 	SessionLifetime time.Duration
-	MaxBytes        int // 64 KiB (Kafka: 512 KiB): sasl.server.max.receive.size, of a request before the login
+	// MaxBytes limits the size of a request before the login (sasl.server.max.receive.size). Default: 64 KiB (Kafka:
+	// 512 KiB).
+	MaxBytes int
 }
 
-// OAuth says which tokens OAUTHBEARER accepts. Kafka's names begin with "sasl.oauthbearer.".
+// OAuth says which tokens the mechanism OAUTHBEARER accepts.
 type OAuth struct {
-	KeysURL   string        // required: jwks.endpoint.url, with https:, http: or file:
-	Issuer    string        // required: expected.issuer
-	Audiences []string      // required: expected.audience, of which a token must have one
-	UserClaim string        // "sub": sub.claim.name
-	ClockSkew time.Duration // 30s: clock.skew.seconds; below 0: none
-	Refresh   time.Duration // 1h: jwks.endpoint.refresh.ms. A token with an unknown key causes a fetch too
+	// KeysURL is the https:, http: or file: URL of the keys that sign tokens (sasl.oauthbearer.jwks.endpoint.url).
+	// Required.
+	KeysURL string
+	// Issuer is the issuer that a token must name (sasl.oauthbearer.expected.issuer). Required.
+	Issuer string
+	// Audiences are the accepted audiences; a token must name one of them (sasl.oauthbearer.expected.audience).
+	// Required.
+	Audiences []string
+	// UserClaim is the claim that holds the user name (sasl.oauthbearer.sub.claim.name). Default: "sub".
+	UserClaim string
+	// ClockSkew is the tolerance for the times in a token (sasl.oauthbearer.clock.skew.seconds). A negative value means
+	// no tolerance. Default: 30s.
+	ClockSkew time.Duration
+	// Refresh is the time between two fetches of the keys (sasl.oauthbearer.jwks.endpoint.refresh.ms). A token with an
+	// unknown key also causes a fetch. Default: 1h.
+	Refresh time.Duration
 
-	Transport http.RoundTripper // http.DefaultTransport: fetches the keys
+	// Transport fetches the keys. Default: http.DefaultTransport.
+	Transport http.RoundTripper
 }
 
 // plaintext is a protocol, and the name of the listener of [Config.Listen].

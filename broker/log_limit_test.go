@@ -54,7 +54,7 @@ func TestAFullDiskDoesNotFillTheLog(t *testing.T) {
 			return nil
 		})
 		lines := new(logLines)
-		b := open(t, broker.Config{FS: fsys, Dir: "/d", Logger: slog.New(slog.NewTextHandler(lines, nil))})
+		b := open(t, broker.Config{Dir: "/d", Logger: slog.New(slog.NewTextHandler(lines, nil))}.On(fsys))
 		c := dial(t, b)
 		mustCreate(c, "t", 1)
 		full = true

@@ -223,7 +223,7 @@ func TestAFollowerSyncsManyPartitionsOnFewThreadsBeforeItAcknowledges(t *testing
 				return
 			}
 			cfg.Flush.Mode = broker.FlushBatch
-			cfg.FS = vfs.Faults(cfg.FS, func(op vfs.Op) error {
+			*cfg = cfg.On(vfs.Faults(cfg.Disk(), func(op vfs.Op) error {
 				if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Path, ".log") || !strings.Contains(op.Path, "/topics/") {
 					return nil
 				}
@@ -236,7 +236,7 @@ func TestAFollowerSyncsManyPartitionsOnFewThreadsBeforeItAcknowledges(t *testing
 				defer mu.Unlock()
 				running, synced[op.Path] = running-1, true
 				return nil
-			})
+			}))
 		}
 		s.start(all3...)
 		s.create("t", nil, slices.Repeat([][]int32{{1, 2}}, partitions)...)

@@ -233,8 +233,8 @@ func TestMetricsTellOfAFailedDisk(t *testing.T) {
 		return nil
 	})
 	b, err := broker.Open(t.Context(), broker.Config{
-		Dir: "/data", FS: fs, Metrics: reg, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushBatch},
-	})
+		Dir: "/data", Metrics: reg, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushBatch},
+	}.On(fs))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,19 +15,28 @@ import (
 	"github.com/millrace/millrace/broker/internal/statelog"
 )
 
-// Mirror names the source of a broker's mirror topics: any Kafka cluster. A mirror topic has the name, the partitions, the
-// offsets and the configs of the source's topic, and refuses producers until it is promoted. Package mirrors lists
-// and promotes them; docs/guide/mirror-topics.md has the guarantees. All brokers of a cluster need the same Mirror.
+// Mirror configures the source of a broker's mirror topics, which may be any Kafka cluster. A mirror topic has the same
+// name, partitions, offsets and configs as the source's topic, and rejects producers until it is promoted. Package
+// mirrors lists and promotes mirror topics; docs/guide/mirror-topics.md has the guarantees. All brokers of a cluster
+// need the same Mirror.
 type Mirror struct {
-	From          []string  // "host:port" of brokers of the source; none: nothing is copied
-	ClientOptions []kgo.Opt // TLS, SASL or a dialer for the source
+	// From are the "host:port" addresses of brokers of the source cluster. Default: none; nothing is copied.
+	From []string
+	// ClientOptions configure the client that reads from the source, for example with TLS, SASL or a dialer.
+	// Default: none.
+	ClientOptions []kgo.Opt
 
-	// Regular expressions for whole names:
-	Topics string // all: the topics to copy. Those whose names begin with two underscores never are
-	Groups string // all: the groups whose committed offsets are copied
+	// Topics is a regular expression that selects the topics to copy. It must match the whole name. Topics whose names
+	// begin with two underscores are never copied. Default: all topics.
+	Topics string
+	// Groups is a regular expression that selects the groups whose committed offsets are copied. It must match the
+	// whole name. Default: all groups.
+	Groups string
 
-	SkipACLs bool          // false: if [Config.ACLs] is set, the source's ACLs are copied
-	Interval time.Duration // 5s: between two looks at the source's topics, configs, ACLs and groups
+	// SkipACLs turns off the copying of the source's ACLs, which takes place if [Config.ACLs] is true. Default: false.
+	SkipACLs bool
+	// Interval is the time between two checks of the source's topics, configs, ACLs and groups. Default: 5s.
+	Interval time.Duration
 }
 
 func (m *Mirror) check() error {

@@ -48,7 +48,7 @@ func (s *site) mirrorOf(source, host string) broker.Mirror {
 
 func (l *lone) start() {
 	l.s.t.Helper()
-	l.cfg.FS = l.disk
+	l.cfg = l.cfg.On(l.disk)
 	l.Broker = open(l.s.t, l.cfg)
 }
 

@@ -95,9 +95,9 @@ func byPassword(user, password string) []sasl.Mechanism {
 
 func withPasswords() broker.Config {
 	return broker.Config{
-		FS: vfs.NewMem(), FirstUsers: map[string]string{"shop": "hush", "billing": "hush"},
-		Listeners: []broker.Listener{{Addr: "localhost:1", SASL: &broker.SASL{Mechanisms: securetest.Mechanisms()[:3]}}},
-	}
+		FirstUsers: map[string]string{"shop": "hush", "billing": "hush"},
+		Listeners:  []broker.Listener{{Addr: "localhost:1", SASL: &broker.SASL{Mechanisms: securetest.Mechanisms()[:3]}}},
+	}.On(vfs.NewMem())
 }
 
 // The expectations are what Apache Kafka does: MILLRACE_TIER=long asks it too.

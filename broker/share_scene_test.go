@@ -52,7 +52,8 @@ func (w *workshop) startOn(disk *vfs.CrashMem) {
 		_ = w.Close()
 	}
 	w.disk, w.reg = disk, prometheus.NewRegistry()
-	w.cfg.FS, w.cfg.Metrics = disk, w.reg
+	w.cfg = w.cfg.On(disk)
+	w.cfg.Metrics = w.reg
 	w.Broker = open(w.t, w.cfg)
 	w.admin = dial(w.t, w.Broker)
 	synctest.Wait()

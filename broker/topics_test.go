@@ -206,7 +206,7 @@ func TestCreateTopicsRefuses(t *testing.T) {
 
 func TestCreatePartitions(t *testing.T) {
 	mem := vfs.NewMem()
-	cfg := broker.Config{FS: mem, Dir: "/d"}
+	cfg := broker.Config{Dir: "/d"}.On(mem)
 	b := open(t, cfg)
 	c := dial(t, b)
 	mustCreate(c, "t", 2)
@@ -241,7 +241,7 @@ func TestRestart(t *testing.T) {
 			cfg := broker.Config{Dir: filepath.Join(dir, "data")}
 			cfg.StartAt(time.Time{})
 			if name == "memory" {
-				cfg.FS = vfs.NewMem()
+				cfg = cfg.On(vfs.NewMem())
 			}
 			b := open(t, cfg)
 			c := dial(t, b)
@@ -383,7 +383,7 @@ func TestDamagedOrMissingMetadataIsNotStartedOver(t *testing.T) {
 }
 
 func TestOneBrokerADirectory(t *testing.T) {
-	for name, cfg := range map[string]broker.Config{"disk": {Dir: t.TempDir()}, "memory": {Dir: "/d", FS: vfs.NewMem()}} {
+	for name, cfg := range map[string]broker.Config{"disk": {Dir: t.TempDir()}, "memory": broker.Config{Dir: "/d"}.On(vfs.NewMem())} {
 		cfg.Logger = quiet
 		b := open(t, cfg)
 		if second, err := broker.Open(context.Background(), cfg); !errors.Is(err, broker.ErrLocked) {
@@ -408,7 +408,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		return nil
 	})
-	b := open(t, broker.Config{FS: fsys, Dir: "/d"})
+	b := open(t, broker.Config{Dir: "/d"}.On(fsys))
 	c := dial(t, b)
 	mustCreate(c, "t", 1)
 	mustProduce(c, "t", "before")
@@ -444,7 +444,7 @@ func TestATopicOfWhichAPartitionFails(t *testing.T) {
 		}
 		return nil
 	})
-	c := dial(t, open(t, broker.Config{FS: fs, Dir: "/d", Metrics: reg}))
+	c := dial(t, open(t, broker.Config{Dir: "/d", Metrics: reg}.On(fs)))
 	before := scrapeOf(t, reg).value("open_segment_files")
 	left.Store(100)
 	if at := create(c, "t", 300); at.ErrorCode != kerr.KafkaStorageError.Code {

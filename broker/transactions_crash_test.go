@@ -197,7 +197,7 @@ func readAfterRestart(t *testing.T, disk *vfs.CrashMem) ([]string, *vfs.CrashMem
 
 // transactionsConfig has the weakest flush policy: transactions must not depend on it.
 func transactionsConfig(fsys vfs.FS) broker.Config {
-	return broker.Config{FS: fsys, Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}
+	return broker.Config{Dir: "/d", OffsetsPartitions: 1, TransactionPartitions: 1, Logger: quiet, Flush: broker.FlushPolicy{Mode: broker.FlushOS}}.On(fsys)
 }
 
 // transactionScript runs six transactions and returns the disk as a kill at the given effect leaves it, with those

@@ -46,7 +46,7 @@ func TestOnlyCommittedTransactionsAreRead(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), testkit.Limit(time.Minute))
 	defer cancel()
 	disk := vfs.NewMem()
-	cfg := broker.Config{FS: disk, Dir: "/d", Logger: slog.Default()}
+	cfg := broker.Config{Dir: "/d", Logger: slog.Default()}.On(disk)
 	b := open(t, cfg)
 	if _, err := kadm.NewClient(newKgo(t, b)).CreateTopic(ctx, 3, 1, nil, "t"); err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestOffsetsAreCommittedWithTheirTransaction(t *testing.T) {
 	if err := newKgo(t, b).ProduceSync(ctx, records("in", want)...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	sess, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(b.Bootstrap()...), kgo.Dialer(b.Dial), kgo.TransactionalID("copy"),
+	sess, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(b.Addr()), kgo.Dialer(b.Dial), kgo.TransactionalID("copy"),
 		kgo.ConsumerGroup("g"), kgo.ConsumeTopics("in"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxBytes(500), kgo.FetchMaxPartitionBytes(500))
 	if err != nil {
@@ -139,7 +139,7 @@ func TestOffsetsAreCommittedWithTheirTransaction(t *testing.T) {
 func TestLateRequestsDoNotChangeTheNextTransaction(t *testing.T) {
 	b := open(t, broker.Config{Listen: "127.0.0.1:0", OffsetsPartitions: 1})
 	overTCP := func() (*client, *net.TCPConn) {
-		nc, err := net.Dial("tcp", b.ListenAddr())
+		nc, err := net.Dial("tcp", b.Endpoints()[0].Addr)
 		if err != nil {
 			t.Fatal(err)
 		}

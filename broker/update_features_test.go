@@ -33,7 +33,7 @@ func TestAProtocolOfGroupsStaysOffOverARestartUntilItIsUpgraded(t *testing.T) {
 			return do[*kmsg.StreamsGroupHeartbeatResponse](c, withVersion(kmsg.NewPtrStreamsGroupHeartbeatRequest(), 1)).ErrorCode
 		},
 	} {
-		cfg := broker.Config{FS: vfs.NewMem(), Dir: "/data"}
+		cfg := broker.Config{Dir: "/data"}.On(vfs.NewMem())
 		b := open(t, cfg)
 		setLevel(dial(t, b), feature, 0, true)
 		b.Close()

@@ -32,7 +32,7 @@ func Example() {
 
 	west := must(broker.Open(ctx, broker.Config{
 		Logger: quiet,
-		Mirror: broker.Mirror{From: east.Bootstrap(), ClientOptions: []kgo.Opt{kgo.Dialer(east.Dial)}},
+		Mirror: broker.Mirror{From: []string{east.Addr()}, ClientOptions: []kgo.Opt{kgo.Dialer(east.Dial)}},
 	}))
 	defer west.Close()
 	here := must(kgo.NewClient(kgo.SeedBrokers(west.Addr()), kgo.Dialer(west.Dial)))
