@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// setAuthorizer takes the names of Kafka's own authorizers, which decide alike.
+// setAuthorizer accepts the class names of Kafka's built-in authorizers, which all make the same decisions.
 func setAuthorizer(c *Config, v string) error {
 	if v != "" && !acl.IsStandard(v) {
 		return errors.New("want " + acl.StandardAuthorizer + ": other authorizers are written in Go, as Config.Authorizer")
@@ -43,7 +43,7 @@ func checkSuperUsers(users []string) error {
 	return nil
 }
 
-// aclConfigs returns the static configs that say how the broker decides.
+// aclConfigs returns the static configs that describe the broker's authorization.
 func (c *Config) aclConfigs() map[string]string {
 	if !c.ACLs {
 		return nil
@@ -59,7 +59,7 @@ func (c *Config) aclConfigs() map[string]string {
 	}
 }
 
-// openACLs loads the ACLs, and warns of settings that let everybody in, or nobody.
+// openACLs loads the ACLs and creates the authorizer. It warns about settings that allow everybody, or nobody.
 func (b *Broker) openACLs() {
 	b.acls = acls.New(b.meta)
 	switch c, n := &b.cfg, b.acls.Set().Len(); {
@@ -71,7 +71,7 @@ func (b *Broker) openACLs() {
 	denied := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "millrace_broker_authorization_failures_total", Help: "Operations that were refused to clients.",
 	}, []string{"operation", "resource_type"})
-	b.counts.more = append(b.counts.more, denied, prometheus.NewGaugeFunc(
+	b.metrics.collectors = append(b.metrics.collectors, denied, prometheus.NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "millrace_broker_acls", Help: "ACLs that the broker has."},
 		func() float64 { return float64(b.acls.Set().Len()) }))
 	b.auth = &handler.Authorizer{
@@ -79,6 +79,6 @@ func (b *Broker) openACLs() {
 		ACLs: b.acls, Topics: b.topics, Denied: denied, Logger: b.log,
 	}
 	if b.cfg.Authorizer != nil {
-		b.auth.Custom = b.askAuthorizer
+		b.auth.Custom = b.callAuthorizer
 	}
 }

@@ -32,12 +32,10 @@ import (
 	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
-// ErrLocked says that another broker, in this process or in another, has the
-// data directory open.
+// ErrLocked means that another broker, in this process or another, has the data directory open.
 var ErrLocked = errors.New("data directory is in use by another broker")
 
-// A Broker is one node, open on its data directory and serving. Its methods may
-// be called from many goroutines.
+// A Broker is one running node. Its methods are safe for concurrent use.
 type Broker struct {
 	cfg        Config
 	log        *slog.Logger
@@ -49,63 +47,63 @@ type Broker struct {
 	groups     *group.Coordinator
 	shares     *share.Coordinator
 	txns       *statelog.Transactions
-	states     *statelog.Store
+	stateLogs  *statelog.Store
 	auth       *handler.Authorizer
 	handler    *handler.Handler
 	mirror     *mirror.Manager
 	telemetry  *clientmetrics.Receiver
-	followers  configFollowers
+	watchers   configWatchers
 	ids        *topics.ProducerIDs
 	server     *server.Server
 	quotas     *quota.Manager
-	counts     *brokerMetrics
+	metrics    *brokerMetrics
 	registered prometheus.Collector // nil: none
 
 	local     *vnet.Listener
 	listeners []openListener
 	advertise string // host:port
 
-	cancel  context.CancelFunc // ends what runs behind Open
+	cancel  context.CancelFunc // stops the goroutines that Open has started
 	closing atomic.Bool
 	wg      sync.WaitGroup
 	once    sync.Once
-	err     error // of Close
+	err     error // result of Close
 }
 
-// Open opens the data directory, recovers its logs and begins to serve: when it
-// returns, clients can connect. ctx bounds opening only. The caller owns the
-// broker and closes it. It fails with ErrLocked if the directory is in use.
+// Open opens the data directory, recovers its logs and starts serving. Clients can connect when it returns. ctx bounds
+// only the opening. The caller must close the broker. Open fails with [ErrLocked] if the directory is in use.
 //
-// A member of a cluster waits for a majority of the brokers, and in a new cluster for all: open them at the same time.
+// In a cluster, Open waits for a majority of the brokers, and in a new cluster for all of them, so open them
+// concurrently.
 func Open(ctx context.Context, cfg Config) (*Broker, error) {
 	start := time.Now()
 	cfg, err := cfg.withDefaults(ctx)
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{cfg: cfg, log: cfg.Logger, quotas: quota.New(cfg.Logger), counts: newBrokerMetrics()}
+	b := &Broker{cfg: cfg, log: cfg.Logger, quotas: quota.New(cfg.Logger), metrics: newBrokerMetrics()}
 	b.server = b.newServer()
 	serving, cancel := context.WithCancel(context.Background())
 	b.cancel = cancel
 	if err := b.open(ctx, serving); err != nil {
 		return nil, errors.Join(fmt.Errorf("open broker: %w", err), b.Close())
 	}
-	b.log.Info("broker is ready", "addr", b.advertise, "dir", cfg.where(), "topics", len(b.topics.All()), "took", time.Since(start))
+	b.log.Info("broker is ready", "addr", b.advertise, "dir", cfg.dirForLog(), "topics", len(b.topics.All()), "took", time.Since(start))
 	return b, nil
 }
 
 func (b *Broker) newServer() *server.Server {
 	cfg := &b.cfg
 	return server.New(server.Config{
-		Handler: b.handle, Quotas: b.quotas, Logger: cfg.Logger, Accepted: &b.counts.accepted, Refused: &b.counts.refused,
+		Handler: b.handle, Quotas: b.quotas, Logger: cfg.Logger, Accepted: &b.metrics.accepted, Refused: &b.metrics.rejected,
 		IdleTimeout: cfg.IdleTimeout, RequestTimeout: cfg.RequestTimeout, RequestMaxBytes: cfg.RequestMaxBytes,
 		RequestMemory: cfg.RequestMemory, FailureDelay: cfg.FailedLoginDelay, MaxConnections: cfg.MaxConnections,
 	})
 }
 
-// open does the I/O of Open. What it starts ends with serving.
+// open does the I/O of Open. The goroutines that it starts run until serving ends.
 func (b *Broker) open(ctx, serving context.Context) (err error) {
-	if err := b.takeDir(); err != nil {
+	if err := b.lockDir(); err != nil {
 		return err
 	}
 	if b.cfg.Cluster.enabled() {
@@ -120,7 +118,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 		return err
 	}
 	b.openACLs()
-	b.states = b.newStateLogs()
+	b.stateLogs = b.newStateLogs()
 	b.ids = topics.NewProducerIDs(b.meta)
 	if err := b.startGroups(ctx, serving); err != nil {
 		return err
@@ -134,12 +132,12 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := b.listen(ctx, serving); err != nil {
 		return err
 	}
-	b.topics.SetStatic(b.cfg.static()) // again: the advertised address is known only now
+	b.topics.SetStatic(b.cfg.static()) // again, because the advertised address is known only after listen
 	b.limitConnections(serving)
 	b.startTelemetry()
 	c := cleaner.New(b.topics, cleaner.Config{RetentionInterval: b.cfg.RetentionCheckInterval, Logger: b.log})
-	b.followConfigs(c.Configure)
-	b.counts.more = append(b.counts.more, c.Collectors()...)
+	b.watchConfigs(c.Configure)
+	b.metrics.collectors = append(b.metrics.collectors, c.Collectors()...)
 	b.startQuotas()
 	if b.cluster != nil {
 		b.startReplicas()
@@ -166,9 +164,9 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	return nil
 }
 
-// takeDir makes and locks the data directory, and checks that it is one of this broker.
-func (b *Broker) takeDir() (err error) {
-	if err := makeDurable(b.cfg.fs, b.cfg.Dir); err != nil {
+// lockDir creates and locks the data directory, and checks that it suits this broker.
+func (b *Broker) lockDir() (err error) {
+	if err := mkdirDurable(b.cfg.fs, b.cfg.Dir); err != nil {
 		return fmt.Errorf("make data directory: %w", err)
 	}
 	b.lock, err = b.cfg.fs.Lock(filepath.Join(b.cfg.Dir, "lock"))
@@ -178,7 +176,7 @@ func (b *Broker) takeDir() (err error) {
 	if err != nil {
 		return fmt.Errorf("lock data directory: %w", err)
 	}
-	if err := checkNotKafkas(&b.cfg); err != nil {
+	if err := checkNotKafkaDir(&b.cfg); err != nil {
 		return err
 	}
 	return topics.CheckDir(b.cfg.fs, b.cfg.Dir, b.cfg.Cluster.enabled())
@@ -206,7 +204,7 @@ func (b *Broker) newHandler() *handler.Handler {
 			NumPartitions: c.NumPartitions, FetchMaxBytes: c.FetchMaxBytes, FetchSessions: c.FetchSessions,
 		},
 		Hooks: handler.Hooks{
-			RecordCheck: b.programCheck, ConfigsChanged: b.configsChanged, Go: b.wg.Go,
+			RecordCheck: b.recordCheck, ConfigsChanged: b.configsChanged, Go: b.wg.Go,
 			SetLogLevel:      b.log.Handler().(*logLimit).setLevel,
 			IsStaticConfig:   func(name string) bool { return properties()[name] != nil },
 			IsSecurityConfig: isSecurityProperty,
@@ -226,17 +224,16 @@ func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *
 func (b *Broker) topicsConfig() topics.Config {
 	c := &b.cfg
 	return topics.Config{
-		FS: c.fs, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.counts.topics, OnFlush: b.counts.flushed,
+		FS: c.fs, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.metrics.topics, OnFlush: b.metrics.flushed,
 		Node: c.NodeID, Cluster: b.cluster != nil, DefaultReplicas: c.Cluster.Replicas, ReplicaLag: c.Cluster.ReplicaLag,
 		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(), SyncUnreplicated: c.Flush.Mode == FlushAuto,
-		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes, which may shrink: what is in the log stays readable
+		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes: after that is lowered, stored batches must stay readable
 		Static:        c.static(),
 	}
 }
 
-// Close stops serving, waits for the requests under way, flushes and closes the
-// logs, and gives up the data directory. A member of a cluster first hands its
-// partitions over to others. Calling it again returns the same error.
+// Close stops serving, waits for the requests in flight, flushes and closes the logs, and unlocks the data directory. A
+// member of a cluster first hands its partitions over to other brokers. Further calls return the same error.
 func (b *Broker) Close() error {
 	b.once.Do(func() {
 		b.closing.Store(true)
@@ -280,17 +277,17 @@ func (b *Broker) Close() error {
 		b.err = errors.Join(errs...)
 		switch {
 		case b.err != nil:
-			b.log.Error("broker is closed", "dir", b.cfg.where(), "err", b.err)
-		case b.local != nil: // it had been open
-			b.log.Info("broker is closed", "dir", b.cfg.where())
+			b.log.Error("broker is closed", "dir", b.cfg.dirForLog(), "err", b.err)
+		case b.local != nil: // Open had got as far as listening
+			b.log.Info("broker is closed", "dir", b.cfg.dirForLog())
 		}
 	})
 	return b.err
 }
 
-// checkNotKafkas refuses a folder with data of Apache Kafka, which a server.properties may
-// name: neither broker could make sense of it afterwards.
-func checkNotKafkas(cfg *Config) error {
+// checkNotKafkaDir rejects a data directory of Apache Kafka, which a reused server.properties may name. Mixing the two
+// formats would make the directory unusable for both brokers.
+func checkNotKafkaDir(cfg *Config) error {
 	_, err := cfg.fs.Stat(filepath.Join(cfg.Dir, "meta.properties"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -301,9 +298,9 @@ func checkNotKafkas(cfg *Config) error {
 	return fmt.Errorf("%s holds data of Apache Kafka (meta.properties): choose a folder of its own", cfg.Dir)
 }
 
-// makeDurable makes a folder and the missing ones above it, and syncs what they lie in: they survive a
+// mkdirDurable creates a directory and its missing parents, and syncs their parent directories so that they survive a
 // crash.
-func makeDurable(fsys vfs.FS, dir string) error {
+func mkdirDurable(fsys vfs.FS, dir string) error {
 	missing := []string{}
 	for d := filepath.Clean(dir); ; d = filepath.Dir(d) {
 		if _, err := fsys.Stat(d); err == nil || d == filepath.Dir(d) {

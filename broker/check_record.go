@@ -12,16 +12,16 @@ import (
 // A Record is a record that a client wants to produce. Its slices are valid until [Config.CheckRecord] returns,
 // and must not be modified.
 type Record struct {
-	Principal string // of the producer
+	Principal string // the producer's principal
 	Topic     string
 	Partition int32
 
-	Timestamp  int64  // ms since the Unix epoch, as the producer has set it
+	Timestamp  int64  // ms since the Unix epoch, as set by the producer
 	Key, Value []byte // nil: null
 	Headers    []Header
 }
 
-// A Header is a name and a value that travel with a record.
+// A Header is a key and a value attached to a record.
 type Header struct {
 	Key   string
 	Value []byte // nil: null
@@ -29,8 +29,8 @@ type Header struct {
 
 var errCheckPanicked = fmt.Errorf("%w: the broker's check of records has failed, see its log", seglog.ErrInvalidRecord)
 
-// programCheck returns [Config.CheckRecord] for the records of one batch, or nil if there is none.
-func (b *Broker) programCheck(principal, topic string, partition int32) func(seglog.Record) error {
+// recordCheck adapts [Config.CheckRecord] to the records of one batch. It returns nil if no check is configured.
+func (b *Broker) recordCheck(principal, topic string, partition int32) func(seglog.Record) error {
 	if b.cfg.CheckRecord == nil {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (b *Broker) programCheck(principal, topic string, partition int32) func(seg
 			headers = append(headers, Header(h))
 		}
 		err = errCheckPanicked //nolint:wastedassign // it is the result after a panic
-		defer b.survive("the check of records has panicked")
+		defer b.recoverAndLog("the check of records has panicked")
 		if why := b.cfg.CheckRecord(Record{principal, topic, partition, rec.Timestamp, rec.Key, rec.Value, headers}); why != nil {
 			return fmt.Errorf("%w: %.1000s", seglog.ErrInvalidRecord, strings.ToValidUTF8(why.Error(), "?"))
 		}

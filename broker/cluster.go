@@ -22,16 +22,16 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// A membership has the parts that only a member of a cluster has.
+// A membership holds the components that exist only in a cluster.
 type membership struct {
 	*cluster.Member
 	replicas *replica.Manager // nil until the broker serves
-	// server answers other brokers. It has memory of its own: producers that wait for followers must not keep
-	// their fetches out.
+	// server serves other brokers. It has its own request memory, so that producers that wait for followers cannot
+	// starve the followers' fetches.
 	server *server.Server
 }
 
-// join makes the broker a member that is fenced, and takes its node id and its metadata from the cluster.
+// join registers the broker, initially fenced, and takes its node id and its metadata from the cluster.
 func (b *Broker) join(ctx context.Context) error {
 	c := &b.cfg.Cluster
 	socket, err := b.cfg.ListenFunc("tcp", c.Listen)
@@ -56,12 +56,12 @@ func (b *Broker) join(ctx context.Context) error {
 		return err
 	}
 	b.cluster, b.meta, b.cfg.NodeID = &membership{Member: m, server: b.newServer()}, m.Meta, m.Self.ID
-	return b.awaitFounders(ctx, "start", func(*meta.Broker) bool { return true })
+	return b.awaitInitialBrokers(ctx, "start", func(*meta.Broker) bool { return true })
 }
 
-// awaitFounders blocks while a cluster has no topic of its users, and fewer brokers that fit than it is to begin with.
-// Else its first topics would get too few replicas.
-func (b *Broker) awaitFounders(ctx context.Context, to string, fits func(*meta.Broker) bool) error {
+// awaitInitialBrokers blocks in a new cluster until enough brokers satisfy fits. Otherwise the first topics would get
+// too few replicas. It does not wait after a restart, or if the cluster has a user topic. to completes the log message.
+func (b *Broker) awaitInitialBrokers(ctx context.Context, to string, fits func(*meta.Broker) bool) error {
 	wanted := min(len(b.cfg.Cluster.Peers), b.cfg.Cluster.internalReplicas())
 	return b.cluster.AwaitLogged(ctx, "the other brokers of a new cluster to "+to, func(m *meta.Image) bool {
 		n := 0
@@ -79,11 +79,11 @@ func (b *Broker) awaitFounders(ctx context.Context, to string, fits func(*meta.B
 	})
 }
 
-// serveCluster begins to replicate, and returns when the controller has unfenced the broker. What it starts ends with
-// serving.
+// serveCluster starts replication, and returns when the controller has unfenced the broker. The goroutines that it
+// starts run until serving ends.
 func (b *Broker) serveCluster(ctx, serving context.Context) error {
 	c := b.cluster
-	b.followMetadata()
+	b.watchMetadata()
 	b.txns.HandleCalls()
 	streams := server.NewStreams()
 	c.Mesh.AcceptStreams(streams.Take)
@@ -99,14 +99,14 @@ func (b *Broker) serveCluster(ctx, serving context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := b.awaitFounders(ctx, "serve", func(other *meta.Broker) bool { return !other.Fenced }); err != nil {
+	if err := b.awaitInitialBrokers(ctx, "serve", func(other *meta.Broker) bool { return !other.Fenced }); err != nil {
 		return err
 	}
 	c.AwaitVoters(ctx)
 	return nil
 }
 
-// startReplicas makes the manager of the replicas. The listeners must be open.
+// startReplicas creates the replica manager. The listeners must be open.
 func (b *Broker) startReplicas() {
 	var endpoints []meta.Endpoint
 	for _, l := range b.listeners[:len(b.cfg.Listeners)] {
@@ -116,8 +116,8 @@ func (b *Broker) startReplicas() {
 	c.replicas = replica.New(replica.Config{
 		Topics: b.topics, Member: c.Member, Endpoints: endpoints, Timeout: b.cfg.Cluster.SessionTimeout, Logger: b.log,
 	})
-	b.followConfigs(c.replicas.Configure)
-	b.counts.more = append(append(b.counts.more, c.replicas.Collectors()...), newClusterCollector(b))
+	b.watchConfigs(c.replicas.Configure)
+	b.metrics.collectors = append(append(b.metrics.collectors, c.replicas.Collectors()...), newClusterCollector(b))
 }
 
 // self returns this broker's registration, or a fenced one if it was removed.
@@ -127,8 +127,9 @@ func (b *Broker) self(m *meta.Image) meta.Broker {
 	return self
 }
 
-// followMetadata does for the changes of all brokers what a single broker does after its own.
-func (b *Broker) followMetadata() {
+// watchMetadata applies the config changes and topic deletions that are made through any broker. On a single broker,
+// the request handlers do that directly.
+func (b *Broker) watchMetadata() {
 	var last *meta.Image
 	b.meta.Watch(func(m *meta.Image, records []meta.Record) {
 		deleted, configured := records == nil, records == nil
@@ -154,8 +155,8 @@ func (b *Broker) followMetadata() {
 	})
 }
 
-// handOver has other brokers take over the partitions that this one leads, and waits until they know it. Without a
-// controller it gives up after a session.
+// handOver moves the leadership of this broker's partitions to other brokers, and waits until they know it. Without a
+// controller, it gives up after the session timeout.
 func (b *Broker) handOver() {
 	c := b.cluster
 	if c.replicas == nil || c.Isolated() || b.self(b.meta.Image()).Fenced {
@@ -175,14 +176,15 @@ func (b *Broker) handOver() {
 		return
 	}
 	c.Spread(ctx)
-	// Clients that are told NOT_LEADER or NOT_COORDINATOR find the new one. After refused connections some give up.
+	// Keep serving for a moment: a client that gets NOT_LEADER or NOT_COORDINATOR finds the new broker, whereas some
+	// clients give up after a refused connection.
 	for end := time.Now().Add(b.cfg.Cluster.SessionTimeout / 3); b.server.Connections() > 0 && time.Now().Before(end); {
 		machine.Pause(context.Background(), 10*time.Millisecond)
 	}
 }
 
-// Failed returns a channel that is closed when a member of a cluster can't go on, for instance because it was removed
-// from the cluster, and at Close. [Broker.Health] has the reason. For a single broker it is nil.
+// Failed returns a channel that is closed when a member of a cluster cannot continue, for example because it was
+// removed from the cluster, and at Close. [Broker.Health] returns the reason. For a single broker, Failed returns nil.
 func (b *Broker) Failed() <-chan struct{} {
 	if b.cluster == nil {
 		return nil

@@ -54,15 +54,16 @@ type Cluster struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// peerPort is the port of a peer that is given without one.
+// peerPort is the default port of a peer.
 const peerPort = "9093"
 
-// leastSession is the shortest session. Raft ticks thirty times in it.
-const leastSession = 300 * time.Millisecond
+// minSessionTimeout is the lower limit of [Cluster.SessionTimeout]. Raft ticks thirty times per session timeout.
+const minSessionTimeout = 300 * time.Millisecond
 
 func (c *Cluster) enabled() bool { return len(c.Peers) > 0 }
 
-// internalReplicas is not below 3: groups and transactions must outlast a broker, whatever topics are to.
+// internalReplicas returns the replication factor of internal topics. It is at least 3, because groups and transactions
+// must survive the loss of a broker even if user topics need not.
 func (c *Cluster) internalReplicas() int { return max(c.Replicas, 3) }
 
 // withPeerPort returns a peer as "host:port".
@@ -77,7 +78,8 @@ func withPeerPort(peer string) (string, error) {
 	return peer, nil
 }
 
-// OwnAddr returns [Cluster.Addr] as "host:port", or its default for a broker with a node id, which may be 0.
+// OwnAddr returns [Cluster.Addr] as "host:port". If Addr is empty, it returns the default for a broker with the id
+// nodeID, which is 0 if the id is not set.
 func (c *Cluster) OwnAddr(ctx context.Context, nodeID int32) (string, error) {
 	if c.Addr != "" {
 		return withPeerPort(c.Addr)
@@ -88,7 +90,7 @@ func (c *Cluster) OwnAddr(ctx context.Context, nodeID int32) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if !isOfThisMachine(ctx, peer) {
+		if !isLocalAddr(ctx, peer) {
 			continue
 		}
 		if local = append(local, peer); int32(i+1) == nodeID {
@@ -105,12 +107,12 @@ func (c *Cluster) OwnAddr(ctx context.Context, nodeID int32) (string, error) {
 	}
 }
 
-// isOfThisMachine reports whether the host of an address is a loopback address or that of a network interface.
-func isOfThisMachine(ctx context.Context, addr string) bool {
+// isLocalAddr reports whether the host of addr resolves to a loopback address or to an address of a local interface.
+func isLocalAddr(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	host, _, _ := net.SplitHostPort(addr)
-	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // other hosts may have no name yet
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // the names of other hosts may not resolve yet
 	own, _ := net.InterfaceAddrs()
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
 		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
@@ -120,8 +122,8 @@ func isOfThisMachine(ctx context.Context, addr string) bool {
 	})
 }
 
-// settleCluster fills in the defaults of a cluster, and checks it.
-func (c *Config) settleCluster(ctx context.Context) (err error) {
+// completeCluster fills in the defaults of a cluster, and checks it.
+func (c *Config) completeCluster(ctx context.Context) (err error) {
 	cl := &c.Cluster
 	setDefault(&cl.Replicas, 3)
 	setDefault(&cl.SessionTimeout, 3*time.Second)
@@ -152,15 +154,15 @@ func (c *Config) settleCluster(ctx context.Context) (err error) {
 		return fmt.Errorf("%s is the address of a listener for clients: brokers need a port of their own, such as %s", cl.Listen, peerPort)
 	case len(c.Listeners) == 0:
 		return errors.New("a member needs a listener for clients")
-	case cl.Replicas < 0 || cl.SessionTimeout < leastSession || cl.ReplicaLag < time.Second:
-		return fmt.Errorf("Replicas must not be negative, SessionTimeout not below %v, and ReplicaLag not below 1s", leastSession)
+	case cl.Replicas < 0 || cl.SessionTimeout < minSessionTimeout || cl.ReplicaLag < time.Second:
+		return fmt.Errorf("Replicas must not be negative, SessionTimeout not below %v, and ReplicaLag not below 1s", minSessionTimeout)
 	case !utf8.ValidString(cl.Rack) || len(cl.Rack) > 255:
 		return errors.New("the rack must be UTF-8 of at most 255 bytes")
 	}
 	return nil
 }
 
-// clusterProperties are the names that [Config.Set] knows once [Cluster.Peers] is set.
+// clusterProperties returns the configs that [Config.Set] accepts once [Cluster.Peers] is set.
 func clusterProperties() map[string]property {
 	replicas := number(func(c *Config) *int { return &c.Cluster.Replicas })
 	return map[string]property{
@@ -182,7 +184,7 @@ func clusterProperties() map[string]property {
 		},
 		"auto.leader.rebalance.enable": func(c *Config, v string) error {
 			var on bool
-			err := truth(func(*Config) *bool { return &on })(c, v)
+			err := boolean(func(*Config) *bool { return &on })(c, v)
 			if d := &c.Cluster.PreferredLeaderInterval; err == nil && !on {
 				*d = -1
 			} else if err == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A clusterCollector has the gauges that only a member of a cluster has.
+// A clusterCollector reports the gauges that exist only in a cluster.
 type clusterCollector struct {
 	b                                                                      *Broker
 	controller, inTouch, brokers, offset, leaders, moving, maxLag, damaged *prometheus.Desc
@@ -31,14 +31,14 @@ func newClusterCollector(b *Broker) *clusterCollector {
 	}
 }
 
-// Describe is that of [prometheus.Collector].
+// Describe implements [prometheus.Collector].
 func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.controller, c.inTouch, c.brokers, c.offset, c.leaders, c.moving, c.maxLag, c.damaged} {
 		ch <- d
 	}
 }
 
-// Collect is that of [prometheus.Collector].
+// Collect implements [prometheus.Collector].
 func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 	b, m := c.b, c.b.meta.Image()
 	active, _ := b.cluster.Controller()

@@ -17,15 +17,15 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// A collector reads the broker's metrics for a scrape. Counters are read as
-// they are; gauges are asked of those who know.
+// A collector is the [prometheus.Collector] of a broker. At each scrape it reads the counters, and computes the gauges
+// from the state of the broker's components.
 type collector struct {
 	b    *Broker
 	desc descs
 	all  []*prometheus.Desc
 }
 
-// descs are the names of the metrics, as docs/guide/metrics.md tells them.
+// descs describe the metrics. docs/guide/metrics.md documents them.
 type descs struct {
 	info, connections, accepted, refused, memory, memoryLimit                 *prometheus.Desc
 	sessions, sessionParts, sessionsEvicted, sessionsRefused, reads, recent   *prometheus.Desc
@@ -37,8 +37,8 @@ type descs struct {
 	transactions, lastStable                                                  *prometheus.Desc
 }
 
-// groupsTimeout is how long a scrape waits for a coordinator.
-const groupsTimeout = time.Second
+// coordinatorTimeout is how long a scrape waits for a coordinator.
+const coordinatorTimeout = time.Second
 
 func newCollector(b *Broker) *collector {
 	c := &collector{b: b}
@@ -96,17 +96,17 @@ func newCollector(b *Broker) *collector {
 	return c
 }
 
-// Describe sends the names of all metrics.
+// Describe implements [prometheus.Collector].
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range c.all {
 		ch <- d
 	}
-	for _, m := range c.b.counts.more {
+	for _, m := range c.b.metrics.collectors {
 		m.Describe(ch)
 	}
 }
 
-// Collect sends all metrics as of now. It is safe for concurrent use.
+// Collect implements [prometheus.Collector]. It is safe for concurrent use.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.node(ch)
 	c.requests(ch)
@@ -114,7 +114,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.logs(ch)
 	c.groups(ch)
 	c.transactions(ch)
-	for _, m := range c.b.counts.more {
+	for _, m := range c.b.metrics.collectors {
 		m.Collect(ch)
 	}
 }
@@ -128,11 +128,11 @@ func counter(ch chan<- prometheus.Metric, d *prometheus.Desc, v uint64, labels .
 }
 
 func (c *collector) node(ch chan<- prometheus.Metric) {
-	b, m := c.b, c.b.counts
+	b, m := c.b, c.b.metrics
 	gauge(ch, c.desc.info, 1, b.topics.ClusterID, strconv.Itoa(int(b.cfg.NodeID)))
 	gauge(ch, c.desc.connections, b.server.Connections())
 	counter(ch, c.desc.accepted, m.accepted.Load())
-	counter(ch, c.desc.refused, m.refused.Load())
+	counter(ch, c.desc.refused, m.rejected.Load())
 	fetches := b.handler.FetchStats()
 	gauge(ch, c.desc.sessions, fetches.Sessions)
 	gauge(ch, c.desc.sessionParts, fetches.SessionPartitions)
@@ -146,7 +146,7 @@ func (c *collector) node(ch chan<- prometheus.Metric) {
 	counter(ch, c.desc.flushFailures, m.flushFailures.Load())
 }
 
-// requests sends the keys that somebody has used.
+// requests sends the metrics of the request keys that have been used.
 func (c *collector) requests(ch chan<- prometheus.Metric) {
 	for key, r := range c.b.handler.RequestMetrics() {
 		if r.Count.Load() == 0 {
@@ -163,7 +163,7 @@ func (c *collector) requests(ch chan<- prometheus.Metric) {
 }
 
 func (c *collector) traffic(ch chan<- prometheus.Metric) {
-	for _, t := range c.b.counts.topics.All() {
+	for _, t := range c.b.metrics.topics.All() {
 		counter(ch, c.desc.topicInBytes, t.InBytes.Load(), t.Name())
 		counter(ch, c.desc.topicInRecords, t.InRecords.Load(), t.Name())
 		counter(ch, c.desc.topicOutBytes, t.OutBytes.Load(), t.Name())
@@ -172,14 +172,13 @@ func (c *collector) traffic(ch chan<- prometheus.Metric) {
 	}
 }
 
-// logs sends the gauges of topics and partitions, topics without counters of
-// their own as one.
+// logs sends the gauges of topics and partitions. Topics beyond the series limit are summed under one label.
 func (c *collector) logs(ch chan<- prometheus.Metric) {
 	type sum struct{ partitions, bytes int64 }
 	var all, rest sum
 	offline, underReplicated, underMinISR, hasRest := 0, 0, 0, false
 	topics := c.b.topics.All()
-	detailed := c.b.topics.PartitionCount() <= c.b.counts.maxPartitions
+	detailed := c.b.topics.PartitionCount() <= c.b.metrics.maxPartitions
 	for _, t := range topics {
 		var of sum
 		for _, p := range t.Partitions() {
@@ -225,9 +224,9 @@ func (c *collector) partition(ch chan<- prometheus.Metric, p *topics.Partition, 
 	gauge(ch, c.desc.lastStable, p.Stable(), p.Topic.Name, index)
 }
 
-// transactions counts transactional ids by state. While the coordinator loads there are none.
+// transactions counts transactional ids by state. It finds none while the coordinator is loading.
 func (c *collector) transactions(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), groupsTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), coordinatorTimeout)
 	defer cancel()
 	n := make(map[string]int)
 	for _, t := range c.b.txns.List(ctx, kmsg.NewPtrListTransactionsRequest()).TransactionStates {
@@ -238,10 +237,10 @@ func (c *collector) transactions(ch chan<- prometheus.Metric) {
 	}
 }
 
-// groups counts groups as ListGroups tells them, and tells their lags. While the coordinator loads,
-// those that are not loaded yet are missing.
+// groups counts the groups that ListGroups returns, and sends their lags. Groups that the coordinator has not loaded
+// yet are missing.
 func (c *collector) groups(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), groupsTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), coordinatorTimeout)
 	defer cancel()
 	req := kmsg.NewPtrListGroupsRequest()
 	req.Version = 5

@@ -19,23 +19,21 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// FlushMode says what an acknowledgement promises about the disk.
+// A FlushMode selects what an acknowledgement guarantees about the disk.
 type FlushMode uint8
 
 const (
-	// FlushAuto is FlushBatch for a partition with one replica, as all of a
-	// single broker are, and FlushOS for one that other brokers have copies of.
+	// FlushAuto is FlushBatch for a partition with one replica, which includes all partitions of a single broker, and
+	// FlushOS for a replicated partition.
 	FlushAuto FlushMode = iota
-	// FlushBatch acknowledges, and shows to consumers, only what an fsync has
-	// made durable; producers that wait share one. It survives a power cut.
+	// FlushBatch acknowledges a batch, and shows it to consumers, only after an fsync. Waiting producers share one
+	// fsync. Acknowledged records survive a power failure.
 	FlushBatch
-	// FlushInterval acknowledges as FlushOS does and calls fsync one Interval
-	// after the first batch that has had none: a crash of the machine costs at
-	// most what was acknowledged in that time.
+	// FlushInterval acknowledges like FlushOS, and calls fsync one [FlushPolicy.Interval] after the first unsynced
+	// batch. A crash of the machine loses at most the records acknowledged in that interval.
 	FlushInterval
-	// FlushOS acknowledges once the batch is in the page cache, as Kafka does:
-	// what was acknowledged survives the death of the process, not of the
-	// machine. A machine that crashes loses at most a suffix of each partition.
+	// FlushOS acknowledges a batch once it is in the page cache, as Kafka does. Acknowledged records survive a crash of
+	// the process. A crash of the machine may lose the newest records of each partition.
 	FlushOS
 )
 
@@ -240,19 +238,18 @@ type Config struct {
 	now           func() time.Time   // returns the start time; tests replace it
 }
 
-// memoryDir is where the files of a broker without a directory lie on its disk
-// in memory.
+// memoryDir is the data directory on the in-memory file system, for a broker without [Config.Dir].
 const memoryDir = "/millrace"
 
-// where returns the data directory for the log.
-func (c *Config) where() string {
+// dirForLog describes the data directory for log messages.
+func (c *Config) dirForLog() string {
 	if _, ok := c.fs.(*vfs.Mem); ok {
 		return "none: all is in memory, and ends with the broker"
 	}
 	return c.Dir
 }
 
-// withDefaults fills in what is not set, and checks all of it.
+// withDefaults returns c with its defaults filled in, and validates it.
 func (c Config) withDefaults(ctx context.Context) (Config, error) {
 	if !c.Cluster.enabled() {
 		setDefault(&c.NodeID, 1)
@@ -316,18 +313,18 @@ func (c Config) withDefaults(ctx context.Context) (Config, error) {
 		c.Logger = slog.Default()
 	}
 	c.Logger = slog.New(newLogLimit(c.Logger.Handler()))
-	if err := c.settleListeners(); err != nil {
+	if err := c.completeListeners(); err != nil {
 		return c, fmt.Errorf("broker config: %w", err)
 	}
 	if c.Cluster.enabled() {
-		if err := c.settleCluster(ctx); err != nil {
+		if err := c.completeCluster(ctx); err != nil {
 			return c, fmt.Errorf("broker config: cluster: %w", err)
 		}
 	}
 	return c, c.check()
 }
 
-// check reports all that makes no sense.
+// check returns an error for all invalid fields.
 func (c *Config) check() error {
 	var errs []error
 	if c.Flush.Mode > FlushOS {
@@ -410,7 +407,7 @@ func setDefault[T ~uint8 | ~int | ~int32 | ~int64](v *T, d T) {
 	}
 }
 
-// splitAddr splits "host:port" for an answer to a client.
+// splitAddr splits and validates a "host:port" that is advertised to clients.
 func splitAddr(addr string) (host string, port int32, err error) {
 	host, p, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -15,11 +15,11 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// limitConnections has the server follow the configs of connections and sockets.
+// limitConnections keeps the server's connection and socket limits up to date with the broker's configs.
 func (b *Broker) limitConnections(ctx context.Context) {
 	var hosts map[string]int
 	var addresses map[netip.Addr]int
-	b.followConfigs(func(d *conf.Defaults) {
+	b.watchConfigs(func(d *conf.Defaults) {
 		if now := d.HostLimits(); !maps.Equal(now, hosts) {
 			hosts, addresses = now, b.resolveLimits(ctx, now)
 		}
@@ -38,10 +38,11 @@ func (b *Broker) limitConnections(ctx context.Context) {
 	})
 }
 
-// resolveTimeout bounds the look-ups of all hosts together.
+// resolveTimeout limits the total time for resolving host names.
 const resolveTimeout = 5 * time.Second
 
-// resolveLimits gives each address of a host the limit of the host, the highest if it has several names.
+// resolveLimits converts limits by host name into limits by address. An address with several names gets the highest
+// limit.
 func (b *Broker) resolveLimits(ctx context.Context, hosts map[string]int) map[netip.Addr]int {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()

@@ -16,16 +16,15 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// startGroups makes the offsets topic if it is missing, and begins to load the
-// groups.
+// startGroups creates the offsets topic if it is missing, and starts loading the groups.
 func (b *Broker) startGroups(ctx, serving context.Context) error {
-	t, err := b.states.Topic(ctx, statelog.OffsetsTopic, b.cfg.OffsetsPartitions)
+	t, err := b.stateLogs.Topic(ctx, statelog.OffsetsTopic, b.cfg.OffsetsPartitions)
 	if err != nil {
 		return err
 	}
 	known := &groupTopics{topics: b.topics, auth: b.auth}
 	b.groups = group.New(group.Config{
-		Log:                   b.states.Log(t),
+		Log:                   b.stateLogs.Log(t),
 		Partitions:            int32(len(t.Partitions())),
 		InitialRebalanceDelay: b.cfg.GroupInitialRebalanceDelay,
 		MinSessionTimeout:     b.cfg.GroupMinSessionTimeout,
@@ -60,7 +59,7 @@ func (b *Broker) streamsConfig(group string) conf.Streams {
 	return b.topics.Defaults().ForStreams(b.topics.GroupConfig(group))
 }
 
-// startShares makes the coordinator of share groups, and begins to load their state if there is any.
+// startShares creates the share coordinator, and starts loading its state if there is any.
 func (b *Broker) startShares(ctx, serving context.Context) error {
 	if err := b.topics.Defaults().CheckShare(nil); err != nil {
 		return err
@@ -69,7 +68,7 @@ func (b *Broker) startShares(ctx, serving context.Context) error {
 		Topics: b.topics, Groups: b.groups, OpenLog: b.shareLog, MaxAppendBytes: statelog.MaxAppendBytes, Closing: serving.Done(), Logger: b.log,
 		DeadLetters: func() bool { return b.cluster == nil && handler.HasDeadLetters(b.meta.Image()) },
 	})
-	b.counts.more = append(b.counts.more, b.shares.Collector())
+	b.metrics.collectors = append(b.metrics.collectors, b.shares.Collector())
 	if t := b.topics.Named(statelog.ShareTopic); t == nil || !t.Internal || b.cluster != nil {
 		return nil
 	}
@@ -77,27 +76,27 @@ func (b *Broker) startShares(ctx, serving context.Context) error {
 }
 
 func (b *Broker) shareLog(ctx context.Context) (machine.Log, int32, error) {
-	t, err := b.states.Topic(ctx, statelog.ShareTopic, int32(b.topics.Defaults().Int("share.coordinator.state.topic.num.partitions")))
+	t, err := b.stateLogs.Topic(ctx, statelog.ShareTopic, int32(b.topics.Defaults().Int("share.coordinator.state.topic.num.partitions")))
 	if err != nil {
 		return nil, 0, err
 	}
 	if !t.Internal {
 		return nil, 0, fmt.Errorf("a client has created the topic %s: delete it", statelog.ShareTopic)
 	}
-	return b.states.Log(t), int32(len(t.Partitions())), nil
+	return b.stateLogs.Log(t), int32(len(t.Partitions())), nil
 }
 
 // startTransactions prepares the transaction coordinator, which runs until serving ends.
 func (b *Broker) startTransactions(ctx, serving context.Context) (err error) {
 	b.txns, err = statelog.OpenTransactions(ctx, serving, statelog.TransactionsConfig{
-		Store: b.states, Groups: b.groups, NewProducerID: b.ids.Next, Partitions: b.cfg.TransactionPartitions,
+		Store: b.stateLogs, Groups: b.groups, NewProducerID: b.ids.Next, Partitions: b.cfg.TransactionPartitions,
 		MaxTimeout: b.cfg.TransactionMaxTimeout, IDExpiration: b.cfg.TransactionalIDExpiration,
 	})
 	return err
 }
 
-// groupTopics gives the group coordinator its view of all topics. The view is built on demand and kept
-// until a topic or a right changes: a new view makes groups resolve their regular expressions again.
+// groupTopics gives the group coordinator its view of all topics. The view is built on demand and cached until a topic
+// or a permission changes, because each new view makes groups resolve their regular expressions again.
 type groupTopics struct {
 	topics *topics.Registry
 	auth   *handler.Authorizer
@@ -105,7 +104,7 @@ type groupTopics struct {
 }
 
 type topicsView struct {
-	version     uint64 // of the registry, read before the topics: a view is never taken for newer than it is
+	version     uint64 // the registry's version, read before the topics, so that a stale view never looks current
 	permissions handler.PermissionsVersion
 	topics      *group.Topics
 }
@@ -138,7 +137,6 @@ func (g *groupTopics) topicID(name string) (id [16]byte, ok bool) {
 	return id, false
 }
 
-// partitionExists reports whether there is a partition.
 func (g *groupTopics) partitionExists(topic string, partition int32) bool {
 	t := g.topics.Named(topic)
 	return t != nil && t.Partition(partition) != nil

@@ -94,8 +94,8 @@ func (b *Broker) SetFetchEpoch(id, epoch int32) { b.handler.SetFetchEpoch(id, ep
 // partitions logs are told one by one, and how many lags of groups are. It is called
 // before topics are made.
 func (b *Broker) LimitMetrics(topics, partitions, lags int) {
-	b.counts.topics.Limit(topics)
-	b.counts.maxPartitions, b.counts.maxLags = partitions, lags
+	b.metrics.topics.Limit(topics)
+	b.metrics.maxPartitions, b.metrics.maxLags = partitions, lags
 }
 
 // FrameBuffers is what buffers of long frames take beside the memory for requests,

@@ -14,24 +14,23 @@ import (
 	"github.com/millrace/millrace/broker/internal/group"
 )
 
-// maxLagSeries is how many pairs of a group and a topic a scrape may hold, and of
-// how many groups it asks for offsets at all. Above either, lags are left out.
+// maxLagSeries limits both the number of groups whose offsets a scrape reads and the number of (group, topic) series.
+// Above either limit, the scrape has no lags.
 const maxLagSeries = 2000
 
-// A groupTopic is a topic that a group has committed offsets of.
+// A groupTopic is a group and a topic for which it has committed offsets.
 type groupTopic struct{ group, topic string }
 
-// lags sends how far the committed offsets of the groups lie behind the high
-// watermark, a series for each topic. A partition without a committed offset does
-// not count: where its consumer will begin is the consumer's affair.
+// lags sends, for each group and topic, how far the committed offsets are behind the high watermarks. A partition
+// without a committed offset does not count, because only its consumer knows where it will start.
 func (c *collector) lags(ctx context.Context, ch chan<- prometheus.Metric, groups []kmsg.ListGroupsResponseGroup) {
-	if len(groups) == 0 || len(groups) > c.b.counts.maxLags {
+	if len(groups) == 0 || len(groups) > c.b.metrics.maxLags {
 		return
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version = 8
 	for _, g := range groups {
-		rg := kmsg.NewOffsetFetchRequestGroup() // of null topics: all
+		rg := kmsg.NewOffsetFetchRequestGroup() // null topics select all topics
 		rg.Group = g.Group
 		req.Groups = append(req.Groups, rg)
 	}
@@ -43,7 +42,7 @@ func (c *collector) lags(ctx context.Context, ch chan<- prometheus.Metric, group
 			}
 		}
 	}
-	if len(sums) > c.b.counts.maxLags {
+	if len(sums) > c.b.metrics.maxLags {
 		return
 	}
 	for _, of := range slices.SortedFunc(maps.Keys(sums), func(a, b groupTopic) int {
@@ -53,7 +52,7 @@ func (c *collector) lags(ctx context.Context, ch chan<- prometheus.Metric, group
 	}
 }
 
-// lagOf sums up the lags of a topic's partitions; ok is false if there are none.
+// lagOf sums the lags of a topic's partitions. ok is false if no partition has a known lag.
 func (b *Broker) lagOf(t *kmsg.OffsetFetchResponseGroupTopic) (lag int64, ok bool) {
 	known := b.topics.Named(t.Topic)
 	if known == nil {

@@ -20,24 +20,25 @@ import (
 	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
-// inProcessAddr is what a broker without TCP advertises. No name server
-// resolves it (RFC 2606): only Broker.Dial knows the way.
+// inProcessAddr is the advertised address of a broker without TCP. DNS never resolves it (RFC 2606), so only
+// [Broker.Dial] reaches it.
 const inProcessAddr = "millrace.invalid:9092"
 
-// Addr is the address that clients of the first listener are told to connect to, "host:port". A
-// broker without TCP has one that only Dial knows.
+// Addr returns the advertised "host:port" of the first listener: the bootstrap address for clients. A broker without
+// TCP returns an address that only [Broker.Dial] can reach.
 func (b *Broker) Addr() string { return b.advertise }
 
-// An Endpoint is a listener that is open.
+// An Endpoint describes an open listener.
 type Endpoint struct {
 	Name          string // in upper case
 	Protocol      string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	Addr          string // listened on, with the real port
+	Addr          string // the address listened on, with the actual port if the config said 0
 	Advertise     string
-	Authenticates bool // by SASL or by clients' certificates
+	Authenticates bool // with SASL or client certificates
 }
 
-// Endpoints returns the TCP listeners: that of [Config.Listen], those of [Config.Set], then [Config.Listeners].
+// Endpoints returns the TCP listeners in this order: [Config.Listen], the listeners given to [Config.Set], then
+// [Config.Listeners].
 func (b *Broker) Endpoints() []Endpoint {
 	var all []Endpoint
 	for _, l := range b.cfg.Listeners {
@@ -46,19 +47,18 @@ func (b *Broker) Endpoints() []Endpoint {
 	return all
 }
 
-// Dial connects to the broker within the process. It has the shape of
-// net.Dialer.DialContext and serves as kgo.Dialer; addr must be Addr, or that of
-// another broker of the cluster, which it reaches as brokers do. The
-// connection is buffered memory: it can live in a testing/synctest bubble if the
-// broker does.
+// Dial connects to the broker within the process. It has the signature of net.Dialer.DialContext, so it can be passed
+// to kgo.Dialer. addr must be [Broker.Addr], or the Addr of another broker of the cluster, which Dial reaches over the
+// inter-broker connection. The connection is an in-memory buffer, so it works in a testing/synctest bubble if the
+// broker was opened there.
 //
-// The client is the program itself: it does not authenticate, and no ACL or quota applies to it.
+// The client counts as the program itself: it does not authenticate, and no ACL or quota applies to it.
 func (b *Broker) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return b.DialAs(server.Program)(ctx, network, addr)
 }
 
-// DialAs returns a [Broker.Dial] whose client is a principal such as "User:billing". It does not
-// authenticate, and has the ACLs and quotas of that principal at 127.0.0.1.
+// DialAs returns a function like [Broker.Dial] whose clients act as a principal such as "User:billing". They do not
+// authenticate. The ACLs and quotas of that principal at 127.0.0.1 apply.
 func (b *Broker) DialAs(principal string) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr != b.advertise && addr != inProcessAddr {
@@ -77,7 +77,8 @@ type openListener struct {
 	socket net.Listener
 }
 
-// listen opens the listeners and settles their advertised addresses. What it starts ends with serving.
+// listen opens the listeners and determines their advertised addresses. The goroutines that it starts run until serving
+// ends.
 func (b *Broker) listen(ctx, serving context.Context) (err error) {
 	b.advertise = cmp.Or(b.cfg.Advertise, inProcessAddr)
 	for i := range b.cfg.Listeners {
@@ -87,7 +88,7 @@ func (b *Broker) listen(ctx, serving context.Context) (err error) {
 		}
 		b.advertise = b.cfg.Listeners[0].Advertise
 	}
-	b.cfg.Advertise = b.advertise // for those who ask for the config
+	b.cfg.Advertise = b.advertise // for DescribeConfigs
 	local := &server.Listener{Name: plaintext, Protocol: plaintext}
 	if local.Host, local.Port, err = splitAddr(b.advertise); err != nil {
 		return fmt.Errorf("advertised address: %w", err)
@@ -97,7 +98,7 @@ func (b *Broker) listen(ctx, serving context.Context) (err error) {
 	return b.prepareUsers(ctx)
 }
 
-// localListener is that of clients within a process.
+// localListener returns the listener of in-process clients.
 func (b *Broker) localListener() *server.Listener { return b.listeners[len(b.listeners)-1].Listener }
 
 func (b *Broker) openListener(ctx, serving context.Context, l *Listener) error {
@@ -110,17 +111,17 @@ func (b *Broker) openListener(ctx, serving context.Context, l *Listener) error {
 		return fmt.Errorf("listen: %w", err)
 	}
 	b.listeners = append(b.listeners, openListener{served, socket})
-	b.counts.more = append(b.counts.more, served.Collectors()...)
+	b.metrics.collectors = append(b.metrics.collectors, served.Collectors()...)
 	l.Addr = socket.Addr().String()
 	l.Advertise = cmp.Or(l.Advertise, reachable(l.Addr, b.cfg.Cluster.Addr))
 	if served.Host, served.Port, err = splitAddr(l.Advertise); err != nil {
 		return fmt.Errorf("advertised address: %w", err)
 	}
-	b.announce(l)
+	b.logListener(l)
 	return nil
 }
 
-// secure loads the certificates and keys of a listener, and follows their changes until serving ends.
+// secure loads the certificates and keys of a listener, and reloads them on changes until serving ends.
 func (b *Broker) secure(ctx, serving context.Context, l *Listener) (_ *server.Listener, err error) {
 	served, log := &server.Listener{Name: l.Name, Protocol: l.protocol()}, b.log.With("listener", l.Name)
 	if l.TLS != nil {
@@ -145,8 +146,9 @@ func (b *Broker) secure(ctx, serving context.Context, l *Listener) (_ *server.Li
 	return served, nil
 }
 
-// announce logs a listener, as a warning if other machines reach it and it is open to them.
-func (b *Broker) announce(l *Listener) {
+// logListener logs an open listener. It warns if other machines can reach the listener without authentication or
+// encryption.
+func (b *Broker) logListener(l *Listener) {
 	log := b.log.With("listener", l.Name, "protocol", l.protocol(), "addr", l.Addr, "advertise", l.Advertise)
 	switch public := isPublic(l.Addr) || isPublic(l.Advertise); {
 	case public && l.anonymous():
@@ -167,7 +169,7 @@ func isPublic(addr string) bool {
 	return !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback()
 }
 
-// prepareUsers stores what logins need, if there are any.
+// prepareUsers stores the metadata that SASL logins need, including [Config.FirstUsers], if either is configured.
 func (b *Broker) prepareUsers(ctx context.Context) error {
 	if len(b.cfg.FirstUsers) == 0 && !slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.SASL != nil }) {
 		return nil
@@ -189,8 +191,8 @@ func (b *Broker) prepareUsers(ctx context.Context) error {
 	return nil
 }
 
-// reachable turns the address of a listener on all interfaces into one that
-// clients on this machine can connect to. With peer, the address for other brokers, it takes the host of that.
+// reachable turns the address of a listener on all interfaces into an address that clients can connect to. It uses the
+// host of peer, the inter-broker address, or 127.0.0.1 if peer is empty.
 func reachable(addr, peer string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -121,17 +121,17 @@ func (l Listener) protocol() string {
 	return name
 }
 
-// authenticates reports whether a client can have a name.
+// authenticates reports whether the listener can identify its clients.
 func (l Listener) authenticates() bool { return l.SASL != nil || l.TLS != nil && l.TLS.ClientCA != "" }
 
-// anonymous reports whether a client can do without a name.
+// anonymous reports whether the listener accepts clients that it does not identify.
 func (l Listener) anonymous() bool {
 	return !l.authenticates() || l.SASL == nil && l.TLS.ClientCertOptional
 }
 
-// settleListeners replaces Listeners by a complete list of all listeners: that of Listen, those of Set and
-// copies of those that were there.
-func (c *Config) settleListeners() error {
+// completeListeners replaces c.Listeners with all listeners, with their defaults filled in: the one for Listen, the
+// ones given to Set, and copies of the original elements.
+func (c *Config) completeListeners() error {
 	all, err := c.security.listeners(c.Listen, c.Advertise)
 	if err != nil {
 		return err

@@ -15,10 +15,10 @@ import (
 	"github.com/millrace/millrace/broker/internal/secconf"
 )
 
-// securityProperties turn what [Config.Set] has said of listeners, TLS and SASL into values of [Listener].
+// securityProperties converts the listener, TLS and SASL configs given to [Config.Set] into [Listener] values.
 type securityProperties struct{ secconf.Properties }
 
-// setSecurity is [Config.Set] for those names. known is false for any other.
+// setSecurity is [Config.Set] for listener, TLS and SASL configs. known is false for any other name.
 func (c *Config) setSecurity(name, value string) (known bool, err error) {
 	c.security.Properties, err = c.security.With(name, value)
 	switch {
@@ -43,7 +43,8 @@ func setFailedLoginDelay(c *Config, v string) error {
 	return err
 }
 
-// listeners returns those of "listeners". The one called PLAINTEXT comes first, and has the given addresses.
+// listeners returns the listeners of the config "listeners". The one named PLAINTEXT comes first, and has the given
+// addresses.
 func (p securityProperties) listeners(listen, advertise string) (all []Listener, _ error) {
 	if listen != "" {
 		all = append(all, Listener{Name: plaintext, Addr: listen, Advertise: advertise})
@@ -68,7 +69,7 @@ func (p securityProperties) listeners(listen, advertise string) (all []Listener,
 	return all, nil
 }
 
-// complete fills in the fields of l that are zero, in copies of its TLS and SASL.
+// complete fills in the zero fields of l. It copies l.TLS and l.SASL first, because they belong to the caller.
 func (p securityProperties) complete(l *Listener) error {
 	l.Advertise = cmp.Or(l.Advertise, p.Address("advertised.listeners", l.Name))
 	if l.SASL != nil {
@@ -81,10 +82,10 @@ func (p securityProperties) complete(l *Listener) error {
 	v := p.For(l.Name, "")
 	l.TLS = new(*l.TLS)
 	l.TLS.complete(v)
-	if l.SASL != nil { // as in Kafka, the broker's own ssl.client.auth is for listeners without SASL (KIP-684)
-		return l.TLS.askClients(v, v.Own("ssl.client.auth"))
+	if l.SASL != nil { // as in Kafka, ssl.client.auth without a listener prefix applies only to listeners without SASL (KIP-684)
+		return l.TLS.applyClientAuth(v, v.Own("ssl.client.auth"))
 	}
-	return l.TLS.askClients(v, v.Text("ssl.client.auth"))
+	return l.TLS.applyClientAuth(v, v.Text("ssl.client.auth"))
 }
 
 func (t *TLS) complete(v secconf.View) {
@@ -103,8 +104,8 @@ func (t *TLS) complete(v secconf.View) {
 	}
 }
 
-// askClients applies a value of ssl.client.auth.
-func (t *TLS) askClients(v secconf.View, auth string) error {
+// applyClientAuth applies a value of ssl.client.auth.
+func (t *TLS) applyClientAuth(v secconf.View, auth string) error {
 	if auth = strings.ToLower(auth); auth == "" || auth == "none" {
 		return nil
 	}
@@ -151,7 +152,7 @@ func (o *OAuth) complete(v secconf.View) {
 	}
 }
 
-// lifetimes returns how long the sessions of a listener last, by mechanism.
+// lifetimes returns the session lifetime of a listener for each SASL mechanism.
 func (p securityProperties) lifetimes(l *Listener) map[string]time.Duration {
 	all := make(map[string]time.Duration)
 	for _, m := range l.SASL.Mechanisms {
@@ -160,7 +161,8 @@ func (p securityProperties) lifetimes(l *Listener) map[string]time.Duration {
 	return all
 }
 
-// checkUsed refuses properties that secure nothing: their author takes the broker for safer than it is.
+// checkUsed rejects security configs that apply to no listener, because their author would believe the broker to be
+// more secure than it is.
 func (p securityProperties) checkUsed(all []Listener) error {
 	for _, name := range p.Listeners() {
 		if !hasListener(all, name) && !p.IsController(name) {
@@ -185,7 +187,7 @@ func (p securityProperties) checkUsed(all []Listener) error {
 	return nil
 }
 
-// staticListeners adds the listeners to what [Config.static] returns. Nothing of their TLS and SASL is told.
+// staticListeners adds the listeners to the result of [Config.static], without their TLS and SASL settings.
 func (c *Config) staticListeners(set map[string]string) {
 	var addrs, advertised, protocols []string
 	for _, l := range c.Listeners {

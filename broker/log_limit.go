@@ -10,27 +10,26 @@ import (
 	"time"
 )
 
-// A logLimit passes log records on, but of warnings and errors with the same
-// message only so many in a period: a full disk fails each batch, and is not to
-// fill the disk of the log too. The last one that passes says so, and the first of
-// a later period how many were left out.
+// A logLimit is a log handler that rate-limits warnings and errors by message. Without it, a full disk that fails every
+// batch would also fill the disk that holds the log. The last record that passes in a period says that more will be
+// dropped, and the first record of a later period says how many were.
 type logLimit struct {
-	next slog.Handler
-	seen *logCounts
+	next   slog.Handler
+	shared *logCounts
 }
 
-// logCounts is what a logLimit and those derived from it share.
+// logCounts is the state that a logLimit shares with the handlers derived from it.
 type logCounts struct {
-	level atomic.Pointer[slog.Level] // set by an operator; nil: that of the next handler
+	level atomic.Pointer[slog.Level] // set by an administrator; nil: the next handler decides
 
 	mu        sync.Mutex
-	byMessage map[string]*logCount // messages are ours: there are few
+	byMessage map[string]*logCount // stays small, because the messages are constants
 }
 
 type logCount struct {
 	since   time.Time
-	n       int // in the period
-	leftOut int
+	n       int // records in the current period
+	dropped int
 }
 
 const (
@@ -42,15 +41,15 @@ func newLogLimit(next slog.Handler) *logLimit {
 	if l, ok := next.(*logLimit); ok {
 		next = l.next
 	}
-	return &logLimit{next: next, seen: &logCounts{byMessage: make(map[string]*logCount)}}
+	return &logLimit{next: next, shared: &logCounts{byMessage: make(map[string]*logCount)}}
 }
 
 // setLevel overrides the level of the next handler, for l and all handlers derived from it.
-func (l *logLimit) setLevel(level slog.Level) { l.seen.level.Store(&level) }
+func (l *logLimit) setLevel(level slog.Level) { l.shared.level.Store(&level) }
 
 // Enabled implements [slog.Handler].
 func (l *logLimit) Enabled(ctx context.Context, level slog.Level) bool {
-	if lowest := l.seen.level.Load(); lowest != nil {
+	if lowest := l.shared.level.Load(); lowest != nil {
 		return level >= *lowest
 	}
 	return l.next.Enabled(ctx, level)
@@ -58,18 +57,18 @@ func (l *logLimit) Enabled(ctx context.Context, level slog.Level) bool {
 
 // WithAttrs implements [slog.Handler].
 func (l *logLimit) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &logLimit{next: l.next.WithAttrs(attrs), seen: l.seen}
+	return &logLimit{next: l.next.WithAttrs(attrs), shared: l.shared}
 }
 
 // WithGroup implements [slog.Handler].
 func (l *logLimit) WithGroup(name string) slog.Handler {
-	return &logLimit{next: l.next.WithGroup(name), seen: l.seen}
+	return &logLimit{next: l.next.WithGroup(name), shared: l.shared}
 }
 
 // Handle implements [slog.Handler].
 func (l *logLimit) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn {
-		pass, note := l.seen.count(r.Message, r.Time)
+		pass, note := l.shared.count(r.Message, r.Time)
 		if !pass {
 			return nil
 		}
@@ -81,7 +80,7 @@ func (l *logLimit) Handle(ctx context.Context, r slog.Record) error {
 	return l.next.Handle(ctx, r)
 }
 
-// count tells whether a record may pass, and what it is to say besides.
+// count counts a record. It reports whether the record may pass, and returns an attribute to add to it, if any.
 func (c *logCounts) count(message string, now time.Time) (pass bool, note slog.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,15 +90,15 @@ func (c *logCounts) count(message string, now time.Time) (pass bool, note slog.A
 		c.byMessage[message] = n
 	}
 	if now.Sub(n.since) >= logPeriod {
-		if n.leftOut > 0 {
-			note = slog.Int("left_out_before", n.leftOut)
+		if n.dropped > 0 {
+			note = slog.Int("left_out_before", n.dropped)
 		}
 		*n = logCount{since: now}
 	}
 	n.n++
 	switch {
 	case n.n > logBurst:
-		n.leftOut++
+		n.dropped++
 		return false, note
 	case n.n == logBurst:
 		note = slog.String("more_like_this", "left out for "+logPeriod.String())

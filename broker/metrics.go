@@ -15,27 +15,26 @@ import (
 	"github.com/millrace/millrace/broker/internal/metrics"
 )
 
-// What a scrape may hold: above this, topics share their counters, and logs are
-// told by topic only. See docs/guide/metrics.md.
+// Limits on the series of a scrape. Further topics share one set of counters, and above the partition limit logs are
+// reported only by topic. See docs/guide/metrics.md.
 const (
 	maxTopicSeries     = 1000
 	maxPartitionSeries = 2000
 )
 
-// brokerMetrics is what the parts of a broker count into.
+// brokerMetrics holds the counters that the broker's components update.
 type brokerMetrics struct {
-	topics            *metrics.Topics
-	flushes           metrics.Histogram
-	flushFailures     atomic.Uint64
-	accepted, refused atomic.Uint64 // connections
+	topics             *metrics.Topics
+	flushes            metrics.Histogram
+	flushFailures      atomic.Uint64
+	accepted, rejected atomic.Uint64 // connections
 
 	maxPartitions int
 	maxLags       int
 
-	// more are the metrics of parts that count by themselves (the cleaner): set
-	// before the broker registers, described and collected with the rest. A
-	// collector here is called from many goroutines and must not block.
-	more []prometheus.Collector
+	// collectors belong to components that keep their own metrics, such as the cleaner. They must be added before the
+	// broker registers its metrics. They are called from many goroutines and must not block.
+	collectors []prometheus.Collector
 }
 
 func newBrokerMetrics() *brokerMetrics {
@@ -69,12 +68,12 @@ func (b *Broker) unregisterMetrics() {
 	}
 }
 
-// errClosing is Health's answer while and after Close.
+// errClosing is the result of Health during and after Close.
 var errClosing = errors.New("broker is closed")
 
-// Health is nil as long as the broker serves and every log takes appends and has no known damage. A log
-// whose disk has failed takes none until the broker is opened anew. A member of a cluster does not
-// serve while it is out of touch with the controller.
+// Health returns nil while the broker is serving and every log accepts appends and has no known damage. A log whose
+// disk has failed accepts no appends until the broker is reopened. A member of a cluster does not serve while it cannot
+// reach the controller.
 func (b *Broker) Health() error {
 	if b.closing.Load() {
 		return errClosing

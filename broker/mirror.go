@@ -40,8 +40,8 @@ type Mirror struct {
 }
 
 func (m *Mirror) check() error {
-	_, topics := wholeNames("topics", m.Topics)
-	_, groups := wholeNames("groups", m.Groups)
+	_, topics := compileFullMatch("topics", m.Topics)
+	_, groups := compileFullMatch("groups", m.Groups)
 	errs := []error{topics, groups}
 	if len(m.From) == 0 && (m.Topics != "" || m.Groups != "" || len(m.ClientOptions) > 0) {
 		errs = append(errs, errors.New("the mirror has no address to copy from"))
@@ -52,15 +52,16 @@ func (m *Mirror) check() error {
 	return errors.Join(errs...)
 }
 
-// wholeNames compiles an expression that must match a name from end to end. The empty one matches all.
-func wholeNames(of, expr string) (*regexp.Regexp, error) {
+// compileFullMatch compiles a regular expression that must match a whole name. The empty expression matches all names.
+func compileFullMatch(of, expr string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(expr); err != nil {
 		return nil, fmt.Errorf("the mirror's %s: %w", of, err)
 	}
 	return regexp.Compile("^(?:" + cmp.Or(expr, "(?s).*") + ")$")
 }
 
-// newMirror makes the manager of mirror topics. A broker without a source has one too, to promote those that it has.
+// newMirror creates the manager of mirror topics. A broker without a source needs one too, to promote its existing
+// mirror topics.
 func (b *Broker) newMirror() (err error) {
 	m := &b.cfg.Mirror
 	cfg := mirror.Config{
@@ -74,11 +75,11 @@ func (b *Broker) newMirror() (err error) {
 	if b.cfg.ACLs && !m.SkipACLs {
 		cfg.ACLs = b.acls
 	}
-	cfg.SelectTopics, _ = wholeNames("topics", m.Topics)
-	cfg.SelectGroups, _ = wholeNames("groups", m.Groups)
+	cfg.SelectTopics, _ = compileFullMatch("topics", m.Topics)
+	cfg.SelectGroups, _ = compileFullMatch("groups", m.Groups)
 	if b.mirror, err = mirror.New(cfg); err != nil {
 		return err
 	}
-	b.counts.more = append(b.counts.more, b.mirror)
+	b.metrics.collectors = append(b.metrics.collectors, b.mirror)
 	return nil
 }

@@ -16,15 +16,15 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 )
 
-// ErrUnknownProperty says that no broker config of this name is honoured.
+// ErrUnknownProperty means that the broker does not support a config with the given name.
 var ErrUnknownProperty = errors.New("unknown broker config")
 
-// Set sets what Apache Kafka calls name in its server.properties: the field of c
-// whose comment has the name, or a config without a field
-// (log.retention.ms, say), which is told as a static config of the broker. A name
-// that nothing looks at is an [ErrUnknownProperty], and if Apache Kafka has it an
-// [ErrIgnoredProperty] where nothing is lost without it; a value that makes no sense an
-// error too, and c is as before. The configs of [Cluster] are known once its Peers are set.
+// Set sets a config by its name in Apache Kafka's server.properties. It sets either the field of c whose comment has
+// the name, or a config without a field, such as log.retention.ms, which DescribeConfigs then reports as a static
+// broker config. The configs of [Cluster] are accepted once its Peers are set.
+//
+// An unsupported name returns [ErrUnknownProperty]. If the name is a Kafka config that is safe to ignore, the error is
+// also [ErrIgnoredProperty]. An invalid value returns another error. After an error, c is unchanged.
 func (c *Config) Set(name, value string) error {
 	value = strings.TrimSpace(value)
 	if known, err := c.setSecurity(name, value); known {
@@ -54,11 +54,11 @@ func (c *Config) Set(name, value string) error {
 	return nil
 }
 
-// A property sets one field.
+// A property parses a value and sets one field of c.
 type property func(c *Config, value string) error
 
-// properties are the names with a field, and those that say the same in another unit.
-// It is a function since some refer to [Config.Set].
+// properties returns the configs that set a field, and their variants in other units. It is not a variable because some
+// entries refer to [Config.Set], which would be an initialization cycle.
 func properties() map[string]property {
 	return map[string]property{
 		"log.dir":   setDir,
@@ -68,9 +68,9 @@ func properties() map[string]property {
 
 		"authorizer.class.name":          setAuthorizer,
 		"super.users":                    setSuperUsers,
-		"allow.everyone.if.no.acl.found": truth(func(c *Config) *bool { return &c.AllowEveryoneIfNoACL }),
+		"allow.everyone.if.no.acl.found": boolean(func(c *Config) *bool { return &c.AllowEveryoneIfNoACL }),
 
-		"auto.create.topics.enable": truth(func(c *Config) *bool { return &c.AutoCreateTopics }),
+		"auto.create.topics.enable": boolean(func(c *Config) *bool { return &c.AutoCreateTopics }),
 		"num.partitions":            number(func(c *Config) *int32 { return &c.NumPartitions }),
 		"log.segment.bytes":         number(func(c *Config) *int64 { return &c.SegmentBytes }),
 		"log.roll.ms":               inUnits(time.Millisecond, func(c *Config) *time.Duration { return &c.SegmentAge }),
@@ -116,7 +116,7 @@ func properties() map[string]property {
 	}
 }
 
-// number takes numbers from 1 on: 0 would mean the default.
+// number parses a positive integer. It rejects 0, which would select the default.
 func number[T int | int32 | int64](field func(*Config) *T) property {
 	return func(c *Config, v string) error {
 		n, err := strconv.ParseInt(v, 10, 64)
@@ -128,7 +128,7 @@ func number[T int | int32 | int64](field func(*Config) *T) property {
 	}
 }
 
-// units parses a number of unit, at least least.
+// units parses a duration that is given as a number of units. The number must not be below least.
 func units(v string, unit time.Duration, least int64) (time.Duration, error) {
 	n, err := strconv.ParseInt(v, 10, 64)
 	if err != nil || n < least {
@@ -155,7 +155,7 @@ func setRebalanceDelay(c *Config, v string) (err error) {
 	return err
 }
 
-// retention is log.retention.ms in another unit.
+// retention sets log.retention.ms from a value in another unit.
 func retention(unit time.Duration) property {
 	return func(c *Config, v string) error {
 		d, err := units(v, unit, -1)
@@ -170,7 +170,7 @@ func retention(unit time.Duration) property {
 	}
 }
 
-func truth(field func(*Config) *bool) property {
+func boolean(field func(*Config) *bool) property {
 	return func(c *Config, v string) error {
 		if !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") {
 			return errors.New("want true or false")

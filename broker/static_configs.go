@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// static returns what c says, by the names that the options of package conf have on the broker. It is
-// the inverse of [Config.Set]. "" stands for the default of an option.
+// static returns the settings of c by their broker config names in package conf. It is the inverse of [Config.Set]. An
+// empty value selects the option's default.
 func (c *Config) static() map[string]string {
 	set := map[string]string{
 		"auto.create.topics.enable":                 strconv.FormatBool(c.AutoCreateTopics),
@@ -54,7 +54,7 @@ func (c *Config) static() map[string]string {
 	}
 	c.staticListeners(set)
 	c.staticCluster(set)
-	set["share.coordinator.state.topic.num.partitions"] = "8" // each is a log to open at the start
+	set["share.coordinator.state.topic.num.partitions"] = "8" // few, because each is a log to open at startup
 	switch c.Flush.Mode {
 	case FlushAuto, FlushOS:
 	case FlushBatch:

@@ -29,16 +29,16 @@ type Topic struct {
 // A Partition is a partition of a mirror topic, as its leader sees it.
 type Partition struct {
 	Index     int32     `json:"index"`
-	End       int64     `json:"end"`              // the high watermark here; -1: no leader has answered
-	SourceEnd int64     `json:"sourceEnd"`        // the source's at the last contact; -1: there was none
-	Contact   time.Time `json:"contact,omitzero"` // when the source has last answered a fetch
-	// DoneWith is Draining or Promoting once the partition has done its part of that state.
+	End       int64     `json:"end"`              // high watermark of the copy; -1: no leader has responded
+	SourceEnd int64     `json:"sourceEnd"`        // end offset of the source at the last contact; -1: no contact yet
+	Contact   time.Time `json:"contact,omitzero"` // time of the source's last fetch response
+	// DoneWith is Draining or Promoting once the partition has finished its work for that state.
 	DoneWith State  `json:"doneWith,omitempty"`
-	Problem  string `json:"problem,omitempty"` // what holds it up
+	Problem  string `json:"problem,omitempty"` // why the partition makes no progress
 }
 
-// Lag returns the offsets that the topic lacked at the last contact with the source, or -1 if a partition has had
-// none since its leader began.
+// Lag returns the number of offsets by which the topic was behind its source at the last contact. It returns -1 if a
+// partition has had no contact under its current leader.
 func (t *Topic) Lag() (lag int64) {
 	for _, p := range t.Partitions {
 		if p.SourceEnd < 0 {
@@ -49,7 +49,7 @@ func (t *Topic) Lag() (lag int64) {
 	return lag
 }
 
-// Contact returns the last contact of the partition that has been without one for longest, or the zero time.
+// Contact returns the oldest of the partitions' last contacts, or the zero time.
 func (t *Topic) Contact() time.Time {
 	if len(t.Partitions) == 0 {
 		return time.Time{}
@@ -66,14 +66,14 @@ func (t *Topic) Problem() string {
 	return problem
 }
 
-// List returns the mirror topics among the named ones, or all, sorted by name. It leaves out those on which the client
-// lacks DESCRIBE_CONFIGS.
+// List returns the mirror topics among the named topics, or all mirror topics if none is named, sorted by name. It
+// omits topics on which the client lacks DESCRIBE_CONFIGS.
 func List(ctx context.Context, cl *kgo.Client, topics ...string) ([]Topic, error) {
-	ask := kmsg.NewPtrMetadataRequest()
+	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
-		ask.Topics = append(ask.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	cluster, err := ask.RequestWith(ctx, cl)
+	cluster, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
@@ -83,12 +83,12 @@ func List(ctx context.Context, cl *kgo.Client, topics ...string) ([]Topic, error
 			sizes[*t.Topic] = len(t.Partitions)
 		}
 	}
-	answers, err := askBrokers(ctx, cl, cluster.Brokers, slices.Collect(maps.Keys(sizes)))
+	responses, err := describeOnBrokers(ctx, cl, cluster.Brokers, slices.Collect(maps.Keys(sizes)))
 	if err != nil {
 		return nil, fmt.Errorf("describe mirror topics: %w", err)
 	}
 	found := make(map[string]Topic)
-	for _, r := range answers {
+	for _, r := range responses {
 		if err := merge(found, &r, sizes[r.ResourceName]); err != nil {
 			return nil, fmt.Errorf("%s of topic %s: %w", StatusConfig, r.ResourceName, err)
 		}
@@ -96,9 +96,9 @@ func List(ctx context.Context, cl *kgo.Client, topics ...string) ([]Topic, error
 	return slices.SortedFunc(maps.Values(found), func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) }), nil
 }
 
-// askBrokers returns what each broker says of the topics. It fails only if none answers.
-func askBrokers(ctx context.Context, cl *kgo.Client, brokers []kmsg.MetadataResponseBroker, topics []string) ([]kmsg.DescribeConfigsResponseResource, error) {
-	answers, errs := make([][]kmsg.DescribeConfigsResponseResource, len(brokers)), make([]error, len(brokers))
+// describeOnBrokers requests the mirror configs of the topics from every broker. It fails only if no broker responds.
+func describeOnBrokers(ctx context.Context, cl *kgo.Client, brokers []kmsg.MetadataResponseBroker, topics []string) ([]kmsg.DescribeConfigsResponseResource, error) {
+	responses, errs := make([][]kmsg.DescribeConfigsResponseResource, len(brokers)), make([]error, len(brokers))
 	var wg sync.WaitGroup
 	for i, b := range brokers {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -111,7 +111,7 @@ func askBrokers(ctx context.Context, cl *kgo.Client, brokers []kmsg.MetadataResp
 		wg.Go(func() {
 			resp, err := req.RequestWith(ctx, cl.Broker(int(b.NodeID)))
 			if errs[i] = err; err == nil {
-				answers[i] = resp.Resources
+				responses[i] = resp.Resources
 			}
 		})
 	}
@@ -119,10 +119,10 @@ func askBrokers(ctx context.Context, cl *kgo.Client, brokers []kmsg.MetadataResp
 	if !slices.Contains(errs, nil) {
 		return nil, cmp.Or(errors.Join(errs...), errors.New("the cluster names no broker"))
 	}
-	return slices.Concat(answers...), nil
+	return slices.Concat(responses...), nil
 }
 
-// merge adds what one broker says of a topic with size partitions.
+// merge adds one broker's description of a topic to found. size is the topic's partition count.
 func merge(found map[string]Topic, r *kmsg.DescribeConfigsResponseResource, size int) error {
 	configs := make(map[string]string)
 	for _, c := range r.Configs {

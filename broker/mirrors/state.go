@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mirrors lists, stops and promotes the mirror topics of a bundled broker, as any client of it can.
+// Package mirrors lists, stops and promotes the mirror topics of a Millrace broker. It works through the Kafka
+// protocol, so it needs only a client.
 //
 // A mirror topic is a copy of a topic of another cluster, with equal offsets. See broker.Mirror and
 // docs/guide/mirror-topics.md.
@@ -19,28 +20,28 @@ const (
 	StateConfig  = "mirror.state"  // a [State]
 	SourceConfig = "mirror.source" // the ids of the source's cluster and topic, with a slash between them
 	ReasonConfig = "mirror.reason" // why the broker has stopped the mirror
-	// StatusConfig is described only if it is asked for by name. It is JSON: the [Partition]s that the broker leads.
+	// StatusConfig is described only if a request names it. Its value is a JSON array with a [Partition] for each
+	// partition that the responding broker leads.
 	StatusConfig = "mirror.status"
 )
 
-// A State is what a mirror topic does. Clients set any state, until it is Promoting.
+// A State is the state of a mirror topic. Clients may set any state until the topic is Promoting.
 //
 //	Stopped <-> Following <-> Draining -> Promoting -> an ordinary topic
 type State string
 
 // The states.
 const (
-	Following State = "following" // it copies its source
-	Stopped   State = "stopped"   // it keeps what it has
-	Draining  State = "draining"  // it copies, and goes on to Promoting once it has all that the source has
-	Promoting State = "promoting" // it copies no more, and aborts the transactions that are open
+	Following State = "following" // copies from the source
+	Stopped   State = "stopped"   // keeps its records, but copies no more
+	Draining  State = "draining"  // copies, and becomes Promoting once it has caught up with the source
+	Promoting State = "promoting" // has stopped copying, and aborts the open transactions
 )
 
 // Copies reports whether a topic in this state takes records from its source.
 func (s State) Copies() bool { return s == Following || s == Draining }
 
-// Set changes the state of a mirror topic, and does not wait for what follows from it. It needs ALTER_CONFIGS on
-// the topic.
+// Set changes the state of a mirror topic, without waiting for the effects. It needs ALTER_CONFIGS on the topic.
 func Set(ctx context.Context, cl kmsg.Requestor, topic string, s State) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -53,7 +54,7 @@ func Set(ctx context.Context, cl kmsg.Requestor, topic string, s State) error {
 	}
 	for _, r := range resp.Resources {
 		if code := kerr.ErrorForCode(r.ErrorCode); code != nil && r.ErrorMessage != nil {
-			return fmt.Errorf("topic %s: %w", topic, refused{code, *r.ErrorMessage})
+			return fmt.Errorf("topic %s: %w", topic, rejection{code, *r.ErrorMessage})
 		} else if code != nil {
 			return fmt.Errorf("topic %s: %w", topic, code)
 		}
@@ -61,11 +62,11 @@ func Set(ctx context.Context, cl kmsg.Requestor, topic string, s State) error {
 	return nil
 }
 
-// refused is an error code in the broker's own words.
-type refused struct {
+// A rejection is an error code with the broker's error message.
+type rejection struct {
 	code error
 	text string
 }
 
-func (r refused) Error() string { return r.text }
-func (r refused) Unwrap() error { return r.code }
+func (r rejection) Error() string { return r.text }
+func (r rejection) Unwrap() error { return r.code }

@@ -13,9 +13,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), versions 1-3. A change holds when its answer comes.
+// DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), versions 1-3. A change is in effect before the response is
+// sent.
 
-// It begins with Kafka's text, which tools look for.
+// errNoACLs begins with Kafka's text, which tools look for.
 var errNoACLs = errors.New("No Authorizer is configured on the broker: set authorizer.class.name=StandardAuthorizer, or let a listener authenticate")
 
 func (h *securityAPI) authorizeACLs(r *request, op acl.Operation) error {
@@ -70,12 +71,12 @@ func (h *securityAPI) deleteACLs(ctx context.Context, r *request) kmsg.Response 
 	return resp
 }
 
-// checkEach returns the valid ACLs or filters of a request, and the error of each that was asked for. If the
-// request is refused, none is valid.
-func checkEach[Q any, T interface{ Check() error }](asked []Q, read func(Q) T, refused error) (valid []T, errs []error) {
-	for _, q := range asked {
+// checkEach converts the ACLs or filters of a request. It returns the valid ones, and an error or nil for each
+// requested one. If rejected is not nil, none is valid.
+func checkEach[Q any, T interface{ Check() error }](requested []Q, read func(Q) T, rejected error) (valid []T, errs []error) {
+	for _, q := range requested {
 		t := read(q)
-		err := cmp.Or(refused, t.Check())
+		err := cmp.Or(rejected, t.Check())
 		if errs = append(errs, err); err == nil {
 			valid = append(valid, t)
 		}

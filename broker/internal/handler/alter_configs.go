@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// AlterConfigs (33), versions 0-2: what is not named goes back to its default.
-// An answer without an error says that the change is durable and that it holds.
+// AlterConfigs (33), versions 0-2. Configs that the request does not name return to their defaults. A response without
+// an error means that the change is durable and in effect.
 
 func (h *configAPI) alterConfigs(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.AlterConfigsRequest)
@@ -34,7 +34,7 @@ func (h *configAPI) alterConfigs(ctx context.Context, r *request) kmsg.Response 
 // replaceAll returns the change that sets configs and removes all others.
 func (h *configAPI) replaceAll(r resource, configs []kmsg.AlterConfigsRequestResourceConfig) topics.ConfigChange {
 	return func(old map[string]string) (map[string]string, error) {
-		if r.kind == kmsg.ConfigResourceTypeBrokerLogger { // only IncrementalAlterConfigs has it
+		if r.kind == kmsg.ConfigResourceTypeBrokerLogger { // only IncrementalAlterConfigs supports loggers
 			return nil, unknownKind(r.kind)
 		}
 		set := make(map[string]string)

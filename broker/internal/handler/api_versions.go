@@ -13,7 +13,7 @@ import (
 
 // ApiVersions (18), versions 0-5.
 
-// softwareName is what KIP-511 allows as name and version of a client.
+// softwareName matches the client names and versions that KIP-511 allows.
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 func (h *Handler) apiVersions(_ context.Context, r *request) kmsg.Response {
@@ -23,7 +23,7 @@ func (h *Handler) apiVersions(_ context.Context, r *request) kmsg.Response {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
-	if req.ClusterID != nil { // the client says whom it takes this broker for (KIP-1242)
+	if req.ClusterID != nil { // the client names the cluster and broker that it expects (KIP-1242)
 		switch {
 		case req.NodeID == -1:
 			resp.ErrorCode = kerr.InvalidRequest.Code
@@ -35,7 +35,7 @@ func (h *Handler) apiVersions(_ context.Context, r *request) kmsg.Response {
 	}
 	r.conn.Software, r.conn.SoftwareVersion = fmt.Sprintf("%.100s", req.ClientSoftwareName), fmt.Sprintf("%.100s", req.ClientSoftwareVersion)
 	for _, a := range h.apis {
-		if h.announces(a.key) && (h.cluster == nil || !isOfShareGroups(a.key)) {
+		if h.advertises(a.key) && (h.cluster == nil || !isShareAPI(a.key)) {
 			resp.ApiKeys = append(resp.ApiKeys, versionsOf(a))
 		}
 	}
@@ -45,7 +45,7 @@ func (h *Handler) apiVersions(_ context.Context, r *request) kmsg.Response {
 		if h.cluster != nil && f.name == shareFeature {
 			continue
 		}
-		// Clients before v4 fail at a lowest level of 0 (KAFKA-17492).
+		// Clients before v4 fail on a minimum level of 0 (KAFKA-17492).
 		if f.min > 0 || req.Version >= 4 {
 			s := kmsg.NewApiVersionsResponseSupportedFeature()
 			s.Name, s.MinVersion, s.MaxVersion = f.name, f.min, f.max
@@ -63,14 +63,14 @@ func (h *Handler) apiVersions(_ context.Context, r *request) kmsg.Response {
 func versionsOf(a *api) kmsg.ApiVersionsResponseApiKey {
 	k := kmsg.NewApiVersionsResponseApiKey()
 	k.ApiKey, k.MinVersion, k.MaxVersion = a.key.Int16(), a.min, a.max
-	if a.from0 {
+	if a.advertisesV0 {
 		k.MinVersion = 0
 	}
 	return k
 }
 
-// unsupportedApiVersions answers a version of ApiVersions that this broker does
-// not know, in version 0, which everybody reads, with the range that it knows.
+// unsupportedApiVersions returns the response to an unknown version of ApiVersions. The response has version 0, which
+// every client can read, and lists the supported range.
 func unsupportedApiVersions(a *api) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
@@ -78,8 +78,8 @@ func unsupportedApiVersions(a *api) *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// announces reports whether ApiVersions lists a key. Without a subscription, clients are not to spend a
-// request or a connection on asking for one.
-func (h *Handler) announces(key kmsg.Key) bool {
+// advertises reports whether ApiVersions lists a key. The telemetry keys are hidden while there is no subscription, so
+// that clients spend no request or connection on them.
+func (h *Handler) advertises(key kmsg.Key) bool {
 	return key != kmsg.GetTelemetrySubscriptions && key != kmsg.PushTelemetry || h.telemetry.HasSubscriptions()
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// A handler checks an operation before it looks whether the resource exists, so that a refusal tells nothing:
+// A handler authorizes an operation before it checks whether the resource exists, so that a denial reveals nothing:
 //
 //	if err := h.auth.authorize(r, acl.Read, acl.Group(req.Group)); err != nil {
 //		resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err)
 //		return resp
 //	}
 //
-// The error has the name of the resource. If the client has not sent that name, the answer must not have it: see
-// authorizeTopic and hiddenTopics.
+// The error contains the name of the resource. If the client did not send that name, the response must not contain it:
+// see authorizeTopic and authorizeGroupTopics.
 
 // An Authorizer decides which operations clients may perform. Its fields must not change after the first use.
 type Authorizer struct {
@@ -42,7 +42,7 @@ type Authorizer struct {
 	Logger *slog.Logger
 }
 
-// authorize returns nil if the sender of r may do op, and else the refusal, which it logs and counts.
+// authorize returns nil if the sender of r may perform op. Otherwise it logs, counts and returns the denial.
 func (a *Authorizer) authorize(r *request, op acl.Operation, on acl.Resource) error {
 	if a.allows(r, op, on) {
 		return nil
@@ -53,7 +53,7 @@ func (a *Authorizer) authorize(r *request, op acl.Operation, on acl.Resource) er
 	return &acl.RefusalError{Principal: r.conn.Principal, Operation: op, Resource: on}
 }
 
-// authorizeCreation checks the creation of a topic, which Create on the cluster or on the topic allows.
+// authorizeCreation authorizes the creation of a topic, which needs Create on either the cluster or the topic.
 func (a *Authorizer) authorizeCreation(r *request, topic string) error {
 	if a.allows(r, acl.Create, acl.Cluster()) {
 		return nil
@@ -61,8 +61,8 @@ func (a *Authorizer) authorizeCreation(r *request, topic string) error {
 	return a.authorize(r, acl.Create, acl.Topic(topic))
 }
 
-// allows reports whether the sender of r may do op, and logs nothing. It filters lists, and tries the first of two
-// rights of which one is enough.
+// allows reports whether the sender of r may perform op, without logging. Use it to filter lists, and to try the first
+// of two alternative permissions.
 func (a *Authorizer) allows(r *request, op acl.Operation, on acl.Resource) bool {
 	return !a.Enabled || a.decide(r.requester(), op, on)
 }
@@ -93,7 +93,7 @@ func (a *Authorizer) isSuper(principal string) bool {
 	return principal == server.Program || principal == server.Peer || slices.Contains(a.SuperUsers, principal)
 }
 
-// authorizedOperations returns the bit field of the operations that the sender of r may do (KIP-430).
+// authorizedOperations returns the bit field of the operations that the sender of r may perform (KIP-430).
 func (a *Authorizer) authorizedOperations(r *request, on acl.Resource) (bits int32) {
 	for _, op := range on.Type.Operations() {
 		if a.allows(r, op, on) {
@@ -103,17 +103,17 @@ func (a *Authorizer) authorizedOperations(r *request, on acl.Resource) (bits int
 	return bits
 }
 
-// authorizeTopic is authorize for a topic that the request names by its id if byID is set. An id that no topic has
-// passes: there is no name to check, and the handler will not find it.
+// authorizeTopic is authorize for a topic that the request names by id if byID is set, or else by name. An unknown id
+// passes: there is no name to check, and the handler will not find the topic.
 func (a *Authorizer) authorizeTopic(r *request, op acl.Operation, byID bool, name string, id topics.ID) error {
-	if !a.restricts(r) {
+	if !a.isRestricted(r) {
 		return nil
 	}
 	t, _ := lookup(a.Topics, byID, name, id)
 	return a.authorizeFound(r, op, byID, name, t)
 }
 
-// authorizeFound is authorizeTopic for a caller that has the result of [lookup], which may be nil.
+// authorizeFound is authorizeTopic for a caller that has already called [lookup]. t may be nil.
 func (a *Authorizer) authorizeFound(r *request, op acl.Operation, byID bool, name string, t *topics.Topic) error {
 	if !byID {
 		return a.authorize(r, op, acl.Topic(name))
@@ -121,35 +121,36 @@ func (a *Authorizer) authorizeFound(r *request, op acl.Operation, byID bool, nam
 	if t == nil {
 		return nil
 	}
-	if err := a.authorize(r, op, acl.Topic(t.Name)); err == nil || a.describes(r, t.Name) {
+	if err := a.authorize(r, op, acl.Topic(t.Name)); err == nil || a.mayDescribe(r, t.Name) {
 		return err
 	}
 	return &acl.RefusalError{Principal: r.conn.Principal, Operation: op, Resource: acl.Topic("id " + base64.RawURLEncoding.EncodeToString(t.ID[:]))}
 }
 
-// describes reports whether the sender of r may know of a topic.
-func (a *Authorizer) describes(r *request, topic string) bool {
+// mayDescribe reports whether the sender of r may describe a topic.
+func (a *Authorizer) mayDescribe(r *request, topic string) bool {
 	return a.allows(r, acl.Describe, acl.Topic(topic))
 }
 
-// restricts reports whether anything can be refused to the sender of r.
-func (a *Authorizer) restricts(r *request) bool { return a.Enabled && !a.isSuper(r.conn.Principal) }
+// isRestricted reports whether any operation can be denied to the sender of r.
+func (a *Authorizer) isRestricted(r *request) bool { return a.Enabled && !a.isSuper(r.conn.Principal) }
 
-// sift removes the elements of a request that check refuses, and returns their answers.
-func sift[Q, A any](asked *[]Q, check func(Q) error, answer func(Q, error) A) (refused []A) {
-	*asked = slices.DeleteFunc(*asked, func(q Q) bool {
+// removeRejected removes from a request the elements for which check fails, and returns a response element for each.
+func removeRejected[Q, A any](requested *[]Q, check func(Q) error, respond func(Q, error) A) (rejected []A) {
+	*requested = slices.DeleteFunc(*requested, func(q Q) bool {
 		err := check(q)
 		if err != nil {
-			refused = append(refused, answer(q, err))
+			rejected = append(rejected, respond(q, err))
 		}
 		return err != nil
 	})
-	return refused
+	return rejected
 }
 
-// writesSomeTopic can ask an Authorizer only about the topics that exist.
+// writesSomeTopic reports whether the sender of r may write to at least one topic. A custom authorizer can be asked
+// only about existing topics.
 func (a *Authorizer) writesSomeTopic(r *request) bool {
-	if !a.restricts(r) {
+	if !a.isRestricted(r) {
 		return true
 	}
 	byACLs := a.ACLs.Set().AllowsSome(r.requester().Client, acl.Write, acl.TopicType, a.AllowIfNoACL)
@@ -167,7 +168,8 @@ func (a *Authorizer) writesSomeTopic(r *request) bool {
 	return false
 }
 
-// clusterOperations returns the client's operations on the cluster: none, unless it may describe the cluster.
+// clusterOperations returns the client's authorized operations on the cluster, or none if it may not describe the
+// cluster.
 func (a *Authorizer) clusterOperations(r *request) int32 {
 	if !a.allows(r, acl.Describe, acl.Cluster()) {
 		return 0

@@ -8,16 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errUnchecked closes the connection of a client to which ACLs apply.
+// errUnchecked closes the connection when a client that ACLs apply to sends a key that declaresChecks does not list.
 var errUnchecked = errors.New("the request key has no declared authorization, so only super users may send it")
 
-// declaresChecks reports whether the handler of a key checks the operations that docs/reference/authorization.md
-// lists for it. A new key is closed to clients until it is here, and a test then observes its checks.
+// declaresChecks reports whether the handler of a key authorizes the operations that docs/reference/authorization.md
+// lists for it. Only super users can send a new key until it is added here; a test then observes its checks.
 func declaresChecks(key kmsg.Key) bool {
 	switch key {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.DescribeCluster,
 		kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
-		return true // open to everybody
+		return true // they need no permission
 	case kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.DeleteRecords, kmsg.DescribeProducers,
 		kmsg.Metadata, kmsg.DescribeTopicPartitions, kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions,
 

@@ -12,16 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// What AlterConfigs and IncrementalAlterConfigs have in common.
+// This file has the code that AlterConfigs and IncrementalAlterConfigs share.
 
-// A resource has configs: a topic, a group, a subscription, this broker, its log, or all brokers.
+// A resource is an owner of configs: a topic, a group, a metrics subscription, this broker, its logger, or all brokers.
 type resource struct {
 	kind kmsg.ConfigResourceType
 	name string
 }
 
-// guard returns the resource whose ACLs cover the configs.
-func (r resource) guard() acl.Resource {
+// aclResource returns the resource whose ACLs cover the configs.
+func (r resource) aclResource() acl.Resource {
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		return acl.Topic(r.name)
@@ -32,7 +32,8 @@ func (r resource) guard() acl.Resource {
 	}
 }
 
-// option finds an option of the resource that can be changed.
+// option looks up an option of a resource. It returns an error if the option is unknown or cannot be changed at run
+// time.
 func (h *configAPI) option(r resource, name string) (*conf.Option, error) {
 	o, err := conf.Find(r.kind, name)
 	switch {
@@ -45,11 +46,11 @@ func (h *configAPI) option(r resource, name string) (*conf.Option, error) {
 	return o, err
 }
 
-// checkValue refuses a value that an option can't have.
+// checkValue returns an error if value is invalid for the option.
 func (r resource) checkValue(o *conf.Option, name, value string) error {
 	err := o.Check(name, value)
 	if err != nil && r.kind == kmsg.ConfigResourceTypeBroker {
-		return invalidRequest("%v", err) // Kafka's code for those of brokers
+		return invalidRequest("%v", err) // Kafka's error code for broker configs
 	}
 	return err
 }
@@ -68,9 +69,9 @@ type resourceChange struct {
 	change topics.ConfigChange
 }
 
-// changeConfigs makes the changes that a request asks for, and returns the error of each. A resource that is
-// named more than once is not changed. With dry the changes are only checked.
-func (h *configAPI) changeConfigs(ctx context.Context, r *request, changes []resourceChange, dry bool) []error {
+// changeConfigs applies the changes of a request and returns an error or nil for each. A resource that is named more
+// than once is not changed.
+func (h *configAPI) changeConfigs(ctx context.Context, r *request, changes []resourceChange, validateOnly bool) []error {
 	times := make(map[resource]int)
 	for _, c := range changes {
 		times[c.resource]++
@@ -81,10 +82,10 @@ func (h *configAPI) changeConfigs(ctx context.Context, r *request, changes []res
 			errs[i] = invalidRequest("Each resource must appear at most once.")
 			continue
 		}
-		if errs[i] = h.auth.authorize(r, acl.AlterConfigs, c.guard()); errs[i] != nil {
+		if errs[i] = h.auth.authorize(r, acl.AlterConfigs, c.aclResource()); errs[i] != nil {
 			continue
 		}
-		errs[i] = h.changeConfig(ctx, c.resource, c.change, dry)
+		errs[i] = h.changeConfig(ctx, c.resource, c.change, validateOnly)
 		if isStorage(codeOf(errs[i])) {
 			h.log.Error("alter configs", "kind", c.kind.String(), "name", c.name, "err", errs[i])
 		}
@@ -92,8 +93,7 @@ func (h *configAPI) changeConfigs(ctx context.Context, r *request, changes []res
 	return errs
 }
 
-// changeConfig changes the configs of a resource.
-func (h *configAPI) changeConfig(ctx context.Context, r resource, change topics.ConfigChange, dry bool) error {
+func (h *configAPI) changeConfig(ctx context.Context, r resource, change topics.ConfigChange, validateOnly bool) error {
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if r.name == "" {
@@ -108,7 +108,7 @@ func (h *configAPI) changeConfig(ctx context.Context, r resource, change topics.
 				return nil, err
 			}
 			return conf.ClientChange(old, next)
-		}, dry)
+		}, validateOnly)
 	case kmsg.ConfigResourceTypeBroker:
 		if r.name != "" {
 			if err := h.checkNode(r.name, "Node", "Unexpected broker id, expected %d, but received %s"); err != nil {
@@ -116,16 +116,16 @@ func (h *configAPI) changeConfig(ctx context.Context, r resource, change topics.
 			}
 		}
 		defer h.hooks.ConfigsChanged()
-		return h.topics.ChangeBrokerConfig(ctx, r.name == "", change, dry)
+		return h.topics.ChangeBrokerConfig(ctx, r.name == "", change, validateOnly)
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if r.name == "" {
 			return invalidRequest("Default group resources are not allowed.")
 		}
-		return h.topics.ChangeGroupConfig(ctx, r.name, change, dry)
+		return h.topics.ChangeGroupConfig(ctx, r.name, change, validateOnly)
 	case kmsg.ConfigResourceTypeClientMetrics:
-		return h.changeSubscription(ctx, r.name, change, dry)
+		return h.changeSubscription(ctx, r.name, change, validateOnly)
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		return h.changeLogLevel(r.name, change, dry)
+		return h.changeLogLevel(r.name, change, validateOnly)
 	default:
 		return unknownKind(r.kind)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeClientQuotas (48) and AlterClientQuotas (49), versions 0-1. A change holds, and is durable, when it is
-// acknowledged.
+// DescribeClientQuotas (48) and AlterClientQuotas (49), versions 0-1. A change is durable and in effect before the
+// response is sent.
 
 func (h *clientAPI) describeClientQuotas(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeClientQuotasRequest)

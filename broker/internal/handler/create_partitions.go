@@ -19,7 +19,7 @@ import (
 func (h *topicAPI) createPartitions(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.CreatePartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
-	resp.Topics = sift(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) error {
+	resp.Topics = removeRejected(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) error {
 		return h.auth.authorize(r, acl.Alter, acl.Topic(t.Topic))
 	}, func(t kmsg.CreatePartitionsRequestTopic, err error) kmsg.CreatePartitionsResponseTopic {
 		return kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: codeOf(err), ErrorMessage: message(err)}
@@ -31,7 +31,7 @@ func (h *topicAPI) createPartitions(ctx context.Context, r *request) kmsg.Respon
 	for _, rt := range req.Topics {
 		n := times[rt.Topic]
 		if n == 0 {
-			continue // answered
+			continue // already in the response
 		}
 		times[rt.Topic] = 0
 		at := kmsg.NewCreatePartitionsResponseTopic()

@@ -17,11 +17,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// CreateTopics (19), versions 2-7. A topic can be produced to when the answer
-// comes.
+// CreateTopics (19), versions 2-7. A topic accepts records as soon as the response is sent.
 
 var (
-	errTimedOut   = errors.New("no time is left for it") // a timeout below 0: nothing is done, as in Kafka
+	errTimedOut   = errors.New("no time is left for it") // for a negative timeout: as in Kafka, nothing is done
 	errNamedTwice = refusal.New(kerr.InvalidRequest, "Duplicate topic name.")
 )
 
@@ -32,17 +31,17 @@ func (h *topicAPI) createTopics(ctx context.Context, r *request) kmsg.Response {
 	for _, rt := range req.Topics {
 		times[rt.Topic]++
 	}
-	answered := make(map[string]bool)
+	responded := make(map[string]bool)
 	for _, rt := range req.Topics {
-		if answered[rt.Topic] {
-			continue // once for a topic named twice, as Kafka does
+		if responded[rt.Topic] {
+			continue // as in Kafka, a topic that is named twice gets one result
 		}
-		answered[rt.Topic] = true
+		responded[rt.Topic] = true
 		at := kmsg.NewCreateTopicsResponseTopic()
 		at.Topic = rt.Topic
 		at.NumPartitions, at.ReplicationFactor = -1, -1
 		at.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // never null: clients iterate over it
-		n, err := h.wanted(&rt)
+		n, err := h.parseNewTopic(&rt)
 		err = cmp.Or(h.auth.authorizeCreation(r, rt.Topic), err)
 		switch {
 		case req.TimeoutMillis < 0:
@@ -52,10 +51,10 @@ func (h *topicAPI) createTopics(ctx context.Context, r *request) kmsg.Response {
 		case err != nil:
 		case req.ValidateOnly:
 			err = h.topics.CheckNew(n)
-			_, _ = rand.Read(at.TopicID[:]) // an id that none will have, as in Kafka
+			_, _ = rand.Read(at.TopicID[:]) // a random id that is never used, as in Kafka
 		default:
 			var t *topics.Topic
-			if t, err = h.createFor(ctx, r, n); err == nil {
+			if t, err = h.createWithinQuota(ctx, r, n); err == nil {
 				at.TopicID = t.ID
 			}
 		}
@@ -73,8 +72,8 @@ func (h *topicAPI) createTopics(ctx context.Context, r *request) kmsg.Response {
 	return resp
 }
 
-// createFor creates a topic within the quota of the sender of r.
-func (h *topicAPI) createFor(ctx context.Context, r *request, n topics.NewTopic) (*topics.Topic, error) {
+// createWithinQuota creates a topic and charges it to the quota of the sender of r.
+func (h *topicAPI) createWithinQuota(ctx context.Context, r *request, n topics.NewTopic) (*topics.Topic, error) {
 	if r.usage != nil && h.topics.CheckNew(n) == nil {
 		if err := r.usage.Mutate(int(n.Partitions)); err != nil {
 			return nil, err
@@ -90,8 +89,8 @@ func (h *topicAPI) createFailed(at *kmsg.CreateTopicsResponseTopic, err error) {
 	}
 }
 
-// wanted turns a request for a topic into what the registry makes.
-func (h *topicAPI) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, error) {
+// parseNewTopic validates a requested topic and converts it for the registry.
+func (h *topicAPI) parseNewTopic(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, error) {
 	n := topics.NewTopic{Name: rt.Topic, Partitions: rt.NumPartitions}
 	if n.Partitions == -1 {
 		n.Partitions = h.numPartitions
@@ -99,7 +98,7 @@ func (h *topicAPI) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, e
 	if len(rt.ReplicaAssignment) > 0 {
 		n.Partitions = int32(len(rt.ReplicaAssignment))
 	}
-	if h.topics.Named(n.Name) != nil { // comes first: --if-not-exists works whatever else is asked for
+	if h.topics.Named(n.Name) != nil { // checked first, so that --if-not-exists works whatever else is requested
 		if err := h.topics.CheckNew(n); err != nil {
 			return n, err
 		}
@@ -134,7 +133,7 @@ func (h *topicAPI) wanted(rt *kmsg.CreateTopicsRequestTopic) (topics.NewTopic, e
 	return n, h.topics.Defaults().CheckTopic(n.Configs)
 }
 
-// createdConfigs tells all configs of a new topic (v5+).
+// createdConfigs returns all configs of a new topic, for versions 5 and later.
 func (h *topicAPI) createdConfigs(configs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 	l := &conf.Layers{Topic: configs, Defaults: h.topics.Defaults()}
 	var all []kmsg.CreateTopicsResponseTopicConfig

@@ -17,14 +17,14 @@ import (
 // DeleteRecords (21), versions 0-2. Kafka Streams purges its repartition topics
 // with it.
 
-var errPolicy = errors.New("records of a compacted topic are not deleted by offset")
+var errCompacted = errors.New("records of a compacted topic are not deleted by offset")
 
 func (h *topicAPI) deleteRecords(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
-	last := make(map[topicPartition]int64) // of a partition named twice the last offset holds, as in Kafka
+	last := make(map[topicPartition]int64) // as in Kafka, the last offset wins if a partition is named twice
 	for _, rt := range req.Topics {
 		for _, rp := range rt.Partitions {
 			last[topicPartition{rt.Topic, rp.Partition}] = rp.Offset
@@ -33,7 +33,7 @@ func (h *topicAPI) deleteRecords(ctx context.Context, r *request) kmsg.Response 
 	for _, rt := range req.Topics {
 		at := kmsg.NewDeleteRecordsResponseTopic()
 		at.Topic = rt.Topic
-		refused := codeOf(h.auth.authorize(r, acl.Delete, acl.Topic(rt.Topic)))
+		rejected := codeOf(h.auth.authorize(r, acl.Delete, acl.Topic(rt.Topic)))
 		for _, rp := range rt.Partitions {
 			tp := topicPartition{rt.Topic, rp.Partition}
 			offset, ok := last[tp]
@@ -42,8 +42,8 @@ func (h *topicAPI) deleteRecords(ctx context.Context, r *request) kmsg.Response 
 			}
 			delete(last, tp)
 			ap := kmsg.NewDeleteRecordsResponseTopicPartition()
-			ap.Partition, ap.LowWatermark, ap.ErrorCode = rp.Partition, -1, refused
-			if refused == 0 {
+			ap.Partition, ap.LowWatermark, ap.ErrorCode = rp.Partition, -1, rejected
+			if rejected == 0 {
 				ap.LowWatermark, ap.ErrorCode = h.deletePartitionRecords(ctx, rt.Topic, rp.Partition, offset)
 			}
 			at.Partitions = append(at.Partitions, ap)
@@ -63,7 +63,7 @@ func (h *topicAPI) deletePartitionRecords(ctx context.Context, name string, part
 	case t.IsMirror():
 		return -1, codeOf(topics.ErrMirror)
 	case !t.Config().Delete:
-		return -1, codeOf(errPolicy)
+		return -1, codeOf(errCompacted)
 	}
 	p := t.Partition(partition)
 	if p == nil {

@@ -14,31 +14,31 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DeleteTopics (20), versions 1-6, by name or from 6 on by id. A topic is gone
-// for good when the answer comes, and so are the offsets committed for it.
+// DeleteTopics (20), versions 1-6, by name or, from version 6, by id. A topic and its committed offsets are permanently
+// deleted before the response is sent.
 
 func (h *topicAPI) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DeleteTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	asked := req.Topics
+	requested := req.Topics
 	for i := range req.TopicNames {
 		q := kmsg.NewDeleteTopicsRequestTopic()
 		q.Topic = &req.TopicNames[i]
-		asked = append(asked, q)
+		requested = append(requested, q)
 	}
-	resp.Topics = h.refuseDeletions(r, &asked)
+	resp.Topics = h.denyDeletions(r, &requested)
 	times := make(map[topicToDelete]int)
 	byName, byID := make(map[topicToDelete]*string), make(map[topicToDelete]bool)
-	for _, q := range asked {
+	for _, q := range requested {
 		key := h.keyToDelete(&q)
 		times[key]++
 		byName[key], byID[key] = cmp.Or(q.Topic, byName[key]), byID[key] || q.Topic == nil
 	}
-	for _, q := range asked {
+	for _, q := range requested {
 		key := h.keyToDelete(&q)
 		n := times[key]
 		if n == 0 {
-			continue // answered
+			continue // already in the response
 		}
 		times[key] = 0
 		at := kmsg.NewDeleteTopicsResponseTopic()
@@ -58,24 +58,25 @@ func (h *topicAPI) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 		if at.ErrorCode = code; code == 0 {
 			h.deleteTopic(ctx, r, t, &at)
 		} else {
-			at.ErrorMessage = new(whyNotDeleted(&q, code, byName[key] != nil && byID[key]))
+			at.ErrorMessage = new(deletionErrorText(&q, code, byName[key] != nil && byID[key]))
 		}
 		resp.Topics = append(resp.Topics, at)
 	}
 	return resp
 }
 
-// refuseDeletions takes the topics out of asked that the client may not delete, and answers for them. As in Kafka,
-// Delete on the cluster covers all topics, and a client that may describe a topic learns that it does not exist.
-func (h *topicAPI) refuseDeletions(r *request, asked *[]kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsResponseTopic {
+// denyDeletions removes from requested the topics that the client may not delete, and returns their results. As in
+// Kafka, Delete on the cluster covers all topics, and a client that may describe a topic is told if the topic does not
+// exist.
+func (h *topicAPI) denyDeletions(r *request, requested *[]kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsResponseTopic {
 	if h.auth.allows(r, acl.Delete, acl.Cluster()) {
 		return nil
 	}
-	return sift(asked, func(q kmsg.DeleteTopicsRequestTopic) error {
+	return removeRejected(requested, func(q kmsg.DeleteTopicsRequestTopic) error {
 		if q.Topic == nil {
 			return h.auth.authorizeTopic(r, acl.Delete, true, "", q.TopicID)
 		}
-		if h.auth.describes(r, *q.Topic) && h.topics.Named(*q.Topic) == nil {
+		if h.auth.mayDescribe(r, *q.Topic) && h.topics.Named(*q.Topic) == nil {
 			return kerr.UnknownTopicOrPartition
 		}
 		if err := h.auth.authorize(r, acl.Delete, acl.Topic(*q.Topic)); err != nil {
@@ -83,15 +84,16 @@ func (h *topicAPI) refuseDeletions(r *request, asked *[]kmsg.DeleteTopicsRequest
 		}
 		return h.auth.authorize(r, acl.Describe, acl.Topic(*q.Topic))
 	}, func(q kmsg.DeleteTopicsRequestTopic, err error) kmsg.DeleteTopicsResponseTopic {
-		if name, ok := h.topicName(q.TopicID); ok && h.auth.describes(r, name) {
+		if name, ok := h.topicName(q.TopicID); ok && h.auth.mayDescribe(r, name) {
 			q.Topic = &name
 		}
 		return kmsg.DeleteTopicsResponseTopic{Topic: q.Topic, TopicID: q.TopicID, ErrorCode: codeOf(err), ErrorMessage: message(err)}
 	})
 }
 
-// whyNotDeleted returns Kafka's text for a code. bothWays says that the request has the topic by name and by id.
-func whyNotDeleted(q *kmsg.DeleteTopicsRequestTopic, code int16, bothWays bool) string {
+// deletionErrorText returns Kafka's text for an error code. bothWays means that the request names the topic both by
+// name and by id.
+func deletionErrorText(q *kmsg.DeleteTopicsRequestTopic, code int16, bothWays bool) string {
 	switch hasName, hasID := q.Topic != nil, q.TopicID != [16]byte{}; {
 	case code != kerr.InvalidRequest.Code:
 		return kerr.TypedErrorForCode(code).Description
@@ -108,8 +110,8 @@ func whyNotDeleted(q *kmsg.DeleteTopicsRequestTopic, code int16, bothWays bool) 
 	}
 }
 
-// A topicToDelete is a topic, or what a request says of one that is not there: one
-// that is named twice, be it by name and by id, is refused, as in Kafka.
+// A topicToDelete identifies a topic in a request: by its id if it exists, or else as the request names it. It serves
+// to find duplicates, which are rejected as in Kafka, even if one is by name and the other by id.
 type topicToDelete struct {
 	name string
 	id   topics.ID
@@ -148,7 +150,7 @@ func (h *topicAPI) deleteTopic(ctx context.Context, r *request, t *topics.Topic,
 	if isStorage(at.ErrorCode) {
 		h.log.Error("delete topic", "topic", t.Name, "err", err)
 	}
-	if err == nil && h.cluster == nil { // in a cluster, each broker follows the metadata
+	if err == nil && h.cluster == nil { // in a cluster, each broker learns of the deletion from the metadata
 		h.groups.TopicDeleted(t.Name)
 		h.shares.TopicDeleted(ctx)
 	}

@@ -11,16 +11,15 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// DescribeCluster (60), versions 0-2, of brokers: there are no controllers to
-// tell of.
+// DescribeCluster (60), versions 0-2. It describes only brokers, because there are no separate controllers.
 
-// The kinds of nodes that a client may ask for.
+// The endpoint types that a client may request.
 const (
 	brokerEndpoints     = 1
 	controllerEndpoints = 2
 )
 
-// drainingTag is a tagged field of our own on a broker that drains. Package replicas reads it.
+// drainingTag is a tagged field, unknown to Kafka, that marks a draining broker. Package replicas reads it.
 const drainingTag = 1000
 
 func (h *clusterAPI) describeCluster(_ context.Context, r *request) kmsg.Response {

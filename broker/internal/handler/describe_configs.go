@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeConfigs (32), versions 1-4, of topics, of groups and subscriptions whether they exist or
-// not, of this broker and its log by its id, and of all brokers by the empty name.
+// DescribeConfigs (32), versions 1-4. It describes topics; groups and metrics subscriptions, whether they exist or not;
+// this broker and its logger, by node id; and the cluster-wide defaults, by the empty name.
 
 type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
 
@@ -30,14 +30,14 @@ func (h *configAPI) describeConfigs(_ context.Context, r *request) kmsg.Response
 		q := &req.Resources[i]
 		rs := resource{q.ResourceType, q.ResourceName}
 		if seen[rs] {
-			continue // one answer is long enough
+			continue // duplicates would inflate the response
 		}
 		seen[rs] = true
 		a := kmsg.NewDescribeConfigsResponseResource()
 		a.ResourceType, a.ResourceName = q.ResourceType, q.ResourceName
 		a.Configs = []describedConfig{} // never null: clients iterate over it
 		var all []describedConfig
-		err := h.auth.authorize(r, acl.DescribeConfigs, rs.guard())
+		err := h.auth.authorize(r, acl.DescribeConfigs, rs.aclResource())
 		if err == nil {
 			all, err = h.configsOf(q)
 		}
@@ -46,7 +46,7 @@ func (h *configAPI) describeConfigs(_ context.Context, r *request) kmsg.Response
 		}
 		if a.ErrorMessage = new(string); err != nil {
 			a.ErrorCode = codeOf(err)
-			if a.ErrorCode != kerr.UnknownTopicOrPartition.Code { // of which Kafka says no more
+			if a.ErrorCode != kerr.UnknownTopicOrPartition.Code { // Kafka sends no message with this code
 				a.ErrorMessage = message(err)
 			}
 		}
@@ -55,7 +55,7 @@ func (h *configAPI) describeConfigs(_ context.Context, r *request) kmsg.Response
 				continue
 			}
 			if c.ConfigType == kmsg.ConfigTypePassword {
-				conceal(&c)
+				redact(&c)
 			}
 			if !req.IncludeSynonyms {
 				c.ConfigSynonyms = nil
@@ -70,8 +70,8 @@ func (h *configAPI) describeConfigs(_ context.Context, r *request) kmsg.Response
 	return resp
 }
 
-// retentionFromArrival tells a client that retention.ms of a topic counts from the later of a record's timestamp and
-// its arrival. Apache Kafka has no such config, so it is listed only if q names it.
+// retentionFromArrival returns a config that tells clients that retention.ms counts from the later of a record's
+// timestamp and its arrival. Apache Kafka has no such config, so it is listed only if q names it.
 func retentionFromArrival(q *kmsg.DescribeConfigsRequestResource) []describedConfig {
 	const name = "retention.from.arrival"
 	if q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, name) {
@@ -82,15 +82,15 @@ func retentionFromArrival(q *kmsg.DescribeConfigsRequestResource) []describedCon
 	}}
 }
 
-// conceal removes the values of a secret.
-func conceal(c *describedConfig) {
+// redact removes the values of a secret.
+func redact(c *describedConfig) {
 	c.IsSensitive, c.Value = true, nil
 	for i := range c.ConfigSynonyms {
 		c.ConfigSynonyms[i].Value = nil
 	}
 }
 
-// configsOf tells all there is to tell of a resource.
+// configsOf describes all configs of a resource.
 func (h *configAPI) configsOf(q *kmsg.DescribeConfigsRequestResource) ([]describedConfig, error) {
 	defaults := h.topics.Defaults()
 	switch q.ResourceType {
@@ -141,7 +141,7 @@ func describeOptions(kind kmsg.ConfigResourceType, l *conf.Layers) []describedCo
 		c.Value, c.Source = &value, source
 		settings := l.Settings(o)
 		if own == o.Broker && len(settings) == 0 {
-			c.Value = nil // the default has another name
+			c.Value = nil // the default belongs to a synonym of this config
 		}
 		for _, s := range settings {
 			c.ConfigSynonyms = append(c.ConfigSynonyms, synonym(s))
@@ -151,7 +151,7 @@ func describeOptions(kind kmsg.ConfigResourceType, l *conf.Layers) []describedCo
 	return all
 }
 
-// describeSet lists what is set for all brokers, and only that.
+// describeSet describes only the configs that are explicitly set as cluster-wide defaults.
 func describeSet(set map[string]string) []describedConfig {
 	var all []describedConfig
 	l := &conf.Layers{Defaults: &conf.Defaults{Cluster: set}}
@@ -175,8 +175,8 @@ func synonym(s conf.Setting) kmsg.DescribeConfigsResponseResourceConfigConfigSyn
 	return c
 }
 
-// checkNode refuses the name of a broker that is not this one. Kafka's words differ by request: noun is its word for
-// a broker, and other the format for another id.
+// checkNode returns an error unless name is this broker's id. Kafka's messages differ by request: noun is its word for
+// a broker, and other is the format of the message for a wrong id.
 func (h *configAPI) checkNode(name, noun, other string) error {
 	switch id, err := strconv.ParseInt(name, 10, 32); {
 	case name == "":
@@ -189,7 +189,7 @@ func (h *configAPI) checkNode(name, noun, other string) error {
 	return nil
 }
 
-// mirrorStatus returns [mirrors.StatusConfig] if q asks for it. Before version 4 an answer could not hold it.
+// mirrorStatus returns [mirrors.StatusConfig] if q names it. Before version 4 the value may not fit into the response.
 func (h *configAPI) mirrorStatus(version int16, q *kmsg.DescribeConfigsRequestResource) []describedConfig {
 	if version < 4 || q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, mirrors.StatusConfig) {
 		return nil
@@ -198,7 +198,7 @@ func (h *configAPI) mirrorStatus(version int16, q *kmsg.DescribeConfigsRequestRe
 	if t == nil || !t.IsMirror() {
 		return nil
 	}
-	status, _ := json.Marshal(h.mirror.Status(t)) // numbers, texts and times of today
+	status, _ := json.Marshal(h.mirror.Status(t)) // cannot fail for numbers, strings and current times
 	return []describedConfig{{
 		Name: mirrors.StatusConfig, Value: new(string(status)), ReadOnly: true,
 		Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString,

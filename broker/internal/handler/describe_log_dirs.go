@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// DescribeLogDirs (35), versions 1-5: the one data directory, the bytes of the
-// logs in it, and the room on its disk where that is known.
+// DescribeLogDirs (35), versions 1-5. It reports the single data directory, the sizes of its logs and, if known, the
+// space on its disk.
 
 func (h *clusterAPI) describeLogDirs(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeLogDirsRequest)
@@ -56,7 +56,7 @@ func (h *clusterAPI) describeLogDirs(_ context.Context, r *request) kmsg.Respons
 	return resp
 }
 
-// partitionsOf returns the partitions of t among numbers, each once.
+// partitionsOf returns the partitions of t that have the given numbers, without duplicates.
 func partitionsOf(t *topics.Topic, numbers []int32) []*topics.Partition {
 	var parts []*topics.Partition
 	numbers = slices.Compact(slices.Sorted(slices.Values(numbers)))

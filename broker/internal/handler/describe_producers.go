@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeProducers (61), version 0: the idempotent producers that a partition
-// remembers, and where their open transactions begin.
+// DescribeProducers (61), version 0. It lists the idempotent producers that a partition remembers, with the first
+// offsets of their open transactions.
 
 func (h *transactionAPI) describeProducers(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeProducersRequest)
@@ -24,21 +24,21 @@ func (h *transactionAPI) describeProducers(_ context.Context, r *request) kmsg.R
 		rt := &req.Topics[i]
 		at := kmsg.NewDescribeProducersResponseTopic()
 		at.Topic = rt.Topic
-		refused := cmp.Or(topics.CheckName(rt.Topic), h.auth.authorize(r, acl.Read, acl.Topic(rt.Topic)))
-		text := message(refused)
+		rejected := cmp.Or(topics.CheckName(rt.Topic), h.auth.authorize(r, acl.Read, acl.Topic(rt.Topic)))
+		text := message(rejected)
 		t := h.topics.Named(rt.Topic)
 		for _, i := range rt.Partitions {
 			tp := topicPartition{rt.Topic, i}
 			if seen[tp] {
-				continue // the answer may be long
+				continue // duplicates would inflate the response
 			}
 			seen[tp] = true
 			ap := kmsg.NewDescribeProducersResponseTopicPartition()
 			ap.Partition = i
 			ap.ActiveProducers = []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 			switch {
-			case refused != nil:
-				ap.ErrorCode, ap.ErrorMessage = codeOf(refused), text
+			case rejected != nil:
+				ap.ErrorCode, ap.ErrorMessage = codeOf(rejected), text
 			case t == nil || t.Partition(i) == nil:
 				ap.ErrorCode, ap.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 			default:

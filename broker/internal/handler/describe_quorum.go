@@ -18,10 +18,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeQuorum (55), versions 0-2. In a cluster the offsets count Raft's entries, and the epoch is its term. A single
-// broker is the only voter: its offset counts the records of the metadata, and the epoch grows with each start.
+// DescribeQuorum (55), versions 0-2. In a cluster, the offsets are indexes of Raft entries and the epoch is the Raft
+// term. A single broker is the only voter: its offset counts metadata records, and its epoch increases with each start.
 
-// metadataTopic is the name by which clients ask for the log of the metadata.
+// metadataTopic is the name that clients use for the metadata log.
 const metadataTopic = "__cluster_metadata"
 
 func (h *clusterAPI) describeQuorum(ctx context.Context, r *request) kmsg.Response {
@@ -33,7 +33,7 @@ func (h *clusterAPI) describeQuorum(ctx context.Context, r *request) kmsg.Respon
 	}
 	resp.ErrorMessage = new("")
 	if t := req.Topics; len(t) != 1 || t[0].Topic != metadataTopic || len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
-		resp.Topics = noQuorum(t)
+		resp.Topics = unknownPartitions(t)
 		return resp
 	}
 	if h.cluster != nil {
@@ -84,10 +84,10 @@ func (h *clusterAPI) describeRaft(ctx context.Context, resp *kmsg.DescribeQuorum
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
 }
 
-// noQuorum answers that none of the partitions is known.
-func noQuorum(asked []kmsg.DescribeQuorumRequestTopic) (all []kmsg.DescribeQuorumResponseTopic) {
+// unknownPartitions returns UNKNOWN_TOPIC_OR_PARTITION for each requested partition.
+func unknownPartitions(requested []kmsg.DescribeQuorumRequestTopic) (all []kmsg.DescribeQuorumResponseTopic) {
 	err := kerr.UnknownTopicOrPartition
-	for _, rt := range asked {
+	for _, rt := range requested {
 		at := kmsg.DescribeQuorumResponseTopic{Topic: rt.Topic}
 		for _, p := range rt.Partitions {
 			at.Partitions = append(at.Partitions, kmsg.DescribeQuorumResponseTopicPartition{Partition: p.Partition, ErrorCode: err.Code, ErrorMessage: message(err)})

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeTopicPartitions (75), version 0: the partitions of topics by name, a
-// page at a time, in order of names; of all topics if none is named.
+// DescribeTopicPartitions (75), version 0. It lists the partitions of the named topics, or of all topics if none is
+// named, in pages that are ordered by topic name.
 
 // maxPartitionsPerPage is max.request.partition.size.limit.
 const maxPartitionsPerPage = 2000
@@ -24,11 +24,11 @@ func (h *topicAPI) describeTopicPartitions(_ context.Context, r *request) kmsg.R
 	req := r.Request.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	resp.Topics = []kmsg.DescribeTopicPartitionsResponseTopic{}
-	names := h.namesAsked(r, req)
+	names := h.requestedNames(r, req)
 	from := int32(0)
 	if c := req.Cursor; c != nil {
 		if c.Partition < 0 || len(req.Topics) > 0 && !slices.Contains(names, c.Topic) {
-			refuseAll(resp, names)
+			rejectAll(resp, names)
 			return resp
 		}
 		names = names[sort.SearchStrings(names, c.Topic):]
@@ -50,7 +50,7 @@ func (h *topicAPI) describeTopicPartitions(_ context.Context, r *request) kmsg.R
 			resp.NextCursor = cursorAt(name, 0)
 			break
 		}
-		at, next := page(name, t, from, left, live)
+		at, next := describePage(name, t, from, left, live)
 		at.AuthorizedOperations = h.auth.authorizedOperations(r, acl.Topic(name))
 		resp.Topics = append(resp.Topics, at)
 		left -= len(at.Partitions)
@@ -62,15 +62,15 @@ func (h *topicAPI) describeTopicPartitions(_ context.Context, r *request) kmsg.R
 	return resp
 }
 
-// namesAsked are the names of a request, each once, sorted.
-func (h *topicAPI) namesAsked(r *request, req *kmsg.DescribeTopicPartitionsRequest) []string {
+// requestedNames returns the names of the topics to describe, sorted and without duplicates.
+func (h *topicAPI) requestedNames(r *request, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
 	if len(names) == 0 {
 		for _, t := range h.topics.All() {
-			if h.auth.describes(r, t.Name) {
+			if h.auth.mayDescribe(r, t.Name) {
 				names = append(names, t.Name)
 			}
 		}
@@ -85,7 +85,7 @@ func cursorAt(name string, partition int32) *kmsg.DescribeTopicPartitionsRespons
 	return &c
 }
 
-func refuseAll(resp *kmsg.DescribeTopicPartitionsResponse, names []string) {
+func rejectAll(resp *kmsg.DescribeTopicPartitionsResponse, names []string) {
 	for _, name := range names {
 		at := newDescribedTopic(name)
 		at.ErrorCode = kerr.InvalidRequest.Code
@@ -99,9 +99,9 @@ func newDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	return at
 }
 
-// page describes up to limit partitions of a topic. next is the first that is
-// left out, 0 if none is.
-func page(name string, t *topics.Topic, from int32, limit int, live nodeList) (at kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
+// describePage describes up to limit partitions of a topic. next is the first partition that is left out, or 0 if none
+// is.
+func describePage(name string, t *topics.Topic, from int32, limit int, live nodeList) (at kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	at = newDescribedTopic(name)
 	if t == nil {
 		at.ErrorCode = kerr.UnknownTopicOrPartition.Code
@@ -118,7 +118,7 @@ func page(name string, t *topics.Topic, from int32, limit int, live nodeList) (a
 	}
 	for _, p := range parts {
 		ap := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		s := placingOf(p, live)
+		s := viewOf(p, live)
 		ap.Partition, ap.LeaderID, ap.LeaderEpoch = p.Index, s.Leader, s.LeaderEpoch
 		ap.Replicas, ap.ISR, ap.OfflineReplicas = s.Replicas, s.ISR, s.offline
 		ap.EligibleLeaderReplicas, ap.LastKnownELR = s.ELR, s.LastKnownELR

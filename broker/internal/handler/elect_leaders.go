@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// ElectLeaders (43), versions 0-2. If no topics are named (null), all partitions are meant, and the answer leaves out
-// those that need no election, as Kafka's does.
+// ElectLeaders (43), versions 0-2. A null list of topics means all partitions; as in Kafka, the response then omits the
+// partitions that need no election.
 
 func (h *clusterAPI) electLeaders(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ElectLeadersRequest)
@@ -27,29 +27,29 @@ func (h *clusterAPI) electLeaders(ctx context.Context, r *request) kmsg.Response
 		resp.ErrorCode = codeOf(errTimedOut)
 		return resp
 	}
-	refused := h.auth.authorize(r, acl.Alter, acl.Cluster())
-	if refused == nil && req.ElectionType != 0 && req.ElectionType != 1 {
-		refused = refusal.New(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
+	rejected := h.auth.authorize(r, acl.Alter, acl.Cluster())
+	if rejected == nil && req.ElectionType != 0 && req.ElectionType != 1 {
+		rejected = refusal.New(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
-	resp.ErrorCode = codeOf(refused)
-	asked := req.Topics
-	if asked == nil && refused == nil {
-		asked = h.allToElect()
+	resp.ErrorCode = codeOf(rejected)
+	requested := req.Topics
+	if requested == nil && rejected == nil {
+		requested = h.allPartitions()
 	}
 	elect := func(m *meta.Image, old meta.Partition) (meta.Partition, error) {
 		return control.Elect(m, old, req.ElectionType == 1)
 	}
 	var changes []partitionChange
-	for _, rt := range asked {
+	for _, rt := range requested {
 		for _, p := range rt.Partitions {
-			changes = append(changes, partitionChange{topicPartition{rt.Topic, p}, elect, refused})
+			changes = append(changes, partitionChange{topicPartition{rt.Topic, p}, elect, rejected})
 		}
 	}
-	if refused == nil {
-		h.changePartitions(ctx, changes, nothingToElect)
+	if rejected == nil {
+		h.changePartitions(ctx, changes, missingForElection)
 	}
-	text := message(refused)
-	for _, rt := range asked {
+	text := message(rejected)
+	for _, rt := range requested {
 		at := kmsg.ElectLeadersResponseTopic{Topic: rt.Topic}
 		for _, c := range changes[:len(rt.Partitions)] {
 			if c.err == nil && req.ElectionType == 1 {
@@ -66,15 +66,15 @@ func (h *clusterAPI) electLeaders(ctx context.Context, r *request) kmsg.Response
 	return resp
 }
 
-func nothingToElect(p topicPartition, hasTopic bool) error {
+func missingForElection(p topicPartition, hasTopic bool) error {
 	if !hasTopic {
 		return refusal.New(kerr.UnknownTopicOrPartition, "No such topic as %s", p.topic)
 	}
 	return refusal.New(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", p.topic, p.partition)
 }
 
-// allToElect names all partitions.
-func (h *clusterAPI) allToElect() (all []kmsg.ElectLeadersRequestTopic) {
+// allPartitions lists all partitions in the form of a request.
+func (h *clusterAPI) allPartitions() (all []kmsg.ElectLeadersRequestTopic) {
 	for _, t := range h.topics.All() {
 		rt := kmsg.ElectLeadersRequestTopic{Topic: t.Name}
 		for _, p := range t.Partitions() {

@@ -17,8 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// codes maps what goes wrong inside to what the protocol says, first match
-// first.
+// codes maps internal errors to the protocol's error codes. The first match wins.
 var codes = []struct {
 	err  error
 	code *kerr.Error
@@ -32,13 +31,13 @@ var codes = []struct {
 	{seglog.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{seglog.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 	{seglog.ErrUnknownProducer, kerr.UnknownProducerID},
-	{seglog.ErrUnverified, kerr.InvalidTxnState}, // it was ended while it was verified
+	{seglog.ErrUnverified, kerr.InvalidTxnState}, // the transaction ended during its verification
 	{seglog.ErrTransactionState, kerr.InvalidTxnState},
 	{seglog.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
 	{seglog.ErrStaleLeaderEpoch, kerr.NotLeaderForPartition},
 	{seglog.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
 	{seglog.ErrLogFailed, kerr.KafkaStorageError},
-	{seglog.ErrClosed, kerr.UnknownTopicOrPartition}, // the topic was deleted, or the broker closes
+	{seglog.ErrClosed, kerr.UnknownTopicOrPartition}, // the topic was deleted, or the broker is closing
 	{topics.ErrNotAcknowledged, kerr.RequestTimedOut},
 	{topics.ErrNotLeader, kerr.NotLeaderForPartition},
 	{topics.ErrUnderMinISR, kerr.NotEnoughReplicasAfterAppend},
@@ -50,20 +49,19 @@ var codes = []struct {
 	{quota.ErrInvalid, kerr.InvalidRequest},
 	{errNoACLs, kerr.SecurityDisabled},
 	{acl.ErrInvalid, kerr.InvalidRequest},
-	{errPolicy, kerr.PolicyViolation},
+	{errCompacted, kerr.PolicyViolation},
 	{conf.ErrInvalid, kerr.InvalidConfig},
 	{meta.ErrInvalid, kerr.InvalidRequest},
 	{context.Canceled, kerr.RequestTimedOut},
 	{context.DeadlineExceeded, kerr.RequestTimedOut},
 }
 
-// codeOf is the protocol's code for err, 0 for nil. What is not in the table
-// came from the disk.
+// codeOf returns the protocol's error code for err, or 0 for nil. An unknown error counts as a storage error.
 func codeOf(err error) int16 {
 	if err == nil {
 		return 0
 	}
-	if errors.As(err, new(*seglog.CorruptError)) { // whatever its cause: clients try again, and another replica may lead by then
+	if errors.As(err, new(*seglog.CorruptError)) { // whatever the cause: clients retry, and another replica may lead by then
 		return kerr.KafkaStorageError.Code
 	}
 	for _, c := range codes {
@@ -81,11 +79,11 @@ func invalidRequest(format string, args ...any) error {
 	return refusal.New(kerr.InvalidRequest, format, args...)
 }
 
-// isStorage tells whether a code is the broker's trouble, to be logged, and not
-// the client's.
+// isStorage reports whether a code means a storage failure. That is the broker's fault rather than the client's, so
+// callers log it.
 func isStorage(code int16) bool { return code == kerr.KafkaStorageError.Code }
 
-// message is the text of an error for answers that carry one.
+// message returns the text of err for the error message field of a response, or nil for nil.
 func message(err error) *string {
 	if err == nil {
 		return nil

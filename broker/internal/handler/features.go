@@ -9,14 +9,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// A feature is one that clients ask for by name and level (KIP-584).
+// A feature is a versioned capability that clients discover by name (KIP-584).
 type feature struct {
 	name     string
-	min, max int16 // levels that could be chosen
-	level    int16 // until an operator sets another
+	min, max int16 // supported levels
+	level    int16 // default level, until an administrator sets another
 }
 
-// features has those of this broker.
+// features returns the features of this broker.
 func features() []feature {
 	return []feature{
 		{name: "metadata.version", min: 33, max: 33, level: 33}, // 4.4-IV2: the broker can't act as an earlier release of Kafka
@@ -24,13 +24,14 @@ func features() []feature {
 		{name: "streams.version", min: 0, max: 1, level: 1},     // KIP-1071 streams groups
 		{name: "share.version", min: 0, max: 2, level: 2},       // KIP-932, and KIP-1191: dead-letter topics
 		{name: "transaction.version", min: 0, max: 2, level: 2}, // KIP-890: an epoch for each transaction
-		// With one replica and one voter, both levels of these mean the same. An upgrade to a release sets them.
+		// With one replica and one voter, both levels of the next two features behave alike. They exist because an
+		// upgrade to a Kafka release version sets them.
 		{name: "eligible.leader.replicas.version", min: 0, max: 1}, // KIP-966
 		{name: "kraft.version", min: 0, max: 1},                    // KIP-853
 	}
 }
 
-// shareFeature has share groups from level 1 on, and their dead-letter topics from level 2 on.
+// shareFeature enables share groups from level 1, and their dead-letter topics from level 2.
 const shareFeature = "share.version"
 
 // featureNamed returns a feature, or the zero value.
@@ -43,10 +44,10 @@ func featureNamed(name string) feature {
 	return feature{}
 }
 
-// clusterLevels are the features whose level a cluster can't change.
+// clusterLevels are the feature levels that are fixed in a cluster.
 var clusterLevels = map[string]int16{shareFeature: 0, "eligible.leader.replicas.version": 1}
 
-// levelIn returns the level that is in force.
+// levelIn returns the feature's current level according to the metadata m.
 func (f feature) levelIn(m *meta.Image) int16 {
 	if level, fixed := clusterLevels[f.name]; fixed && m.Brokers.Len() > 0 {
 		return level
@@ -57,7 +58,7 @@ func (f feature) levelIn(m *meta.Image) int16 {
 	return f.level
 }
 
-// require returns an error if an operator has set a feature below level.
+// require returns an error if the current level of a feature is below level.
 func (e *env) require(name string, level int16) error {
 	if name == shareFeature && e.cluster != nil {
 		return refusal.New(kerr.UnsupportedVersion, "Share groups need a single broker, and this is a cluster.")

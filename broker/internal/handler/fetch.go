@@ -15,89 +15,87 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// Fetch (1), versions 4-18: topics by name up to 12, by id from 13 on, with
-// incremental sessions from 7 on (fetch_session.go). Followers send it too
-// (fetch_followers.go).
+// Fetch (1), versions 4-18. Topics are named by name up to version 12 and by id from 13. Incremental sessions exist
+// from version 7 (fetch_session.go). Followers replicate with this request too (fetch_followers.go).
 
-// A fetching is a request while it is worked on.
-type fetching struct {
-	api      *fetchAPI
-	req      *kmsg.FetchRequest
-	session  *fetchSession // nil: none
-	follower bool          // it comes from another broker of the cluster
-	parked   bool          // it has waited, and is read again
-	full     bool          // all partitions are answered, not only those with news
-	kept     *[]fetchPart  // of spareParts
-	parts    []fetchPart   // those asked for but the idle ones, in the order of the answer
-	asked    int           // partitions, with the idle ones
-	room     int           // the sum of their limits
-	quota    int           // the most bytes that the quota of the client allows
-	first    int           // the one that is read first; the others follow, round
+// A fetchOp is the state of one Fetch request while it is handled.
+type fetchOp struct {
+	api       *fetchAPI
+	req       *kmsg.FetchRequest
+	session   *fetchSession // nil: none
+	follower  bool          // the sender is another broker of the cluster
+	waited    bool          // the request has waited and is being read again
+	full      bool          // the response lists all partitions, including unchanged ones
+	pooled    *[]fetchPart  // from partsPool; the memory of parts
+	parts     []fetchPart   // the requested partitions that are not idle, in response order
+	partCount int           // number of requested partitions, including idle ones
+	limitSum  int           // sum of the byte limits of all requested partitions
+	quota     int           // maximum number of bytes that the client's quota allows
+	first     int           // index in parts where reading starts; it wraps around
 }
 
-// A partKey names a partition as the version of the request does: by the name or
-// by the id of its topic.
+// A partKey identifies a partition by topic name or by topic id, depending on the version of the request.
 type partKey struct {
 	name      string
 	id        topics.ID
 	partition int32
 }
 
-// wanted is what a client asks of a partition.
-type wanted struct {
+// fetchParams are the parameters that a request gives for one partition.
+type fetchParams struct {
 	offset      int64
 	maxBytes    int32
-	leaderEpoch int32 // that the client knows, -1: none
-	lastEpoch   int32 // of the last batch it has, -1: not said
+	leaderEpoch int32 // current leader epoch as the client knows it; -1: unknown
+	lastEpoch   int32 // leader epoch of the client's last batch; -1: not given
 	start       int64 // log start offset of a follower
 }
 
-func (w wanted) room() int { return max(int(w.maxBytes), 0) }
+func (w fetchParams) limit() int { return max(int(w.maxBytes), 0) }
 
-// fetchPart is one partition of a request and what is answered for it.
+// A fetchPart is one partition of a request, with its result.
 type fetchPart struct {
 	partKey
-	wanted
-	part   *topics.Partition // nil: there is none
-	member *sessionPart      // of the session; nil: without one
-	seen   int64             // visibleBytes at the last read
+	fetchParams
+	part         *topics.Partition // nil if the partition does not exist
+	cached       *sessionPart      // entry in the fetch session; nil without a session
+	visibleBytes int64             // [topics.Partition.VisibleBytes] at the last read
 
-	refused  bool // the client may not read it
-	code     int16
-	hw       int64
-	stable   int64 // last stable offset
-	logStart int64
-	aborted  []seglog.Aborted // transactions that have records in slice
-	nearest  int32            // the follower that a consumer is to read from; 0: none
-	logEnd   int64            // up to which a follower may read
-	held     bool             // a limit keeps records from a follower
-	filler   []byte           // in place of slice, see [seglog.Log.Filler]
-	diverged *isr.EpochEnd    // where the client's log and this one agree, if they don't in the end
-	slice    seglog.Slice
+	denied    bool // the client may not read it
+	code      int16
+	hw        int64
+	stable    int64 // last stable offset
+	logStart  int64
+	aborted   []seglog.Aborted // aborted transactions that have records in slice
+	preferred int32            // preferred read replica for the consumer; 0: none
+	logEnd    int64            // offset up to which a follower may read
+	throttled bool             // a throttle or size limit withholds records from a follower
+	filler    []byte           // sent instead of slice; see [seglog.Log.Filler]
+	diverged  *isr.EpochEnd    // if the client's log diverges from this one: the end of their common part
+	slice     seglog.Slice
 }
 
 func (h *fetchAPI) fetch(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.FetchRequest)
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	if req.IsolationLevel != 0 && req.IsolationLevel != 1 {
-		return refuseFetch(req, resp, kerr.UnknownServerError.Code) // Kafka's code
+		return rejectFetch(req, resp, kerr.UnknownServerError.Code) // Kafka's code
 	}
 	f, code := h.beginFetch(r.conn.Principal, req)
 	if code != 0 {
 		resp.ErrorCode = code
 		return resp
 	}
-	starved, _ := r.conn.State.(*partKey) // by the last fetch without a session
-	f.beginAt(starved)
+	starved, _ := r.conn.State.(*partKey) // left by the connection's previous fetch; used only without a session
+	f.startAt(starved)
 	f.quota = r.usage.FetchBytes()
 	f.authorize(r)
 	size, failed := f.read()
-	if !failed && size < f.minBytes() && req.MaxWaitMillis > 0 && f.asked > 0 {
+	if !failed && size < f.minBytes() && req.MaxWaitMillis > 0 && f.partCount > 0 {
 		f.release()
 		start := time.Now()
 		f.park(ctx, size)
 		r.conn.Timing.Waited(start)
-		f.parked = true
+		f.waited = true
 		f.authorize(r)
 		f.read()
 	}
@@ -107,9 +105,9 @@ func (h *fetchAPI) fetch(ctx context.Context, r *request) kmsg.Response {
 	return f.finish(resp, r.conn.Listener)
 }
 
-// refuseFetch refuses a request as a whole, with the partitions that it names where
-// they go by name.
-func refuseFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse, code int16) kmsg.Response {
+// rejectFetch rejects a whole request. In the versions that name topics by name, the response repeats the error for
+// each partition.
+func rejectFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse, code int16) kmsg.Response {
 	resp.ErrorCode = code
 	for i := range req.Topics {
 		if byID(req) {
@@ -128,10 +126,10 @@ func refuseFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse, code int16) k
 	return resp
 }
 
-// beginFetch finds what a request asks for, by itself or by its session. code is
-// what refuses the session.
-func (h *fetchAPI) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetching, code int16) {
-	f := &fetching{api: h, req: req, full: req.SessionEpoch == firstEpoch || req.SessionEpoch == finalEpoch}
+// beginFetch resolves the partitions of a request, from the request itself or from its session. A non-zero code is a
+// session error.
+func (h *fetchAPI) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetchOp, code int16) {
+	f := &fetchOp{api: h, req: req, full: req.SessionEpoch == firstEpoch || req.SessionEpoch == finalEpoch}
 	f.follower = principal == server.Peer && h.cluster != nil
 	if !f.full {
 		return f, h.sessions.resume(f, principal)
@@ -140,26 +138,26 @@ func (h *fetchAPI) beginFetch(principal string, req *kmsg.FetchRequest) (_ *fetc
 		h.sessions.remove(req.SessionID, principal)
 	}
 	for i := range req.Topics {
-		f.asked += len(req.Topics[i].Partitions)
+		f.partCount += len(req.Topics[i].Partitions)
 	}
-	f.makeRoom(f.asked)
-	eachWanted(req, func(k partKey, w wanted) {
-		f.parts = append(f.parts, fetchPart{partKey: k, wanted: w, part: h.find(req, k)})
-		f.room += w.room()
+	f.allocParts(f.partCount)
+	eachRequested(req, func(k partKey, w fetchParams) {
+		f.parts = append(f.parts, fetchPart{partKey: k, fetchParams: w, part: h.find(req, k)})
+		f.limitSum += w.limit()
 	})
 	if req.SessionEpoch == firstEpoch {
-		h.sessions.begin(f, principal)
+		h.sessions.create(f, principal)
 	}
 	return f, 0
 }
 
-// eachWanted calls fn for each partition that a request names.
-func eachWanted(req *kmsg.FetchRequest, fn func(partKey, wanted)) {
+// eachRequested calls fn for each partition that a request names.
+func eachRequested(req *kmsg.FetchRequest, fn func(partKey, fetchParams)) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			fn(keyOf(req, t.Topic, t.TopicID, p.Partition), wanted{p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.LogStartOffset})
+			fn(keyOf(req, t.Topic, t.TopicID, p.Partition), fetchParams{p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.LogStartOffset})
 		}
 	}
 }
@@ -171,7 +169,7 @@ func keyOf(req *kmsg.FetchRequest, name string, id topics.ID, partition int32) p
 	return partKey{name: name, partition: partition}
 }
 
-// byID tells whether a request names topics by their ids.
+// byID reports whether a request names topics by id.
 func byID(req *kmsg.FetchRequest) bool { return req.Version >= 13 }
 
 // find returns the partition, or nil.
@@ -183,9 +181,9 @@ func (h *fetchAPI) find(req *kmsg.FetchRequest, k partKey) *topics.Partition {
 	return t.Partition(k.partition)
 }
 
-// charge waits until the quota of the client allows the records that were read. If that takes too long, the answer
-// has none.
-func (f *fetching) charge(ctx context.Context, r *request) {
+// charge waits until the client's quota allows the records that were read. If that takes too long, it drops the records
+// from the response.
+func (f *fetchOp) charge(ctx context.Context, r *request) {
 	if r.usage == nil {
 		return
 	}
@@ -198,9 +196,9 @@ func (f *fetching) charge(ctx context.Context, r *request) {
 	}
 }
 
-// count adds the answer to the metrics of its topics. Records are counted by
-// offsets, which is what the headers of batches claim but for compacted logs.
-func (f *fetching) count() {
+// count adds the response to the metrics of its topics. It counts records by their offsets, which overstates them only
+// in compacted logs.
+func (f *fetchOp) count() {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.part != nil && p.slice.Len() > 0 && !f.follower {
 			p.part.Topic.Metrics.Fetched(p.slice.Len(), p.slice.NextOffset-p.offset)
@@ -208,18 +206,18 @@ func (f *fetching) count() {
 	}
 }
 
-// release gives all slices back.
-func (f *fetching) release() {
+// release releases the log slices of all partitions.
+func (f *fetchOp) release() {
 	for i := range f.parts {
 		f.parts[i].slice.Release()
 	}
 }
 
-// committed tells whether the client reads what is committed only.
-func (f *fetching) committed() bool { return f.req.IsolationLevel == 1 }
+// committed reports whether the isolation level is read_committed.
+func (f *fetchOp) committed() bool { return f.req.IsolationLevel == 1 }
 
-// end is the offset that the client may read up to.
-func (f *fetching) end(p *fetchPart) int64 {
+// end returns the offset up to which the client may read.
+func (f *fetchOp) end(p *fetchPart) int64 {
 	if f.follower {
 		return p.logEnd
 	}
@@ -229,10 +227,10 @@ func (f *fetching) end(p *fetchPart) int64 {
 	return p.hw
 }
 
-// minBytes is how long an answer must be to be sent before the client's patience ends:
-// no longer than the client's limits and the broker's own allow it to become.
-func (f *fetching) minBytes() int {
-	return min(int(f.req.MinBytes), max(min(f.room, f.maxBytes()), 1))
+// minBytes returns the size at which the response is sent before the client's maximum wait is over. It is capped at the
+// size that the client's and the broker's limits allow.
+func (f *fetchOp) minBytes() int {
+	return min(int(f.req.MinBytes), max(min(f.limitSum, f.maxBytes()), 1))
 }
 
-func (f *fetching) maxBytes() int { return min(int(f.req.MaxBytes), f.api.maxBytes, f.quota) }
+func (f *fetchOp) maxBytes() int { return min(int(f.req.MaxBytes), f.api.maxBytes, f.quota) }

@@ -11,13 +11,13 @@ import (
 )
 
 // member returns the follower that has sent the request.
-func (f *fetching) member() isr.Member {
+func (f *fetchOp) member() isr.Member {
 	return isr.Member{ID: f.req.ReplicaState.ID, Epoch: f.req.ReplicaState.Epoch}
 }
 
-// readForFollower is readPartition for another broker, which may read up to the end of the log. Its offset says how far
-// it is.
-func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code int16) {
+// readForFollower is readPartition for a follower, which may read up to the end of the log. The fetch offset also
+// reports how much the follower has replicated.
+func (f *fetchOp) readForFollower(p *fetchPart, limit int, minOne bool) (code int16) {
 	part, who := p.part, f.member()
 	if !part.Leads() || !slices.Contains(part.State().Replicas, who.ID) {
 		return kerr.NotLeaderForPartition.Code
@@ -28,12 +28,12 @@ func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code i
 		return 0
 	}
 	if p.offset <= p.logStart || p.offset > p.logEnd {
-		if first := part.Log.FirstBatchOffset(); p.offset != first { // a follower begins with a whole batch
+		if first := part.Log.FirstBatchOffset(); p.offset != first { // a follower must start at a batch boundary
 			p.logStart = first
 			return kerr.OffsetOutOfRange.Code
 		}
 	}
-	if !f.parked {
+	if !f.waited {
 		part.Fetched(who, p.start, p.offset)
 	}
 	p.hw, p.stable = part.HighWatermark(), part.Stable()
@@ -42,7 +42,7 @@ func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code i
 	if throttled {
 		limit = throttle.Allowed(limit)
 	}
-	if p.held = limit <= 0; p.held || p.offset == p.logEnd {
+	if p.throttled = limit <= 0; p.throttled || p.offset == p.logEnd {
 		p.logEnd = p.offset
 		return 0
 	}
@@ -61,17 +61,17 @@ func (f *fetching) readForFollower(p *fetchPart, limit int, minOne bool) (code i
 	return 0
 }
 
-// followerHasNews reports whether a follower's fetch must be answered now: for records, for deleted ones, and, if
-// consumers may read from followers, for a high watermark that it does not know.
-func (f *fetching) followerHasNews(p *fetchPart) bool {
-	log, m := p.part.Log, p.member
-	return !p.held && log.LogEndOffset() > p.offset || m != nil && log.LogStartOffset() != m.toldStart.Load() ||
-		m != nil && f.api.rack != "" && p.part.HighWatermark() != m.toldHW.Load()
+// followerHasUpdate reports whether a waiting follower needs its response now: because there are new records, because
+// the log start has moved, or, if consumers may read from followers, because the high watermark has moved.
+func (f *fetchOp) followerHasUpdate(p *fetchPart) bool {
+	log, m := p.part.Log, p.cached
+	return !p.throttled && log.LogEndOffset() > p.offset || m != nil && log.LogStartOffset() != m.sentStart.Load() ||
+		m != nil && f.api.rack != "" && p.part.HighWatermark() != m.sentHW.Load()
 }
 
-// readsFromFollower reports whether a consumer that names its rack may read this broker's replica of a partition
-// that it does not lead (KIP-392). For all but a plain read it must go back to the leader.
-func (f *fetching) readsFromFollower(p *fetchPart) bool {
+// readsFromFollower reports whether a consumer that names its rack may read from this broker's follower replica of a
+// partition (KIP-392). If its offset is out of range or diverges, the consumer must return to the leader.
+func (f *fetchOp) readsFromFollower(p *fetchPart) bool {
 	part := p.part
 	if f.req.Rack == "" || !part.Follows() || !slices.Contains(part.State().ISR, f.api.nodeID) {
 		return false

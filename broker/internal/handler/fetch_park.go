@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// park waits until enough has become visible, something ends, or the client's
-// patience does. have is the size of what the last read found.
-func (f *fetching) park(ctx context.Context, have int) {
+// park blocks until enough bytes are readable, a partition or ctx ends, or the client's maximum wait is over. have is
+// the number of bytes that the last read found.
+func (f *fetchOp) park(ctx context.Context, have int) {
 	w := f.waiter(have)
 	if f.session != nil {
 		f.session.idle.Notify(w)
@@ -34,19 +34,19 @@ func (f *fetching) park(ctx context.Context, have int) {
 	}
 }
 
-func (f *fetching) waiter(have int) *topics.Waiter {
-	if f.follower { // any news end its wait
+func (f *fetchOp) waiter(have int) *topics.Waiter {
+	if f.follower { // any update ends a follower's wait
 		return topics.NewWaiter()
 	}
 	return topics.NewByteWaiter(int64(f.minBytes()-have), f.committed())
 }
 
-// watch has parts wake w.
-func (f *fetching) watch(parts []fetchPart, w *topics.Waiter) {
+// watch registers w with each of parts.
+func (f *fetchOp) watch(parts []fetchPart, w *topics.Waiter) {
 	for i := range parts {
 		p := &parts[i]
 		if !f.follower {
-			p.part.WatchBytes(w, p.seen)
+			p.part.WatchBytes(w, p.visibleBytes)
 			continue
 		}
 		if p.part.WatchLog(w); f.api.rack != "" {
@@ -55,13 +55,13 @@ func (f *fetching) watch(parts []fetchPart, w *topics.Waiter) {
 	}
 }
 
-// ready estimates without reading whether the answer would be long enough.
-func (f *fetching) ready(w *topics.Waiter) bool {
+// ready estimates, without reading, whether the response is ready to be sent.
+func (f *fetchOp) ready(w *topics.Waiter) bool {
 	if !f.follower {
 		return w.Satisfied()
 	}
 	for i := range f.parts {
-		if p := &f.parts[i]; p.part.Gone() != nil || f.followerHasNews(p) {
+		if p := &f.parts[i]; p.part.Gone() != nil || f.followerHasUpdate(p) {
 			return true
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// beginAt lets the partition come first that got nothing the last time. In a
-// session the order says that already.
-func (f *fetching) beginAt(starved *partKey) {
+// startAt starts reading at the partition that got no records in the previous fetch. A session needs no such help,
+// because it reorders its partitions itself.
+func (f *fetchOp) startAt(starved *partKey) {
 	if f.session != nil || starved == nil {
 		return
 	}
@@ -23,17 +23,16 @@ func (f *fetching) beginAt(starved *partKey) {
 }
 
 // each calls fn for the partitions in the order they are read.
-func (f *fetching) each(fn func(p *fetchPart)) {
+func (f *fetchOp) each(fn func(p *fetchPart)) {
 	for i := range f.parts {
 		fn(&f.parts[(f.first+i)%len(f.parts)])
 	}
 }
 
-// read finds what there is to answer, up to the limits. The first batch goes out
-// even if it is larger than they allow: its consumer could never get past it
-// otherwise. size is that of the answer, but a partition that has more than its limit
-// lets through counts as all that the limit allows, as if a batch could be cut.
-func (f *fetching) read() (size int, failed bool) {
+// read reads the partitions up to the size limits. The first batch is returned even if it exceeds them, or its consumer
+// could never advance. size is the size of the response, except that a partition with more data than its limit counts
+// as the full limit, as if batches could be split. failed means that the response must be sent without waiting.
+func (f *fetchOp) read() (size int, failed bool) {
 	f.api.partitionReads.Add(uint64(len(f.parts)))
 	left, found := f.maxBytes(), false
 	f.each(func(p *fetchPart) {
@@ -46,29 +45,28 @@ func (f *fetching) read() (size int, failed bool) {
 			n = max(n, limit)
 		}
 		size += n
-		failed = failed || p.code != 0 || p.diverged != nil || p.nearest != 0
+		failed = failed || p.code != 0 || p.diverged != nil || p.preferred != 0
 	})
 	return size, failed
 }
 
-// bytes returns the length of the partition's batches in the answer.
+// bytes returns the size of the partition's batches in the response.
 func (p *fetchPart) bytes() int { return p.slice.Len() + len(p.filler) }
 
-// replica tells whether the request claims to be that of a follower.
-func (f *fetching) replica() bool {
+// claimsFollower reports whether the request has a replica id, as the requests of followers do.
+func (f *fetchOp) claimsFollower() bool {
 	return f.req.Version < 15 && f.req.ReplicaID >= 0 || f.req.Version >= 15 && f.req.ReplicaState.ID >= 0
 }
 
-// reset makes the answer for a partition one without data.
+// reset clears the result of a partition.
 func (p *fetchPart) reset() {
 	p.slice.Release()
 	p.code, p.hw, p.stable, p.logStart, p.diverged, p.aborted = 0, -1, -1, -1, nil, nil
-	p.nearest, p.filler = 0, nil
+	p.preferred, p.filler = 0, nil
 }
 
-// starved is the first partition with something to read that the limits have left
-// without, nil if there is none.
-func (f *fetching) starved() *partKey {
+// starved returns the first partition that has records but got none because of the size limits, or nil.
+func (f *fetchOp) starved() *partKey {
 	var first *partKey
 	f.each(func(p *fetchPart) {
 		if first == nil && p.code == 0 && p.diverged == nil && p.slice.Len() == 0 && p.offset < f.end(p) {
@@ -79,8 +77,8 @@ func (f *fetching) starved() *partKey {
 	return first
 }
 
-func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int16) {
-	if p.refused {
+func (f *fetchOp) readPartition(p *fetchPart, limit int, minOne bool) (code int16) {
+	if p.denied {
 		return kerr.TopicAuthorizationFailed.Code
 	}
 	var gone error
@@ -98,7 +96,7 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 		}
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	if f.replica() != f.follower || gone != nil {
+	if f.claimsFollower() != f.follower || gone != nil {
 		return kerr.NotLeaderForPartition.Code
 	}
 	if code := checkEpoch(part, max(p.leaderEpoch, -1)); code != 0 {
@@ -110,7 +108,7 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 	if !part.Leads() && !f.readsFromFollower(p) {
 		return kerr.NotLeaderForPartition.Code
 	}
-	p.seen = part.VisibleBytes(f.committed()) // before the high watermark: what comes in between is counted, not missed
+	p.visibleBytes = part.VisibleBytes(f.committed()) // before the high watermark, so that a concurrent append is not missed
 	stable, hw, logStart := part.Stable(), part.HighWatermark(), part.Log.LogStartOffset()
 	if f.api.cluster != nil && (p.offset > part.Log.LogEndOffset() || p.lastEpoch > part.Epoch) && f.api.cluster.Unconfirmed() {
 		return kerr.NotLeaderForPartition.Code // the consumer may have read from this broker's successor
@@ -133,9 +131,9 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 	}
 	p.hw, p.stable, p.logStart = hw, stable, logStart
 	if f.req.Rack != "" && part.Leads() {
-		p.nearest, _ = part.Nearest(f.req.Rack, p.offset)
+		p.preferred, _ = part.Nearest(f.req.Rack, p.offset)
 	}
-	if p.nearest != 0 || p.offset >= f.end(p) || limit <= 0 && !minOne {
+	if p.preferred != 0 || p.offset >= f.end(p) || limit <= 0 && !minOne {
 		return 0
 	}
 	s, err := part.Log.Slice(p.offset, max(limit, 0), f.end(p), minOne)
@@ -153,16 +151,16 @@ func (f *fetching) readPartition(p *fetchPart, limit int, minOne bool) (code int
 	return 0
 }
 
-// logFetch reports what the disk has done.
+// logFetch logs an error of a read if it is a storage failure.
 func (h *fetchAPI) logFetch(part *topics.Partition, offset int64, err error) {
 	if !errors.Is(err, seglog.ErrOffsetOutOfRange) && !errors.Is(err, seglog.ErrClosed) {
 		h.log.Error("fetch", "topic", part.Topic.Name, "partition", part.Index, "offset", offset, "err", err)
 	}
 }
 
-// diverges tells a client that has read what this log does not have up to
-// where they agree (KIP-595). Of an epoch that is not known yet nothing can be
-// said: the offset is out of range, as Kafka has it.
+// diverges reports whether the client has read records that this log does not have, and stores the end of the common
+// part in p.diverged (KIP-595). For an epoch that this broker does not know yet, it returns OFFSET_OUT_OF_RANGE, as
+// Kafka does.
 func (p *fetchPart) diverges() (bool, int16) {
 	if p.lastEpoch < 0 {
 		return false, 0

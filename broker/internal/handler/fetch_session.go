@@ -15,13 +15,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// Incremental fetch sessions (KIP-227): the broker remembers what a client asks
-// for, the client sends only what has changed, and is told only of partitions with
-// news. A session is one client's; each of its requests has the epoch after the
-// last one's, so that a request that comes twice, or too late, is refused. Clients
-// that are refused begin anew.
+// Incremental fetch sessions (KIP-227). The broker remembers the partitions that a client fetches. The client then
+// sends only changes, and the response lists only partitions that have changed. A session belongs to one client. Each
+// request increments the session's epoch, so a duplicate or late request is rejected. A client whose request is
+// rejected starts a new session.
 
-// Epochs of sessions that mean something else.
+// Session epochs with a special meaning.
 const (
 	firstEpoch = 0  // a full fetch, which may begin a session
 	finalEpoch = -1 // a full fetch, which ends the session
@@ -29,77 +28,77 @@ const (
 
 func nextEpoch(epoch int32) int32 { return epoch%math.MaxInt32 + 1 }
 
-// A fetchSession is one session.
+// A fetchSession is the state of one client's incremental fetches.
 type fetchSession struct {
 	id    int32
-	owner string // a principal: to others the session does not exist
+	owner string // principal; the session is invisible to all others
 	byID  bool   // topics are named by their ids
 
-	began, used time.Time // guarded by the mu of fetchSessions
-	size        int       // of parts, as counted there; guarded by it too
+	created, lastUsed time.Time // guarded by fetchSessions.mu
+	size              int       // number of parts as counted in the cache; guarded by fetchSessions.mu
 
-	mu       sync.Mutex
-	epoch    int32 // of the next request
-	parts    map[partKey]*sessionPart
-	room     int            // the sum of their limits
-	order    []*sessionPart // those that are not idle
-	idle     topics.Watchlist[*sessionPart]
-	reviewed time.Time // when the idle ones were last read
-	revision uint64    // of the partitions then
+	mu        sync.Mutex
+	epoch     int32 // expected in the next request
+	parts     map[partKey]*sessionPart
+	limitSum  int            // sum of the byte limits of parts
+	order     []*sessionPart // the parts that are not idle, in reading order
+	idle      topics.Watchlist[*sessionPart]
+	rechecked time.Time // when the idle parts were last read
+	revision  uint64    // [topics.Registry.Revision] at that time
 }
 
 // A sessionPart is a partition of a session. Its fields are guarded by the mu of
 // the session.
 type sessionPart struct {
 	key               partKey
-	want              wanted
-	part              *topics.Partition // as found the last time
-	toldHW, toldStart atomic.Int64      // the high watermark and the log start offset that the client was told; read without mu
-	gone              bool              // no longer in the session
+	params            fetchParams
+	part              *topics.Partition // result of the last lookup
+	sentHW, sentStart atomic.Int64      // high watermark and log start offset last sent to the client; read without mu
+	removed           bool              // the client has removed it from the session
 	idle              bool              // see fetch_idle.go
-	served            bool              // with records, by the answer that is being made
-	seen              int64             // as in fetchPart, when it became idle
+	served            bool              // has records in the response that is being built
+	visibleBytes      int64             // as in fetchPart, when it became idle
 }
 
 func (m *sessionPart) fetchPart() fetchPart {
-	return fetchPart{partKey: m.key, wanted: m.want, part: m.part, member: m, seen: m.seen}
+	return fetchPart{partKey: m.key, fetchParams: m.params, part: m.part, cached: m, visibleBytes: m.visibleBytes}
 }
 
-// begin makes a session of a full fetch, if there is room for one.
-func (ss *fetchSessions) begin(f *fetching, principal string) {
+// create creates a session from a full fetch, if the cache has capacity for it.
+func (ss *fetchSessions) create(f *fetchOp, principal string) {
 	s := &fetchSession{owner: principal, byID: byID(f.req), epoch: 1, parts: make(map[partKey]*sessionPart, len(f.parts))}
 	for i := range f.parts {
 		p := &f.parts[i]
-		p.member = s.put(p.partKey, p.wanted)
-		p.member.part = p.part
+		p.cached = s.put(p.partKey, p.fetchParams)
+		p.cached.part = p.part
 	}
 	if ss.insert(s, time.Now()) {
 		f.session = s
 		return
 	}
 	for i := range f.parts {
-		f.parts[i].member = nil
+		f.parts[i].cached = nil
 	}
 }
 
-// put notes what the client wants of a partition, which it adds if need be.
-func (s *fetchSession) put(k partKey, w wanted) *sessionPart {
+// put stores the client's parameters for a partition, and adds the partition if it is new.
+func (s *fetchSession) put(k partKey, w fetchParams) *sessionPart {
 	p := s.parts[k]
 	if p == nil {
 		p = &sessionPart{key: k}
-		p.toldHW.Store(-1)
-		p.toldStart.Store(-1)
+		p.sentHW.Store(-1)
+		p.sentStart.Store(-1)
 		s.parts[k] = p
 		s.order = append(s.order, p)
 	}
-	s.disturb(p)
-	s.room += w.room() - p.want.room()
-	p.want = w
+	s.wake(p)
+	s.limitSum += w.limit() - p.params.limit()
+	p.params = w
 	return p
 }
 
-// resume takes up the session of an incremental fetch.
-func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
+// resume continues the session of an incremental fetch, and fills f.parts from it.
+func (ss *fetchSessions) resume(f *fetchOp, principal string) (code int16) {
 	now := time.Now()
 	s := ss.use(f.req.SessionID, now)
 	if s == nil || s.owner != principal {
@@ -115,17 +114,17 @@ func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	}
 	s.epoch = nextEpoch(s.epoch)
 	s.change(f.req)
-	s.review(f, now)
+	s.recheckIdle(f, now)
 	s.takeChanged()
 	alive := ss.resized(s, len(s.parts))
 	if !alive && len(s.parts) > 0 {
-		return kerr.FetchSessionIDNotFound.Code // no room: the client begins anew
+		return kerr.FetchSessionIDNotFound.Code // the cache is full: the client starts over
 	}
 	if alive {
 		f.session = s
 	}
-	f.asked, f.room = len(s.parts), s.room
-	f.makeRoom(len(s.order))
+	f.partCount, f.limitSum = len(s.parts), s.limitSum
+	f.allocParts(len(s.order))
 	for _, m := range s.order {
 		if m.part == nil || m.part.Gone() != nil {
 			m.part = f.api.find(f.req, m.key)
@@ -135,40 +134,40 @@ func (ss *fetchSessions) resume(f *fetching, principal string) (code int16) {
 	return 0
 }
 
-// change adds and forgets partitions as a request says. The mu is held.
+// change adds, updates and removes partitions as the request specifies. The caller holds mu.
 func (s *fetchSession) change(req *kmsg.FetchRequest) {
-	eachWanted(req, func(k partKey, w wanted) { s.put(k, w) })
+	eachRequested(req, func(k partKey, w fetchParams) { s.put(k, w) })
 	forgotten := false
 	for i := range req.ForgottenTopics {
 		t := &req.ForgottenTopics[i]
 		for _, partition := range t.Partitions {
 			k := keyOf(req, t.Topic, t.TopicID, partition)
 			if p := s.parts[k]; p != nil {
-				p.gone, forgotten = true, true
-				s.disturb(p)
-				s.room -= p.want.room()
+				p.removed, forgotten = true, true
+				s.wake(p)
+				s.limitSum -= p.params.limit()
 				delete(s.parts, k)
 			}
 		}
 	}
 	if forgotten {
-		s.order = slices.DeleteFunc(s.order, func(p *sessionPart) bool { return p.gone })
+		s.order = slices.DeleteFunc(s.order, func(p *sessionPart) bool { return p.removed })
 	}
 }
 
-// news decides which partitions the client is told of, notes what it was told, and
-// puts those that got records behind the others: they wait longest the next time.
-func (s *fetchSession) news(f *fetching) {
+// trimUnchanged removes the unchanged partitions from an incremental response and records what the client is sent. It
+// moves the partitions that got records to the end of the order, so that the others are read first next time.
+func (s *fetchSession) trimUnchanged(f *fetchOp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	some := f.parts[:0]
 	for i := range f.parts {
 		p := &f.parts[i]
-		m := p.member
-		hw, start := m.toldHW.Swap(p.hw), m.toldStart.Swap(p.logStart) // -1 with an error: what comes after it is news
-		news := f.full || p.code != 0 || p.diverged != nil || p.nearest != 0 || p.bytes() > 0 || p.hw != hw || p.logStart != start
-		if !news {
-			s.setAside(f, p)
+		m := p.cached
+		hw, start := m.sentHW.Swap(p.hw), m.sentStart.Swap(p.logStart) // -1 after an error, so the next result counts as changed
+		changed := f.full || p.code != 0 || p.diverged != nil || p.preferred != 0 || p.bytes() > 0 || p.hw != hw || p.logStart != start
+		if !changed {
+			s.markIdle(f, p)
 			continue
 		}
 		m.served = p.slice.Len() > 0
@@ -178,7 +177,7 @@ func (s *fetchSession) news(f *fetching) {
 	s.reorder()
 }
 
-// reorder takes idle partitions out of order, and moves served ones to its end.
+// reorder removes the idle partitions from s.order, and moves the served ones to its end.
 func (s *fetchSession) reorder() {
 	var served []*sessionPart
 	all := s.order

@@ -12,49 +12,49 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// sessionAge is how long a session is safe from another that wants its place:
-// from its last use, or if the other is larger from its beginning.
-const sessionAge = 2 * time.Minute
+// evictionAge is how long a session is protected from eviction. It counts from the session's last use or, if the new
+// session is larger, from its creation.
+const evictionAge = 2 * time.Minute
 
 // maxSessionParts bounds the partitions of all sessions together. Each takes some
 // 200 bytes.
 const maxSessionParts = 500_000
 
-// fetchSessions has the sessions. Lock order: a session's mu, then its own.
+// fetchSessions is the cache of fetch sessions. Lock order: fetchSession.mu, then fetchSessions.mu.
 type fetchSessions struct {
 	slots int
 
-	mu               sync.Mutex
-	byID             map[int32]*fetchSession
-	parts            int             // of all sessions
-	removed          []*fetchSession // since mu was taken
-	evicted, refused uint64
+	mu                sync.Mutex
+	byID              map[int32]*fetchSession
+	parts             int             // of all sessions
+	removed           []*fetchSession // removed while mu is held; unlock cleans them up
+	evicted, rejected uint64
 }
 
 func newFetchSessions(slots int) *fetchSessions {
 	return &fetchSessions{slots: slots, byID: make(map[int32]*fetchSession)}
 }
 
-// insert gives s an id and a place, that of others if there is no room.
+// insert gives s an id and adds it to the cache, evicting other sessions if necessary. It reports whether s fits.
 func (ss *fetchSessions) insert(s *fetchSession, now time.Time) bool {
 	ss.mu.Lock()
 	defer ss.unlock()
 	s.size = len(s.order)
-	if !ss.makeRoomLocked(s, now) {
-		ss.refused++
+	if !ss.evictForLocked(s, now) {
+		ss.rejected++
 		return false
 	}
 	for s.id == 0 || ss.byID[s.id] != nil {
 		s.id = 1 + rand.Int32N(math.MaxInt32)
 	}
-	s.began, s.used = now, now
+	s.created, s.lastUsed = now, now
 	ss.byID[s.id] = s
 	ss.parts += s.size
 	return true
 }
 
-// makeRoomLocked evicts as many sessions as s needs, or none if it would not fit even then. A follower needs no free slot.
-func (ss *fetchSessions) makeRoomLocked(s *fetchSession, now time.Time) bool {
+// evictForLocked evicts as many sessions as s needs, or none if it would not fit even then. A follower needs no free slot.
+func (ss *fetchSessions) evictForLocked(s *fetchSession, now time.Time) bool {
 	excess := ss.parts + s.size - maxSessionParts
 	if excess <= 0 && len(ss.byID) < ss.slots {
 		return true
@@ -72,31 +72,31 @@ func (ss *fetchSessions) makeRoomLocked(s *fetchSession, now time.Time) bool {
 	return excess <= 0 && s.owner == server.Peer
 }
 
-// evictableLocked returns the sessions that give way to one of size partitions: first the unused ones from the longest
-// unused, then those that are old and smaller, from the smallest.
+// evictableLocked returns the sessions that may be evicted for a new one with size partitions. Unused sessions come
+// first, least recently used first; then old sessions that are smaller, smallest first.
 func (ss *fetchSessions) evictableLocked(size int, now time.Time) []*fetchSession {
 	var unused, smaller []*fetchSession
 	for _, s := range ss.byID {
-		if now.Sub(s.used) > sessionAge {
+		if now.Sub(s.lastUsed) > evictionAge {
 			unused = append(unused, s)
-		} else if now.Sub(s.began) > sessionAge && s.size < size {
+		} else if now.Sub(s.created) > evictionAge && s.size < size {
 			smaller = append(smaller, s)
 		}
 	}
-	slices.SortFunc(unused, func(a, b *fetchSession) int { return a.used.Compare(b.used) })
+	slices.SortFunc(unused, func(a, b *fetchSession) int { return a.lastUsed.Compare(b.lastUsed) })
 	slices.SortFunc(smaller, func(a, b *fetchSession) int { return a.size - b.size })
 	return append(unused, smaller...)
 }
 
-// removeLocked ends a session of the cache. The caller releases mu by unlock.
+// removeLocked removes a session from the cache. The caller must release mu with unlock.
 func (ss *fetchSessions) removeLocked(s *fetchSession) {
 	delete(ss.byID, s.id)
 	ss.parts -= s.size
 	ss.removed = append(ss.removed, s)
 }
 
-// unlock releases mu, and then the idle partitions of removed sessions. That takes each partition's lock, for which the
-// fetches of other sessions must not wait.
+// unlock releases mu, and then unregisters the idle partitions of removed sessions. That takes the lock of each
+// partition, and the fetches of other sessions must not wait for those locks.
 func (ss *fetchSessions) unlock() {
 	removed := ss.removed
 	ss.removed = nil
@@ -115,26 +115,26 @@ func (ss *fetchSessions) remove(id int32, principal string) {
 	}
 }
 
-// counts returns the figures of the cache.
-func (ss *fetchSessions) counts() (sessions, parts int, evicted, refused uint64) {
+// counts returns the metrics of the cache.
+func (ss *fetchSessions) counts() (sessions, parts int, evicted, rejected uint64) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	return len(ss.byID), ss.parts, ss.evicted, ss.refused
+	return len(ss.byID), ss.parts, ss.evicted, ss.rejected
 }
 
-// use finds a session and notes that it is used.
+// use returns a session, or nil, and updates the time of its last use.
 func (ss *fetchSessions) use(id int32, now time.Time) *fetchSession {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
 	s := ss.byID[id]
 	if s != nil {
-		s.used = now
+		s.lastUsed = now
 	}
 	return s
 }
 
-// resized counts the partitions that a session has now. It ends one that has none,
-// or for which there is no room.
+// resized updates the partition count of a session. It removes the session if it is empty or exceeds the cache's
+// capacity.
 func (ss *fetchSessions) resized(s *fetchSession, size int) (alive bool) {
 	ss.mu.Lock()
 	defer ss.unlock()

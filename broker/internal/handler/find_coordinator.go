@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// FindCoordinator (10), versions 0-6: the leader of the partition of the internal topic
-// that holds a group or a transactional id. Only brokers ask for the coordinator of a share partition, so that is refused.
+// FindCoordinator (10), versions 0-6. The coordinator of a group or transactional id is the leader of its partition in
+// an internal topic. Requests for a share coordinator are rejected, because only Kafka's brokers send them.
 
 // Types of coordinators.
 const (
@@ -67,7 +67,8 @@ func (h *groupAPI) authorizeCoordinator(r *request, req *kmsg.FindCoordinatorReq
 	}
 }
 
-// coordinatorNode returns an error that is retriable only if it may go away: clients would ask for ever.
+// coordinatorNode returns the coordinator of key. Its error is retriable only if the cause is temporary, because
+// clients would retry forever.
 func (h *groupAPI) coordinatorNode(ctx context.Context, live nodeList, kind int8, key string) (node, *kerr.Error) {
 	topic := statelog.OffsetsTopic
 	switch kind {

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// The requests that the group coordinator answers: see package group.
+// The requests for the group coordinator: see package group.
 
 // joinGroup is JoinGroup (11), versions 0-9.
 func (h *groupAPI) joinGroup(ctx context.Context, r *request) kmsg.Response {
@@ -62,7 +62,7 @@ func (h *groupAPI) consumerGroupHeartbeat(ctx context.Context, r *request) kmsg.
 	if err := cmp.Or(h.require("group.version", 1), h.auth.authorizeMember(r, req.Group, req.SubscribedTopicNames)); err != nil {
 		return &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: codeOf(err), ErrorMessage: message(err)}
 	}
-	return h.groups.ConsumerGroupHeartbeat(ctx, r.client(), h.auth.sightOf(r), req)
+	return h.groups.ConsumerGroupHeartbeat(ctx, r.client(), h.auth.topicFilter(r), req)
 }
 
 // listGroups is ListGroups (16), versions 0-5.
@@ -77,7 +77,7 @@ func (h *groupAPI) listGroups(ctx context.Context, r *request) kmsg.Response {
 // describeGroups is DescribeGroups (15), versions 0-6.
 func (h *groupAPI) describeGroups(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeGroupsRequest)
-	refused := sift(&req.Groups, h.auth.groupCheck(r, acl.Describe), func(id string, err error) kmsg.DescribeGroupsResponseGroup {
+	rejected := removeRejected(&req.Groups, h.auth.groupCheck(r, acl.Describe), func(id string, err error) kmsg.DescribeGroupsResponseGroup {
 		g := kmsg.NewDescribeGroupsResponseGroup()
 		g.Group, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
@@ -88,31 +88,31 @@ func (h *groupAPI) describeGroups(ctx context.Context, r *request) kmsg.Response
 			g.AuthorizedOperations = h.auth.authorizedOperations(r, acl.Group(g.Group))
 		}
 	}
-	resp.Groups = append(resp.Groups, refused...)
+	resp.Groups = append(resp.Groups, rejected...)
 	return resp
 }
 
 // consumerGroupDescribe is ConsumerGroupDescribe (69), versions 0-1.
 func (h *groupAPI) consumerGroupDescribe(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ConsumerGroupDescribeRequest)
-	refuse := func(id string, err error) kmsg.ConsumerGroupDescribeResponseGroup {
+	reject := func(id string, err error) kmsg.ConsumerGroupDescribeResponseGroup {
 		g := kmsg.NewConsumerGroupDescribeResponseGroup()
 		g.Group, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
 	}
 	check := h.auth.groupCheck(r, acl.Describe)
-	refused := sift(&req.Groups, func(id string) error { return cmp.Or(h.require("group.version", 1), check(id)) }, refuse)
+	rejected := removeRejected(&req.Groups, func(id string) error { return cmp.Or(h.require("group.version", 1), check(id)) }, reject)
 	resp := h.groups.ConsumerGroupDescribe(ctx, r.client(), req)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
-		if err := h.auth.hiddenTopics(r, assignedTopics(g)); err != nil {
-			*g = refuse(g.Group, err)
+		if err := h.auth.authorizeGroupTopics(r, assignedTopics(g)); err != nil {
+			*g = reject(g.Group, err)
 		}
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = h.auth.authorizedOperations(r, acl.Group(g.Group))
 		}
 	}
-	resp.Groups = append(resp.Groups, refused...)
+	resp.Groups = append(resp.Groups, rejected...)
 	return resp
 }
 
@@ -129,12 +129,12 @@ func assignedTopics(g *kmsg.ConsumerGroupDescribeResponseGroup) (names []string)
 // deleteGroups is DeleteGroups (42), versions 0-3.
 func (h *groupAPI) deleteGroups(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DeleteGroupsRequest)
-	refused := sift(&req.Groups, h.auth.groupCheck(r, acl.Delete), func(id string, err error) kmsg.DeleteGroupsResponseGroup {
+	rejected := removeRejected(&req.Groups, h.auth.groupCheck(r, acl.Delete), func(id string, err error) kmsg.DeleteGroupsResponseGroup {
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
 	})
 	resp := h.shares.DeleteGroups(ctx, r.client(), req)
-	resp.Groups = append(resp.Groups, refused...)
+	resp.Groups = append(resp.Groups, rejected...)
 	return resp
 }

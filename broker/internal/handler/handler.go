@@ -96,7 +96,7 @@ func New(d Deps) *Handler {
 	f := newFamilies(e, &d)
 	h := &Handler{env: e, byKey: make(map[int16]*api), fetch: f.fetch, telemetry: d.Telemetry}
 	for _, a := range f.apis(h) {
-		a.metrics, a.longest = new(metrics.Request), new(atomic.Int64)
+		a.metrics, a.maxResponse = new(metrics.Request), new(atomic.Int64)
 		h.apis, h.byKey[a.key.Int16()] = append(h.apis, &a), &a
 	}
 	return h

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// IncrementalAlterConfigs (44), versions 0-1: SET and DELETE of all options,
-// APPEND and SUBTRACT of lists. The changes of one resource are made all or none.
+// IncrementalAlterConfigs (44), versions 0-1. SET and DELETE work on all options, APPEND and SUBTRACT on lists. The
+// changes to one resource are atomic.
 
 func (h *configAPI) incrementalAlterConfigs(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.IncrementalAlterConfigsRequest)
@@ -25,7 +25,7 @@ func (h *configAPI) incrementalAlterConfigs(ctx context.Context, r *request) kms
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		rs := resource{q.ResourceType, q.ResourceName}
-		changes = append(changes, resourceChange{rs, h.changeSome(rs, q.Configs)})
+		changes = append(changes, resourceChange{rs, h.incrementalChange(rs, q.Configs)})
 	}
 	for i, err := range h.changeConfigs(ctx, r, changes, req.ValidateOnly) {
 		a := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -36,9 +36,9 @@ func (h *configAPI) incrementalAlterConfigs(ctx context.Context, r *request) kms
 	return resp
 }
 
-// changeSome returns the change that makes changes in order. To remove an unknown config is
-// allowed: nobody can rely on one that is not set.
-func (h *configAPI) changeSome(r resource, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) topics.ConfigChange {
+// incrementalChange returns a change that applies changes in order. Deleting an unknown config is allowed, because the
+// config is unset either way.
+func (h *configAPI) incrementalChange(r resource, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) topics.ConfigChange {
 	return func(old map[string]string) (map[string]string, error) {
 		seen := make(map[string]bool)
 		for _, c := range changes {
@@ -58,7 +58,7 @@ func (h *configAPI) changeSome(r resource, changes []kmsg.IncrementalAlterConfig
 				delete(set, c.Name)
 				continue
 			}
-			value, err := h.changed(r, set, c)
+			value, err := h.newValue(r, set, c)
 			if err != nil {
 				return nil, err
 			}
@@ -68,8 +68,8 @@ func (h *configAPI) changeSome(r resource, changes []kmsg.IncrementalAlterConfig
 	}
 }
 
-// changed is the new value of an option.
-func (h *configAPI) changed(r resource, set map[string]string, c *kmsg.IncrementalAlterConfigsRequestResourceConfig) (*string, error) {
+// newValue returns the value of an option after the operation c.
+func (h *configAPI) newValue(r resource, set map[string]string, c *kmsg.IncrementalAlterConfigsRequestResourceConfig) (*string, error) {
 	if r.kind == kmsg.ConfigResourceTypeBrokerLogger {
 		return c.Value, checkLogLevel(c)
 	}
@@ -104,7 +104,7 @@ func (r resource) noList(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) e
 	return refusal.New(conf.ErrInvalid, "Can't %v to key %s because its type is not LIST.", c.Op, c.Name)
 }
 
-// changeList adds the elements of one list to another, or takes them out.
+// changeList adds the elements of elems to the list before, or removes them from it. The result has no duplicates.
 func changeList(before, elems string, add bool) string {
 	list, skip := conf.Elements(before), make(map[string]bool)
 	for _, e := range conf.Elements(elems) {

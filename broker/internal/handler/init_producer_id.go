@@ -11,9 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// InitProducerId (22), versions 0-5. An idempotent producer gets an id that
-// nobody had before, at epoch 0, also where it tells an older one (KIP-360); one
-// with a transactional id gets what the transaction coordinator says.
+// InitProducerId (22), versions 0-5. An idempotent producer always gets a new id at epoch 0, even if it sends its
+// previous id (KIP-360). A request with a transactional id goes to the transaction coordinator.
 
 func (h *transactionAPI) initProducerID(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.InitProducerIDRequest)
@@ -31,21 +30,21 @@ func (h *transactionAPI) initProducerID(ctx context.Context, r *request) kmsg.Re
 		if resp.ErrorCode = code; code == 0 {
 			resp = c.InitProducerID(ctx, req)
 		}
-		resp.ErrorCode = fencedFor(req.Version < 4, resp.ErrorCode)
+		resp.ErrorCode = fencedCode(req.Version < 4, resp.ErrorCode)
 		return resp
 	}
 	id, err := h.ids.Next(ctx)
 	if err != nil {
 		h.log.Error("init producer id", "err", err)
-		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code // retriable, as a full disk may be
+		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code // retriable: a full disk may recover
 		return resp
 	}
 	resp.ProducerID, resp.ProducerEpoch = id, 0
 	return resp
 }
 
-// authorizeProducer checks the right to a producer id. Without a transactional id, the right to write to any
-// topic is enough (KIP-679).
+// authorizeProducer authorizes the request for a producer id. Without a transactional id, permission to write to any
+// one topic is enough (KIP-679).
 func (h *transactionAPI) authorizeProducer(r *request, transactionalID *string) error {
 	if transactionalID != nil {
 		return h.auth.authorize(r, acl.Write, acl.TransactionalID(*transactionalID))

@@ -12,16 +12,17 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// lateRequests finds requests that arrive after their client has sent them again. Before version 2 of transactions (KIP-890) all
-// transactions of a producer have the same epoch, so nothing in a request says to which one it belongs: an EndTxn that the
-// network has delayed would end the next transaction in its middle. But a client closes a connection on which it gives a
-// request up, so the end of the connection comes right behind the request.
+// lateRequests detects requests that arrive after their client has given up on them and resent them. Before version 2
+// of transactions (KIP-890), all transactions of a producer have the same epoch, so a request does not identify its
+// transaction: an EndTxn that the network has delayed would end the next transaction halfway. But a client closes the
+// connection when it gives up on a request, so a late request is directly followed by the end of its connection.
 type lateRequests struct {
 	mu   sync.Mutex
-	last map[sender]weak.Pointer[server.Conn] // over which connection a request was handled last
+	last map[sender]weak.Pointer[server.Conn] // the connection of each sender's last request
 }
 
-// A sender is a producer and a request key: clients may have a connection for each key.
+// A sender is a producer and a request key. The key matters because a client may use a separate connection for each
+// key.
 type sender struct {
 	producerID int64
 	epoch      int16
@@ -29,14 +30,14 @@ type sender struct {
 }
 
 const (
-	// farewellTime is how long the end of a connection may take behind the last request on it.
-	farewellTime = 50 * time.Millisecond
-	// maxSenders bounds the table. One that is full is emptied.
+	// closeGrace is how long after a connection's last request its close may arrive.
+	closeGrace = 50 * time.Millisecond
+	// maxSenders limits the size of lateRequests.last, which is cleared when it is full.
 	maxSenders = 50_000
 )
 
-// isLate reports whether the client of a request has left. It waits for that only if the request comes over another
-// connection than the one before.
+// isLate reports whether the client has closed the connection of a request. It waits closeGrace for that, but only if
+// the sender's previous request came over another connection.
 func (l *lateRequests) isLate(ctx context.Context, r *request, producerID int64, epoch int16) bool {
 	s, conn := sender{producerID, epoch, r.Key()}, weak.Make(r.conn)
 	l.mu.Lock()
@@ -45,7 +46,7 @@ func (l *lateRequests) isLate(ctx context.Context, r *request, producerID int64,
 	if known && before == conn {
 		return false
 	}
-	if known && !machine.Pause(ctx, farewellTime) {
+	if known && !machine.Pause(ctx, closeGrace) {
 		return true
 	}
 	l.mu.Lock()

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// ListConfigResources (74), versions 0-1: topics, this broker and its log, the groups that have configs of
-// their own, and the subscriptions to the metrics of clients. Version 0 lists only the subscriptions.
+// ListConfigResources (74), versions 0-1. It lists topics, brokers and their loggers, the groups that have their own
+// configs, and client metrics subscriptions. Version 0 lists only the subscriptions.
 
 func (h *configAPI) listConfigResources(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ListConfigResourcesRequest)
@@ -59,7 +59,7 @@ func (h *configAPI) listConfigResources(_ context.Context, r *request) kmsg.Resp
 	return resp
 }
 
-// listedKinds are those that may be asked for.
+// listedKinds are the resource types that a request may name.
 var listedKinds = []kmsg.ConfigResourceType{
 	kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger,
 	kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig,

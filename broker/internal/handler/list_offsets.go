@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// ListOffsets (2), versions 1-11. There is no tiered storage: the earliest
-// local offset is the log start, and nothing has been, or is to be, uploaded.
+// ListOffsets (2), versions 1-11. There is no tiered storage, so the earliest local offset is the log start, and there
+// are no tiered or pending offsets.
 
-// Timestamps that stand for something else.
+// Timestamps with a special meaning.
 const (
 	latestOffset        = -1
 	earliestOffset      = -2
@@ -28,14 +28,14 @@ const (
 func (h *fetchAPI) listOffsets(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	twice := askedTwice(req)
-	at := make(map[string]int) // a topic is answered once, a partition too, as in Kafka
+	twice := duplicatePartitions(req)
+	at := make(map[string]int) // index in resp.Topics: as in Kafka, each topic and partition appears once
 	for _, rt := range req.Topics {
 		denied := codeOf(h.auth.authorize(r, acl.Describe, acl.Topic(rt.Topic)))
 		for _, rp := range rt.Partitions {
 			tp := topicPartition{rt.Topic, rp.Partition}
-			answered, refused := twice[tp]
-			if answered {
+			responded, rejected := twice[tp]
+			if responded {
 				continue
 			}
 			ap := kmsg.NewListOffsetsResponseTopicPartition()
@@ -45,7 +45,7 @@ func (h *fetchAPI) listOffsets(_ context.Context, r *request) kmsg.Response {
 				ap.ErrorCode = kerr.UnknownServerError.Code // Kafka's code
 			case denied != 0:
 				ap.ErrorCode = denied
-			case refused:
+			case rejected:
 				twice[tp] = true
 				ap.ErrorCode = kerr.InvalidRequest.Code
 			default:
@@ -70,9 +70,9 @@ type topicPartition struct {
 	partition int32
 }
 
-// askedTwice has the partitions that a request names more than once, each with
-// false: it was not answered yet.
-func askedTwice(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
+// duplicatePartitions returns the partitions that a request names more than once. Each value is false; the caller sets
+// it when the partition is in the response.
+func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	seen := make(map[topicPartition]bool)
 	twice := make(map[topicPartition]bool)
 	for _, t := range req.Topics {
@@ -87,7 +87,7 @@ func askedTwice(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	return twice
 }
 
-// firstVersion is the first version in which a negative timestamp has a meaning.
+// firstVersion returns the first request version that supports a special timestamp.
 func firstVersion(timestamp int64) int16 {
 	switch timestamp {
 	case latestOffset, earliestOffset:
@@ -129,7 +129,7 @@ func (h *fetchAPI) listOffset(req *kmsg.ListOffsetsRequest, name string, q *kmsg
 	var err error
 	switch q.Timestamp {
 	case latestOffset:
-		a.Offset, a.LeaderEpoch = end, p.Epoch // of the record to come
+		a.Offset, a.LeaderEpoch = end, p.Epoch // the epoch of the next record
 		return
 	case earliestOffset, earliestLocalOffset:
 		a.Offset = p.Log.LogStartOffset()

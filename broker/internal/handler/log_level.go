@@ -15,12 +15,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// The level of the broker's log as a config (KIP-412). There is one logger. As in Kafka, a change lasts until the
+// The broker's log level as a config (KIP-412). There is only the root logger. As in Kafka, a change lasts until the
 // broker stops.
 
 const rootLogger = "root"
 
-// logLevels are Kafka's names of levels, from the lowest on.
+// logLevels are Kafka's level names, in ascending order.
 var logLevels = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"}
 
 func slogLevel(name string) slog.Level {
@@ -58,7 +58,7 @@ func checkLogLevel(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
 	return nil
 }
 
-func (h *configAPI) changeLogLevel(node string, change topics.ConfigChange, dry bool) error {
+func (h *configAPI) changeLogLevel(node string, change topics.ConfigChange, validateOnly bool) error {
 	if err := h.checkNode(node, "Node", "Unexpected node id. Expected %d, but received %s"); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (h *configAPI) changeLogLevel(node string, change topics.ConfigChange, dry 
 	if err == nil && set[rootLogger] == "" {
 		err = invalidRequest("Removing the log level of the root logger is not allowed")
 	}
-	if err != nil || dry {
+	if err != nil || validateOnly {
 		return err
 	}
 	h.log.Warn("changing the level of the log", "to", set[rootLogger])

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// lookup finds a topic by its id if byID is set, else by its name. Without one it returns an error code.
+// lookup finds a topic by id if byID is set, or else by name. It returns an error code if the topic does not exist.
 func lookup(all *topics.Registry, byID bool, name string, id topics.ID) (*topics.Topic, int16) {
 	if byID {
 		if t := all.WithID(id); t != nil {
@@ -22,8 +22,8 @@ func lookup(all *topics.Registry, byID bool, name string, id topics.ID) (*topics
 	return nil, kerr.UnknownTopicOrPartition.Code
 }
 
-// lookupPartition finds a partition for a client that knows the leader epoch epoch, -1 for none. It returns an
-// error code if there is no such partition, if it has another epoch, or if this broker does not lead it.
+// lookupPartition finds a partition that this broker leads. epoch is the leader epoch that the client knows, or -1. It
+// returns an error code if the partition does not exist, has another epoch, or has another leader.
 func (e *env) lookupPartition(name string, partition, epoch int32) (*topics.Partition, int16) {
 	t, code := lookup(e.topics, false, name, topics.ID{})
 	if code != 0 {
@@ -39,8 +39,8 @@ func (e *env) lookupPartition(name string, partition, epoch int32) (*topics.Part
 	return p, code
 }
 
-// checkEpoch compares the leader epoch that a client knows, -1 for none, with that of the partition. It
-// returns an error code if they differ.
+// checkEpoch returns an error code if the leader epoch that a client knows differs from the partition's. known is -1 if
+// the client knows none.
 func checkEpoch(p *topics.Partition, known int32) int16 {
 	switch {
 	case known == -1 || known == p.Epoch:
@@ -52,7 +52,6 @@ func checkEpoch(p *topics.Partition, known int32) int16 {
 	}
 }
 
-// partitionExists reports whether there is a partition.
 func (e *env) partitionExists(topic string, partition int32) bool {
 	t := e.topics.Named(topic)
 	return t != nil && t.Partition(partition) != nil

@@ -14,18 +14,17 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// Metadata (3), versions 0-13. A topic that is created by being asked for is
-// there in the answer: Kafka answers LEADER_NOT_AVAILABLE first. The answer
-// about all topics has those that the client may describe.
+// Metadata (3), versions 0-13. An auto-created topic appears in the same response, whereas Kafka first returns
+// LEADER_NOT_AVAILABLE. A request for all topics returns the topics that the client may describe.
 
 func (h *topicAPI) metadata(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	if req.Version < 12 && slices.ContainsFunc(req.Topics, func(q kmsg.MetadataRequestTopic) bool { return q.Topic == nil || q.TopicID != topics.ID{} }) {
-		return refuseMetadata(req, resp, kerr.InvalidRequest.Code)
+		return rejectMetadata(req, resp, kerr.InvalidRequest.Code)
 	}
 	if slices.ContainsFunc(req.Topics, func(q kmsg.MetadataRequestTopic) bool { return q.Topic == nil && q.TopicID == topics.ID{} }) {
-		return refuseMetadata(req, resp, kerr.UnknownServerError.Code) // Kafka's code for neither a name nor an id
+		return rejectMetadata(req, resp, kerr.UnknownServerError.Code) // Kafka's code for neither a name nor an id
 	}
 	live := h.liveNodes(r.conn.Listener)
 	for _, n := range live {
@@ -39,31 +38,31 @@ func (h *topicAPI) metadata(ctx context.Context, r *request) kmsg.Response {
 	resp.Topics = []kmsg.MetadataResponseTopic{}
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, t := range h.topics.All() {
-			if h.auth.describes(r, t.Name) {
+			if h.auth.mayDescribe(r, t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(t, live))
 			}
 		}
 	} else {
-		type asked struct {
+		type topicKey struct {
 			id   topics.ID
 			name string
 		}
-		seen := make(map[asked]bool)
+		seen := make(map[topicKey]bool)
 		for _, q := range req.Topics {
-			who := asked{id: q.TopicID}
+			key := topicKey{id: q.TopicID}
 			if q.Topic != nil {
-				who.name = *q.Topic
+				key.name = *q.Topic
 			}
-			if seen[who] {
-				continue // once, as Kafka does
+			if seen[key] {
+				continue // as in Kafka, each topic appears once
 			}
-			seen[who] = true
+			seen[key] = true
 			t := h.findTopic(ctx, r, req, &q, live)
-			if who = (asked{id: t.TopicID}); t.ErrorCode == 0 && q.TopicID == (topics.ID{}) {
-				if seen[who] {
-					continue // it was asked for by its id too
+			if key = (topicKey{id: t.TopicID}); t.ErrorCode == 0 && q.TopicID == (topics.ID{}) {
+				if seen[key] {
+					continue // the request also names it by id
 				}
-				seen[who] = true
+				seen[key] = true
 			}
 			resp.Topics = append(resp.Topics, t)
 		}
@@ -78,9 +77,9 @@ func (h *topicAPI) metadata(ctx context.Context, r *request) kmsg.Response {
 	return resp
 }
 
-// refuseMetadata refuses a request as a whole: one for topics by id before v12, or
-// for a topic without a name and an id. No topic is answered, and nothing else.
-func refuseMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, code int16) kmsg.Response {
+// rejectMetadata rejects a whole request: one that names topics by id before v12, or has a topic with neither name nor
+// id. The response has only errors.
+func rejectMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, code int16) kmsg.Response {
 	resp.ControllerID, resp.ErrorCode = -1, code
 	for i := range req.Topics {
 		none := kmsg.NewMetadataResponseTopic()
@@ -94,7 +93,7 @@ func refuseMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, code
 	return resp
 }
 
-// findTopic answers for one topic asked for, and creates it if that is allowed.
+// findTopic describes one requested topic, and creates it first if it is missing and auto-creation is allowed.
 func (h *topicAPI) findTopic(ctx context.Context, r *request, req *kmsg.MetadataRequest, q *kmsg.MetadataRequestTopic, live nodeList) kmsg.MetadataResponseTopic {
 	none := kmsg.NewMetadataResponseTopic()
 	none.Topic, none.TopicID = q.Topic, q.TopicID
@@ -124,23 +123,23 @@ func (h *topicAPI) findTopic(ctx context.Context, r *request, req *kmsg.Metadata
 		none.ErrorCode = codeOf(err)
 		return none
 	}
-	if wanted := req.Version < 4 || req.AllowAutoTopicCreation; !wanted || !h.autoCreate {
-		h.noteUnknownTopic(r, *q.Topic, wanted)
+	if wantsCreation := req.Version < 4 || req.AllowAutoTopicCreation; !wantsCreation || !h.autoCreate {
+		h.noteUnknownTopic(r, *q.Topic, wantsCreation)
 		none.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		return none
 	}
 	if none.ErrorCode = codeOf(h.auth.authorizeCreation(r, *q.Topic)); none.ErrorCode != 0 {
 		return none
 	}
-	t, err := h.createFor(ctx, r, topics.NewTopic{Name: *q.Topic, Partitions: h.numPartitions})
+	t, err := h.createWithinQuota(ctx, r, topics.NewTopic{Name: *q.Topic, Partitions: h.numPartitions})
 	if err == nil {
 		return describeTopic(t, live)
 	}
-	if t := h.topics.Named(*q.Topic); t != nil { // somebody else was faster
+	if t := h.topics.Named(*q.Topic); t != nil { // another request has created it in the meantime
 		return describeTopic(t, live)
 	}
 	if errors.Is(err, kerr.ThrottlingQuotaExceeded) || errors.Is(err, kerr.RequestTimedOut) {
-		none.ErrorCode = kerr.LeaderNotAvailable.Code // clients ask again
+		none.ErrorCode = kerr.LeaderNotAvailable.Code // clients retry
 		return none
 	}
 	h.log.Error("auto-creation of a topic", "topic", *q.Topic, "err", err)
@@ -153,7 +152,7 @@ func describeTopic(t *topics.Topic, live nodeList) kmsg.MetadataResponseTopic {
 	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, t.Internal
 	for _, p := range t.Partitions() {
 		mp := kmsg.NewMetadataResponseTopicPartition()
-		s := placingOf(p, live)
+		s := viewOf(p, live)
 		mp.Partition, mp.ErrorCode, mp.Leader, mp.LeaderEpoch = p.Index, s.code, s.Leader, s.LeaderEpoch
 		mp.Replicas, mp.ISR, mp.OfflineReplicas = s.Replicas, s.ISR, s.offline
 		mt.Partitions = append(mt.Partitions, mp)

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// A node is a broker as the clients of one listener reach it.
+// A node is a broker with its address on one listener.
 type node struct {
 	id               int32
 	host             string
@@ -22,7 +22,8 @@ type node struct {
 	fenced, draining bool
 }
 
-// nodes returns the brokers that have a listener of the name of l. Clients within a process get the first listeners.
+// nodes returns the brokers that have a listener with the same name as l. In-process clients get each broker's first
+// listener.
 func (e *env) nodes(l *server.Listener) (all []node) {
 	if e.cluster == nil {
 		return []node{{id: e.nodeID, host: l.Host, port: l.Port}}
@@ -41,7 +42,7 @@ func (e *env) nodes(l *server.Listener) (all []node) {
 	return all
 }
 
-// liveNodes is nodes without those that are fenced.
+// liveNodes returns the nodes that are not fenced.
 func (e *env) liveNodes(l *server.Listener) nodeList {
 	return slices.DeleteFunc(e.nodes(l), func(n node) bool { return n.fenced })
 }
@@ -55,7 +56,8 @@ func (all nodeList) find(id int32) (node, bool) {
 	return node{}, false
 }
 
-// controller returns the id that clients are told as the controller's. Each broker takes the requests for it.
+// controller returns the controller id to report to clients. Any id works, because every broker accepts the requests
+// that are meant for the controller.
 func (e *env) controller(live nodeList) int32 {
 	if e.cluster != nil {
 		active, _ := e.cluster.Controller()
@@ -66,15 +68,16 @@ func (e *env) controller(live nodeList) int32 {
 	return e.nodeID
 }
 
-// A placing is the state of a partition as clients are told it. No list is null: the Java client iterates over them.
-type placing struct {
+// A partitionView is the state of a partition as reported to clients. No list is null, because the Java client iterates
+// over them.
+type partitionView struct {
 	meta.Partition
 	offline []int32
 	code    int16
 }
 
-func placingOf(p *topics.Partition, live nodeList) placing {
-	s := placing{Partition: p.State(), offline: []int32{}}
+func viewOf(p *topics.Partition, live nodeList) partitionView {
+	s := partitionView{Partition: p.State(), offline: []int32{}}
 	s.LeaderEpoch = p.Epoch
 	if _, ok := live.find(s.Leader); !ok {
 		s.Leader, s.code = meta.NoLeader, kerr.LeaderNotAvailable.Code

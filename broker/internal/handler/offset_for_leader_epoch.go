@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// OffsetForLeaderEpoch (23), versions 2-4: where an epoch ended, for clients
-// that check whether the log was truncated (KIP-320).
+// OffsetForLeaderEpoch (23), versions 2-4. It returns the end offset of a leader epoch, so that clients can detect log
+// truncation (KIP-320).
 
 func (h *fetchAPI) offsetForLeaderEpoch(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.OffsetForLeaderEpochRequest)
@@ -20,14 +20,14 @@ func (h *fetchAPI) offsetForLeaderEpoch(_ context.Context, r *request) kmsg.Resp
 	for _, rt := range req.Topics {
 		at := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		at.Topic = rt.Topic
-		var refused int16
+		var rejected int16
 		if !follower {
-			refused = codeOf(h.auth.authorize(r, acl.Describe, acl.Topic(rt.Topic)))
+			rejected = codeOf(h.auth.authorize(r, acl.Describe, acl.Topic(rt.Topic)))
 		}
 		for _, rp := range rt.Partitions {
 			ap := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			ap.Partition, ap.LeaderEpoch, ap.EndOffset = rp.Partition, -1, -1
-			if ap.ErrorCode = refused; refused == 0 {
+			if ap.ErrorCode = rejected; rejected == 0 {
 				h.epochEnd(rt.Topic, &rp, &ap)
 			}
 			at.Partitions = append(at.Partitions, ap)

@@ -20,7 +20,7 @@ func (h *groupAPI) offsetCommit(ctx context.Context, r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.OffsetCommitRequestTopic) bool { return len(t.Partitions) == 0 })
 	err := h.auth.authorize(r, acl.Read, acl.Group(req.Group))
-	refused := sift(&req.Topics, func(t kmsg.OffsetCommitRequestTopic) error {
+	rejected := removeRejected(&req.Topics, func(t kmsg.OffsetCommitRequestTopic) error {
 		if err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func (h *groupAPI) offsetCommit(ctx context.Context, r *request) kmsg.Response {
 	if len(req.Topics) > 0 {
 		resp = h.groups.OffsetCommit(ctx, r.client(), req)
 	}
-	resp.Topics = append(resp.Topics, refused...)
+	resp.Topics = append(resp.Topics, rejected...)
 	return resp
 }
 
@@ -45,7 +45,7 @@ func (h *groupAPI) offsetDelete(ctx context.Context, r *request) kmsg.Response {
 	if err := h.auth.authorize(r, acl.Delete, acl.Group(req.Group)); err != nil {
 		return &kmsg.OffsetDeleteResponse{ErrorCode: codeOf(err)}
 	}
-	refused := sift(&req.Topics, func(t kmsg.OffsetDeleteRequestTopic) error {
+	rejected := removeRejected(&req.Topics, func(t kmsg.OffsetDeleteRequestTopic) error {
 		return h.auth.authorize(r, acl.Read, acl.Topic(t.Topic))
 	}, func(t kmsg.OffsetDeleteRequestTopic, err error) kmsg.OffsetDeleteResponseTopic {
 		at := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
@@ -56,25 +56,26 @@ func (h *groupAPI) offsetDelete(ctx context.Context, r *request) kmsg.Response {
 	})
 	resp := h.groups.OffsetDelete(ctx, r.client(), req)
 	if resp.ErrorCode == 0 {
-		resp.Topics = append(resp.Topics, refused...)
+		resp.Topics = append(resp.Topics, rejected...)
 	}
 	return resp
 }
 
-// offsetFetch is OffsetFetch (9), versions 1-10. The answer about all topics has those that the client may describe.
+// offsetFetch is OffsetFetch (9), versions 1-10. A request for all topics returns the topics that the client may
+// describe.
 func (h *groupAPI) offsetFetch(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
 		return h.offsetsOfOneGroup(ctx, r, req)
 	}
-	refusedGroups := sift(&req.Groups, func(g kmsg.OffsetFetchRequestGroup) error {
+	rejectedGroups := removeRejected(&req.Groups, func(g kmsg.OffsetFetchRequestGroup) error {
 		return h.auth.authorize(r, acl.Describe, acl.Group(g.Group))
 	}, func(g kmsg.OffsetFetchRequestGroup, err error) kmsg.OffsetFetchResponseGroup {
 		return kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: codeOf(err)}
 	})
-	refused := make([][]kmsg.OffsetFetchResponseGroupTopic, len(req.Groups))
+	rejected := make([][]kmsg.OffsetFetchResponseGroupTopic, len(req.Groups))
 	for i := range req.Groups {
-		refused[i] = sift(&req.Groups[i].Topics, func(t kmsg.OffsetFetchRequestGroupTopic) error {
+		rejected[i] = removeRejected(&req.Groups[i].Topics, func(t kmsg.OffsetFetchRequestGroupTopic) error {
 			return h.auth.authorizeTopic(r, acl.Describe, req.Version >= 10, t.Topic, t.TopicID)
 		}, func(t kmsg.OffsetFetchRequestGroupTopic, err error) kmsg.OffsetFetchResponseGroupTopic {
 			at := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -87,18 +88,18 @@ func (h *groupAPI) offsetFetch(ctx context.Context, r *request) kmsg.Response {
 	resp := h.groups.OffsetFetch(ctx, r.client(), req)
 	for i := range resp.Groups {
 		if g := &resp.Groups[i]; req.Groups[i].Topics == nil {
-			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return !h.auth.describes(r, t.Topic) })
+			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return !h.auth.mayDescribe(r, t.Topic) })
 		} else if g.ErrorCode == 0 {
-			g.Topics = append(g.Topics, refused[i]...)
+			g.Topics = append(g.Topics, rejected[i]...)
 		}
 	}
-	resp.Groups = append(resp.Groups, refusedGroups...)
+	resp.Groups = append(resp.Groups, rejectedGroups...)
 	return resp
 }
 
 // offsetsOfOneGroup serves versions 1-7. Version 1 has error codes for partitions only.
 func (h *groupAPI) offsetsOfOneGroup(ctx context.Context, r *request, req *kmsg.OffsetFetchRequest) kmsg.Response {
-	refuse := func(t kmsg.OffsetFetchRequestTopic, err error) kmsg.OffsetFetchResponseTopic {
+	reject := func(t kmsg.OffsetFetchRequestTopic, err error) kmsg.OffsetFetchResponseTopic {
 		at := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			at.Partitions = append(at.Partitions, noOffset(p, err))
@@ -109,19 +110,19 @@ func (h *groupAPI) offsetsOfOneGroup(ctx context.Context, r *request, req *kmsg.
 		resp := &kmsg.OffsetFetchResponse{Version: req.Version, ErrorCode: codeOf(err)}
 		if req.Version == 1 {
 			for _, t := range req.Topics {
-				resp.Topics = append(resp.Topics, refuse(t, err))
+				resp.Topics = append(resp.Topics, reject(t, err))
 			}
 		}
 		return resp
 	}
-	refused := sift(&req.Topics, func(t kmsg.OffsetFetchRequestTopic) error {
+	rejected := removeRejected(&req.Topics, func(t kmsg.OffsetFetchRequestTopic) error {
 		return h.auth.authorize(r, acl.Describe, acl.Topic(t.Topic))
-	}, refuse)
+	}, reject)
 	resp := h.groups.OffsetFetch(ctx, r.client(), req)
 	if req.Topics == nil {
-		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !h.auth.describes(r, t.Topic) })
+		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !h.auth.mayDescribe(r, t.Topic) })
 	}
-	resp.Topics = append(resp.Topics, refused...)
+	resp.Topics = append(resp.Topics, rejected...)
 	return resp
 }
 

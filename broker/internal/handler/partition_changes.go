@@ -9,16 +9,16 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A partitionChange is a request's wish for one partition, and its outcome.
+// A partitionChange is a requested change of one partition, with its outcome.
 type partitionChange struct {
 	topicPartition
-	// decide returns the partition's next record.
+	// decide returns the partition's new metadata record.
 	decide func(m *meta.Image, old meta.Partition) (meta.Partition, error)
 	err    error
 }
 
-// changePartitions commits the changes that are valid, all at once, and sets the error of each. missing returns the
-// error for a partition that does not exist. On a single broker a valid change changes nothing.
+// changePartitions commits the valid changes atomically, and sets the error of each change. missing returns the error
+// for a partition that does not exist. On a single broker, a valid change has no effect.
 func (h *clusterAPI) changePartitions(ctx context.Context, changes []partitionChange, missing func(p topicPartition, hasTopic bool) error) {
 	err := h.meta.Change(ctx, func(m *meta.Image) (records []meta.Record, _ error) {
 		for i := range changes {

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Where the replicas of partitions may be placed: on registered brokers, once on each.
+// Replicas may be placed only on registered brokers, and at most one replica of a partition on each.
 
 // checkPlacement checks the replication factor or the assignment of a new topic.
 func (h *topicAPI) checkPlacement(rt *kmsg.CreateTopicsRequestTopic) error {
@@ -33,7 +33,7 @@ func (h *topicAPI) checkPlacement(rt *kmsg.CreateTopicsRequestTopic) error {
 	return h.checkAssignment(rt.ReplicaAssignment)
 }
 
-// checkAssignment wants each partition from 0 on, once.
+// checkAssignment checks that a manual assignment has each partition exactly once, starting at 0.
 func (h *topicAPI) checkAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
 	seen := make([]bool, len(all))
 	for _, a := range all {
@@ -50,7 +50,7 @@ func (h *topicAPI) checkAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAss
 	return nil
 }
 
-// checkReplicas checks the nodes of one partition of a topic that has factor replicas.
+// checkReplicas checks the replica list of one partition against the brokers and the topic's replication factor.
 func (h *topicAPI) checkReplicas(nodes []int32, factor int) error {
 	return cmp.Or(control.CheckReplicas(nodes, h.hasBroker(h.meta.Image())), control.CheckFactor(nodes, factor))
 }

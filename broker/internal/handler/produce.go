@@ -26,23 +26,23 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Produce (0), versions 3-13; 0-2 are announced and refused, as by Kafka 4.
-// Record batches of format v2 only, one a partition.
+// Produce (0), versions 3-13. As in Kafka 4, versions 0-2 are advertised but rejected. Each partition takes one record
+// batch of format v2.
 
-// An appending is one partition's part of a request.
-type appending struct {
-	part  *topics.Partition
-	batch []byte
-	all   bool                      // acks=all
-	old   bool                      // the request is of a version without zstd
-	check func(seglog.Record) error // the program's own, or nil
-	resp  *kmsg.ProduceResponseTopicPartition
-	first *seglog.Batch // the batch, if it is the first of a transaction: see beginTransactions
-	asks  int           // how often first has needed the transaction coordinator
-	end   int64         // offset after the batch, once appended
-	err   error
+// A batchAppend is the append of one batch to one partition, with its outcome.
+type batchAppend struct {
+	part          *topics.Partition
+	batch         []byte
+	acksAll       bool                      // acks=all
+	noZstd        bool                      // the request's version predates zstd
+	check         func(seglog.Record) error // the application's record check, or nil
+	resp          *kmsg.ProduceResponseTopicPartition
+	firstOfTxn    *seglog.Batch // the batch, while it waits for verification: see beginTransactions
+	verifications int           // how often firstOfTxn has needed the transaction coordinator
+	end           int64         // offset after the batch, once appended
+	err           error
 
-	unpackers *unpackers // the broker's
+	unpackers *unpackers // shared by all requests
 }
 
 func (h *produceAPI) produce(ctx context.Context, r *request) kmsg.Response {
@@ -50,7 +50,7 @@ func (h *produceAPI) produce(ctx context.Context, r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	work := h.plan(r, req, resp)
 	if mutant.On(mutant.AckBeforeAppend) {
-		return h.answerBeforeAppend(work, resp)
+		return h.respondBeforeAppend(work, resp)
 	}
 	for i := range work {
 		h.appendBatch(&work[i])
@@ -58,7 +58,7 @@ func (h *produceAPI) produce(ctx context.Context, r *request) kmsg.Response {
 	for h.beginTransactions(ctx, req, work) {
 	}
 	if h.cluster != nil {
-		h.doubtRefusals(work)
+		h.retryIfDeposed(work)
 	}
 	start := time.Now()
 	flushAll(context.WithoutCancel(ctx), work)
@@ -71,15 +71,15 @@ func (h *produceAPI) produce(ctx context.Context, r *request) kmsg.Response {
 		h.hintLeader(&work[i], r, resp)
 	}
 	if req.Acks == 0 {
-		r.hangUp = firstError(resp)
+		r.closeErr = firstError(resp)
 		return nil
 	}
 	return resp
 }
 
-// lastOfEach leaves the last batch for a partition that is named several times, as
-// Kafka does: of the others nothing comes, an answer included.
-func lastOfEach(t *kmsg.ProduceRequestTopic) {
+// keepLastBatches keeps only the last batch for a partition that is named several times. As in Kafka, the other batches
+// are dropped and get no result.
+func keepLastBatches(t *kmsg.ProduceRequestTopic) {
 	if len(t.Partitions) < 2 || surelyDistinct(t.Partitions) {
 		return
 	}
@@ -96,7 +96,7 @@ func lastOfEach(t *kmsg.ProduceRequestTopic) {
 	t.Partitions = kept
 }
 
-// surelyDistinct reports whether the partitions differ in the low bits of their numbers, which takes no map.
+// surelyDistinct reports whether the partition numbers differ in their low 12 bits. It spares most requests a map.
 func surelyDistinct(partitions []kmsg.ProduceRequestTopicPartition) bool {
 	var seen [64]uint64
 	for i := range partitions {
@@ -110,8 +110,8 @@ func surelyDistinct(partitions []kmsg.ProduceRequestTopicPartition) bool {
 	return true
 }
 
-// firstError is an error of an answer that will not be sent: the connection is
-// closed instead, as Kafka does, so that the client looks where its topics are.
+// firstError returns the first error in the response to acks=0, which is not sent. As in Kafka, the error closes the
+// connection, so that the client refreshes its metadata.
 func firstError(resp *kmsg.ProduceResponse) error {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -123,20 +123,20 @@ func firstError(resp *kmsg.ProduceResponse) error {
 	return nil
 }
 
-// plan pairs each batch with its partition and its place in the answer.
-func (h *produceAPI) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) []appending {
-	refused := h.refuseProduce(r, req)
-	var work []appending
+// plan pairs each batch with its partition and its entry in the response.
+func (h *produceAPI) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) []batchAppend {
+	rejected := h.checkRequest(r, req)
+	var work []batchAppend
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.ProduceRequestTopic) bool { return len(t.Partitions) == 0 })
 	resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		rt, at := &req.Topics[i], &resp.Topics[i]
-		lastOfEach(rt)
+		keepLastBatches(rt)
 		at.Default()
 		at.Topic, at.TopicID = rt.Topic, rt.TopicID
 		at.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(rt.Partitions))
 		t, code := lookup(h.topics, req.Version >= 13, rt.Topic, rt.TopicID)
-		err := refused
+		err := rejected
 		if err == nil {
 			err = h.auth.authorizeFound(r, acl.Write, req.Version >= 13, rt.Topic, t)
 		}
@@ -154,8 +154,8 @@ func (h *produceAPI) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.Produ
 			case t.Partition(ap.Partition) == nil:
 				ap.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
-				work = append(work, appending{
-					part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, all: req.Acks == -1, old: req.Version < 7, resp: ap,
+				work = append(work, batchAppend{
+					part: t.Partition(ap.Partition), batch: rt.Partitions[j].Records, acksAll: req.Acks == -1, noZstd: req.Version < 7, resp: ap,
 					check: h.hooks.RecordCheck(r.conn.Principal, t.Name, ap.Partition), unpackers: h.unpackers,
 				})
 			}
@@ -164,8 +164,8 @@ func (h *produceAPI) plan(r *request, req *kmsg.ProduceRequest, resp *kmsg.Produ
 	return work
 }
 
-// refuseProduce is the error of a request as a whole.
-func (h *produceAPI) refuseProduce(r *request, req *kmsg.ProduceRequest) error {
+// checkRequest returns an error that applies to the whole request, or nil.
+func (h *produceAPI) checkRequest(r *request, req *kmsg.ProduceRequest) error {
 	switch {
 	case req.Acks < -1 || req.Acks > 1:
 		return kerr.InvalidRequiredAcks
@@ -178,7 +178,7 @@ func (h *produceAPI) refuseProduce(r *request, req *kmsg.ProduceRequest) error {
 	}
 }
 
-// hasTransaction tells whether a batch of req is part of a transaction.
+// hasTransaction reports whether any batch of req is transactional.
 func hasTransaction(req *kmsg.ProduceRequest) bool {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -190,13 +190,14 @@ func hasTransaction(req *kmsg.ProduceRequest) bool {
 	return false
 }
 
-func (h *produceAPI) appendBatch(w *appending) { w.took(tryAppend(w)) }
+func (h *produceAPI) appendBatch(w *batchAppend) { w.finish(tryAppend(w)) }
 
-// refused notes why a batch does not get into the log. If it is there already, that is no error.
-func (w *appending) refused(err error) {
+// reject records err as the outcome of the append. If the log already has the batch from an earlier attempt, the append
+// succeeds instead.
+func (w *batchAppend) reject(err error) {
 	var original seglog.Appended
 	written := false
-	if w.part.Log != nil { // of a follower too: it may lead when the producer's next batch comes
+	if w.part.Log != nil { // on a follower too: it may be the leader when the producer's next batch arrives
 		original, written = w.part.Log.Refuse(w.batch, time.Now())
 	}
 	if !written || !w.part.Leads() {
@@ -204,35 +205,36 @@ func (w *appending) refused(err error) {
 		return
 	}
 	w.resp.ErrorRecords = nil
-	w.took(original, nil)
+	w.finish(original, nil)
 }
 
-// took notes the end of an append. One that must wait for the transaction coordinator has none yet.
-func (w *appending) took(a seglog.Appended, err error) {
-	// The previous transaction's marker may come while the coordinator is asked, and spoils the ticket.
-	const mostAsks = 3
-	if errors.Is(err, seglog.ErrUnverified) && w.asks < mostAsks {
-		w.first.Ticket = a.Ticket
-		w.asks++
+// finish records the outcome of an append, unless the batch first needs verification by the transaction coordinator.
+func (w *batchAppend) finish(a seglog.Appended, err error) {
+	// The marker of the previous transaction may arrive during the verification and invalidate the ticket, so the
+	// verification is retried.
+	const maxVerifications = 3
+	if errors.Is(err, seglog.ErrUnverified) && w.verifications < maxVerifications {
+		w.firstOfTxn.Ticket = a.Ticket
+		w.verifications++
 		return
 	}
-	w.first = nil
+	w.firstOfTxn = nil
 	if err != nil {
-		w.refused(err)
+		w.reject(err)
 		return
 	}
 	w.end = a.LastOffset + 1
 	w.resp.BaseOffset, w.resp.LogStartOffset, w.resp.LogAppendTime = a.BaseOffset, a.LogStartOffset, a.LogAppendTime
 	if a.Duplicate {
-		w.resp.LogAppendTime = a.MaxTimestamp // as in Kafka, whatever the topic's timestamps are
+		w.resp.LogAppendTime = a.MaxTimestamp // as in Kafka, whatever the topic's timestamp type
 	}
 }
 
-func tryAppend(w *appending) (seglog.Appended, error) {
+func tryAppend(w *batchAppend) (seglog.Appended, error) {
 	if !w.part.Leads() {
 		return seglog.Appended{}, topics.ErrNotLeader
 	}
-	if s := w.part.State(); w.all && s.UnderMinISR() {
+	if s := w.part.State(); w.acksAll && s.UnderMinISR() {
 		return seglog.Appended{}, fmt.Errorf("%w: %d are in sync, and min.insync.replicas is %d", kerr.NotEnoughReplicas, len(s.ISR), s.MinISR)
 	}
 	cfg := w.part.Topic.Config()
@@ -245,7 +247,7 @@ func tryAppend(w *appending) (seglog.Appended, error) {
 	}
 	a, err := w.part.Append(&batch)
 	if errors.Is(err, seglog.ErrUnverified) {
-		w.first = new(batch)
+		w.firstOfTxn = new(batch)
 	}
 	if err != nil {
 		return a, fmt.Errorf("append: %w", err)
@@ -253,8 +255,8 @@ func tryAppend(w *appending) (seglog.Appended, error) {
 	return a, nil
 }
 
-// checkBatch validates the batch, and refuses what this topic does not take.
-func checkBatch(w *appending, cfg *conf.Topic) (seglog.Batch, error) {
+// checkBatch validates the batch against the format and the topic's configs.
+func checkBatch(w *batchAppend, cfg *conf.Topic) (seglog.Batch, error) {
 	var none seglog.Batch
 	if t := w.part.Topic; t.Internal {
 		return none, fmt.Errorf("%w: %q is internal", topics.ErrInvalid, t.Name)
@@ -269,7 +271,7 @@ func checkBatch(w *appending, cfg *conf.Topic) (seglog.Batch, error) {
 	if err != nil {
 		return none, err
 	}
-	if w.old && h.Codec() == recordbatch.CodecZstd {
+	if w.noZstd && h.Codec() == recordbatch.CodecZstd {
 		return none, fmt.Errorf("%w: zstd takes version 7 of the request", seglog.ErrBadCodec)
 	}
 	return checkRecords(w, &h, cfg)
@@ -277,17 +279,16 @@ func checkBatch(w *appending, cfg *conf.Topic) (seglog.Batch, error) {
 
 var errNoBatch = fmt.Errorf("%w: not one batch", seglog.ErrInvalidRecord)
 
-// checkFrame refuses what is not one batch of format v2 that begins at offset 0,
-// with Kafka's code for it: what can't be read at all is an invalid record, what
-// contradicts itself is corrupt.
+// checkFrame checks that b is exactly one batch of format v2 with base offset 0. Its errors have Kafka's codes: bytes
+// that cannot be read as a batch are INVALID_RECORD, and a batch that contradicts itself is CORRUPT_MESSAGE.
 func checkFrame(b []byte) error {
 	if len(b) < recordbatch.MagicEnd {
 		return fmt.Errorf("%w: %d bytes are no batch", errNoBatch, len(b))
 	}
-	const leastMessage = 26 // bytes of an empty message of format 0
+	const minMessageBytes = 26 // bytes of an empty message of format 0
 	switch size, magic := recordbatch.Size(b), recordbatch.MagicOf(b); {
-	case size < leastMessage || magic < 0 || magic > recordbatch.Magic:
-		return nil // corrupt, which the log itself says
+	case size < minMessageBytes || magic < 0 || magic > recordbatch.Magic:
+		return nil // corrupt: package seglog reports that later
 	case magic < recordbatch.Magic:
 		return fmt.Errorf("%w: format %d of batches", errNoBatch, magic)
 	case size > int64(len(b)):
@@ -308,9 +309,10 @@ func checkFrame(b []byte) error {
 
 var errMayNotLead = fmt.Errorf("%w, or can't tell: the controller does not answer", topics.ErrNotLeader)
 
-// doubtRefusals has producers try again whose batches do not follow the log, if the broker may have been replaced as leader.
-// Its successor may have the batches and markers in between. Clients take the usual answers for a loss of records.
-func (h *produceAPI) doubtRefusals(work []appending) {
+// retryIfDeposed turns sequence and transaction state errors into a retriable error if this broker may have been
+// replaced as leader. The new leader may have the missing batches and markers, and clients would interpret the original
+// errors as data loss.
+func (h *produceAPI) retryIfDeposed(work []batchAppend) {
 	for i := range work {
 		w := &work[i]
 		if (errors.Is(w.err, seglog.ErrOutOfOrderSequence) || errors.Is(w.err, seglog.ErrTransactionState)) && h.cluster.Unconfirmed() {
@@ -319,9 +321,9 @@ func (h *produceAPI) doubtRefusals(work []appending) {
 	}
 }
 
-// flushAll has the flush policy acknowledge what was appended, of all
-// partitions at once: their fsyncs share the disk's.
-func flushAll(ctx context.Context, work []appending) {
+// flushAll syncs the appended batches whose flush policy requires it. It syncs all partitions concurrently, so that the
+// disk can combine the fsyncs.
+func flushAll(ctx context.Context, work []batchAppend) {
 	var due []topics.Sync
 	for i := range work {
 		if w := &work[i]; w.err == nil && w.part.FlushIsDue() {
@@ -334,10 +336,10 @@ func flushAll(ctx context.Context, work []appending) {
 	}
 }
 
-// awaitAll waits for the high watermark of all partitions.
-func awaitAll(ctx context.Context, work []appending, timeout time.Duration) {
-	if !slices.ContainsFunc(work, func(w appending) bool { return w.err == nil && w.part.HighWatermark() < w.end }) {
-		return // as always without followers; a timer would be a thirtieth of a short request's cost
+// awaitAll waits until the high watermark of each partition has passed its batch.
+func awaitAll(ctx context.Context, work []batchAppend, timeout time.Duration) {
+	if !slices.ContainsFunc(work, func(w batchAppend) bool { return w.err == nil && w.part.HighWatermark() < w.end }) {
+		return // always the case without followers; a timer would add 3% to the cost of a short request
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, 0))
 	defer cancel()
@@ -348,9 +350,8 @@ func awaitAll(ctx context.Context, work []appending, timeout time.Duration) {
 	}
 }
 
-// report writes the outcome into the answer, and the broker's own trouble into
-// the log.
-func (h *produceAPI) report(w *appending, r *request) {
+// report writes the error of an append, if any, to the response and to the log.
+func (h *produceAPI) report(w *batchAppend, r *request) {
 	if w.err == nil {
 		return
 	}
@@ -370,8 +371,8 @@ func (h *produceAPI) report(w *appending, r *request) {
 		"client_id", strings.ToValidUTF8(r.clientID, "?"), "err", w.err)
 }
 
-// hintLeader tells a producer that has come to the wrong broker which one leads (KIP-951).
-func (h *produceAPI) hintLeader(w *appending, r *request, resp *kmsg.ProduceResponse) {
+// hintLeader adds the current leader to the response if the producer has asked the wrong broker (KIP-951).
+func (h *produceAPI) hintLeader(w *batchAppend, r *request, resp *kmsg.ProduceResponse) {
 	if resp.Version < 10 || w.resp.ErrorCode != kerr.NotLeaderForPartition.Code || errors.Is(w.err, errMayNotLead) {
 		return
 	}
@@ -381,30 +382,30 @@ func (h *produceAPI) hintLeader(w *appending, r *request, resp *kmsg.ProduceResp
 		return
 	}
 	w.resp.CurrentLeader.LeaderID, w.resp.CurrentLeader.LeaderEpoch = p.Leader, p.Epoch
-	if !slices.ContainsFunc(resp.Brokers, func(told kmsg.ProduceResponseBroker) bool { return told.NodeID == n.id }) {
+	if !slices.ContainsFunc(resp.Brokers, func(listed kmsg.ProduceResponseBroker) bool { return listed.NodeID == n.id }) {
 		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
 	}
 }
 
-// needsLogStart reports whether the response has the log start offset besides the error. As in Kafka it does
-// if the batch was refused for its contents, after the partition was found.
+// needsLogStart reports whether the response includes the log start offset with err. As in Kafka, it does if the
+// partition was found and the batch was rejected for its contents.
 func needsLogStart(err error) bool {
 	if errors.Is(err, errNoBatch) {
 		return false
 	}
-	for _, refused := range []error{
+	for _, rejected := range []error{
 		seglog.ErrInvalidRecord, errInvalidTimestamp, seglog.ErrOutOfOrderSequence,
 		seglog.ErrInvalidProducerEpoch, seglog.ErrUnknownProducer, seglog.ErrTransactionState,
 	} {
-		if errors.Is(err, refused) {
+		if errors.Is(err, rejected) {
 			return true
 		}
 	}
 	return false
 }
 
-// answerBeforeAppend is the mistake mutant.AckBeforeAppend.
-func (h *produceAPI) answerBeforeAppend(work []appending, resp *kmsg.ProduceResponse) kmsg.Response {
+// respondBeforeAppend implements the deliberate bug mutant.AckBeforeAppend.
+func (h *produceAPI) respondBeforeAppend(work []batchAppend, resp *kmsg.ProduceResponse) kmsg.Response {
 	for i := range work {
 		w := &work[i]
 		w.resp.BaseOffset = w.part.Log.LogEndOffset()
@@ -421,13 +422,15 @@ func (h *produceAPI) answerBeforeAppend(work []appending, resp *kmsg.ProduceResp
 	return resp
 }
 
-// beginTransactions appends the batches that begin a transaction in their partition: the coordinator is told of them, or,
-// for older clients, which tell it themselves, asked. It reports whether there were any: some may have to ask again.
-func (h *produceAPI) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest, work []appending) bool {
-	var first []*appending
+// beginTransactions appends the batches that are the first of a transaction in their partition. It first adds the
+// partitions to the transaction at the coordinator; for older clients, which add them themselves, it only verifies that
+// they have. It reports whether there were such batches, in which case the caller repeats the call, because some may
+// need another verification.
+func (h *produceAPI) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest, work []batchAppend) bool {
+	var first []*batchAppend
 	var partitions []txn.Partition
 	for i := range work {
-		if w := &work[i]; w.first != nil {
+		if w := &work[i]; w.firstOfTxn != nil {
 			first = append(first, w)
 			partitions = append(partitions, txn.Partition{Topic: w.part.Topic.Name, Index: w.part.Index})
 		}
@@ -435,28 +438,28 @@ func (h *produceAPI) beginTransactions(ctx context.Context, req *kmsg.ProduceReq
 	if len(first) == 0 {
 		return false
 	}
-	head := first[0].first.Header // all batches of a request are of one producer
+	head := first[0].firstOfTxn.Header // all batches of a request have the same producer
 	codes := h.txns.AddAtCoordinator(ctx, statelog.Addition{
 		ID: []byte(*req.TransactionID), ProducerID: head.ProducerID, Epoch: head.ProducerEpoch, Partitions: partitions, Version: 2, Verify: req.Version < 12,
 	})
 	for i, w := range first {
-		err := verified(req.Version, codes[i])
-		if b := w.first; b.ProducerID != head.ProducerID || b.ProducerEpoch != head.ProducerEpoch {
+		err := verificationError(req.Version, codes[i])
+		if b := w.firstOfTxn; b.ProducerID != head.ProducerID || b.ProducerEpoch != head.ProducerEpoch {
 			err = kerr.InvalidProducerIDMapping
 		}
 		if err == nil {
-			w.took(w.part.Append(w.first))
+			w.finish(w.part.Append(w.firstOfTxn))
 			failpoint.Hit(failpoint.TxnFirstBatch)
 			continue
 		}
-		w.first = nil
-		w.refused(err)
+		w.firstOfTxn = nil
+		w.reject(err)
 	}
 	return true
 }
 
-// verified is what an answer of the coordinator means for a producer.
-func verified(version, code int16) error {
+// verificationError converts the coordinator's error code into the error for a Produce request of the given version.
+func verificationError(version, code int16) error {
 	switch code {
 	case 0:
 		return nil

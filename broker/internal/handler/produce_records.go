@@ -19,47 +19,47 @@ import (
 
 var errInvalidTimestamp = errors.New("invalid timestamp")
 
-// unpackers decompress produced batches. A short batch can take much memory, so only as many are checked at a time as
-// there are CPUs.
+// unpackers decompress produced batches. A small batch can expand to a lot of memory, so only one batch per CPU is
+// checked at a time.
 type unpackers struct {
 	seglog.Unpackers
-	turns chan struct{} // has a value for each check under way
+	slots chan struct{} // semaphore: holds one value per running check
 }
 
 func newUnpackers() *unpackers {
-	return &unpackers{turns: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))}
+	return &unpackers{slots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))}
 }
 
-// checkRecords validates a batch, refuses records that the topic does not take, and names them in the response:
-// those without a key, which compaction could neither keep nor drop, those with a timestamp too far from now, and
-// those that the program's check refuses.
+// checkRecords validates a batch and lists its unacceptable records in the response: records without a key in a
+// compacted topic, records that are too large, records with a timestamp too far from the current time, and records that
+// the application's check rejects.
 //
-// A compressed batch is always read to its end. The records of another, whose structure [seglog.ValidateBatch] checks, are
-// read only if the program's check, the topic's configs or the batch's header give a reason.
-func checkRecords(w *appending, h *recordbatch.Header, cfg *conf.Topic) (seglog.Batch, error) {
-	c := recordCheck{keys: cfg.Compact, earliest: math.MinInt64, latest: math.MaxInt64, stamped: cfg.LogAppendTime && h.LogAppendTime(), longest: math.MaxInt}
+// A compressed batch is always read completely. For an uncompressed batch, [seglog.ValidateBatch] checks the structure,
+// and the records are read only if the application's check, the topic's configs or the batch's header require it.
+func checkRecords(w *batchAppend, h *recordbatch.Header, cfg *conf.Topic) (seglog.Batch, error) {
+	c := recordCheck{needsKey: cfg.Compact, earliest: math.MinInt64, latest: math.MaxInt64, claimsAppendTime: cfg.LogAppendTime && h.LogAppendTime(), maxBytes: math.MaxInt}
 	compressed := h.Codec() != recordbatch.CodecNone
-	if compressed && cfg.MaxRecordBytes > 0 { // others are as long as their batch at most
-		c.longest = cfg.MaxRecordBytes
+	if compressed && cfg.MaxRecordBytes > 0 { // an uncompressed record is already limited by the size of its batch
+		c.maxBytes = cfg.MaxRecordBytes
 	}
 	if !cfg.LogAppendTime {
 		c.limitTimes(time.Now().UnixMilli(), cfg)
 	}
 	valid, invalid := seglog.ValidateBatch(w.batch, len(w.batch))
-	if invalid != nil && !c.stamped { // else the error of its records says more
+	if invalid != nil && !c.claimsAppendTime { // with claimsAppendTime, the errors of the records are more specific
 		return valid, invalid
 	}
-	if !compressed && w.check == nil && !c.keys && !c.stamped && c.earliest <= 0 && h.MaxTimestamp <= c.latest {
+	if !compressed && w.check == nil && !c.needsKey && !c.claimsAppendTime && c.earliest <= 0 && h.MaxTimestamp <= c.latest {
 		return valid, nil
 	}
-	keyed, read := seglog.Keyed{Earliest: c.earliest, Latest: c.latest, OrNull: !c.keys}, int32(0)
+	keyed, read := seglog.Keyed{Earliest: c.earliest, Latest: c.latest, OrNull: !c.needsKey}, int32(0)
 	skip := &keyed
-	if w.check != nil || c.stamped || c.longest < seglog.KeyedBytes {
+	if w.check != nil || c.claimsAppendTime || c.maxBytes < seglog.KeyedBytes {
 		skip = nil
 	}
-	if compressed && w.check == nil { // the program's check may wait for anything
-		w.unpackers.turns <- struct{}{}
-		defer func() { <-w.unpackers.turns }()
+	if compressed && w.check == nil { // the application's check may block, so it must not hold a slot
+		w.unpackers.slots <- struct{}{}
+		defer func() { <-w.unpackers.slots }()
 	}
 	err := w.unpackers.EveryRecord(w.batch, skip, func(r seglog.Record) error {
 		err := c.check(w, &r)
@@ -67,13 +67,13 @@ func checkRecords(w *appending, h *recordbatch.Header, cfg *conf.Topic) (seglog.
 			err = w.check(r)
 		}
 		if err != nil {
-			c.note(w, keyed.Passed+read, err)
+			c.addError(w, keyed.Passed+read, err)
 		}
 		read++
 		return nil
 	})
 	if err == nil {
-		err = c.refused(w)
+		err = c.batchError(w)
 	}
 	if err == nil {
 		err = invalid
@@ -81,12 +81,12 @@ func checkRecords(w *appending, h *recordbatch.Header, cfg *conf.Topic) (seglog.
 	return valid, err
 }
 
-// A recordCheck says what records must be like, and remembers what was wrong.
+// A recordCheck holds the requirements for the records of a batch, and collects the violations.
 type recordCheck struct {
-	keys             bool
-	earliest, latest int64 // ms
-	stamped          bool  // the client says that the time is that of the append
-	longest          int   // bytes of a record, unpacked
+	needsKey         bool
+	earliest, latest int64 // allowed timestamps, in ms since the Unix epoch
+	claimsAppendTime bool  // the producer has set the timestamp type LogAppendTime
+	maxBytes         int   // limit for one decompressed record
 
 	first error
 	bad   int
@@ -100,13 +100,13 @@ func (c *recordCheck) limitTimes(nowMs int64, cfg *conf.Topic) {
 	}
 }
 
-func (c *recordCheck) check(w *appending, r *seglog.Record) error {
+func (c *recordCheck) check(w *batchAppend, r *seglog.Record) error {
 	switch {
-	case c.stamped:
-		return errStamped
-	case r.Bytes() > c.longest:
-		return fmt.Errorf("%w: %d bytes, and the topic takes %d (max.decompressed.message.bytes)", seglog.ErrInvalidRecord, r.Bytes(), c.longest)
-	case c.keys && r.Key == nil:
+	case c.claimsAppendTime:
+		return errClaimsAppendTime
+	case r.Bytes() > c.maxBytes:
+		return fmt.Errorf("%w: %d bytes, and the topic takes %d (max.decompressed.message.bytes)", seglog.ErrInvalidRecord, r.Bytes(), c.maxBytes)
+	case c.needsKey && r.Key == nil:
 		return refusal.New(seglog.ErrInvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d", w.part.Topic.Name, w.part.Index)
 	case r.Timestamp == noTimestamp:
 		return nil
@@ -118,14 +118,14 @@ func (c *recordCheck) check(w *appending, r *seglog.Record) error {
 	}
 }
 
-// noTimestamp is what a record has whose producer gave it none.
+// noTimestamp is the timestamp of a record whose producer set none.
 const noTimestamp = -1
 
-// maxErrorRecords bounds how many records an answer complains about.
+// maxErrorRecords limits the invalid records that a response lists for one batch.
 const maxErrorRecords = 100
 
-// note enters a record into the answer.
-func (c *recordCheck) note(w *appending, index int32, err error) {
+// addError counts an invalid record and lists it in the response.
+func (c *recordCheck) addError(w *batchAppend, index int32, err error) {
 	if c.bad++; c.first == nil {
 		c.first = err
 	}
@@ -137,7 +137,7 @@ func (c *recordCheck) note(w *appending, index int32, err error) {
 	w.resp.ErrorRecords = append(w.resp.ErrorRecords, bad)
 }
 
-func (c *recordCheck) refused(w *appending) error {
+func (c *recordCheck) batchError(w *batchAppend) error {
 	if c.bad == 0 {
 		return nil
 	}
@@ -148,4 +148,4 @@ func (c *recordCheck) refused(w *appending) error {
 	return fmt.Errorf("One or more records have been rejected due to %s, the first at index %d: %w", cause, w.resp.ErrorRecords[0].RelativeOffset, c.first)
 }
 
-var errStamped = refusal.New(errInvalidTimestamp, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")
+var errClaimsAppendTime = refusal.New(errInvalidTimestamp, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// The requests of kafka-reassign-partitions. On a single broker the only valid target of a partition is its present
-// place, and each broker has one data directory, so those moves are complete at once.
+// The requests of kafka-reassign-partitions. On a single broker, the only valid target of a partition is that broker,
+// and each broker has one data directory, so such moves complete immediately.
 
 // listReassignments is ListPartitionReassignments (46), version 0.
 func (h *clusterAPI) listReassignments(_ context.Context, r *request) kmsg.Response {
@@ -26,15 +26,15 @@ func (h *clusterAPI) listReassignments(_ context.Context, r *request) kmsg.Respo
 	if resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err); err != nil {
 		return resp
 	}
-	asked := make(map[topicPartition]bool)
+	requested := make(map[topicPartition]bool)
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			asked[topicPartition{t.Topic, p}] = true
+			requested[topicPartition{t.Topic, p}] = true
 		}
 	}
 	for p := range h.topics.Partitions() {
 		s := p.State()
-		if !s.Reassigning() || req.Topics != nil && !asked[topicPartition{p.Topic.Name, p.Index}] {
+		if !s.Reassigning() || req.Topics != nil && !requested[topicPartition{p.Topic.Name, p.Index}] {
 			continue
 		}
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != p.Topic.Name {
@@ -52,19 +52,19 @@ func (h *clusterAPI) listReassignments(_ context.Context, r *request) kmsg.Respo
 func (h *clusterAPI) alterReassignments(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
-	refused := h.auth.authorize(r, acl.Alter, acl.Cluster())
-	resp.ErrorCode, resp.ErrorMessage = codeOf(refused), message(refused)
+	rejected := h.auth.authorize(r, acl.Alter, acl.Cluster())
+	resp.ErrorCode, resp.ErrorMessage = codeOf(rejected), message(rejected)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	var changes []partitionChange
 	for _, rt := range req.Topics {
 		for _, p := range rt.Partitions {
 			changes = append(changes, partitionChange{topicPartition{rt.Topic, p.Partition}, func(m *meta.Image, old meta.Partition) (meta.Partition, error) {
 				return control.Reassign(old, p.Replicas, h.hasBroker(m), req.AllowReplicationFactorChange)
-			}, refused})
+			}, rejected})
 		}
 	}
-	if refused == nil {
-		h.changePartitions(ctx, changes, nothingToReassign)
+	if rejected == nil {
+		h.changePartitions(ctx, changes, missingForReassignment)
 	}
 	for _, rt := range req.Topics {
 		at := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: rt.Topic}
@@ -82,7 +82,7 @@ func (h *clusterAPI) alterReassignments(ctx context.Context, r *request) kmsg.Re
 	return resp
 }
 
-func nothingToReassign(p topicPartition, hasTopic bool) error {
+func missingForReassignment(p topicPartition, hasTopic bool) error {
 	if !hasTopic {
 		return refusal.New(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", p.topic)
 	}
@@ -93,12 +93,12 @@ func nothingToReassign(p topicPartition, hasTopic bool) error {
 func (h *clusterAPI) alterReplicaLogDirs(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
-	refused := h.auth.authorize(r, acl.Alter, acl.Cluster())
+	rejected := h.auth.authorize(r, acl.Alter, acl.Cluster())
 	for _, dir := range req.Dirs {
 		for _, rt := range dir.Topics {
 			at := kmsg.AlterReplicaLogDirsResponseTopic{Topic: rt.Topic}
 			for _, p := range rt.Partitions {
-				code := codeOf(cmp.Or(refused, h.checkMove(rt.Topic, p, dir.Dir)))
+				code := codeOf(cmp.Or(rejected, h.checkMove(rt.Topic, p, dir.Dir)))
 				at.Partitions = append(at.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: code})
 			}
 			resp.Topics = append(resp.Topics, at)
@@ -107,7 +107,7 @@ func (h *clusterAPI) alterReplicaLogDirs(_ context.Context, r *request) kmsg.Res
 	return resp
 }
 
-// checkMove checks the move of a partition to a directory, which is named as DescribeLogDirs names it.
+// checkMove checks the move of a partition to a directory. dir must be spelled as in the response to DescribeLogDirs.
 func (h *clusterAPI) checkMove(topic string, partition int32, dir string) error {
 	switch {
 	case dir != h.dir:

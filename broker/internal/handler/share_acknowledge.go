@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// ShareAcknowledge (79), versions 1-2: from 2 on it can renew locks.
+// ShareAcknowledge (79), versions 1-2. Version 2 can renew locks.
 
 func (h *shareAPI) shareAcknowledge(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ShareAcknowledgeRequest)
@@ -25,7 +25,7 @@ func (h *shareAPI) shareAcknowledge(ctx context.Context, r *request) kmsg.Respon
 		}
 	}
 	var a share.Response
-	err := h.admitShare(r, &q, req.GroupID, req.MemberID)
+	err := h.authorizeShare(r, &q, req.GroupID, req.MemberID)
 	if err == nil {
 		a, err = h.shares.Acknowledge(ctx, &q)
 	}
@@ -43,8 +43,8 @@ func (h *shareAPI) shareAcknowledge(ctx context.Context, r *request) kmsg.Respon
 	return resp
 }
 
-// admitShare fills in who sends q, and checks that it may read as a member of the group.
-func (h *shareAPI) admitShare(r *request, q *share.Request, group, member *string) error {
+// authorizeShare fills in the sender of q, and checks that the sender may read from the group.
+func (h *shareAPI) authorizeShare(r *request, q *share.Request, group, member *string) error {
 	if group == nil || member == nil {
 		return fmt.Errorf("the group id or the member id is null: %w", kerr.InvalidRequest)
 	}

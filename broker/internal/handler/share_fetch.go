@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/share"
 )
 
-// ShareFetch (78), versions 1-2: from 2 on it can renew locks, and hold to MaxRecords exactly.
+// ShareFetch (78), versions 1-2. Version 2 can renew locks, and can treat MaxRecords as a strict limit.
 
 // Values of ShareAcquireMode.
 const (
@@ -24,15 +24,15 @@ const (
 	recordLimit    = 1
 )
 
-// noOtherLeader is the id and the epoch in CurrentLeader. Kafka leaves them 0, which franz-go takes for a move to node 0:
-// it then hides the error of the partition.
+// noOtherLeader is the leader id and epoch in CurrentLeader. Kafka leaves them 0, which franz-go interprets as a move
+// to node 0; it then hides the partition's error.
 const noOtherLeader = -1
 
 func (h *shareAPI) shareFetch(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ShareFetchRequest)
-	a := &shareAnswer{ShareFetchResponse: req.ResponseKind().(*kmsg.ShareFetchResponse), log: h.log}
+	a := &shareFetchResponse{ShareFetchResponse: req.ResponseKind().(*kmsg.ShareFetchResponse), log: h.log}
 	f := h.shareFetchOf(r, req)
-	err := h.admitShare(r, &f.Request, req.GroupID, req.MemberID)
+	err := h.authorizeShare(r, &f.Request, req.GroupID, req.MemberID)
 	switch {
 	case err != nil:
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
@@ -72,15 +72,15 @@ func (h *shareAPI) shareFetchOf(r *request, req *kmsg.ShareFetchRequest) *share.
 	return f
 }
 
-// A shareAnswer is a response whose records are still in the log, like a [fetchAnswer].
-type shareAnswer struct {
+// A shareFetchResponse is a response whose records are still in the log, like a [fetchAnswer].
+type shareFetchResponse struct {
 	*kmsg.ShareFetchResponse // without its topics
 	log                      *slog.Logger
 	got                      share.Response
 }
 
-// AppendPieces appends the fields of the response to out, and hands it the slices.
-func (a *shareAnswer) AppendPieces(out *server.Answer) {
+// AppendPieces encodes the response into out, which takes ownership of the log slices.
+func (a *shareFetchResponse) AppendPieces(out *server.Answer) {
 	b := kbin.AppendInt32(out.Buf, a.ThrottleMillis)
 	b = kbin.AppendCompactNullableString(kbin.AppendInt16(b, a.ErrorCode), a.ErrorMessage)
 	b = kbin.AppendInt32(b, int32(a.got.LockDuration.Milliseconds()))
@@ -95,7 +95,7 @@ func (a *shareAnswer) AppendPieces(out *server.Answer) {
 	out.Buf = append(out.Buf, 1, 0) // no other nodes, no tagged fields
 }
 
-func (a *shareAnswer) appendPart(out *server.Answer, p *share.Result) {
+func (a *shareFetchResponse) appendPart(out *server.Answer, p *share.Result) {
 	at := len(out.Buf)
 	b := kbin.AppendInt32(out.Buf, p.Index)
 	for _, err := range []error{p.Err, p.AckErr} {

@@ -26,12 +26,12 @@ func (h *shareAPI) shareGroupHeartbeat(ctx context.Context, r *request) kmsg.Res
 func (h *shareAPI) shareGroupDescribe(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ShareGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
-	refuse := func(id string, err error) kmsg.ShareGroupDescribeResponseGroup {
+	reject := func(id string, err error) kmsg.ShareGroupDescribeResponseGroup {
 		g := kmsg.NewShareGroupDescribeResponseGroup()
 		g.GroupID, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
 	}
-	resp.Groups = sift(&req.GroupIDs, func(id string) error { return h.checkShareGroup(r, acl.Describe, id) }, refuse)
+	resp.Groups = removeRejected(&req.GroupIDs, func(id string) error { return h.checkShareGroup(r, acl.Describe, id) }, reject)
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(req.GroupIDs))) {
 		g := h.groups.DescribeShareGroup(ctx, id)
 		var assigned []string
@@ -40,8 +40,8 @@ func (h *shareAPI) shareGroupDescribe(ctx context.Context, r *request) kmsg.Resp
 				assigned = append(assigned, t.Topic)
 			}
 		}
-		if err := h.auth.hiddenTopics(r, assigned); err != nil {
-			g = refuse(id, err)
+		if err := h.auth.authorizeGroupTopics(r, assigned); err != nil {
+			g = reject(id, err)
 		}
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = h.auth.authorizedOperations(r, acl.Group(id))
@@ -51,10 +51,10 @@ func (h *shareAPI) shareGroupDescribe(ctx context.Context, r *request) kmsg.Resp
 	return resp
 }
 
-// checkShareGroup returns an error unless share groups are switched on and the sender of r may do op on one.
+// checkShareGroup returns an error unless share groups are enabled and the sender of r may perform op on the group.
 func (h *shareAPI) checkShareGroup(r *request, op acl.Operation, id string) error {
 	return cmp.Or(h.require(shareFeature, 1), h.auth.authorize(r, op, acl.Group(id)))
 }
 
-// isOfShareGroups reports whether only share groups have a request.
-func isOfShareGroups(key kmsg.Key) bool { return strings.Contains(key.Name(), "Share") }
+// isShareAPI reports whether a request key belongs to share groups.
+func isShareAPI(key kmsg.Key) bool { return strings.Contains(key.Name(), "Share") }

@@ -24,9 +24,9 @@ import (
 // streamsGroupHeartbeat is StreamsGroupHeartbeat (88), versions 0-1.
 func (h *groupAPI) streamsGroupHeartbeat(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.StreamsGroupHeartbeatRequest)
-	err := h.admitStreams(r, acl.Read, req.Group)
+	err := h.checkStreamsGroup(r, acl.Read, req.Group)
 	if err == nil && req.Topology != nil {
-		err = h.admitTopology(r, req.Topology)
+		err = h.checkTopology(r, req.Topology)
 	}
 	if err != nil {
 		resp := req.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
@@ -45,13 +45,13 @@ func (h *groupAPI) streamsGroupHeartbeat(ctx context.Context, r *request) kmsg.R
 	return resp
 }
 
-// admitStreams checks an operation on a streams group.
-func (h *groupAPI) admitStreams(r *request, op acl.Operation, group string) error {
+// checkStreamsGroup returns an error unless streams groups are enabled and the sender of r may perform op on the group.
+func (h *groupAPI) checkStreamsGroup(r *request, op acl.Operation, group string) error {
 	return cmp.Or(h.require("streams.version", 1), h.auth.authorize(r, op, acl.Group(group)))
 }
 
-// admitTopology checks the topics that a topology names.
-func (h *groupAPI) admitTopology(r *request, t *tasks.Topology) error {
+// checkTopology validates and authorizes the topics that a topology names.
+func (h *groupAPI) checkTopology(r *request, t *tasks.Topology) error {
 	for _, name := range tasks.Topics(t) {
 		if topics.CheckName(name) != nil {
 			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %q, which is no valid name of a topic.", name)
@@ -66,8 +66,8 @@ func (h *groupAPI) admitTopology(r *request, t *tasks.Topology) error {
 	return nil
 }
 
-// createInternalTopics creates as many of missing as it can, and returns the first failure. The next heartbeat tries the
-// others again.
+// createInternalTopics creates as many of the missing topics as it can, and returns the first error. The next heartbeat
+// retries the failed ones.
 func (h *groupAPI) createInternalTopics(ctx context.Context, r *request, missing []kmsg.TopicInfo) (first error) {
 	for _, t := range missing {
 		if err := h.createInternalTopic(ctx, r, t); first == nil && err != nil && !errors.Is(err, topics.ErrExists) {
@@ -77,7 +77,7 @@ func (h *groupAPI) createInternalTopics(ctx context.Context, r *request, missing
 	return first
 }
 
-// createInternalTopic creates t with the rights and within the quota of the sender of r.
+// createInternalTopic creates t with the permissions and the quota of the sender of r.
 func (h *groupAPI) createInternalTopic(ctx context.Context, r *request, t kmsg.TopicInfo) error {
 	if err := h.auth.authorizeCreation(r, t.Topic); err != nil {
 		return err
@@ -86,9 +86,9 @@ func (h *groupAPI) createInternalTopic(ctx context.Context, r *request, t kmsg.T
 	for _, c := range t.Configs {
 		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
 	}
-	n, err := h.creator.wanted(&rt)
+	n, err := h.creator.parseNewTopic(&rt)
 	if err == nil {
-		_, err = h.creator.createFor(ctx, r, n)
+		_, err = h.creator.createWithinQuota(ctx, r, n)
 	}
 	return err
 }
@@ -96,25 +96,25 @@ func (h *groupAPI) createInternalTopic(ctx context.Context, r *request, t kmsg.T
 // streamsGroupDescribe is StreamsGroupDescribe (89), versions 0-1.
 func (h *groupAPI) streamsGroupDescribe(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.StreamsGroupDescribeRequest)
-	refuse := func(id string, err error) kmsg.StreamsGroupDescribeResponseGroup {
+	reject := func(id string, err error) kmsg.StreamsGroupDescribeResponseGroup {
 		g := kmsg.NewStreamsGroupDescribeResponseGroup()
 		g.Group, g.ErrorCode, g.ErrorMessage = id, codeOf(err), message(err)
 		return g
 	}
-	refused := sift(&req.Groups, func(id string) error { return h.admitStreams(r, acl.Describe, id) }, refuse)
+	rejected := removeRejected(&req.Groups, func(id string) error { return h.checkStreamsGroup(r, acl.Describe, id) }, reject)
 	resp := h.groups.StreamsGroupDescribe(ctx, req)
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
 		if g.ErrorCode != 0 {
 			continue
 		}
-		if err := h.auth.hiddenTopics(r, topologyTopics(g.Topology)); err != nil {
-			*g = refuse(g.Group, err)
+		if err := h.auth.authorizeGroupTopics(r, topologyTopics(g.Topology)); err != nil {
+			*g = reject(g.Group, err)
 		} else if req.IncludeAuthorizedOperations {
 			g.AuthorizedOperations = h.auth.authorizedOperations(r, acl.Group(g.Group))
 		}
 	}
-	resp.Groups = append(resp.Groups, refused...)
+	resp.Groups = append(resp.Groups, rejected...)
 	return resp
 }
 
@@ -129,7 +129,7 @@ func topologyTopics(t *kmsg.StreamsGroupDescribeResponseGroupTopology) (names []
 // updateTopologyDescription is StreamsGroupTopologyDescriptionUpdate (93), version 0.
 func (h *groupAPI) updateTopologyDescription(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.StreamsGroupTopologyDescriptionUpdateRequest)
-	if err := h.admitStreams(r, acl.Read, req.Group); err != nil {
+	if err := h.checkStreamsGroup(r, acl.Read, req.Group); err != nil {
 		resp := req.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), message(err)
 		return resp

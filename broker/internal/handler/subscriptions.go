@@ -9,14 +9,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// Limits of subscriptions. Each push is matched against all of them.
+// Limits for client metrics subscriptions. Each push is matched against all subscriptions.
 const (
 	maxSubscriptions    = 1000
 	maxSubscriptionName = 255 // bytes
 )
 
-// changeSubscription changes the configs of a subscription, which exists while it has any.
-func (h *configAPI) changeSubscription(ctx context.Context, name string, change topics.ConfigChange, dry bool) error {
+// changeSubscription changes the configs of a subscription. A subscription exists as long as it has a config.
+func (h *configAPI) changeSubscription(ctx context.Context, name string, change topics.ConfigChange, validateOnly bool) error {
 	switch {
 	case name == "":
 		return invalidRequest("Subscription name can't be empty")
@@ -29,7 +29,7 @@ func (h *configAPI) changeSubscription(ctx context.Context, name string, change 
 		if len(set) > 0 && !exists && m.ClientMetrics.Len() >= maxSubscriptions {
 			err = invalidRequest("There are %d subscriptions already", maxSubscriptions)
 		}
-		if err != nil || dry {
+		if err != nil || validateOnly {
 			return nil, err
 		}
 		h.log.Info("changing a subscription to the metrics of clients", "name", name, "configs", set)

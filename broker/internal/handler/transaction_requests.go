@@ -16,10 +16,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// The requests that the transaction coordinator answers: see package txn.
+// The requests for the transaction coordinator: see package txn.
 
-// fencedFor is code as clients of a request know it that is older than PRODUCER_FENCED.
-func fencedFor(old bool, code int16) int16 {
+// fencedCode replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if old is set, for request versions that predate the
+// former code.
+func fencedCode(old bool, code int16) int16 {
 	if old && code == kerr.ProducerFenced.Code {
 		return kerr.InvalidProducerEpoch.Code
 	}
@@ -40,7 +41,7 @@ func (h *transactionAPI) endTxn(ctx context.Context, r *request) kmsg.Response {
 	if resp.ErrorCode = code; code == 0 {
 		resp = c.EndTxn(ctx, req)
 	}
-	resp.ErrorCode = fencedFor(req.Version < 2, resp.ErrorCode)
+	resp.ErrorCode = fencedCode(req.Version < 2, resp.ErrorCode)
 	failpoint.Hit(failpoint.TxnAnswer)
 	return resp
 }
@@ -57,11 +58,11 @@ func (h *transactionAPI) addOffsetsToTxn(ctx context.Context, r *request) kmsg.R
 	}
 	at := []txn.Partition{{Topic: statelog.OffsetsTopic, Index: h.groups.PartitionOf(req.Group)}}
 	code := h.txns.Add(ctx, statelog.Addition{ID: []byte(req.TransactionalID), ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Partitions: at, Version: 1})[0]
-	resp.ErrorCode = fencedFor(req.Version < 2, code)
+	resp.ErrorCode = fencedCode(req.Version < 2, code)
 	return resp
 }
 
-// authorizeTxnOffsets checks the right to commit a group's offsets in a transaction.
+// authorizeTxnOffsets authorizes committing a group's offsets in a transaction.
 func (h *transactionAPI) authorizeTxnOffsets(r *request, transactionalID, group string) error {
 	if err := h.auth.authorize(r, acl.Write, acl.TransactionalID(transactionalID)); err != nil {
 		return err
@@ -69,7 +70,8 @@ func (h *transactionAPI) authorizeTxnOffsets(r *request, transactionalID, group 
 	return h.auth.authorize(r, acl.Read, acl.Group(group))
 }
 
-// addPartitionsToTxn is AddPartitionsToTxn (24), versions 0-5. Since 4 other brokers send it, for several transactions.
+// addPartitionsToTxn is AddPartitionsToTxn (24), versions 0-5. From version 4, only brokers send it, for several
+// transactions at once.
 func (h *transactionAPI) addPartitionsToTxn(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.AddPartitionsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
@@ -108,16 +110,16 @@ func (h *transactionAPI) addPartitionsToTxn(ctx context.Context, r *request) kms
 	return resp
 }
 
-// addPartitionsOf adds all partitions of one transaction, or none. check may refuse a topic.
+// addPartitionsOf adds the partitions of one transaction, all or none. check authorizes each topic.
 func (h *transactionAPI) addPartitionsOf(ctx context.Context, t *kmsg.AddPartitionsToTxnRequestTransaction, version int16, check func(topic string) error) kmsg.AddPartitionsToTxnResponseTransaction {
 	var all []txn.Partition
 	failed := make(map[txn.Partition]int16)
 	for _, rt := range t.Topics {
-		refused := codeOf(check(rt.Topic))
+		rejected := codeOf(check(rt.Topic))
 		for _, p := range rt.Partitions {
 			at := txn.Partition{Topic: rt.Topic, Index: p}
-			if all = append(all, at); refused != 0 {
-				failed[at] = refused
+			if all = append(all, at); rejected != 0 {
+				failed[at] = rejected
 			} else if !h.partitionExists(rt.Topic, p) {
 				failed[at] = kerr.UnknownTopicOrPartition.Code
 			}
@@ -141,7 +143,7 @@ func (h *transactionAPI) addPartitionsOf(ctx context.Context, t *kmsg.AddPartiti
 		at.Topic = rt.Topic
 		for _, p := range rt.Partitions {
 			ap := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
-			ap.Partition, ap.ErrorCode = p, fencedFor(version < 2, codes[0])
+			ap.Partition, ap.ErrorCode = p, fencedCode(version < 2, codes[0])
 			codes = codes[1:]
 			at.Partitions = append(at.Partitions, ap)
 		}
@@ -150,7 +152,8 @@ func (h *transactionAPI) addPartitionsOf(ctx context.Context, t *kmsg.AddPartiti
 	return resp
 }
 
-// txnOffsetCommit is TxnOffsetCommit (28), versions 0-6. Since 5 it adds the group's offsets to the transaction itself.
+// txnOffsetCommit is TxnOffsetCommit (28), versions 0-6. From version 5, it also adds the group's offsets partition to
+// the transaction.
 func (h *transactionAPI) txnOffsetCommit(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.TxnOffsetCommitRequest)
 	err := h.authorizeTxnOffsets(r, req.TransactionalID, req.Group)
@@ -158,7 +161,7 @@ func (h *transactionAPI) txnOffsetCommit(ctx context.Context, r *request) kmsg.R
 		return nil
 	}
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) bool { return len(t.Partitions) == 0 })
-	refused := sift(&req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) error {
+	rejected := removeRejected(&req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) error {
 		if err != nil {
 			return err
 		}
@@ -178,9 +181,9 @@ func (h *transactionAPI) txnOffsetCommit(ctx context.Context, r *request) kmsg.R
 		if code == kerr.TransactionAbortable.Code && req.Version < 4 {
 			return kerr.InvalidTxnState.Code
 		}
-		return fencedFor(true, code)
+		return fencedCode(true, code)
 	})
-	resp.Topics = append(resp.Topics, refused...)
+	resp.Topics = append(resp.Topics, rejected...)
 	return resp
 }
 
@@ -188,7 +191,7 @@ func (h *transactionAPI) txnOffsetCommit(ctx context.Context, r *request) kmsg.R
 func (h *transactionAPI) describeTransactions(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-	resp.TransactionStates = sift(&req.TransactionalIDs, func(id string) error {
+	resp.TransactionStates = removeRejected(&req.TransactionalIDs, func(id string) error {
 		return h.auth.authorize(r, acl.Describe, acl.TransactionalID(id))
 	}, func(id string, err error) kmsg.DescribeTransactionsResponseTransactionState {
 		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: codeOf(err)}
@@ -200,7 +203,7 @@ func (h *transactionAPI) describeTransactions(ctx context.Context, r *request) k
 	if code == 0 {
 		for _, d := range c.DescribeTransactions(ctx, req).TransactionStates {
 			d.Topics = slices.DeleteFunc(d.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-				return !h.auth.describes(r, t.Topic)
+				return !h.auth.mayDescribe(r, t.Topic)
 			})
 			resp.TransactionStates = append(resp.TransactionStates, d)
 		}
@@ -223,13 +226,14 @@ func (h *transactionAPI) listTransactions(ctx context.Context, r *request) kmsg.
 	return resp
 }
 
-// writeTxnMarkers is WriteTxnMarkers (27), versions 1-2: tools end transactions with it that no coordinator knows of.
+// writeTxnMarkers is WriteTxnMarkers (27), versions 1-2. Admin tools use it to end hanging transactions, which no
+// coordinator knows.
 func (h *transactionAPI) writeTxnMarkers(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.WriteTxnMarkersRequest)
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	var refused int16
+	var rejected int16
 	if !h.auth.allows(r, acl.Alter, acl.Cluster()) {
-		refused = codeOf(h.auth.authorize(r, acl.ClusterAction, acl.Cluster()))
+		rejected = codeOf(h.auth.authorize(r, acl.ClusterAction, acl.Cluster()))
 	}
 	for _, m := range req.Markers {
 		rm := kmsg.NewWriteTxnMarkersResponseMarker()
@@ -241,7 +245,7 @@ func (h *transactionAPI) writeTxnMarkers(ctx context.Context, r *request) kmsg.R
 			for _, p := range t.Partitions {
 				rp := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
 				rp.Partition = p
-				if rp.ErrorCode = refused; refused == 0 {
+				if rp.ErrorCode = rejected; rejected == 0 {
 					rp.ErrorCode = codeOf(h.txns.WriteMarker(ctx, marker, txn.Partition{Topic: t.Topic, Index: p}))
 				}
 				rt.Partitions = append(rt.Partitions, rp)

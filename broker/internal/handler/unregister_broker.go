@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// UnregisterBroker (64), version 0. Unlike Apache Kafka, the cluster refuses to forget a broker that has replicas.
+// UnregisterBroker (64), version 0. Unlike in Apache Kafka, a broker that still has replicas cannot be unregistered.
 
 func (h *clusterAPI) unregisterBroker(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.UnregisterBrokerRequest)

@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// UpdateFeatures (57), versions 0-2. The updates of a request are made all or none, and are durable when the answer
-// comes. A protocol of groups is refused at level 0. Producers choose their protocol by transaction.version.
+// UpdateFeatures (57), versions 0-2. The updates of a request are atomic, and durable before the response is sent.
+// Level 0 of a group feature disables that group protocol. Producers choose their protocol by transaction.version.
 
-// The kinds of an update.
+// The upgrade types of an update.
 const (
 	upgrade         = 1
 	safeDowngrade   = 2
@@ -49,7 +49,7 @@ func (h *clusterAPI) featureRecords(m *meta.Image, req *kmsg.UpdateFeaturesReque
 				u.UpgradeType = safeDowngrade
 			}
 		}
-		if why := h.whyNoUpdate(m, &u); why != "" {
+		if why := h.updateProblem(m, &u); why != "" {
 			return nil, refusal.New(kerr.InvalidUpdateVersion, "The update failed for all features since the following feature had an error: "+
 				"Invalid update version %d for feature %s. %s", u.MaxVersionLevel, u.Feature, why)
 		}
@@ -64,8 +64,8 @@ func (h *clusterAPI) featureRecords(m *meta.Image, req *kmsg.UpdateFeaturesReque
 	return records, nil
 }
 
-// whyNoUpdate returns Kafka's reason against an update, or "".
-func (h *clusterAPI) whyNoUpdate(m *meta.Image, u *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
+// updateProblem returns Kafka's reason for rejecting an update, or "" if it is valid.
+func (h *clusterAPI) updateProblem(m *meta.Image, u *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
 	_, fixed := clusterLevels[u.Feature]
 	switch f, level := featureNamed(u.Feature), u.MaxVersionLevel; {
 	case u.UpgradeType < upgrade || u.UpgradeType > unsafeDowngrade:

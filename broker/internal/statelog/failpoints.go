@@ -9,23 +9,23 @@ import (
 	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
-// hitWritten hits the places that records stand for, which were just written to an internal topic.
-func hitWritten(topic string, recs []machine.Record) {
+// hitFailpoints triggers the failpoints that follow the write of recs to an internal topic.
+func hitFailpoints(topic string, recs []machine.Record) {
 	if !failpoint.Enabled {
 		return
 	}
 	for i := range recs {
 		switch r := &recs[i]; {
 		case topic == TransactionsTopic && r.Value != nil:
-			hitState(r.Value)
+			hitStateFailpoint(r.Value)
 		case r.Transaction != nil && r.Transaction.End == nil:
 			failpoint.Hit(failpoint.TxnOffsets)
 		}
 	}
 }
 
-// hitState hits the place of the state that a transactional id has by its record.
-func hitState(value []byte) {
+// hitStateFailpoint triggers the failpoint for the transaction state in a record's value.
+func hitStateFailpoint(value []byte) {
 	v := kmsg.NewTxnMetadataValue()
 	if v.ReadFrom(value) != nil {
 		return
@@ -37,6 +37,6 @@ func hitState(value []byte) {
 		failpoint.Hit(failpoint.TxnPrepared)
 	case kmsg.TransactionStateCompleteCommit, kmsg.TransactionStateCompleteAbort:
 		failpoint.Hit(failpoint.TxnCompleted)
-	default: // it has begun none
+	default: // no transaction has begun
 	}
 }

@@ -15,25 +15,25 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A stateLog is an internal topic as the coordinator sees it whose state it holds.
+// A stateLog presents an internal topic as the log of its coordinator.
 type stateLog struct{ topic *topics.Topic }
 
-// A sharedLog is a stateLog in a cluster.
+// A sharedLog is a stateLog in a cluster, where other brokers may lead its partitions.
 type sharedLog struct{ stateLog }
 
 var _ machine.Shared = sharedLog{}
 
-// Append is that of [machine.Log].
+// Append implements [machine.Log].
 func (l stateLog) Append(ctx context.Context, p int32, recs []machine.Record) error {
 	return appendRecords(ctx, l.topic.Partition(p), recs)
 }
 
-// Replay is that of [machine.Log].
+// Replay implements [machine.Log].
 func (l stateLog) Replay(ctx context.Context, p int32, fn func(machine.Entry) error) error {
 	return replayRecords(ctx, l.topic.Partition(p), fn)
 }
 
-// Term is that of [machine.Shared].
+// Term implements [machine.Shared].
 func (l sharedLog) Term(p int32) (machine.Log, <-chan struct{}) {
 	part := l.topic.Partition(p)
 	if !part.Leads() {
@@ -45,26 +45,27 @@ func (l sharedLog) Term(p int32) (machine.Log, <-chan struct{}) {
 // A termLog is one partition of an internal topic in one leader epoch.
 type termLog struct{ part *topics.Partition }
 
-// Append is that of [machine.Log].
+// Append implements [machine.Log].
 func (l termLog) Append(ctx context.Context, _ int32, recs []machine.Record) error {
-	return l.outlast(ctx, appendRecords(ctx, l.part, recs))
+	return l.awaitStop(ctx, appendRecords(ctx, l.part, recs))
 }
 
-// Replay is that of [machine.Log].
+// Replay implements [machine.Log].
 func (l termLog) Replay(ctx context.Context, _ int32, fn func(machine.Entry) error) error {
-	return l.outlast(ctx, cmp.Or(replayRecords(ctx, l.part, fn), l.part.Gone()))
+	return l.awaitStop(ctx, cmp.Or(replayRecords(ctx, l.part, fn), l.part.Gone()))
 }
 
-// outlast returns err, but if the leader epoch is over only when the machine has noticed that.
-func (l termLog) outlast(ctx context.Context, err error) error {
+// awaitStop returns err. If the leader epoch has ended, it first waits until the state machine has noticed that and
+// cancelled ctx, as [machine.Shared] requires.
+func (l termLog) awaitStop(ctx context.Context, err error) error {
 	if err != nil && l.part.Gone() != nil {
 		<-ctx.Done()
 	}
 	return err
 }
 
-// appendRecords writes recs, those that follow each other in one transaction, or in none, as one batch, and waits for
-// the high watermark.
+// appendRecords writes recs and waits until the high watermark has passed them. Consecutive records share a batch if
+// they belong to the same transaction, or to none.
 func appendRecords(ctx context.Context, part *topics.Partition, recs []machine.Record) (err error) {
 	var end int64
 	durable := false
@@ -73,17 +74,17 @@ func appendRecords(ctx context.Context, part *topics.Partition, recs []machine.R
 		for n < len(recs) && sameBatch(&recs[0], &recs[n]) {
 			n++
 		}
-		if end, err = appendState(part, recs[:n]); err != nil {
+		if end, err = appendBatch(part, recs[:n]); err != nil {
 			return fmt.Errorf("append to %s-%d: %w", part.Topic.Name, part.Index, err)
 		}
-		hitWritten(part.Topic.Name, recs[:n])
+		hitFailpoints(part.Topic.Name, recs[:n])
 		for i := range recs[:n] {
 			durable = durable || recs[i].Durable
 		}
 		recs = recs[n:]
 	}
 	failpoint.Hit(failpoint.OffsetsCommit)
-	// An append is not undone because its client has left.
+	// The flush goes on if the client disconnects: the append cannot be undone.
 	flush := part.Flush
 	if durable {
 		flush = part.Secure
@@ -94,7 +95,7 @@ func appendRecords(ctx context.Context, part *topics.Partition, recs []machine.R
 	return part.AwaitHighWatermark(ctx, end)
 }
 
-// sameBatch tells whether two records may share a batch.
+// sameBatch reports whether two records may share a batch.
 func sameBatch(a, b *machine.Record) bool {
 	s, t := a.Transaction, b.Transaction
 	if s == nil || t == nil {
@@ -103,8 +104,8 @@ func sameBatch(a, b *machine.Record) bool {
 	return s.End == nil && t.End == nil && s.ProducerID == t.ProducerID && s.ProducerEpoch == t.ProducerEpoch
 }
 
-// appendState appends records that share a batch, and returns the offset after them.
-func appendState(part *topics.Partition, recs []machine.Record) (int64, error) {
+// appendBatch appends records that share a batch, and returns the offset after them.
+func appendBatch(part *topics.Partition, recs []machine.Record) (int64, error) {
 	t := recs[0].Transaction
 	if t != nil && t.End != nil {
 		return part.EndTransaction(markerOf(t))
@@ -127,7 +128,7 @@ func markerOf(t *machine.Transaction) seglog.Marker {
 	return seglog.Marker{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.End.CoordinatorEpoch, Commit: t.End.Commit}
 }
 
-// replayBytes is how much of the log Replay holds at a time.
+// replayBytes is how many bytes a replay reads at a time.
 const replayBytes = 1 << 20
 
 // replayRecords reads the whole partition.
@@ -139,7 +140,7 @@ func replayRecords(ctx context.Context, part *topics.Partition, fn func(machine.
 		if err != nil {
 			return fmt.Errorf("read %s-%d at %d: %w", part.Topic.Name, part.Index, at, err)
 		}
-		if r.NextOffset <= at { // it goes on behind what a compaction took
+		if r.NextOffset <= at { // no progress; a read skips the gaps that compaction leaves
 			return fmt.Errorf("read %s-%d at %d: nothing before %d", part.Topic.Name, part.Index, at, end)
 		}
 		if err := eachEntry(r.Data, fn); err != nil {
@@ -150,7 +151,7 @@ func replayRecords(ctx context.Context, part *topics.Partition, fn func(machine.
 		}
 		at = r.NextOffset
 	}
-	return part.AwaitHighWatermark(ctx, end) // nobody is told what may yet be lost
+	return part.AwaitHighWatermark(ctx, end) // so that the coordinator serves no state that may still be lost
 }
 
 // eachEntry calls fn for the records of whole batches, markers included.
@@ -163,7 +164,7 @@ func eachEntry(data []byte, fn func(machine.Entry) error) error {
 		if h.Length > len(data) {
 			return seglog.ErrCorruptBatch
 		}
-		if err := eachOf(&h, data[:h.Length], fn); err != nil {
+		if err := eachEntryOfBatch(&h, data[:h.Length], fn); err != nil {
 			return err
 		}
 		data = data[h.Length:]
@@ -171,7 +172,7 @@ func eachEntry(data []byte, fn func(machine.Entry) error) error {
 	return nil
 }
 
-func eachOf(h *recordbatch.Header, batch []byte, fn func(machine.Entry) error) error {
+func eachEntryOfBatch(h *recordbatch.Header, batch []byte, fn func(machine.Entry) error) error {
 	var t *machine.Transaction
 	if h.Transactional() {
 		t = &machine.Transaction{ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch}

@@ -44,11 +44,11 @@ type Store struct {
 	CallTimeout time.Duration // for one call to another broker
 }
 
-// stateSegmentBytes is segment.bytes of the topics with the state of coordinators, less than Kafka's 100
-// MiB: what is in the active segment can't be compacted, and is read when the state is loaded.
+// stateSegmentBytes is segment.bytes of the internal topics. It is below Kafka's 100 MiB because the active segment
+// cannot be compacted and must be read whenever the state is loaded.
 const stateSegmentBytes = "16777216"
 
-// Topic returns the internal topic of a name, which it makes if it is missing.
+// Topic returns the named internal topic, and creates it if it is missing.
 func (s *Store) Topic(ctx context.Context, name string, partitions int32) (*topics.Topic, error) {
 	if t := s.Topics.Named(name); t != nil {
 		return t, nil

@@ -18,20 +18,20 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// In a cluster the coordinator of a transaction and the leaders of its partitions call each other.
+// The calls between the coordinator of a transaction and the leaders of its partitions, in a cluster.
 const (
 	callWork    mesh.Method[txnWork, []int64]  = "transaction work"
 	callTickets mesh.Method[txnWork, []ticket] = "transaction tickets"
 	callAdd     mesh.Method[Addition, []int16] = "transaction add"
 )
 
-// leaderPatience is how long a coordinator tries to reach the leaders before it answers its client.
-const leaderPatience = 15 * time.Second
+// leaderTimeout is how long a coordinator tries to reach the leaders before it responds to its client.
+const leaderTimeout = 15 * time.Second
 
 var leaderBackoff = backoff.Exponential{First: loadPause, Max: 200 * time.Millisecond}
 
-// HandleCalls has the broker answer each call once it knows the metadata that the caller has known: a topic
-// that it does not know then was deleted.
+// HandleCalls registers the handlers for the transaction calls of other brokers. Each handler first waits until this
+// broker's metadata is as new as the caller's, so a topic that is unknown after that has been deleted.
 func (ts *Transactions) HandleCalls() {
 	l := ts.logs
 	mesh.Handle(l.Cluster.Mesh, callWork, func(ctx context.Context, w txnWork) ([]int64, error) {
@@ -52,7 +52,7 @@ func (ts *Transactions) HandleCalls() {
 	})
 }
 
-// call has another broker answer a request within a session.
+// call calls a method on another broker, with the timeout [Store.CallTimeout].
 func call[Q, A any](ctx context.Context, l *txnLogs, node int32, method mesh.Method[Q, A], request Q) (none A, _ error) {
 	other, ok := l.Meta.Image().Broker(node)
 	if !ok {
@@ -80,12 +80,13 @@ func (ts *Transactions) AddAtCoordinator(ctx context.Context, a Addition) []int1
 	return codes
 }
 
-// atLeaders has the leader of each place do w, and follows leaders that move.
+// atLeaders runs w on the leader of each partition, and retries when a leader changes. It returns the end offsets, as
+// work does.
 func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 	if l.Cluster == nil {
 		return l.work(ctx, w)
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	ends, errs := make([]int64, len(w.Places)), slices.Repeat([]error{topics.ErrNotLeader}, len(w.Places))
 	for try := 1; ; try++ {
@@ -108,7 +109,7 @@ func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 	}
 }
 
-// atLeader has one broker do w for some of its places, and sets their ends and errors.
+// atLeader runs w on one broker for the places at indexes, and stores the results in ends and errs.
 func (l *txnLogs) atLeader(ctx context.Context, leader int32, w txnWork, indexes []int, ends []int64, errs []error) {
 	some := txnWork{Marker: w.Marker, Known: l.Meta.Image().Offset}
 	for _, i := range indexes {
@@ -122,8 +123,8 @@ func (l *txnLogs) atLeader(ctx context.Context, leader int32, w txnWork, indexes
 	}
 }
 
-// workAt has a broker do w. A call that was given up may still arrive after its repetition has succeeded, so a marker
-// that is not bound to one transaction by an offset goes with tickets.
+// workAt runs w on one broker. An abandoned call may still arrive after its retry has succeeded. A marker that no
+// offset ties to one transaction could then end the next transaction, so such a marker is sent with tickets.
 func (l *txnLogs) workAt(ctx context.Context, node int32, w txnWork) (_ []int64, err error) {
 	if node == l.NodeID {
 		return l.work(ctx, w)
@@ -136,7 +137,8 @@ func (l *txnLogs) workAt(ctx context.Context, node int32, w txnWork) (_ []int64,
 	return call(ctx, l, node, callWork, w)
 }
 
-// A ticket is good until the partition gets another marker of the producer, or another leader epoch.
+// A ticket guards a marker against arriving late. It is valid until the partition gets another marker of the same
+// producer, or a new leader epoch.
 type ticket struct {
 	LeaderEpoch int32
 	Ticket      uint32

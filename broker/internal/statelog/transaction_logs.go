@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
-// txnLogs are the partitions as the transaction coordinator sees them. This file has the work on those that this broker
-// leads, transaction_calls.go the way to other leaders.
+// txnLogs gives the transaction coordinator access to the partitions of transactions. This file handles the partitions
+// that this broker leads; transaction_calls.go forwards to other leaders.
 type txnLogs struct {
 	*Store
 	groups *group.Coordinator
@@ -27,17 +27,17 @@ type txnLogs struct {
 
 var _ txn.Logs = (*txnLogs)(nil)
 
-// A txnWork is done to the partitions of a transaction.
+// A txnWork is an operation on the partitions of a transaction: writing a marker, or making them durable.
 type txnWork struct {
 	Places []txn.Place
-	Marker *txn.Marker `json:",omitempty"` // is written; nil: the logs are made durable, and their ends returned
-	// Tickets, if there are any, are those of [txnLogs.tickets] for the places. They keep the marker from being written
-	// after another one.
+	Marker *txn.Marker `json:",omitempty"` // the marker to write; nil: only make the logs durable
+	// Tickets is empty, or has the result of [txnLogs.tickets] for each place. A ticket prevents the marker from being
+	// written after a later marker.
 	Tickets []ticket `json:",omitempty"`
-	Known   int64    // the offset of the coordinator's metadata
+	Known   int64    // offset of the coordinator's metadata
 }
 
-// Flush is that of [txn.Logs].
+// Flush implements [txn.Logs].
 func (l *txnLogs) Flush(ctx context.Context, partitions []txn.Partition) ([]int64, error) {
 	places := make([]txn.Place, len(partitions))
 	for i, p := range partitions {
@@ -46,13 +46,13 @@ func (l *txnLogs) Flush(ctx context.Context, partitions []txn.Partition) ([]int6
 	return l.atLeaders(ctx, txnWork{Places: places})
 }
 
-// Mark is that of [txn.Logs].
+// Mark implements [txn.Logs].
 func (l *txnLogs) Mark(ctx context.Context, m txn.Marker, places []txn.Place) error {
 	_, err := l.atLeaders(ctx, txnWork{Places: places, Marker: &m})
 	return err
 }
 
-// find returns a partition, nil if it is gone.
+// find returns a partition, or nil if it does not exist.
 func (l *txnLogs) find(p txn.Partition) *topics.Partition {
 	if t := l.Topics.Named(p.Topic); t != nil {
 		return t.Partition(p.Index)
@@ -60,7 +60,8 @@ func (l *txnLogs) find(p txn.Partition) *topics.Partition {
 	return nil
 }
 
-// work does w here, and waits until the in-sync replicas have the logs as they are then. It returns where they end.
+// work runs w on this broker, and waits until the in-sync replicas have caught up with the result. It returns the end
+// offset of each log, or -1 for an empty or deleted one.
 func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 	ends, errs := make([]int64, len(w.Places)), make([]error, len(w.Places))
 	parts := make([]*topics.Partition, len(w.Places))
@@ -68,7 +69,7 @@ func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 	for i, p := range w.Places {
 		switch part := l.find(p.Partition); {
 		case part == nil:
-			ends[i] = -1 // no marker is for what takes its place
+			ends[i] = -1 // so that no marker applies to a new topic with the same name
 		case !part.Leads():
 			errs[i] = topics.ErrNotLeader
 		case w.Marker == nil:
@@ -85,11 +86,11 @@ func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 	}
 	topics.SyncAll(ctx, due)
 	for i, part := range parts {
-		if part != nil && errs[i] == nil && l.Cluster != nil && !endedForGood(part, w.Places[i].Before) {
+		if part != nil && errs[i] == nil && l.Cluster != nil && !markersReplicated(part, w.Places[i].Before) {
 			errs[i] = part.AwaitHighWatermark(ctx, ends[i])
 		}
 		if ends[i] == 0 {
-			ends[i] = -1 // as Before, 0 would let a repeated marker end a later transaction
+			ends[i] = -1 // as [txn.Place.Before], 0 would let a repeated marker end a later transaction
 		}
 		if errors.Is(errs[i], seglog.ErrClosed) && (l.Cluster == nil || l.find(w.Places[i].Partition) == nil) {
 			errs[i] = nil // the topic was deleted
@@ -98,12 +99,13 @@ func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 	return ends, errors.Join(errs...)
 }
 
-// endedForGood reports whether all transactions that began before an offset have their marker on all in-sync replicas.
-func endedForGood(part *topics.Partition, before int64) bool {
+// markersReplicated reports whether all transactions that began before an offset have their marker on all in-sync
+// replicas.
+func markersReplicated(part *topics.Partition, before int64) bool {
 	return before != 0 && part.KnowsHighWatermark() && part.Stable() >= before
 }
 
-// markOnce is mark for the marker of w and its place i, unless a newer one is there.
+// markOnce writes the marker of w for w.Places[i], unless the partition has a newer marker.
 func (l *txnLogs) markOnce(ctx context.Context, part *topics.Partition, w *txnWork, i int) (end int64, err error) {
 	p, marker := w.Places[i], markerAt(*w.Marker, w.Places[i])
 	if i < len(w.Tickets) {
@@ -124,19 +126,20 @@ func markerAt(m txn.Marker, p txn.Place) seglog.Marker {
 	return seglog.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, Before: p.Before}
 }
 
-// mark writes one marker. Unless end is 0, the caller flushes the partition up to there.
+// mark writes one marker. Unless end is 0, the caller must flush the partition up to end.
 func (l *txnLogs) mark(ctx context.Context, part *topics.Partition, m seglog.Marker) (end int64, err error) {
 	if part.Topic.Name == OffsetsTopic {
 		ticket := part.Log.Ticket(m.ProducerID)
 		if err := l.endOffsets(ctx, part, m); err != nil || l.Cluster == nil || ticket != part.Log.Ticket(m.ProducerID) {
 			return 0, err
 		}
-		m.Ticket = ticket // no group had offsets of it, but the marker must fence late ones
+		m.Ticket = ticket // no group had offsets in the transaction, but the marker must fence late commits
 	}
 	return part.EndTransaction(m)
 }
 
-// endOffsets has the group coordinator end a transaction, which writes the marker if a group has offsets of it.
+// endOffsets ends a transaction in the group coordinator, which writes the marker if any group has offsets in the
+// transaction.
 func (l *txnLogs) endOffsets(ctx context.Context, part *topics.Partition, m seglog.Marker) error {
 	t := machine.Transaction{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, End: &machine.End{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}}
 	for {
@@ -153,14 +156,14 @@ func (l *txnLogs) endOffsets(ctx context.Context, part *topics.Partition, m segl
 	}
 }
 
-// loadPause is the time between two questions to a group coordinator that loads.
+// loadPause is the time between retries while the group coordinator is loading.
 const loadPause = 10 * time.Millisecond
 
-// Open is that of [txn.Logs]. Only the coordinator of a single broker calls it.
+// Open implements [txn.Logs]. Only the coordinator of a single broker calls it.
 func (l *txnLogs) Open() []txn.Open {
 	var all []txn.Open
 	for p := range l.Topics.Partitions() {
-		if p.Topic.IsMirror() { // its transactions are the source's
+		if p.Topic.IsMirror() { // its transactions belong to the source cluster
 			continue
 		}
 		for _, o := range p.Log.OpenTransactions() {

@@ -113,7 +113,7 @@ func (ts *Transactions) newCoordinator(ctx, serving context.Context, cfg *Transa
 	return c, nil
 }
 
-// An Addition has the arguments of [txn.Coordinator.Add].
+// An Addition holds the arguments of [txn.Coordinator.Add]. Brokers send it to each other as JSON.
 type Addition struct {
 	ID         []byte // JSON would change a string that is not UTF-8
 	ProducerID int64
@@ -121,7 +121,7 @@ type Addition struct {
 	Partitions []txn.Partition
 	Version    int16
 	Verify     bool
-	Known      int64 // of a call: the offset of the caller's metadata
+	Known      int64 // in a call to another broker: offset of the caller's metadata
 }
 
 // Add calls [txn.Coordinator.Add] on this broker. It returns an error code for each partition.

@@ -14,34 +14,35 @@ import (
 	"github.com/millrace/millrace/broker/internal/quota"
 )
 
-// configFollowers are the parts of the broker that keep values of its configs.
-type configFollowers struct {
-	mu    sync.Mutex // orders the calls, so that the last one has the newest configs
+// configWatchers are the callbacks of the components that cache broker configs.
+type configWatchers struct {
+	mu    sync.Mutex // serializes the calls, so that the last one has the newest configs
 	apply []func(*conf.Defaults)
 }
 
-// followConfigs calls apply with the broker's configs at once, and after each change before that is
-// acknowledged. The topics must be open. apply stores the values that it needs, and other changes wait for it.
-func (b *Broker) followConfigs(apply func(*conf.Defaults)) {
-	b.followers.mu.Lock()
-	defer b.followers.mu.Unlock()
-	b.followers.apply = append(b.followers.apply, apply)
+// watchConfigs calls apply with the broker's configs immediately, and again after each change, before the change is
+// acknowledged. The topics must be open. apply should only store the values that it needs, because other changes wait
+// for it.
+func (b *Broker) watchConfigs(apply func(*conf.Defaults)) {
+	b.watchers.mu.Lock()
+	defer b.watchers.mu.Unlock()
+	b.watchers.apply = append(b.watchers.apply, apply)
 	apply(b.topics.Defaults())
 }
 
 func (b *Broker) configsChanged() {
-	b.followers.mu.Lock()
-	defer b.followers.mu.Unlock()
-	for _, apply := range b.followers.apply {
+	b.watchers.mu.Lock()
+	defer b.watchers.mu.Unlock()
+	for _, apply := range b.watchers.apply {
 		apply(b.topics.Defaults())
 	}
 }
 
-// startQuotas has the quotas follow the metadata and the broker's configs.
+// startQuotas keeps the quotas up to date with the metadata and the broker's configs.
 func (b *Broker) startQuotas() {
-	b.followConfigs(func(d *conf.Defaults) { b.quotas.Configure(quotaConfig(d)) })
+	b.watchConfigs(func(d *conf.Defaults) { b.quotas.Configure(quotaConfig(d)) })
 	b.meta.Watch(b.quotas.Follow)
-	b.counts.more = append(b.counts.more, b.quotas.Collector())
+	b.metrics.collectors = append(b.metrics.collectors, b.quotas.Collector())
 }
 
 func quotaConfig(d *conf.Defaults) quota.Config {
@@ -49,19 +50,19 @@ func quotaConfig(d *conf.Defaults) quota.Config {
 	window := d.Int("quota.window.size.seconds")
 	cfg := quota.Config{
 		Window:        seconds(window),
-		Burst:         seconds(window * max(d.Int("quota.window.num")-1, 1)), // the last one is under way
+		Burst:         seconds(window * max(d.Int("quota.window.num")-1, 1)), // the last window is incomplete
 		MutationBurst: seconds(d.Int("controller.quota.window.size.seconds") * d.Int("controller.quota.window.num")),
 	}
 	if rate := d.Int("max.connection.creation.rate"); rate < math.MaxInt32 {
-		cfg.ConnectionRate = max(float64(rate), 1/float64(window)) // 0 lets one through per window, as in Kafka
+		cfg.ConnectionRate = max(float64(rate), 1/float64(window)) // as in Kafka, 0 allows one connection per window
 	}
 	return cfg
 }
 
-// startTelemetry makes the receiver, and has it follow the subscriptions in the metadata.
+// startTelemetry creates the receiver of client metrics, and keeps its subscriptions up to date with the metadata.
 func (b *Broker) startTelemetry() {
 	b.telemetry = clientmetrics.NewReceiver(int(b.topics.Defaults().Int("telemetry.max.bytes")))
-	b.counts.more = append(b.counts.more, b.telemetry)
+	b.metrics.collectors = append(b.metrics.collectors, b.telemetry)
 	b.meta.Watch(func(m *meta.Image, records []meta.Record) {
 		if records != nil && !slices.ContainsFunc(records, isSubscription) {
 			return

@@ -12,12 +12,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// groupCheck returns the check of an operation on groups, for [sift].
+// groupCheck returns a function for [removeRejected] that authorizes op on a group.
 func (a *Authorizer) groupCheck(r *request, op acl.Operation) func(id string) error {
 	return func(id string) error { return a.authorize(r, op, acl.Group(id)) }
 }
 
-// authorizeMember checks the heartbeat of a member that subscribes to topics.
+// authorizeMember authorizes the heartbeat of a group member that subscribes to topics.
 func (a *Authorizer) authorizeMember(r *request, id string, topics []string) error {
 	if err := a.authorize(r, acl.Read, acl.Group(id)); err != nil {
 		return err
@@ -30,9 +30,9 @@ func (a *Authorizer) authorizeMember(r *request, id string, topics []string) err
 	return nil
 }
 
-// hiddenTopics refuses the description of a group if the client may not describe all its topics. Only the log
-// says which topic it is.
-func (a *Authorizer) hiddenTopics(r *request, topics []string) error {
+// authorizeGroupTopics returns an error unless the client may describe all topics of a group. Only the log names the
+// denied topic.
+func (a *Authorizer) authorizeGroupTopics(r *request, topics []string) error {
 	for _, name := range topics {
 		if a.authorize(r, acl.Describe, acl.Topic(name)) != nil {
 			return fmt.Errorf("%.255s needs Describe on each Topic of the group: %w", r.conn.Principal, kerr.TopicAuthorizationFailed)
@@ -41,8 +41,9 @@ func (a *Authorizer) hiddenTopics(r *request, topics []string) error {
 	return nil
 }
 
-// sightOf returns the topics that the regular expression of r's sender may match. It outlives the request.
-func (a *Authorizer) sightOf(r *request) group.Sight {
+// topicFilter returns a function that reports whether a topic may match the regular expression that r's sender
+// subscribes to. The function stays valid after the request.
+func (a *Authorizer) topicFilter(r *request) group.Sight {
 	if !a.Enabled {
 		return nil
 	}
@@ -50,10 +51,10 @@ func (a *Authorizer) sightOf(r *request) group.Sight {
 	return func(topic string) bool { return a.decide(who, acl.Describe, acl.Topic(topic)) }
 }
 
-// A PermissionsVersion changes when decisions may have changed.
+// A PermissionsVersion is a comparable value that changes whenever authorization decisions may have changed.
 type PermissionsVersion struct {
 	acls   *acl.Set
-	minute int64 // an Authorizer does not say when it changes its mind
+	minute int64 // a custom authorizer does not announce changes, so its decisions expire each minute
 }
 
 // Version returns the current version of the permissions.

@@ -9,13 +9,12 @@ import (
 	"strings"
 )
 
-// ErrIgnoredProperty says that a broker config of Apache Kafka has no meaning here, for
-// threads, quorums or replicas, say, and that nothing is lost without it. Such an error is
-// an [ErrUnknownProperty] as well.
+// ErrIgnoredProperty means that a broker config of Apache Kafka has no meaning for this broker and is safe to ignore,
+// such as a config for threads, quorums or replica fetchers. It wraps [ErrUnknownProperty].
 var ErrIgnoredProperty = fmt.Errorf("%w of any meaning here", ErrUnknownProperty)
 
-// unsupported are configs, by how their names begin, that promise what this broker does not
-// do, unless they have one of the values that promise nothing. They must not be ignored.
+// unsupported lists, by name prefix, the configs that ask for behaviour that this broker lacks. Ignoring them would
+// mislead, so they are errors unless they have one of the harmless values.
 var unsupported = []struct {
 	prefix   string
 	harmless []string
@@ -33,7 +32,7 @@ var unsupported = []struct {
 	{"process.roles", []string{"broker", "broker,controller", "controller,broker"}, "this is a broker"},
 }
 
-// ignored are how the names of configs begin that have no meaning here.
+// ignored lists the name prefixes of the configs that have no meaning for this broker.
 var ignored = []string{
 	"add.partitions.to.txn.", "alter.log.dirs.", "auto.leader.rebalance.", "background.threads", "broker.heartbeat.", "broker.id.generation.",
 	"broker.rack", "broker.session.", "controlled.shutdown.", "controller.",
@@ -58,7 +57,7 @@ func isUnsupported(name string) bool {
 	return false
 }
 
-// notSettable is the error for a name that sets nothing.
+// notSettable returns the error for a config that Set cannot apply.
 func notSettable(name, value string) error {
 	for _, u := range unsupported {
 		if !strings.HasPrefix(name, u.prefix) {
@@ -67,7 +66,7 @@ func notSettable(name, value string) error {
 		if value == "" || slices.ContainsFunc(u.harmless, func(v string) bool { return strings.EqualFold(v, value) }) {
 			return fmt.Errorf("%w: %.100s", ErrIgnoredProperty, name)
 		}
-		if name != u.prefix { // such as a parameter of a provider, which may be a secret
+		if name != u.prefix { // omit the value: a parameter of a config provider, for example, may be a secret
 			return fmt.Errorf("%.100s is not supported: %s", name, u.why)
 		}
 		return fmt.Errorf("%.100s=%.100s is not supported: %s", name, value, u.why)

@@ -14,32 +14,32 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// A fetchAnswer is the answer to a fetch. Its records are still where they lie:
-// kmsg would have them in memory, all of them.
-type fetchAnswer struct {
+// A fetchResponse is a Fetch response whose records stay in the log until they are sent. Encoding it with kmsg would
+// load all records into memory.
+type fetchResponse struct {
 	*kmsg.FetchResponse // without its topics
 	api                 *fetchAPI
 	listener            *server.Listener
 	topics              []fetchedTopic
-	parts               *[]fetchPart // of spareParts; topics point into it
-	committed           bool         // of isolation level read_committed
-	replica             bool         // the request claims to be a follower's
+	parts               *[]fetchPart // from partsPool; topics points into it
+	committed           bool         // the isolation level is read_committed
+	claimsFollower      bool         // the request has a replica id
 }
 
-// A fetchedTopic has the partitions of one topic, in the order of the answer.
+// A fetchedTopic has the partitions of one topic, in response order.
 type fetchedTopic struct {
-	key   partKey // its partition means nothing
+	key   partKey // key.partition is unused
 	parts []*fetchPart
 }
 
-// finish makes the answer, and notes in the session what it tells.
-func (f *fetching) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchAnswer {
-	*f.kept = f.parts // with those that news leaves out
+// finish builds the response, and records in the session what the client is sent.
+func (f *fetchOp) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchResponse {
+	*f.pooled = f.parts // includes the parts that trimUnchanged removes
 	if f.session != nil {
 		resp.SessionID = f.session.id
-		f.session.news(f)
+		f.session.trimUnchanged(f)
 	}
-	a := &fetchAnswer{FetchResponse: resp, api: f.api, listener: l, parts: f.kept, committed: f.committed(), replica: f.replica()}
+	a := &fetchResponse{FetchResponse: resp, api: f.api, listener: l, parts: f.pooled, committed: f.committed(), claimsFollower: f.claimsFollower()}
 	at := make(map[partKey]int)
 	n := -1
 	for i := range f.parts {
@@ -57,10 +57,10 @@ func (f *fetching) finish(resp *kmsg.FetchResponse, l *server.Listener) *fetchAn
 	return a
 }
 
-// AppendPieces appends the answer's fields to out, in the shape of its version, and
-// hands it the slices. It is the last use of the answer.
-func (a *fetchAnswer) AppendPieces(out *server.Answer) {
-	defer spare(a.parts)
+// AppendPieces encodes the response into out, which takes ownership of the log slices. The response must not be used
+// afterwards.
+func (a *fetchResponse) AppendPieces(out *server.Answer) {
+	defer recycleParts(a.parts)
 	version, flexible := a.Version, a.IsFlexible()
 	b := kbin.AppendInt32(out.Buf, a.ThrottleMillis)
 	if version >= 7 {
@@ -92,9 +92,8 @@ func (a *fetchAnswer) AppendPieces(out *server.Answer) {
 	out.Buf = b
 }
 
-// appendPart appends a partition. Records that can't be read become an error, if
-// that shows in time.
-func (a *fetchAnswer) appendPart(out *server.Answer, p *fetchPart) {
+// appendPart encodes a partition. If reading its records fails at this point, it encodes a storage error instead.
+func (a *fetchResponse) appendPart(out *server.Answer, p *fetchPart) {
 	at := len(out.Buf)
 	a.appendHead(out, p)
 	out.Buf = append(out.Buf, p.filler...)
@@ -110,12 +109,12 @@ func (a *fetchAnswer) appendPart(out *server.Answer, p *fetchPart) {
 	}
 	switch {
 	case p.diverged != nil:
-		b := append(out.Buf, 1, 0, 4+8+1) // one: tag 0 and its length
+		b := append(out.Buf, 1, 0, 4+8+1) // one tagged field: tag 0 and its length
 		b = kbin.AppendInt32(b, p.diverged.Epoch)
 		b = kbin.AppendInt64(b, p.diverged.End)
 		out.Buf = append(b, 0)
-	case a.hints(p):
-		b := append(out.Buf, 1, 1, 4+4+1) // one: tag 1 and its length
+	case a.hasLeaderHint(p):
+		b := append(out.Buf, 1, 1, 4+4+1) // one tagged field: tag 1 and its length
 		b = kbin.AppendInt32(b, p.part.Leader)
 		b = kbin.AppendInt32(b, p.part.Epoch)
 		out.Buf = append(b, 0)
@@ -124,18 +123,18 @@ func (a *fetchAnswer) appendPart(out *server.Answer, p *fetchPart) {
 	}
 }
 
-// hints tells whether the answer says who leads a partition (KIP-951): to a client
-// that knows an old leader epoch, or has come to the wrong broker.
-func (a *fetchAnswer) hints(p *fetchPart) bool {
+// hasLeaderHint reports whether the response names the leader of a partition (KIP-951). It does if the client has a
+// stale leader epoch or has asked the wrong broker.
+func (a *fetchResponse) hasLeaderHint(p *fetchPart) bool {
 	return a.Version >= 16 && p.part != nil && p.part.Leader != meta.NoLeader && (p.code == kerr.FencedLeaderEpoch.Code || p.code == kerr.NotLeaderForPartition.Code)
 }
 
-// appendNodes appends where the leaders are that partitions name. Followers know it.
-func (a *fetchAnswer) appendNodes(b []byte) []byte {
+// appendNodes appends the addresses of the leaders that the leader hints name. Followers already know them.
+func (a *fetchResponse) appendNodes(b []byte) []byte {
 	var leaders []int32
 	for i := range a.topics {
 		for _, p := range a.topics[i].parts {
-			if a.hints(p) && !a.replica && !slices.Contains(leaders, p.part.Leader) {
+			if a.hasLeaderHint(p) && !a.claimsFollower && !slices.Contains(leaders, p.part.Leader) {
 				leaders = append(leaders, p.part.Leader)
 			}
 		}
@@ -149,11 +148,11 @@ func (a *fetchAnswer) appendNodes(b []byte) []byte {
 		tag = kbin.AppendInt32(kbin.AppendCompactString(kbin.AppendInt32(tag, n.id), n.host), n.port)
 		tag = append(kbin.AppendCompactNullableString(tag, n.rack), 0) // no tagged fields
 	}
-	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(tag))), tag...) // one: tag 0 and its length
+	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(tag))), tag...) // one tagged field: tag 0 and its length
 }
 
-// appendHead appends what comes before the records of a partition.
-func (a *fetchAnswer) appendHead(out *server.Answer, p *fetchPart) {
+// appendHead appends the fields that precede the records of a partition.
+func (a *fetchResponse) appendHead(out *server.Answer, p *fetchPart) {
 	version, flexible := a.Version, a.IsFlexible()
 	b := kbin.AppendInt32(out.Buf, p.partition)
 	b = kbin.AppendInt16(b, p.code)
@@ -164,7 +163,7 @@ func (a *fetchAnswer) appendHead(out *server.Answer, p *fetchPart) {
 	}
 	b = a.appendAborted(b, p)
 	if version >= 11 {
-		b = kbin.AppendInt32(b, cmp.Or(p.nearest, -1))
+		b = kbin.AppendInt32(b, cmp.Or(p.preferred, -1))
 	}
 	if flexible {
 		b = kbin.AppendUvarint(b, uint32(p.bytes())+1)
@@ -174,10 +173,10 @@ func (a *fetchAnswer) appendHead(out *server.Answer, p *fetchPart) {
 	out.Buf = b
 }
 
-// appendAborted appends the transactions that were aborted, null for who reads what
-// is not committed too. Partitions that are not there have none.
-func (a *fetchAnswer) appendAborted(b []byte, p *fetchPart) []byte {
-	missing := p.refused || p.part == nil && (p.code == kerr.UnknownTopicOrPartition.Code || p.code == kerr.UnknownTopicID.Code)
+// appendAborted appends the aborted transactions. The list is empty for a missing or denied partition, and null for
+// read_uncommitted, other errors and a diverging log.
+func (a *fetchResponse) appendAborted(b []byte, p *fetchPart) []byte {
+	missing := p.denied || p.part == nil && (p.code == kerr.UnknownTopicOrPartition.Code || p.code == kerr.UnknownTopicID.Code)
 	null := !missing && (!a.committed || p.code != 0 || p.diverged != nil)
 	flexible := a.IsFlexible()
 	if flexible {
