@@ -66,13 +66,13 @@ func (b *Broker) openACLs() {
 	case !c.ACLs && n+len(c.SuperUsers) > 0:
 		b.log.Warn("ACLs and super users have no effect: no listener authenticates, and authorizer.class.name is not set", "acls", n)
 	case c.ACLs && n+len(c.SuperUsers) == 0 && !c.AllowEveryoneIfNoACL && c.Authorizer == nil:
-		b.log.Warn("all clients are refused: there are no ACLs, and super.users names nobody who could create some")
+		b.log.Warn("all clients are denied: there are no ACLs, and super.users names no user who could create them")
 	}
 	denied := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "millrace_broker_authorization_failures_total", Help: "Operations that were refused to clients.",
+		Name: "millrace_broker_authorization_failures_total", Help: "Operations that were denied to clients.",
 	}, []string{"operation", "resource_type"})
 	b.metrics.collectors = append(b.metrics.collectors, denied, prometheus.NewGaugeFunc(
-		prometheus.GaugeOpts{Name: "millrace_broker_acls", Help: "ACLs that the broker has."},
+		prometheus.GaugeOpts{Name: "millrace_broker_acls", Help: "Number of ACLs."},
 		func() float64 { return float64(b.acls.Set().Len()) }))
 	b.auth = &handler.Authorizer{
 		Enabled: b.cfg.ACLs, SuperUsers: b.cfg.SuperUsers, AllowIfNoACL: b.cfg.AllowEveryoneIfNoACL,

@@ -167,7 +167,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 // lockDir creates and locks the data directory, and checks that it suits this broker.
 func (b *Broker) lockDir() (err error) {
 	if err := mkdirDurable(b.cfg.fs, b.cfg.Dir); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	b.lock, err = b.cfg.fs.Lock(filepath.Join(b.cfg.Dir, "lock"))
 	if errors.Is(err, vfs.ErrLocked) {
@@ -293,9 +293,9 @@ func checkNotKafkaDir(cfg *Config) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at the data directory: %w", err)
+		return fmt.Errorf("check the data directory: %w", err)
 	}
-	return fmt.Errorf("%s holds data of Apache Kafka (meta.properties): choose a folder of its own", cfg.Dir)
+	return fmt.Errorf("%s holds data of Apache Kafka (meta.properties): choose a separate directory", cfg.Dir)
 }
 
 // mkdirDurable creates a directory and its missing parents, and syncs their parent directories so that they survive a

@@ -27,7 +27,7 @@ type Header struct {
 	Value []byte // nil: null
 }
 
-var errCheckPanicked = fmt.Errorf("%w: the broker's check of records has failed, see its log", seglog.ErrInvalidRecord)
+var errCheckPanicked = fmt.Errorf("%w: the broker's record check has failed, see its log", seglog.ErrInvalidRecord)
 
 // recordCheck adapts [Config.CheckRecord] to the records of one batch. It returns nil if no check is configured.
 func (b *Broker) recordCheck(principal, topic string, partition int32) func(seglog.Record) error {
@@ -41,7 +41,7 @@ func (b *Broker) recordCheck(principal, topic string, partition int32) func(segl
 			headers = append(headers, Header(h))
 		}
 		err = errCheckPanicked //nolint:wastedassign // it is the result after a panic
-		defer b.recoverAndLog("the check of records has panicked")
+		defer b.recoverAndLog("the record check has panicked")
 		if why := b.cfg.CheckRecord(Record{principal, topic, partition, rec.Timestamp, rec.Key, rec.Value, headers}); why != nil {
 			return fmt.Errorf("%w: %.1000s", seglog.ErrInvalidRecord, strings.ToValidUTF8(why.Error(), "?"))
 		}

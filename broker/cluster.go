@@ -172,7 +172,7 @@ func (b *Broker) handOver() {
 		err = c.Await(ctx, func(m *meta.Image) bool { return b.self(m).Fenced })
 	}
 	if err != nil {
-		b.log.Warn("this broker stops without a controller that could hand its partitions over")
+		b.log.Warn("this broker stops without handing over its partitions: no controller is available")
 		return
 	}
 	c.Spread(ctx)

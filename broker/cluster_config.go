@@ -138,7 +138,7 @@ func (c *Config) completeCluster(ctx context.Context) (err error) {
 			return err
 		}
 		if slices.Contains(cl.Peers[:i], cl.Peers[i]) {
-			return fmt.Errorf("the peer %s is there twice", cl.Peers[i])
+			return fmt.Errorf("the peer %s is listed twice", cl.Peers[i])
 		}
 	}
 	if cl.Addr, err = cl.OwnAddr(ctx, c.NodeID); err != nil {
@@ -149,11 +149,11 @@ func (c *Config) completeCluster(ctx context.Context) (err error) {
 	case !slices.Contains(cl.Peers, cl.Addr):
 		return fmt.Errorf("this broker's address %s is not among the peers %s", cl.Addr, strings.Join(cl.Peers, ","))
 	case len(cl.Secret) < mesh.MinSecret:
-		return fmt.Errorf("the brokers need a common secret of at least %d bytes, and this has %d: --cluster-secret-file (Cluster.Secret)", mesh.MinSecret, len(cl.Secret))
+		return fmt.Errorf("the brokers need a shared secret of at least %d bytes, but this one has %d: set --cluster-secret-file (Cluster.Secret)", mesh.MinSecret, len(cl.Secret))
 	case slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Addr == cl.Listen && !strings.HasSuffix(l.Addr, ":0") }):
 		return fmt.Errorf("%s is the address of a listener for clients: brokers need a port of their own, such as %s", cl.Listen, peerPort)
 	case len(c.Listeners) == 0:
-		return errors.New("a member needs a listener for clients")
+		return errors.New("a cluster member needs a listener for clients")
 	case cl.Replicas < 0 || cl.SessionTimeout < minSessionTimeout || cl.ReplicaLag < time.Second:
 		return fmt.Errorf("Replicas must not be negative, SessionTimeout not below %v, and ReplicaLag not below 1s", minSessionTimeout)
 	case !utf8.ValidString(cl.Rack) || len(cl.Rack) > 255:

@@ -155,14 +155,14 @@ func TestAMemberThatCannotJoinSaysWhy(t *testing.T) {
 			s.must(b.Close())
 		}
 		for want, change := range map[string]func(*broker.Config){
-			"no broker with the secret": func(cfg *broker.Config) { cfg.Cluster.Secret += "?" },
-			"at least 16 bytes":         func(cfg *broker.Config) { cfg.Cluster.Secret = "short" },
-			"is not among the peers":    func(cfg *broker.Config) { cfg.Cluster.Addr = "b5" },
-			"b1:9093 is there twice":    func(cfg *broker.Config) { cfg.Cluster.Peers = []string{"b1", "b1:9093", "b4"} },
-			"neither host nor":          func(cfg *broker.Config) { cfg.Cluster.Peers = []string{"http://b1:1", "b4"} },
-			"broker 2 is running at":    func(cfg *broker.Config) { cfg.NodeID = 2 },
-			"a port of their own":       func(cfg *broker.Config) { cfg.Listen = "b4:9093" },
-			"has data too":              withData,
+			"not a broker with the secret": func(cfg *broker.Config) { cfg.Cluster.Secret += "?" },
+			"at least 16 bytes":            func(cfg *broker.Config) { cfg.Cluster.Secret = "short" },
+			"is not among the peers":       func(cfg *broker.Config) { cfg.Cluster.Addr = "b5" },
+			"b1:9093 is listed twice":      func(cfg *broker.Config) { cfg.Cluster.Peers = []string{"b1", "b1:9093", "b4"} },
+			"neither host nor":             func(cfg *broker.Config) { cfg.Cluster.Peers = []string{"http://b1:1", "b4"} },
+			"broker 2 is running at":       func(cfg *broker.Config) { cfg.NodeID = 2 },
+			"a port of their own":          func(cfg *broker.Config) { cfg.Listen = "b4:9093" },
+			"has data too":                 withData,
 		} {
 			delete(s.disks, 4)
 			cfg := s.config(4)
@@ -185,7 +185,7 @@ func TestAMemberWithoutItsMetadataAdvisesAnEmptyDirectory(t *testing.T) {
 			func() error { return s.disks[3].Remove("/data/metadata") },
 		} {
 			s.must(lose())
-			if err := s.openAll(3); !strings.Contains(fmt.Sprint(err), "with an empty data directory the broker copies all from the others") {
+			if err := s.openAll(3); !strings.Contains(fmt.Sprint(err), "with an empty data directory the broker copies all data from the other brokers") {
 				t.Errorf("Open: %v", err)
 			}
 		}

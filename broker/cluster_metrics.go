@@ -21,13 +21,13 @@ func newClusterCollector(b *Broker) *clusterCollector {
 	return &clusterCollector{
 		b:          b,
 		controller: d("active_controller", "1 on the broker that is the controller, else 0."),
-		inTouch:    d("in_touch", "1 while the controller answers this broker, 0 while it serves no client for that reason."),
+		inTouch:    d("in_touch", "1 while this broker can reach the controller; 0 while it cannot, and so serves no clients."),
 		brokers:    d("cluster_brokers", "Registered brokers by state: serving, draining, fenced.", "state"),
-		offset:     d("metadata_offset", "Records of the metadata that this broker has applied."),
+		offset:     d("metadata_offset", "Metadata records that this broker has applied."),
 		leaders:    d("leader_partitions", "Partitions that this broker leads."),
 		moving:     d("reassigning_partitions", "Partitions that this broker leads and whose replicas are being moved."),
-		maxLag:     d("replica_lag_max", "Most offsets that a follower lacks of a partition that this broker leads.", "follower"),
-		damaged:    d("damaged_replicas", "Replicas of this broker that are damaged, or are being copied anew for that reason."),
+		maxLag:     d("replica_lag_max", "Largest lag of a follower, in offsets, over the partitions that this broker leads.", "follower"),
+		damaged:    d("damaged_replicas", "Replicas on this broker that are damaged, or are being copied again because of damage."),
 	}
 }
 

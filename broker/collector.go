@@ -48,50 +48,50 @@ func newCollector(b *Broker) *collector {
 		return desc
 	}
 	c.desc = descs{
-		info:        d("info", "1, labelled with who the broker is.", "cluster_id", "node_id"),
+		info:        d("info", "Always 1; the labels identify the broker.", "cluster_id", "node_id"),
 		connections: d("connections", "Connections that are open."),
 		accepted:    d("connections_accepted_total", "Connections that were accepted."),
-		refused:     d("connections_refused_total", "Connections that were closed at once, being too many."),
-		memory:      d("request_memory_bytes", "Bytes of all requests that are read or handled."),
-		memoryLimit: d("request_memory_limit_bytes", "What request_memory_bytes may come to."),
+		refused:     d("connections_refused_total", "Connections that were closed immediately because of a connection limit."),
+		memory:      d("request_memory_bytes", "The maximum bytes of all requests that are being read or handled."),
+		memoryLimit: d("request_memory_limit_bytes", "Upper limit of request_memory_bytes."),
 
-		sessions:        d("fetch_sessions", "Fetch sessions that the broker keeps."),
+		sessions:        d("fetch_sessions", "Cached fetch sessions."),
 		sessionParts:    d("fetch_session_partitions", "Partitions in all fetch sessions."),
-		sessionsEvicted: d("fetch_sessions_evicted_total", "Fetch sessions that were ended to make room for another."),
-		sessionsRefused: d("fetch_sessions_refused_total", "Fetches that asked for a session and found no room."),
+		sessionsEvicted: d("fetch_sessions_evicted_total", "Fetch sessions that were evicted for a new session."),
+		sessionsRefused: d("fetch_sessions_refused_total", "Fetches that asked for a session while the session cache was full."),
 		reads:           d("fetch_partition_reads_total", "Partitions that fetches have read, with or without records. Sessions skip idle ones."),
-		recent:          d("fetch_recent_bytes_total", "Bytes that readers got from the copies of recent short batches, without a read of a file."),
+		recent:          d("fetch_recent_bytes_total", "Bytes served from the cache of recent small batches, without reading a file."),
 
-		requests:       d("requests_total", "Requests that were answered.", "api"),
-		requestBytes:   d("request_bytes_total", "Bytes of requests, as framed.", "api"),
-		responseBytes:  d("response_bytes_total", "Bytes of answers, as framed.", "api"),
+		requests:       d("requests_total", "Requests that were handled.", "api"),
+		requestBytes:   d("request_bytes_total", "Bytes of requests, including framing.", "api"),
+		responseBytes:  d("response_bytes_total", "Bytes of responses, including framing.", "api"),
 		requestSeconds: d("request_seconds", "Time of requests by stage: queue, handle, wait, write, total.", "api", "stage"),
 
 		topicInBytes:    d("topic_in_bytes_total", "Bytes of batches appended.", "topic"),
 		topicInRecords:  d("topic_in_records_total", "Records appended.", "topic"),
 		topicOutBytes:   d("topic_out_bytes_total", "Bytes of batches sent to consumers.", "topic"),
 		topicOutRecords: d("topic_out_records_total", "Records of the batches sent to consumers.", "topic"),
-		topicBad:        d("topic_refused_batches_total", "Batches answered with an error.", "topic"),
+		topicBad:        d("topic_refused_batches_total", "Produced batches that were rejected with an error.", "topic"),
 
 		topics:          d("topics", "Topics, internal ones included."),
 		partitions:      d("partitions", "Partitions of all topics."),
 		underReplicated: d("under_replicated_partitions", "Partitions that this broker leads with fewer in-sync replicas than replicas."),
 		underMinISR:     d("under_min_isr_partitions", "Partitions that this broker leads with fewer in-sync replicas than acks=all needs."),
-		offline:         d("offline_partitions", "Partitions without a leader, or whose replica here takes no appends since its disk has failed."),
+		offline:         d("offline_partitions", "Partitions without a leader, or whose local replica accepts no appends because its disk has failed."),
 		topicPartitions: d("topic_partitions", "Partitions of a topic.", "topic"),
 		topicBytes:      d("topic_log_bytes", "Bytes of the logs of a topic.", "topic"),
 		logBytes:        d("log_bytes", "Bytes of a partition's log.", "topic", "partition"),
 		logStart:        d("log_start_offset", "First offset that can be read.", "topic", "partition"),
 		logEnd:          d("log_end_offset", "Offset that the next record gets.", "topic", "partition"),
-		highWatermark:   d("high_watermark", "Offset below which all is acknowledged.", "topic", "partition"),
+		highWatermark:   d("high_watermark", "Offset below which all records are acknowledged.", "topic", "partition"),
 
 		lastStable: d("last_stable_offset", "Offset at which the first open transaction begins, else the high watermark.", "topic", "partition"),
 
 		transactions:  d("transactions", "Transactional ids by the state of their last transaction.", "state"),
 		groups:        d("groups", "Groups by type and state.", "type", "state"),
 		groupLag:      d("group_lag", "Records between the committed offsets of a group and the high watermark.", "group", "topic"),
-		flushSeconds:  d("flush_seconds", "Time of fsyncs of logs."),
-		flushFailures: d("flush_failures_total", "Fsyncs of logs that failed."),
+		flushSeconds:  d("flush_seconds", "Duration of log fsyncs."),
+		flushFailures: d("flush_failures_total", "Log fsyncs that failed."),
 	}
 	return c
 }

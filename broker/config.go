@@ -244,7 +244,7 @@ const memoryDir = "/millrace"
 // dirForLog describes the data directory for log messages.
 func (c *Config) dirForLog() string {
 	if _, ok := c.fs.(*vfs.Mem); ok {
-		return "none: all is in memory, and ends with the broker"
+		return "none: all data is in memory, and is lost when the broker stops"
 	}
 	return c.Dir
 }

@@ -152,7 +152,7 @@ func (b *Broker) logListener(l *Listener) {
 	log := b.log.With("listener", l.Name, "protocol", l.protocol(), "addr", l.Addr, "advertise", l.Advertise)
 	switch public := isPublic(l.Addr) || isPublic(l.Advertise); {
 	case public && l.anonymous():
-		log.Warn("listener has a public address and no authentication: whoever reaches it is let in as User:ANONYMOUS")
+		log.Warn("listener has a public address and no authentication: anyone who reaches it is accepted as User:ANONYMOUS")
 	case public && l.TLS == nil:
 		log.Warn("listener has a public address and no TLS: logins and records can be read on the network")
 	case len(b.cfg.Listeners) > 1 || l.protocol() != plaintext:
@@ -180,7 +180,7 @@ func (b *Broker) prepareUsers(ctx context.Context) error {
 	}
 	for name := range b.cfg.FirstUsers {
 		if _, ok := b.meta.Image().Users.Get(name); !ok {
-			b.log.Warn("a first user is not created, since the data directory has users: one of those adds it with millrace users set", "user", name)
+			b.log.Warn("a first user is not created, because the data directory already has users: one of them can add it with millrace users set", "user", name)
 		}
 	}
 	for _, l := range b.cfg.Listeners {

@@ -148,7 +148,7 @@ func (c *Config) completeListeners() error {
 		}
 	}
 	if c.Listen == "" && c.Advertise != "" && len(all) > 0 {
-		return errors.New("an address is advertised for PLAINTEXT, which is none of the listeners")
+		return errors.New("an address is advertised for PLAINTEXT, but no listener has that name")
 	}
 	c.Listeners = all
 	c.ACLs = c.ACLs || slices.ContainsFunc(all, Listener.authenticates)

@@ -111,7 +111,7 @@ func (t *TLS) applyClientAuth(v secconf.View, auth string) error {
 	}
 	t.ClientCertOptional = t.ClientCertOptional || auth == "requested"
 	if t.ClientCA = cmp.Or(t.ClientCA, v.Text("ssl.truststore.certificates", "ssl.truststore.location")); t.ClientCA == "" {
-		return fmt.Errorf("ssl.client.auth=%s needs the authorities of clients (ssl.truststore.location)", auth)
+		return fmt.Errorf("ssl.client.auth=%s needs the certificate authorities of clients (ssl.truststore.location)", auth)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (p securityProperties) checkUsed(all []Listener) error {
 	}
 	for _, a := range p.Addresses("advertised.listeners") {
 		if a.Listener != plaintext && !hasListener(all, a.Listener) {
-			return fmt.Errorf("an address is advertised for %s, which is none of the listeners", a.Listener)
+			return fmt.Errorf("an address is advertised for %s, but no listener has that name", a.Listener)
 		}
 	}
 	if slices.ContainsFunc(all, func(l Listener) bool { return l.protocol() != plaintext }) {

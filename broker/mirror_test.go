@@ -225,7 +225,7 @@ func TestMirrorStopsAndKeepsItsRecordsIfTheSourceDiverges(t *testing.T) {
 			mustProduce(east.conn(), "t", "x")
 			mustProduce(east.conn(), "t", "y")
 		},
-		"its topic was deleted and created anew": func(east *lone, _ *vfs.CrashMem) {
+		"its topic was deleted and recreated": func(east *lone, _ *vfs.CrashMem) {
 			_, err := east.admin().DeleteTopic(east.s.t.Context(), "t")
 			east.s.must(err)
 			mustCreate(east.conn(), "t", 1)

@@ -132,7 +132,7 @@ func number[T int | int32 | int64](field func(*Config) *T) property {
 func units(v string, unit time.Duration, least int64) (time.Duration, error) {
 	n, err := strconv.ParseInt(v, 10, 64)
 	if err != nil || n < least {
-		return 0, fmt.Errorf("want a number from %d on", least)
+		return 0, fmt.Errorf("want a number of at least %d", least)
 	}
 	return time.Duration(min(n, math.MaxInt64/int64(unit))) * unit, nil
 }
@@ -193,7 +193,7 @@ func setMigration(c *Config, v string) error {
 func setCleanerRate(c *Config, v string) error {
 	f, err := strconv.ParseFloat(v, 64)
 	if err != nil || math.IsNaN(f) || f < 1 {
-		return errors.New("want a number from 1 on")
+		return errors.New("want a number of at least 1")
 	}
 	c.CleanerBytesPerSecond = int64(min(f, math.MaxInt64/2))
 	return nil

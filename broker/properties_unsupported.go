@@ -11,7 +11,7 @@ import (
 
 // ErrIgnoredProperty means that a broker config of Apache Kafka has no meaning for this broker and is safe to ignore,
 // such as a config for threads, quorums or replica fetchers. It wraps [ErrUnknownProperty].
-var ErrIgnoredProperty = fmt.Errorf("%w of any meaning here", ErrUnknownProperty)
+var ErrIgnoredProperty = fmt.Errorf("%w, which has no effect on this broker", ErrUnknownProperty)
 
 // unsupported lists, by name prefix, the configs that ask for behaviour that this broker lacks. Ignoring them would
 // mislead, so they are errors unless they have one of the harmless values.
@@ -22,7 +22,7 @@ var unsupported = []struct {
 }{
 	{"create.topic.policy.class.name", nil, "there are no policies"},
 	{"alter.config.policy.class.name", nil, "there are no policies"},
-	{"config.providers", nil, "values are taken as they are"},
+	{"config.providers", nil, "values are used literally"},
 	{"client.quota.callback.class", nil, "quotas are set by user, client id and address"},
 	{"default.replication.factor", []string{"1", "-1"}, "this is the only node, without --cluster"},
 	{"offsets.topic.replication.factor", []string{"1", "-1"}, "this is the only node, without --cluster"},
@@ -79,7 +79,7 @@ func notSettable(name, value string) error {
 
 func setDir(c *Config, v string) error {
 	if v == "" || strings.Contains(v, ",") {
-		return errors.New("want one folder")
+		return errors.New("want one directory")
 	}
 	c.Dir = v
 	return nil

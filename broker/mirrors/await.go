@@ -48,7 +48,7 @@ func AwaitPromotion(ctx context.Context, cl *kgo.Client, topics ...string) error
 }
 
 func describe(t *Topic) error {
-	lag := "the source has not answered"
+	lag := "the source has not responded"
 	if t.Lag() >= 0 {
 		lag = fmt.Sprint("its lag is ", t.Lag())
 	}

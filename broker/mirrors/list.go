@@ -137,7 +137,7 @@ func merge(found map[string]Topic, r *kmsg.DescribeConfigsResponseResource, size
 	if !ok {
 		t = Topic{Name: r.ResourceName, State: State(configs[StateConfig]), Source: configs[SourceConfig], Reason: configs[ReasonConfig]}
 		for i := range int32(size) {
-			t.Partitions = append(t.Partitions, Partition{Index: i, End: -1, SourceEnd: -1, Problem: fmt.Sprintf("no leader of partition %d answers", i)})
+			t.Partitions = append(t.Partitions, Partition{Index: i, End: -1, SourceEnd: -1, Problem: fmt.Sprintf("no leader of partition %d responds", i)})
 		}
 		found[t.Name] = t
 	}

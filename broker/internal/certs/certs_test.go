@@ -54,7 +54,7 @@ func TestFormatsOfKeyStores(t *testing.T) {
 		"JKS":                       {"\xfe\xed\xfe\xed\x00", "", "keytool"},
 		"empty":                     {"", "", "is empty"},
 		"no key":                    {cert, "", "PRIVATE KEY"},
-		"half a chain":              {key + cert + cert[:100], "", "cut short"},
+		"half a chain":              {key + cert + cert[:100], "", "truncated"},
 		"another's key":             {must(read(ca.File)) + key, "", "belongs to no certificate"},
 	} {
 		file := write(t, c.StoreFile, tt.text)

@@ -70,7 +70,7 @@ func parsePEM(text, suffix string) ([]block, error) {
 		}
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), ""))
 		if !whole || err != nil {
-			return nil, errors.New("a PEM block is damaged or cut short")
+			return nil, errors.New("a PEM block is damaged or truncated")
 		}
 		if strings.HasSuffix(kind, suffix) {
 			blocks = append(blocks, block{kind, der})

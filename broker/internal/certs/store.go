@@ -87,7 +87,7 @@ func (s *Store) Run(ctx context.Context) {
 		if now == before && now != tried {
 			tried = now
 			if err := s.load(now); err != nil {
-				s.log.Error("certificates are not reloaded: the old ones stay in force", "err", err)
+				s.log.Error("reloading the certificates failed: the old ones stay in use", "err", err)
 			} else {
 				s.log.Info("certificates are reloaded", "expires", s.Expiry())
 			}
@@ -121,7 +121,7 @@ func (s *Store) load(files contents) error {
 	}
 	if s.cfg.ClientCA != "" {
 		if next.ClientCAs, err = parseAuthorities(files.clientCA, s.cfg.ClientCAPassword); err != nil {
-			return fmt.Errorf("authorities of clients in %s: %w", nameOf(s.cfg.ClientCA), err)
+			return fmt.Errorf("client certificate authorities in %s: %w", nameOf(s.cfg.ClientCA), err)
 		}
 		next.ClientAuth = tls.RequireAndVerifyClientCert
 		if s.cfg.ClientCertOptional {
@@ -129,7 +129,7 @@ func (s *Store) load(files contents) error {
 		}
 	}
 	if now := time.Now(); now.Before(pair.Leaf.NotBefore) || now.After(pair.Leaf.NotAfter) {
-		s.log.Warn("certificate is not valid now: clients will refuse it", "from", pair.Leaf.NotBefore, "until", pair.Leaf.NotAfter)
+		s.log.Warn("certificate is not valid now: clients will reject it", "from", pair.Leaf.NotBefore, "until", pair.Leaf.NotAfter)
 	}
 	s.current.Store(next)
 	return nil

@@ -253,8 +253,8 @@ func (c *Cleaner) Collectors() []prometheus.Collector {
 		counter("retention_segments_total", "Segments removed by retention.", &c.removed),
 		counter("compactions_total", "Partitions compacted.", &c.compactions),
 		counter("compaction_failures_total", "Compactions that have failed.", &c.failures),
-		counter("compaction_read_bytes_total", "Bytes of segments that compactions have written anew.", &c.read),
-		counter("compaction_written_bytes_total", "Bytes that compactions have written in their place.", &c.written),
+		counter("compaction_read_bytes_total", "Bytes of the segments that compactions have rewritten.", &c.read),
+		counter("compaction_written_bytes_total", "Bytes that compactions have written to replace those segments.", &c.written),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: "millrace", Subsystem: "broker", Name: "open_segment_files", Help: "Segment files that are open.",
 		}, func() float64 { return float64(c.topics.Handles.Open()) }),

@@ -19,7 +19,7 @@ func newDescs() descs {
 	return descs{
 		gauge:   prometheus.NewDesc(prefix+"metric", "The last value of a gauge that a client has pushed.", labels, nil),
 		counter: prometheus.NewDesc(prefix+"metric_total", "The last value of a counter that a client has pushed.", labels, nil),
-		clients: prometheus.NewDesc(prefix+"instances", "Clients that have lately asked which metrics to push, or pushed them.", nil, nil),
+		clients: prometheus.NewDesc(prefix+"instances", "Clients that have recently pushed metrics, or asked which metrics to push.", nil, nil),
 		dropped: prometheus.NewDesc(prefix+"values_dropped_total", "Pushed values that were dropped at a limit.", nil, nil),
 	}
 }

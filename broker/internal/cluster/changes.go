@@ -64,7 +64,7 @@ func (m *Member) logBrokers(records []meta.Record) {
 		switch r := r.(type) {
 		case meta.Broker:
 			if old, ok := m.Meta.Image().Broker(r.ID); ok && old.Directory != r.Directory {
-				m.log.Warn("a broker with an empty data directory takes the place of another", "node", r.ID, "addr", r.Addr)
+				m.log.Warn("a broker with an empty data directory replaces another broker", "node", r.ID, "addr", r.Addr)
 			}
 			m.log.Info("broker changed", "node", r.ID, "epoch", r.Epoch, "addr", r.Addr, "fenced", r.Fenced, "draining", r.Draining)
 		case meta.RemoveBroker:

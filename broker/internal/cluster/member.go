@@ -131,7 +131,7 @@ func (m *Member) checkLogs() {
 		return
 	}
 	if logs, ends := m.cfg.ClosedLogs(); self.CheckLogs(logs, ends) {
-		m.log.Warn("logs are not as the last clean stop has left them, after a crash or damage: this broker is not trusted to have all records",
+		m.log.Warn("the logs have changed since the last clean stop, by a crash or damage: this broker may be missing records",
 			"logs", self.CleanLogs, "intact", logs)
 	}
 }
@@ -169,7 +169,7 @@ func (m *Member) tell(ctx context.Context, e event) {
 func (m *Member) receive(_ context.Context, b []byte) {
 	message := new(quorum.Message)
 	if err := json.Unmarshal(b, message); err != nil {
-		m.log.Warn("a message of another broker makes no sense", "err", err)
+		m.log.Warn("a message from another broker is invalid", "err", err)
 		return
 	}
 	select {
@@ -248,7 +248,7 @@ func (m *Member) watch(s quorum.Status) error {
 	case s.Refusal == "":
 		m.isolate(m.joined.Load() && time.Since(s.Answered) > patience)
 	case refused > patience:
-		return fmt.Errorf("the controller refuses this broker: %s", s.Refusal)
+		return fmt.Errorf("the controller rejects this broker: %s", s.Refusal)
 	case refused > m.session()/2 && !m.isolated.Swap(true): // it has answered the request that has removed it
 		m.cfg.Isolated()
 	}
@@ -259,10 +259,10 @@ func (m *Member) isolate(isolated bool) {
 	switch {
 	case m.isolated.Swap(isolated) == isolated:
 	case isolated:
-		m.log.Error("this broker is out of touch with the controller, and serves no client until a majority of the brokers is in reach")
+		m.log.Error("this broker can't reach the controller, and serves no clients until a majority of the brokers is reachable")
 		m.cfg.Isolated()
 	default:
-		m.log.Info("this broker is in touch with the controller again")
+		m.log.Info("this broker can reach the controller again")
 	}
 }
 

@@ -47,7 +47,7 @@ const maxSet = 1000
 func (d *Defaults) Check() error {
 	switch _, onAll := d.Cluster[cordonedDirs]; {
 	case len(d.Node)+len(d.Cluster) > maxSet:
-		return refusal.New(ErrInvalid, "A broker may have %d configs set.", maxSet)
+		return refusal.New(ErrInvalid, "A broker may have at most %d configs set.", maxSet)
 	case onAll:
 		return refusal.New(kerr.InvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", cordonedDirs)
 	case d.Node[cordonedDirs] != "" && !d.Cordoned():

@@ -17,7 +17,7 @@ var mirrorOptions = []Option{
 	{
 		Topic: mirrors.StateConfig, Type: typeStr, Unlisted: true,
 		allowed: []string{string(mirrors.Following), string(mirrors.Stopped), string(mirrors.Draining), string(mirrors.Promoting)},
-		Doc:     "What a mirror topic does: following, stopped, draining (it is promoted once it has all records) or promoting (at once).",
+		Doc:     "The state of a mirror topic: following, stopped, draining (promoted once it has all records) or promoting (promoted immediately).",
 	},
 	{Topic: mirrors.SourceConfig, Type: typeStr, Unlisted: true, Doc: "The ids of the cluster and the topic that a mirror topic copies. The broker sets it."},
 	{Topic: mirrors.ReasonConfig, Type: typeStr, Unlisted: true, Doc: "Why the broker has stopped a mirror topic. The broker sets it."},
@@ -67,7 +67,7 @@ func ClientChange(old, next map[string]string) (map[string]string, error) {
 		switch was, ok := old[name]; {
 		case ok && was == value, before == "" && !OfMirror(name), ofSite(name):
 		case before == "":
-			return nil, refusal.New(ErrInvalid, "The topic is no mirror topic, and only the broker makes those: %s can't be set.", name)
+			return nil, refusal.New(ErrInvalid, "The topic is not a mirror topic, and only the broker creates those: %s can't be set.", name)
 		case name != mirrors.StateConfig:
 			return nil, refusal.New(ErrInvalid, "A mirror topic has its source's configs: %s can't be set before the promotion.", name)
 		case before == mirrors.Promoting:

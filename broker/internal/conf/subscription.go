@@ -16,11 +16,11 @@ import (
 var subscriptionOptions = []Option{
 	{
 		Subscription: "interval.ms", Type: typeInt, Default: "300000", rule: pushInterval,
-		Doc: "How often clients push. They do so every five minutes at least.",
+		Doc: "How often clients push their metrics. They push at least every five minutes.",
 	},
 	{
 		Subscription: "match", Type: typeList, rule: clientPatterns,
-		Doc: "Patterns that a client must all match, such as client_id=billing-.*. Without any, all clients push.",
+		Doc: "Patterns that must all match a client, such as client_id=billing-.*. Without patterns, all clients push.",
 	},
 	{
 		Subscription: "metrics", Type: typeList,
@@ -28,7 +28,7 @@ var subscriptionOptions = []Option{
 	},
 	{
 		Broker: "telemetry.max.bytes", Type: typeInt, Default: "1048576", min: 1, max: maxInt32, Fixed: true,
-		Doc: "The longest push of a client's metrics, compressed or not.",
+		Doc: "The maximum size of a push of a client's metrics, both compressed and uncompressed.",
 	},
 }
 

@@ -39,31 +39,31 @@ var options = slices.Concat(
 var basicOptions = []Option{
 	{
 		Topic: "cleanup.policy", Broker: "log.cleanup.policy", Type: typeList, Default: "delete", allowed: []string{"compact", "delete"},
-		Doc: "What is done with old records: delete drops whole segments by retention.ms and retention.bytes, compact keeps the last record of each key. Both may be given.",
+		Doc: "What happens to old records: delete drops whole segments by retention.ms and retention.bytes, compact keeps the last record of each key. Both may be given.",
 	},
 	{
 		Topic: "compression.gzip.level", Broker: "compression.gzip.level", Type: typeInt, Default: "-1", rule: gzipLevel,
-		Doc: "Level of gzip from 1 to 9, where compression.type is gzip. -1 is gzip's default.",
+		Doc: "The gzip level from 1 to 9, if compression.type is gzip. -1 is gzip's default.",
 	},
 	{
 		Topic: "compression.lz4.level", Broker: "compression.lz4.level", Type: typeInt, Default: "9", min: 1, max: 17,
-		Doc: "Level of LZ4 from 1 to 17, where compression.type is lz4.",
+		Doc: "The LZ4 level from 1 to 17, if compression.type is lz4.",
 	},
 	{
 		Topic: "compression.type", Broker: "compression.type", Type: typeStr, Default: "producer", allowed: []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"},
-		Doc: "How batches are stored: producer keeps what the producer has sent, the others pack each batch anew.",
+		Doc: "The compression of stored batches: producer keeps the producer's compression, the other values recompress each batch.",
 	},
 	{
 		Topic: "compression.zstd.level", Broker: "compression.zstd.level", Type: typeInt, Default: "3", min: -131072, max: 22,
-		Doc: "Level of zstd, where compression.type is zstd. Levels are mapped to the four that this broker's encoder has.",
+		Doc: "The zstd level, if compression.type is zstd. It is mapped to one of the four levels of this broker's encoder.",
 	},
 	{
 		Topic: "delete.retention.ms", Broker: "log.cleaner.delete.retention.ms", Type: typeLong, Default: "86400000", max: noLimit,
-		Doc: "How long a compacted topic keeps the record that says that a key was deleted.",
+		Doc: "How long a compacted topic keeps a tombstone.",
 	},
 	{
 		Topic: "file.delete.delay.ms", Broker: "log.segment.delete.delay.ms", Type: typeLong, Default: "60000", max: noLimit,
-		Doc: "How long the files of a segment stay once no new read can find it.",
+		Doc: "How long the files of a segment are kept after the segment is removed from the log.",
 	},
 	{
 		Topic: "errors.deadletterqueue.group.enable", Type: typeBool, Default: "false",
@@ -71,15 +71,15 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "flush.messages", Broker: "log.flush.interval.messages", Type: typeLong, Default: never, min: 1, max: noLimit,
-		Doc: "How many records may be acknowledged without an fsync; 1 is an fsync for each batch. The broker's own flush policy holds besides.",
+		Doc: "How many records may be acknowledged without an fsync; 1 means an fsync for each batch. The broker's flush policy applies as well.",
 	},
 	{
 		Topic: "flush.ms", Broker: "log.flush.interval.ms", Type: typeLong, Default: never, max: noLimit, elsewhere: inKafka("log.flush.scheduler.interval.ms", "9223372036854775807"),
-		Doc: "How long a record may be acknowledged without an fsync. The broker's own flush policy holds besides.",
+		Doc: "How long an acknowledged record may stay without an fsync. The broker's flush policy applies as well.",
 	},
 	{
 		Topic: "index.interval.bytes", Broker: "log.index.interval.bytes", Type: typeInt, Default: "4096", max: maxInt32,
-		Doc: "Bytes of a segment between two entries of its indexes, of segments to come.",
+		Doc: "Bytes of a segment between two index entries. A change applies to new segments.",
 	},
 	{
 		Topic: "max.compaction.lag.ms", Broker: "log.cleaner.max.compaction.lag.ms", Type: typeLong, Default: never, min: 1, max: noLimit,
@@ -87,19 +87,19 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "max.decompressed.message.bytes", Broker: "max.decompressed.message.bytes", Type: typeInt, Default: noRecordLimit, min: 1, max: maxInt32,
-		Doc: "The longest record, unpacked, that the topic takes. Without a limit here it is 64 MiB where the broker looks into packed batches.",
+		Doc: "The maximum size of a decompressed record. If unset, the limit is 64 MiB wherever the broker reads compressed batches.",
 	},
 	{
 		Topic: "max.message.bytes", Broker: "message.max.bytes", Type: typeInt, Default: "1048588", max: maxInt32,
-		Doc: "The longest batch, as stored, that the topic takes.",
+		Doc: "The maximum size of a batch, as stored.",
 	},
 	{
 		Topic: "message.timestamp.after.max.ms", Broker: "log.message.timestamp.after.max.ms", Type: typeLong, Default: "3600000", max: noLimit,
-		Doc: "How far the timestamp of a record may lie after the broker's clock, with create time.",
+		Doc: "How far a record's timestamp may be ahead of the broker's clock, with CreateTime.",
 	},
 	{
 		Topic: "message.timestamp.before.max.ms", Broker: "log.message.timestamp.before.max.ms", Type: typeLong, Default: never, max: noLimit,
-		Doc: "How far the timestamp of a record may lie before the broker's clock, with create time.",
+		Doc: "How far a record's timestamp may be behind the broker's clock, with CreateTime.",
 	},
 	{
 		Topic: "message.timestamp.type", Broker: "log.message.timestamp.type", Type: typeStr, Default: "CreateTime", allowed: []string{"CreateTime", "LogAppendTime"},
@@ -107,15 +107,15 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "min.cleanable.dirty.ratio", Broker: "log.cleaner.min.cleanable.ratio", Type: typeFloat, Default: "0.5", max: 1,
-		Doc: "Share of a log that must be uncompacted before it is compacted.",
+		Doc: "The fraction of a log that must be uncompacted before the log is compacted.",
 	},
 	{
 		Topic: "min.compaction.lag.ms", Broker: "log.cleaner.min.compaction.lag.ms", Type: typeLong, Default: "0", max: noLimit,
-		Doc: "How long a record stays uncompacted at least.",
+		Doc: "The minimum time that a record stays uncompacted.",
 	},
 	{
 		Topic: "min.insync.replicas", Broker: "min.insync.replicas", Type: typeInt, Default: "1", min: 1, max: maxInt32,
-		Doc: "How many replicas must be in sync for a produce with acks=all to be taken; all, if a partition has fewer. In a cluster the default is 2.",
+		Doc: "How many replicas must be in sync for a produce with acks=all to be accepted; all replicas, if a partition has fewer. In a cluster the default is 2.",
 	},
 	{
 		Topic: "preallocate", Broker: "log.preallocate", Type: typeBool, Default: "false",
@@ -131,23 +131,23 @@ var basicOptions = []Option{
 	},
 	{
 		Topic: "segment.bytes", Broker: "log.segment.bytes", Type: typeInt, Default: "1073741824", min: 1 << 20, max: maxInt32,
-		Doc: "Length at which a segment is closed and the next begun.",
+		Doc: "The size at which a new segment is started.",
 	},
 	{
 		Topic: "segment.index.bytes", Broker: "log.index.size.max.bytes", Type: typeInt, Default: "10485760", min: 4, max: maxInt32,
-		Doc: "Length of an index at which its segment is closed and the next begun.",
+		Doc: "The size of an index at which a new segment is started.",
 	},
 	{
 		Topic: "segment.jitter.ms", Broker: "log.roll.jitter.ms", Type: typeLong, Default: "0", max: noLimit, elsewhere: inKafka("log.roll.jitter.hours", "0"),
-		Doc: "Up to how much segment.ms is shortened, by a random part of it for each partition, lest all roll at once.",
+		Doc: "The maximum random time that is subtracted from segment.ms for each partition, so that they do not all roll at once.",
 	},
 	{
 		Topic: "segment.ms", Broker: "log.roll.ms", Type: typeLong, Default: "604800000", min: 1, max: noLimit, elsewhere: inKafka("log.roll.hours", "168"),
-		Doc: "Age at which a segment is closed and the next begun.",
+		Doc: "The age at which a new segment is started.",
 	},
 	{
 		Topic: "unclean.leader.election.enable", Broker: "unclean.leader.election.enable", Type: typeBool, Default: "false",
-		Doc: "Whether a replica that is not in sync may lead when no other can, at the loss of records.",
+		Doc: "Whether an out-of-sync replica may become leader when no other replica can. This may lose records.",
 	},
 
 	{
@@ -165,15 +165,15 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "allow.everyone.if.no.acl.found", Type: typeBool, none: true, Fixed: true, Unlisted: true,
-		Doc: "Whether everybody may do everything with a resource to which no ACL applies.",
+		Doc: "Whether all operations are allowed on a resource to which no ACL applies.",
 	},
 	{
 		Broker: "authorizer.class.name", Type: typeStr, Fixed: true,
-		Doc: "Empty if everybody may do everything.",
+		Doc: "The authorizer. Empty if all operations are allowed.",
 	},
 	{
 		Broker: "super.users", Type: typeStr, none: true, Fixed: true, Unlisted: true,
-		Doc: "The principals that may do everything, separated by semicolons.",
+		Doc: "The principals that may perform all operations, separated by semicolons.",
 	},
 	{
 		Broker: "auto.create.topics.enable", Type: typeBool, Default: "true", Fixed: true,
@@ -185,27 +185,27 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "connections.max.idle.ms", Type: typeLong, Default: "600000", Fixed: true,
-		Doc: "How long a connection may be silent before it is closed.",
+		Doc: "How long a connection may be idle before it is closed.",
 	},
 	{
 		Broker: "default.replication.factor", Type: typeInt, Default: "1", Fixed: true,
-		Doc: "Replicas of a topic that is created without a number.",
+		Doc: "The replication factor of a topic that is created without one.",
 	},
 	{
 		Broker: "fetch.max.bytes", Type: typeInt, Default: "57671680", Fixed: true,
-		Doc: "The longest answer to a fetch, but for a first batch that is longer.",
+		Doc: "The maximum size of a fetch response. The first batch is returned even if it is larger.",
 	},
 	{
 		Broker: "group.consumer.heartbeat.interval.ms", Group: "consumer.heartbeat.interval.ms", Type: typeInt, Default: "5000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "How often the members of consumer groups are told to send a heartbeat.",
+		Doc: "The heartbeat interval of the members of consumer groups.",
 	},
 	{
 		Broker: "group.consumer.max.heartbeat.interval.ms", Type: typeInt, Default: "15000", Fixed: true,
-		Doc: "The most that a group's own heartbeat interval may be.",
+		Doc: "The highest consumer.heartbeat.interval.ms that a group may set.",
 	},
 	{
 		Broker: "group.consumer.max.session.timeout.ms", Type: typeInt, Default: "60000", Fixed: true,
-		Doc: "The most that a group's own session timeout may be.",
+		Doc: "The highest consumer.session.timeout.ms that a group may set.",
 	},
 	{
 		Broker: "group.consumer.max.size", Type: typeInt, Default: "2147483647", Fixed: true,
@@ -217,15 +217,15 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "group.consumer.min.heartbeat.interval.ms", Type: typeInt, Default: "5000", Fixed: true,
-		Doc: "The least that a group's own heartbeat interval may be.",
+		Doc: "The lowest consumer.heartbeat.interval.ms that a group may set.",
 	},
 	{
 		Broker: "group.consumer.min.session.timeout.ms", Type: typeInt, Default: "45000", Fixed: true,
-		Doc: "The least that a group's own session timeout may be.",
+		Doc: "The lowest consumer.session.timeout.ms that a group may set.",
 	},
 	{
 		Broker: "group.consumer.session.timeout.ms", Group: "consumer.session.timeout.ms", Type: typeInt, Default: "45000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "Silence after which a member of a consumer group is removed.",
+		Doc: "The time without a heartbeat after which a member of a consumer group is removed.",
 	},
 	{
 		Broker: "group.initial.rebalance.delay.ms", Type: typeInt, Default: "3000", Fixed: true,
@@ -249,15 +249,15 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "log.dir", Type: typeList, Default: "/tmp/kafka-logs", Fixed: true,
-		Doc: "The data directory where log.dirs is not set, which it always is.",
+		Doc: "The data directory if log.dirs is not set. This broker always sets log.dirs.",
 	},
 	{
 		Broker: "log.dirs", Type: typeList, none: true, Fixed: true,
-		Doc: "The data directory. There is one.",
+		Doc: "The data directory. Only one is supported.",
 	},
 	{
 		Broker: "log.retention.check.interval.ms", Type: typeLong, Default: "300000", Fixed: true,
-		Doc: "How often segments that are too old or too many are looked for.",
+		Doc: "How often the broker checks for segments that retention deletes.",
 	},
 	{
 		Broker: "max.incremental.fetch.session.cache.slots", Type: typeInt, Default: "1000", Fixed: true,
@@ -269,19 +269,19 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "num.partitions", Type: typeInt, Default: "1", Fixed: true,
-		Doc: "Partitions of a topic that is created without a number.",
+		Doc: "The partition count of a topic that is created without one.",
 	},
 	{
 		Broker: "quota.window.num", Type: typeInt, Default: "2", min: 1, max: maxInt32,
-		Doc: "A client may save the unused quota of this many windows less one, and at least of one.",
+		Doc: "A client may accumulate unused quota for this number of windows minus one, and for at least one window.",
 	},
 	{
 		Broker: "quota.window.size.seconds", Type: typeInt, Default: "1", min: 1, max: maxInt32,
-		Doc: "The length of a window of quotas, and the longest delay for request time and for a new connection.",
+		Doc: "The length of a quota window. It is also the longest delay for request time and for a new connection.",
 	},
 	{
 		Broker: "controller.quota.window.num", Type: typeInt, Default: "11", min: 1, max: maxInt32,
-		Doc: "A client may save the unused controller_mutation_rate of this many windows.",
+		Doc: "A client may accumulate unused controller_mutation_rate for this number of windows.",
 	},
 	{
 		Broker: "controller.quota.window.size.seconds", Type: typeInt, Default: "1", min: 1, max: maxInt32,
@@ -293,7 +293,7 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "offset.metadata.max.bytes", Type: typeInt, Default: "4096", Fixed: true,
-		Doc: "The longest text that may come with a committed offset.",
+		Doc: "The maximum size of the metadata of a committed offset.",
 	},
 	{
 		Broker: "offsets.retention.minutes", Type: typeInt, Default: "10080", Fixed: true,
@@ -301,31 +301,31 @@ var basicOptions = []Option{
 	},
 	{
 		Broker: "offsets.topic.num.partitions", Type: typeInt, Default: "50", Fixed: true,
-		Doc: "Partitions of the topic of committed offsets.",
+		Doc: "The partition count of __consumer_offsets.",
 	},
 	{
 		Broker: "offsets.topic.replication.factor", Type: kmsg.ConfigTypeShort, Default: "3", Fixed: true,
-		Doc: "Replicas of the topic of committed offsets.",
+		Doc: "The replication factor of __consumer_offsets.",
 	},
 	{
 		Broker: "queued.max.request.bytes", Type: typeLong, Default: "-1", Fixed: true,
-		Doc: "Bytes of all requests that are being read or handled.",
+		Doc: "The maximum bytes of all requests that are being read or handled.",
 	},
 	{
 		Broker: "socket.request.max.bytes", Type: typeInt, Default: "104857600", Fixed: true,
-		Doc: "The longest request.",
+		Doc: "The maximum size of a request.",
 	},
 	{
 		Broker: "transaction.max.timeout.ms", Type: typeInt, Default: "900000", Fixed: true,
-		Doc: "The longest time-out that a transactional producer may have.",
+		Doc: "The longest transaction timeout that a producer may ask for.",
 	},
 	{
 		Broker: "transaction.state.log.num.partitions", Type: typeInt, Default: "50", Fixed: true,
-		Doc: "Partitions of the topic of transactional ids.",
+		Doc: "The partition count of __transaction_state.",
 	},
 	{
 		Broker: "transactional.id.expiration.ms", Type: typeInt, Default: "604800000", Fixed: true,
-		Doc: "How long a transactional id is remembered that nobody uses.",
+		Doc: "How long an unused transactional id is remembered.",
 	},
 }
 

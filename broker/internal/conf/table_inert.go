@@ -12,7 +12,7 @@ import (
 // inertOptions are those that Kafka changes at run time and that have nothing to act on here. They are checked,
 // stored and described, because tools set them in passing and fail if they can't.
 var inertOptions = slices.Concat(
-	inert("there are no pools of threads, and GOMAXPROCS bounds the processors in use", []Option{
+	inert("there are no thread pools, and GOMAXPROCS limits the CPUs in use", []Option{
 		{Broker: "background.threads", Type: typeInt, Default: "10", min: 1, max: maxInt32},
 		{Broker: "num.io.threads", Type: typeInt, Default: "8", min: 1, max: maxInt32},
 		{Broker: "num.network.threads", Type: typeInt, Default: "3", min: 1, max: maxInt32, perListener: true},
@@ -41,7 +41,7 @@ var inertOptions = slices.Concat(
 		{Broker: "remote.log.manager.follower.thread.pool.size", Type: typeInt, Default: "2", min: 1, max: maxInt32},
 		{Broker: "remote.log.reader.threads", Type: typeInt, Default: "10", min: 1, max: maxInt32},
 	}),
-	inert("the coordinator computes each assignment itself and at once", []Option{
+	inert("the coordinator computes each assignment itself, immediately", []Option{
 		{Broker: "group.consumer.assignment.interval.ms", Type: typeInt, Default: "1000", max: maxInt32, Group: "consumer.assignment.interval.ms", Unlisted: true},
 		{Broker: "group.consumer.assignor.offload.enable", Type: typeBool, Default: "true", Group: "consumer.assignor.offload.enable", Unlisted: true},
 		{Broker: "group.share.assignor.offload.enable", Type: typeBool, Default: "true", Group: "share.assignor.offload.enable", Unlisted: true},
@@ -51,7 +51,7 @@ var inertOptions = slices.Concat(
 		{Broker: "group.coordinator.cached.buffer.max.bytes", Type: typeInt, Default: "1048588", min: 524288, max: maxInt32},
 		{Broker: "share.coordinator.cached.buffer.max.bytes", Type: typeInt, Default: "1048588", min: 524288, max: maxInt32},
 	}),
-	inert("transactional batches are always verified, which takes no request on one node", []Option{
+	inert("transactional batches are always verified, which needs no request on a single broker", []Option{
 		{Broker: "transaction.partition.verification.enable", Type: typeBool, Default: "true"},
 	}),
 	inert("the broker loads no Java classes", []Option{
@@ -76,7 +76,7 @@ func noTieredStorage(_, value string) error {
 
 func noProviders(name, value string) error {
 	if value != "" {
-		return invalid(name, value, "This broker takes values as they are")
+		return invalid(name, value, "This broker uses values literally")
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ var shareOptions = []Option{
 	},
 	{
 		Broker: "errors.deadletterqueue.topic.name.prefix", Type: typeStr, Default: "dlq.", Fixed: true,
-		Doc: "How the names of dead-letter topics must begin.",
+		Doc: "The required prefix of the names of dead-letter topics.",
 	},
 	{
 		Group: "errors.deadletterqueue.copy.record.enable", Type: typeBool, Default: "false",
@@ -18,11 +18,11 @@ var shareOptions = []Option{
 	},
 	{
 		Group: "errors.deadletterqueue.topic.name", Type: typeStr,
-		Doc: "The topic that is told of records that a share group rejects or gives up. Empty: none.",
+		Doc: "The dead-letter topic for records that a share group rejects or gives up on. Empty: none.",
 	},
 	{
 		Broker: "group.share.assignment.interval.ms", Group: "share.assignment.interval.ms", Type: typeInt, Default: "1000", max: maxInt32, Fixed: true,
-		Doc: "Has no effect: assignments are computed at once.",
+		Doc: "Has no effect: assignments are computed immediately.",
 	},
 	{
 		Broker: "group.share.delivery.count.limit", Group: "share.delivery.count.limit", Type: typeInt, Default: "5", min: 2, max: 25, Fixed: true,
@@ -30,11 +30,11 @@ var shareOptions = []Option{
 	},
 	{
 		Broker: "group.share.min.delivery.count.limit", Type: typeInt, Default: "2", min: 2, max: 5, Fixed: true,
-		Doc: "The least that share.delivery.count.limit of a group may be.",
+		Doc: "The lowest share.delivery.count.limit that a group may set.",
 	},
 	{
 		Broker: "group.share.max.delivery.count.limit", Type: typeInt, Default: "10", min: 5, max: 25, Fixed: true,
-		Doc: "The most that share.delivery.count.limit of a group may be.",
+		Doc: "The highest share.delivery.count.limit that a group may set.",
 	},
 	{
 		Broker: "group.share.heartbeat.interval.ms", Group: "share.heartbeat.interval.ms", Type: typeInt, Default: "5000", min: 1, max: maxInt32, Fixed: true,
@@ -42,11 +42,11 @@ var shareOptions = []Option{
 	},
 	{
 		Broker: "group.share.min.heartbeat.interval.ms", Type: typeInt, Default: "5000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "The least that share.heartbeat.interval.ms of a group may be.",
+		Doc: "The lowest share.heartbeat.interval.ms that a group may set.",
 	},
 	{
 		Broker: "group.share.max.heartbeat.interval.ms", Type: typeInt, Default: "15000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "The most that share.heartbeat.interval.ms of a group may be.",
+		Doc: "The highest share.heartbeat.interval.ms that a group may set.",
 	},
 	{
 		Broker: "group.share.partition.max.record.locks", Group: "share.partition.max.record.locks", Type: typeInt, Default: "2000", min: 100, max: 10000, Fixed: true,
@@ -54,11 +54,11 @@ var shareOptions = []Option{
 	},
 	{
 		Broker: "group.share.min.partition.max.record.locks", Type: typeInt, Default: "100", min: 100, max: 2000, Fixed: true,
-		Doc: "The least that share.partition.max.record.locks of a group may be.",
+		Doc: "The lowest share.partition.max.record.locks that a group may set.",
 	},
 	{
 		Broker: "group.share.max.partition.max.record.locks", Type: typeInt, Default: "4000", min: 2000, max: 10000, Fixed: true,
-		Doc: "The most that share.partition.max.record.locks of a group may be.",
+		Doc: "The highest share.partition.max.record.locks that a group may set.",
 	},
 	{
 		Broker: "group.share.record.lock.duration.ms", Group: "share.record.lock.duration.ms", Type: typeInt, Default: "30000", min: 1000, max: 3600000, Fixed: true,
@@ -66,23 +66,23 @@ var shareOptions = []Option{
 	},
 	{
 		Broker: "group.share.min.record.lock.duration.ms", Type: typeInt, Default: "15000", min: 1000, max: 30000, Fixed: true,
-		Doc: "The least that share.record.lock.duration.ms of a group may be.",
+		Doc: "The lowest share.record.lock.duration.ms that a group may set.",
 	},
 	{
 		Broker: "group.share.max.record.lock.duration.ms", Type: typeInt, Default: "60000", min: 30000, max: 3600000, Fixed: true,
-		Doc: "The most that share.record.lock.duration.ms of a group may be.",
+		Doc: "The highest share.record.lock.duration.ms that a group may set.",
 	},
 	{
 		Broker: "group.share.session.timeout.ms", Group: "share.session.timeout.ms", Type: typeInt, Default: "45000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "Silence after which a member of a share group is removed.",
+		Doc: "The time without a heartbeat after which a member of a share group is removed.",
 	},
 	{
 		Broker: "group.share.min.session.timeout.ms", Type: typeInt, Default: "45000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "The least that share.session.timeout.ms of a group may be.",
+		Doc: "The lowest share.session.timeout.ms that a group may set.",
 	},
 	{
 		Broker: "group.share.max.session.timeout.ms", Type: typeInt, Default: "60000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "The most that share.session.timeout.ms of a group may be.",
+		Doc: "The highest share.session.timeout.ms that a group may set.",
 	},
 	{
 		Broker: "group.share.max.share.sessions", Type: typeInt, Default: "2000", min: 1, max: maxInt32, Fixed: true,
@@ -98,7 +98,7 @@ var shareOptions = []Option{
 	},
 	{
 		Broker: "share.coordinator.state.topic.num.partitions", Type: typeInt, Default: "50", min: 1, max: maxInt32, Fixed: true,
-		Doc: "Partitions of the topic with the state of share groups, when it is made.",
+		Doc: "The partition count of __share_group_state. It applies when the topic is created.",
 	},
 	{
 		Group: "share.isolation.level", Type: typeStr, Default: "read_uncommitted", allowed: []string{"read_committed", "read_uncommitted"},

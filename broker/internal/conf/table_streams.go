@@ -10,11 +10,11 @@ var streamsOptions = []Option{
 	},
 	{
 		Broker: "group.streams.assignment.interval.ms", Group: "streams.assignment.interval.ms", Type: typeInt, Default: "1000", max: maxInt32,
-		Doc: "The least time between two assignments of a streams group.",
+		Doc: "The minimum time between two assignments of a streams group.",
 	},
 	{
 		Broker: "group.streams.heartbeat.interval.ms", Group: "streams.heartbeat.interval.ms", Type: typeInt, Default: "5000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "How often the members of a streams group are told to send a heartbeat.",
+		Doc: "The heartbeat interval of the members of a streams group.",
 	},
 	{
 		Broker: "group.streams.initial.rebalance.delay.ms", Group: "streams.initial.rebalance.delay.ms", Type: typeInt, Default: "3000", max: maxInt32, Fixed: true,
@@ -70,22 +70,22 @@ var streamsOptions = []Option{
 	},
 	{
 		Broker: "group.streams.session.timeout.ms", Group: "streams.session.timeout.ms", Type: typeInt, Default: "45000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "Silence after which a member of a streams group is removed.",
+		Doc: "The time without a heartbeat after which a member of a streams group is removed.",
 	},
 	{
 		Broker: "group.streams.task.offset.interval.ms", Group: "streams.task.offset.interval.ms", Type: typeInt, Default: "60000", min: 1, max: maxInt32, Fixed: true,
-		Doc: "How often the members of a streams group report how far their state is.",
+		Doc: "How often the members of a streams group report the offsets of their tasks' state.",
 	},
 	{
 		Broker: "group.streams.rack.aware.assignment.tags", Group: "streams.rack.aware.assignment.tags", Type: typeList, rule: checkClientTags, Fixed: true,
-		Doc: "Keys of client tags. The copies of a task go to members that differ in them.",
+		Doc: "Keys of client tags. The replicas of a task are placed on members whose values for these tags differ.",
 	},
 	{
 		Broker: "group.streams.assignors", Type: typeList, Default: "sticky", allowed: []string{"sticky"}, Fixed: true,
-		Doc: "The assignors of streams groups. There is one.",
+		Doc: "The assignors of streams groups. Only sticky is supported.",
 	},
 	{
 		Group: "streams.assignor.name", Type: typeStr, Default: "sticky", rule: checkTaskAssignor,
-		Doc: "The assignor of a streams group. There is one.",
+		Doc: "The assignor of a streams group. Only sticky is supported.",
 	},
 }

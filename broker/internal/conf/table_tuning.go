@@ -8,27 +8,27 @@ import "math"
 var tuningOptions = []Option{
 	{
 		Broker: cordonedDirs, Type: typeList,
-		Doc: "The data directory, or *, if clients may create no more topics and partitions in it.",
+		Doc: "Set to the data directory, or to *, to stop clients from creating topics and partitions in it.",
 	},
 	{
 		Broker: "log.cleaner.backoff.ms", Type: typeLong, Default: "15000", max: noLimit,
-		Doc: "Pause between two searches for something to compact.",
+		Doc: "The time between two searches for a log to compact.",
 	},
 	{
 		Broker: "log.cleaner.dedupe.buffer.size", Type: typeLong, Default: "134217728", min: 1 << 20, max: noLimit,
-		Doc: "Bytes of the tables of keys of all compactions. A log with more keys is compacted in several rounds.",
+		Doc: "The memory for the key tables of all compactions, in bytes. A log with more keys is compacted in several rounds.",
 	},
 	{
 		Broker: "log.cleaner.io.buffer.load.factor", Type: typeFloat, Default: "0.9", max: 1,
-		Doc: "How full a table of keys may get.",
+		Doc: "The maximum load factor of a compaction's key table.",
 	},
 	{
 		Broker: "log.cleaner.io.buffer.size", Type: typeInt, Default: "524288", max: maxInt32,
-		Doc: "Bytes that all compactions together gather before they write.",
+		Doc: "The size of the write buffers of all compactions together, in bytes.",
 	},
 	{
 		Broker: "log.cleaner.io.max.bytes.per.second", Type: typeFloat, Default: "1.7976931348623157E308", min: 1, max: math.MaxFloat64,
-		Doc: "Bytes per second that all compactions together read and write at most.",
+		Doc: "The maximum bytes per second that all compactions together read and write.",
 	},
 	{
 		Broker: "log.cleaner.threads", Type: typeInt, Default: "1", min: 1, max: maxInt32,
@@ -36,7 +36,7 @@ var tuningOptions = []Option{
 	},
 	{
 		Broker: "max.connections", Type: typeInt, Default: "2147483647", min: 1, max: maxInt32, perListener: true,
-		Doc: "How many connections may be open, from 1 on. Further ones are closed at once.",
+		Doc: "How many connections may be open; at least 1. Further connections are closed immediately.",
 	},
 	{
 		Broker: perAddress, Type: typeInt, Default: "2147483647", max: maxInt32,
@@ -44,18 +44,18 @@ var tuningOptions = []Option{
 	},
 	{
 		Broker: hostLimits, Type: typeStr, rule: checkHostLimits,
-		Doc: "Hosts with a number of connections of their own, such as localhost:100,10.0.0.7:200. Names are resolved when this is set, and at a start.",
+		Doc: "Connection limits for individual hosts, such as localhost:100,10.0.0.7:200. Names are resolved when this is set, and at startup.",
 	},
 	{
 		Broker: "producer.id.expiration.ms", Type: typeInt, Default: "86400000", min: 1, max: maxInt32,
-		Doc: "Silence after which an idempotent producer is forgotten.",
+		Doc: "The idle time after which an idempotent producer is forgotten.",
 	},
 	{
 		Broker: "socket.receive.buffer.bytes", Type: typeInt, Default: "102400", min: -1, max: maxInt32,
-		Doc: "SO_RCVBUF of new connections. With -1, which this broker starts with, the operating system adapts it.",
+		Doc: "SO_RCVBUF of new connections. With -1, this broker's default, the operating system adapts it.",
 	},
 	{
 		Broker: "socket.send.buffer.bytes", Type: typeInt, Default: "102400", min: -1, max: maxInt32,
-		Doc: "SO_SNDBUF of new connections. With -1, which this broker starts with, the operating system adapts it.",
+		Doc: "SO_SNDBUF of new connections. With -1, this broker's default, the operating system adapts it.",
 	},
 }

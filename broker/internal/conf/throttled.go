@@ -12,11 +12,11 @@ import (
 var throttleOptions = []Option{
 	{
 		Topic: "follower.replication.throttled.replicas", Type: typeList, rule: throttledReplicas,
-		Doc: "The followers, as partition:broker or *, for which follower.replication.throttled.rate holds.",
+		Doc: "The followers, as partition:broker or *, to which follower.replication.throttled.rate applies.",
 	},
 	{
 		Topic: "leader.replication.throttled.replicas", Type: typeList, rule: throttledReplicas,
-		Doc: "The leaders, as partition:broker or *, for which leader.replication.throttled.rate holds.",
+		Doc: "The leaders, as partition:broker or *, to which leader.replication.throttled.rate applies.",
 	},
 	{
 		Broker: "follower.replication.throttled.rate", Type: typeLong, none: true, max: noLimit, Unlisted: true,

@@ -317,7 +317,7 @@ func TestWhoIsRefusedAsAMember(t *testing.T) {
 		"broker 2 is running at b2": {Identity: control.Identity{Directory: 999, Start: 1}, New: true, Addr: "b2"},
 		"removed from the cluster":  {Identity: control.Identity{Directory: 999, Start: 4}},
 		"an old copy":               {Identity: control.Identity{Directory: own, Start: 1}},
-		"not of broker 5":           {Identity: control.Identity{Directory: own, Start: 3}, Node: 5},
+		"not to broker 5":           {Identity: control.Identity{Directory: own, Start: 3}, Node: 5},
 	} {
 		if _, refusal := s.c.Heard(s.now, s.m, &h); !strings.Contains(refusal, want) {
 			t.Errorf("%q, want %q", refusal, want)

@@ -131,7 +131,7 @@ func (c *Controller) Resume(now time.Time, paused time.Duration) {
 }
 
 // OldCopy is the refusal of a data directory that was restored from a backup.
-const OldCopy = "its data directory is an old copy, and has forgotten what it has promised since: empty it, and the broker copies its partitions anew"
+const OldCopy = "its data directory is an old copy, which lacks writes that the broker has acknowledged since: empty it, and the broker copies its partitions again"
 
 // runs reports whether a broker serves, or has been heard of while it starts.
 func (c *Controller) runs(now time.Time, b *meta.Broker) bool {
@@ -144,7 +144,7 @@ func (c *Controller) idFor(now time.Time, m *meta.Image, h *Heartbeat) (id int32
 	if b, ok := m.BrokerWith(h.Directory); ok {
 		switch {
 		case h.Node != 0 && h.Node != b.ID:
-			return 0, fmt.Sprintf("its data directory is that of broker %d, not of broker %d", b.ID, h.Node)
+			return 0, fmt.Sprintf("its data directory belongs to broker %d, not to broker %d", b.ID, h.Node)
 		case h.Start < b.Start || h.Start == b.Start && h.Nonce != b.Nonce:
 			return 0, OldCopy
 		}

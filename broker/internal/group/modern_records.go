@@ -218,7 +218,7 @@ func (r *reader) int32s() []int32 {
 func (r *reader) end(field func(tag uint32, v *reader)) error {
 	r.tags(field)
 	if !r.Ok() {
-		return fmt.Errorf("record is cut off: %w", r.Complete())
+		return fmt.Errorf("record is truncated: %w", r.Complete())
 	}
 	if n := len(r.Src); n > 0 {
 		return fmt.Errorf("%d bytes too many", n)

@@ -200,7 +200,7 @@ func (c *core) create(id string) *group {
 func (c *core) consumerTimeout(g *group, key timerKey) {
 	reason, ok := map[timerKind]string{
 		timerSession: "its session ended",
-		timerRevoke:  "it did not let go of partitions",
+		timerRevoke:  "it did not revoke its partitions in time",
 		timerRejoin:  "it did not rejoin",
 		timerResync:  "it did not sync",
 	}[key.kind]

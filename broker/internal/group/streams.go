@@ -151,7 +151,7 @@ func (s *streamsGroup) timeout(c *core, g *group, key timerKey) {
 	case timerSession:
 		s.dismiss(c, g, s.members[key.member], "its session ended")
 	case timerRevoke:
-		s.dismiss(c, g, s.members[key.member], "it did not let go of tasks")
+		s.dismiss(c, g, s.members[key.member], "it did not revoke its tasks in time")
 	default: // the initial delay is over: the next heartbeat assigns, with the topics as they are then
 	}
 }

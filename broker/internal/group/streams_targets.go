@@ -107,7 +107,7 @@ func (s *streamsGroup) assign(c *core, g *group, cfg conf.Streams) {
 		}
 	}
 	s.setAssigned(c, g, c.nowMs())
-	c.note(note{text: "streams group has new targets", group: g.id, generation: s.epoch, members: len(ids)})
+	c.note(note{text: "streams group has a new target assignment", group: g.id, generation: s.epoch, members: len(ids)})
 }
 
 func (s *streamsGroup) setTarget(c *core, g *group, member string, target tasks.Set) {

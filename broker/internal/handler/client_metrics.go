@@ -26,7 +26,7 @@ func (h *clientAPI) getTelemetrySubscriptions(_ context.Context, r *request) kms
 func (h *clientAPI) pushTelemetry(_ context.Context, r *request) kmsg.Response {
 	err := h.telemetry.Push(time.Now(), r.telemetryClient(), r.Request.(*kmsg.PushTelemetryRequest))
 	if errors.Is(err, kerr.TelemetryTooLarge) || errors.Is(err, kerr.InvalidRecord) {
-		h.log.Warn("the metrics of a client are refused", "client_id", fmt.Sprintf("%.100s", r.clientID), "addr", r.conn.Addr, "err", err)
+		h.log.Warn("the metrics of a client are rejected", "client_id", fmt.Sprintf("%.100s", r.clientID), "addr", r.conn.Addr, "err", err)
 	}
 	return &kmsg.PushTelemetryResponse{ErrorCode: codeOf(err)}
 }

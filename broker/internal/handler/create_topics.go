@@ -20,7 +20,7 @@ import (
 // CreateTopics (19), versions 2-7. A topic accepts records as soon as the response is sent.
 
 var (
-	errTimedOut   = errors.New("no time is left for it") // for a negative timeout: as in Kafka, nothing is done
+	errTimedOut   = errors.New("the request's timeout is negative") // for a negative timeout: as in Kafka, nothing is done
 	errNamedTwice = refusal.New(kerr.InvalidRequest, "Duplicate topic name.")
 )
 

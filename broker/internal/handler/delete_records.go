@@ -17,7 +17,7 @@ import (
 // DeleteRecords (21), versions 0-2. Kafka Streams purges its repartition topics
 // with it.
 
-var errCompacted = errors.New("records of a compacted topic are not deleted by offset")
+var errCompacted = errors.New("records of a compacted topic can't be deleted by offset")
 
 func (h *topicAPI) deleteRecords(ctx context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.DeleteRecordsRequest)

@@ -32,7 +32,7 @@ func (h *clusterAPI) describeLogDirs(_ context.Context, r *request) kmsg.Respons
 		switch {
 		case errors.Is(err, errors.ErrUnsupported):
 		case err != nil:
-			h.log.Warn("room on the disk", "dir", h.dir, "err", err)
+			h.log.Warn("read the free disk space", "dir", h.dir, "err", err)
 			dir.ErrorCode = kerr.KafkaStorageError.Code
 		default:
 			dir.TotalBytes, dir.UsableBytes = total, usable

@@ -24,7 +24,7 @@ import (
 var errUnsupported = errors.New("request key or version is not supported")
 
 // ErrIsolated closes the connections of clients, so that they turn to other brokers.
-var ErrIsolated = errors.New("this broker is out of touch with the cluster's controller")
+var ErrIsolated = errors.New("this broker can't reach the cluster's controller")
 
 // A request is one decoded request. Byte slices in it alias the connection's
 // read buffer: they are valid until the handler returns.

@@ -69,7 +69,7 @@ func (h *configAPI) changeLogLevel(node string, change topics.ConfigChange, vali
 	if err != nil || validateOnly {
 		return err
 	}
-	h.log.Warn("changing the level of the log", "to", set[rootLogger])
+	h.log.Warn("changing the log level", "to", set[rootLogger])
 	h.hooks.SetLogLevel(slogLevel(set[rootLogger]))
 	return nil
 }

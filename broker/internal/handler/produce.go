@@ -272,7 +272,7 @@ func checkBatch(w *batchAppend, cfg *conf.Topic) (seglog.Batch, error) {
 		return none, err
 	}
 	if w.noZstd && h.Codec() == recordbatch.CodecZstd {
-		return none, fmt.Errorf("%w: zstd takes version 7 of the request", seglog.ErrBadCodec)
+		return none, fmt.Errorf("%w: zstd needs version 7 of the request", seglog.ErrBadCodec)
 	}
 	return checkRecords(w, &h, cfg)
 }
@@ -283,14 +283,14 @@ var errNoBatch = fmt.Errorf("%w: not one batch", seglog.ErrInvalidRecord)
 // that cannot be read as a batch are INVALID_RECORD, and a batch that contradicts itself is CORRUPT_MESSAGE.
 func checkFrame(b []byte) error {
 	if len(b) < recordbatch.MagicEnd {
-		return fmt.Errorf("%w: %d bytes are no batch", errNoBatch, len(b))
+		return fmt.Errorf("%w: %d bytes are too few for a batch", errNoBatch, len(b))
 	}
 	const minMessageBytes = 26 // bytes of an empty message of format 0
 	switch size, magic := recordbatch.Size(b), recordbatch.MagicOf(b); {
 	case size < minMessageBytes || magic < 0 || magic > recordbatch.Magic:
 		return nil // corrupt: package seglog reports that later
 	case magic < recordbatch.Magic:
-		return fmt.Errorf("%w: format %d of batches", errNoBatch, magic)
+		return fmt.Errorf("%w: batch format %d", errNoBatch, magic)
 	case size > int64(len(b)):
 		return fmt.Errorf("%w: %d bytes of a batch of %d", errNoBatch, len(b), size)
 	case size < recordbatch.HeaderSize:
@@ -307,7 +307,7 @@ func checkFrame(b []byte) error {
 	return nil
 }
 
-var errMayNotLead = fmt.Errorf("%w, or can't tell: the controller does not answer", topics.ErrNotLeader)
+var errMayNotLead = fmt.Errorf("%w, or can't confirm it: the controller does not respond", topics.ErrNotLeader)
 
 // retryIfDeposed turns sequence and transaction state errors into a retriable error if this broker may have been
 // replaced as leader. The new leader may have the missing batches and markers, and clients would interpret the original

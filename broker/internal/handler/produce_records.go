@@ -105,7 +105,7 @@ func (c *recordCheck) check(w *batchAppend, r *seglog.Record) error {
 	case c.claimsAppendTime:
 		return errClaimsAppendTime
 	case r.Bytes() > c.maxBytes:
-		return fmt.Errorf("%w: %d bytes, and the topic takes %d (max.decompressed.message.bytes)", seglog.ErrInvalidRecord, r.Bytes(), c.maxBytes)
+		return fmt.Errorf("%w: %d bytes, but the topic allows %d (max.decompressed.message.bytes)", seglog.ErrInvalidRecord, r.Bytes(), c.maxBytes)
 	case c.needsKey && r.Key == nil:
 		return refusal.New(seglog.ErrInvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d", w.part.Topic.Name, w.part.Index)
 	case r.Timestamp == noTimestamp:

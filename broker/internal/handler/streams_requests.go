@@ -54,10 +54,10 @@ func (h *groupAPI) checkStreamsGroup(r *request, op acl.Operation, group string)
 func (h *groupAPI) checkTopology(r *request, t *tasks.Topology) error {
 	for _, name := range tasks.Topics(t) {
 		if topics.CheckName(name) != nil {
-			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %q, which is no valid name of a topic.", name)
+			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %q, which is not a valid topic name.", name)
 		}
 		if name == statelog.OffsetsTopic || name == statelog.TransactionsTopic || name == statelog.ShareTopic {
-			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %s, which is a topic of the broker.", name)
+			return refusal.New(kerr.StreamsInvalidTopology, "The topology names %s, which is an internal topic of the broker.", name)
 		}
 		if err := h.auth.authorize(r, acl.Describe, acl.Topic(name)); err != nil {
 			return err

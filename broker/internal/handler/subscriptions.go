@@ -32,7 +32,7 @@ func (h *configAPI) changeSubscription(ctx context.Context, name string, change 
 		if err != nil || validateOnly {
 			return nil, err
 		}
-		h.log.Info("changing a subscription to the metrics of clients", "name", name, "configs", set)
+		h.log.Info("changing a client metrics subscription", "name", name, "configs", set)
 		return []meta.Record{meta.Configs{Scope: meta.ScopeClientMetrics, Name: name, Set: set}}, nil
 	})
 }

@@ -79,7 +79,7 @@ func (h *clusterAPI) updateProblem(m *meta.Image, u *kmsg.UpdateFeaturesRequestF
 	case level < f.min || level > f.max:
 		return fmt.Sprintf("Local controller %d only supports versions %d-%d", h.nodeID, f.min, f.max)
 	case h.cluster != nil && level != f.levelIn(m) && fixed:
-		return "A cluster has only the level that is in force."
+		return "The level of this feature can't be changed in a cluster."
 	case level < f.levelIn(m) && u.UpgradeType == upgrade:
 		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
 	case level > f.levelIn(m) && u.UpgradeType != upgrade:

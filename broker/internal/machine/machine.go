@@ -319,7 +319,7 @@ func (m *Machine) appendEnded(ctx context.Context, a appending) {
 	m.busy = false
 	if a.err != nil {
 		if ctx.Err() == nil {
-			m.log.Error("append to an internal topic; its state is loaded again", "err", a.err)
+			m.log.Error("appending to an internal topic failed; reloading its state", "err", a.err)
 			m.unload(ctx)
 		}
 		return
@@ -372,7 +372,7 @@ func (m *Machine) load(ctx context.Context) {
 		c := m.cfg.New()
 		if err := m.replay(ctx, c); err != nil {
 			if ctx.Err() == nil {
-				m.log.Error("replay an internal topic; tried again", "err", err)
+				m.log.Error("replaying an internal topic failed; retrying", "err", err)
 			}
 			c = nil
 		}
@@ -391,7 +391,7 @@ func (m *Machine) replay(ctx context.Context, c Core) error {
 			level = slog.LevelDebug
 		}
 		if err != nil {
-			m.log.Log(ctx, level, "record of an internal topic passed over", "position", position, "timestamp", e.Timestamp, "err", err)
+			m.log.Log(ctx, level, "skipping a record of an internal topic", "position", position, "timestamp", e.Timestamp, "err", err)
 		}
 		position++
 		return ctx.Err()

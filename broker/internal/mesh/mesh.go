@@ -190,7 +190,7 @@ func (m *Mesh) serve(nc net.Conn) {
 	switch {
 	case err != nil:
 		if !hasLeft(err) && !errors.Is(err, errNotReady) && m.ctx.Err() == nil {
-			m.cfg.Logger.Warn("connection refused: this port is for brokers with the cluster's secret, and clients have another", "client", nc.RemoteAddr().String(), "err", err)
+			m.cfg.Logger.Warn("connection refused: this port is for brokers with the cluster's secret; clients use another port", "client", nc.RemoteAddr().String(), "err", err)
 		}
 	case h.Purpose == forStream:
 		take(conn, h.Principal)
@@ -219,7 +219,7 @@ func (m *Mesh) greet(nc net.Conn, streams bool) (_ net.Conn, h hello, err error)
 	}
 	answer := hello{Version: version, Encrypt: h.Encrypt || m.cfg.Encrypt}
 	if h.Version != version {
-		err = fmt.Errorf("the brokers speak versions %d and %d with each other", h.Version, version)
+		err = fmt.Errorf("the brokers have different protocol versions, %d and %d", h.Version, version)
 	} else if h.Purpose == forStream && !streams {
 		err = errNotReady
 	}

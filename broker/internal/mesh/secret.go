@@ -16,7 +16,7 @@ import (
 const MinSecret = 16
 
 // ErrSecret says that the other end has not proved that it knows the secret.
-var ErrSecret = errors.New("it is no broker with the secret of this cluster")
+var ErrSecret = errors.New("it is not a broker with the secret of this cluster")
 
 // tlsConfig returns the config of both ends. They show a certificate for the key of the secret, and accept no other.
 func tlsConfig(secret string) (*tls.Config, error) {

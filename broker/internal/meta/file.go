@@ -84,7 +84,7 @@ func (f *file) load() (*Image, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%s is damaged: %w", f.name, err)
 	case torn > 0:
-		f.log.Warn("the last change of the metadata is not whole, and is dropped", "file", f.name, "bytes", torn)
+		f.log.Warn("the last metadata change is incomplete, and is dropped", "file", f.name, "bytes", torn)
 	}
 	return m, nil
 }
@@ -103,7 +103,7 @@ func (f *file) save(m *Image, records []Record) error {
 			return nil
 		}
 		f.appendable = false
-		f.log.Warn("a change can't be appended to the metadata: writing all of it anew", "err", err)
+		f.log.Warn("a change can't be appended to the metadata: rewriting the whole file", "err", err)
 	}
 	return f.replace(m, shortSnapshot)
 }
@@ -168,7 +168,7 @@ func (f *file) keepSpare() {
 		err = vfs.WriteFileMode(f.fs, f.spare(), make([]byte, size+leastSpare), private)
 	}
 	if err != nil {
-		f.log.Warn("the next change of the metadata may find no room", "err", err)
+		f.log.Warn("the disk may have no space for the next metadata change", "err", err)
 	}
 }
 

@@ -82,7 +82,7 @@ func decodeFile(b []byte) (m *Image, torn int, err error) {
 		changes = rest
 	}
 	if bytes.LastIndexByte(changes, '\n') > 0 { // each change is synced before the next is written
-		return nil, 0, fmt.Errorf("the change at byte %d does not fit its CRC-32C, and is not the last", len(b)-len(changes))
+		return nil, 0, fmt.Errorf("the change at byte %d does not match its CRC-32C, and is not the last", len(b)-len(changes))
 	}
 	return m, len(changes), nil
 }
@@ -103,7 +103,7 @@ func cutSnapshot(b []byte) (body, rest []byte, err error) {
 	case version > newestVersion:
 		return nil, nil, fmt.Errorf("%w: version %d, this one knows versions up to %d", errNewer, version, newestVersion)
 	case err != nil || version < 1 || length < 0:
-		return nil, nil, errors.New("the header line is not one of this version")
+		return nil, nil, errors.New("the header line is invalid for this version")
 	case length > len(rest) || version == 1 && length < len(rest):
 		return nil, nil, fmt.Errorf("%d bytes, the header says %d", len(rest), length)
 	}

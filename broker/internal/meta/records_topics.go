@@ -23,7 +23,7 @@ func (r Topic) apply(m *Image) error {
 	case !ValidTopicName(r.Name):
 		return fmt.Errorf("topic name %.300q", r.Name)
 	case r.ID == ID{}, exists && old.ID != r.ID, !exists && m.HasTopic(r.ID):
-		return fmt.Errorf("topic %q with id %s is there twice, or has no id", r.Name, r.ID)
+		return fmt.Errorf("topic %q with id %s is a duplicate, or has no id", r.Name, r.ID)
 	case r.Partitions < max(1, old.Partitions), r.Born < 0, r.Born > m.Incarnation:
 		return fmt.Errorf("topic %q has %d partitions, born %d", r.Name, r.Partitions, r.Born)
 	}

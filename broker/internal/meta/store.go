@@ -134,7 +134,7 @@ func (s *Store) Close() {
 		return
 	}
 	if err := s.file.replace(s.Image(), maxSnapshot); err != nil {
-		s.file.log.Warn("the metadata was not written anew", "err", err)
+		s.file.log.Warn("the metadata was not rewritten", "err", err)
 	}
 	s.file.keepSpare()
 }

@@ -86,7 +86,7 @@ func (m *Manager) locate(ctx context.Context, source *kgo.Broker, cursors []*cur
 		end, hasEnd := ends[place{topic: c.Topic.Name, index: c.Index}]
 		err := cmp.Or(err, kerr.ErrorForCode(start.ErrorCode), kerr.ErrorForCode(end.ErrorCode))
 		if err == nil && (!hasStart || !hasEnd || start.Offset < 0 || end.Offset < 0) {
-			err = errors.New("the source does not tell where its log begins and ends")
+			err = errors.New("the source does not report where its log begins and ends")
 		}
 		if err == nil {
 			err = c.begin(start.Offset, end.Offset)

@@ -189,7 +189,7 @@ func (m *Manager) stop(ctx context.Context, t *topics.Topic, reason error) {
 		set[mirrors.StateConfig], set[mirrors.ReasonConfig] = string(mirrors.Stopped), reason.Error()
 	})
 	if err == nil { // else the partition finds the reason again
-		m.log.Error("a mirror topic is stopped and keeps its records: promote it with --force, or delete it to copy it anew",
+		m.log.Error("a mirror topic is stopped and keeps its records: promote it with --force, or delete it to copy it again",
 			"topic", t.Name, "reason", reason)
 	}
 }

@@ -70,7 +70,7 @@ func (c *catalog) sourceOf(t *topics.Topic) (*kmsg.MetadataResponseTopic, error)
 	case found.ErrorCode != 0:
 		return nil, kerr.ErrorForCode(found.ErrorCode)
 	case origin != c.origin(found) && !strings.HasSuffix(origin, noTopicID):
-		return nil, fmt.Errorf("%w: its topic was deleted and created anew", errDiverged)
+		return nil, fmt.Errorf("%w: its topic was deleted and recreated", errDiverged)
 	}
 	return found, nil
 }

@@ -57,7 +57,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	lagDesc     = describe("lag_records", "Offsets that the partitions led by this broker lacked at their last contact with the source.", "topic")
+	lagDesc     = describe("lag_records", "Lag behind the source, in offsets, of the partitions that this broker leads, as of their last contact.", "topic")
 	contactDesc = describe("last_contact_timestamp_seconds", "The oldest last contact with the source of the partitions led by this broker; 0: none yet.", "topic")
 	topicsDesc  = describe("topics", "Mirror topics of the cluster.", "state")
 	bytesDesc   = describe("in_bytes_total", "Bytes of batches copied from the source.")

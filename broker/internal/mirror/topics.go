@@ -114,7 +114,7 @@ func (m *Manager) followTopics(ctx context.Context) (look, error) {
 		switch name := d.ResourceName; {
 		case err != nil:
 			if told[name] = err.Error(); told[name] != m.told[name] {
-				m.log.Warn("a topic of the source is not mirrored as it is", "topic", name, "err", err)
+				m.log.Warn("a topic of the source is not mirrored, or not completely", "topic", name, "err", err)
 			}
 		case t != nil:
 			l.current[name] = t
@@ -148,7 +148,7 @@ func (m *Manager) describe(ctx context.Context, names []string) (all []kmsg.Desc
 	return all, nil
 }
 
-var errNameTaken = errors.New("an ordinary topic has its name here: it was promoted, or created by a client")
+var errNameTaken = errors.New("an ordinary topic with the same name exists here: it was promoted, or created by a client")
 
 // followTopic creates or updates the mirror topic of a topic of the source. It returns nil if none is to copy it.
 func (m *Manager) followTopic(ctx context.Context, source *catalog, d *kmsg.DescribeConfigsResponseResource) (*topics.Topic, error) {

@@ -93,7 +93,7 @@ func (r *keyring) run(ctx context.Context, every time.Duration) {
 		}
 		due = time.After(every)
 		if err := r.refresh(ctx); err != nil && ctx.Err() == nil {
-			r.log.Error("keys of the OAuth provider are not renewed", "err", err, "keys_in_force", len(r.current()))
+			r.log.Error("refreshing the keys of the OAuth provider failed", "err", err, "keys_in_force", len(r.current()))
 			due = time.After(min(every, retryAfter))
 		}
 		_ = backoff.Sleep(ctx, fetchPause) // the next step sees the end of ctx

@@ -100,7 +100,7 @@ func TestEveryPartOfATokenIsChecked(t *testing.T) {
 			sign(t, newKey("1"), nil):                                                 "signature",
 			sign(t, &jose.JSONWebKey{Key: make([]byte, 32), Algorithm: "HS256"}, nil): `"HS256" is not allowed`,
 			base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + ".e30.":  `"none" is not allowed`,
-			"": "no well-formed",
+			"": "not a well-formed",
 		} {
 			if got := verify(token); !strings.Contains(got, want) {
 				t.Errorf("got %q, want %q", got, want)

@@ -70,7 +70,7 @@ func (v *Verifier) Verify(ctx context.Context, now time.Time, token string) (use
 	var claims jwt.Claims
 	var all map[string]any
 	if err != nil || parsed.UnsafeClaimsWithoutVerification(&claims, &all) != nil {
-		return "", until, errors.New("the token is no well-formed JWT")
+		return "", until, errors.New("the token is not a well-formed JWT")
 	}
 	// The claims come first, so that a token of another provider causes no fetch.
 	if err := v.checkClaims(&claims, now); err != nil {
@@ -116,7 +116,7 @@ func (v *Verifier) checkSignature(ctx context.Context, token *jwt.JSONWebToken) 
 	}
 	fetched := v.keys.ask() // for a known id too: some providers give a new key the old id
 	if slices.ContainsFunc(keys, named) {
-		return fmt.Errorf("the token's signature or algorithm is not that of the key %.100q", id)
+		return fmt.Errorf("the token's signature or algorithm does not match the key %.100q", id)
 	}
 	select {
 	case <-fetched:

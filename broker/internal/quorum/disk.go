@@ -119,7 +119,7 @@ func OpenDisk(fsys vfs.FS, dir string, directory uint64) (*Disk, error) {
 		d.single = true
 	default:
 		if err := d.load(b); err != nil {
-			return nil, fmt.Errorf("%s is damaged: %w; with an empty data directory the broker copies all from the others", d.name, err)
+			return nil, fmt.Errorf("%s is damaged: %w; with an empty data directory the broker copies all data from the other brokers", d.name, err)
 		}
 		if err := d.sync(); err != nil {
 			return nil, fmt.Errorf("sync metadata: %w", err)
@@ -162,7 +162,7 @@ func (d *Disk) load(b []byte) error {
 	for line := range bytes.Lines(b[d.end:]) {
 		s, ok := decodeLine(line)
 		if whole = whole && ok; ok && !whole {
-			return fmt.Errorf("the line at byte %d does not fit its CRC-32C, and is not the last", d.end)
+			return fmt.Errorf("the line at byte %d does not match its CRC-32C, and is not the last", d.end)
 		}
 		if !ok {
 			continue

@@ -155,7 +155,7 @@ func (n *Node) compact() {
 		err = n.disk.compact(snapshot)
 	}
 	if err != nil {
-		n.log.Warn("the metadata was not written anew", "err", err)
+		n.log.Warn("the metadata was not rewritten", "err", err)
 	}
 }
 
@@ -213,7 +213,7 @@ func (n *Node) follow(now time.Time, leader uint64) {
 		return
 	}
 	if n.controller != nil {
-		n.log.Info("this broker is the controller no more", "term", n.term)
+		n.log.Info("this broker has stopped being the controller", "term", n.term)
 		n.hurry(now)
 	}
 	n.leader, n.controller, n.changes, n.beat = leader, nil, nil, now

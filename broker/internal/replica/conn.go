@@ -39,7 +39,7 @@ func (c *conn) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	}
 	size := 4 + int(int32(binary.BigEndian.Uint32(c.buf)))
 	if size < got {
-		return nil, fmt.Errorf("%d bytes of an answer of %d", got, size)
+		return nil, fmt.Errorf("%d bytes of a response of %d", got, size)
 	}
 	c.buf = slices.Grow(c.buf[:got], size-got)[:size]
 	for got < size {

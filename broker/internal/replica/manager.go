@@ -112,6 +112,6 @@ func (m *Manager) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		counter("replication_in_bytes_total", "Bytes of batches copied from leaders.", &m.copied),
 		counter("replica_checks_total", "Replicas whose position was checked for a fetch from their leader. Idle ones are skipped.", &m.checks),
-		counter("replica_truncations_total", "Replicas that were cut or emptied to match their leader.", &m.truncations),
+		counter("replica_truncations_total", "Replicas that were truncated or emptied to match their leader.", &m.truncations),
 	}
 }

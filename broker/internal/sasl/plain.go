@@ -26,7 +26,7 @@ func (s *Server) plain(ctx context.Context, _ time.Time, message string) (step, 
 	case s.hashing <- struct{}{}:
 		defer func() { <-s.hashing }()
 	case <-ctx.Done():
-		return step{}, fmt.Errorf("wait for the logins of others: %w", ctx.Err())
+		return step{}, fmt.Errorf("wait for other logins to finish: %w", ctx.Err())
 	}
 	if known, right := s.checkPassword(user, password); !known || !right {
 		return step{}, wrongLogin(user, known)

@@ -67,7 +67,7 @@ func (s *scram) final(message string) (step, error) {
 	}
 	// librdkafka before 2.6.1 repeats its own part. The proof covers the server's part all the same.
 	if nonce, _ := cutAttribute(rest, "r="); nonce != s.nonce && nonce != s.clientNonce+s.nonce {
-		return step{}, errors.New("the nonce is not that of this exchange")
+		return step{}, errors.New("the nonce does not belong to this exchange")
 	}
 	c, known := s.mechanism.Lookup(s.image(), s.user) // again: the user may have been deleted
 	signature, right := s.mechanism.Verify(c, s.messages+","+signed, proof)

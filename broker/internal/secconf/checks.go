@@ -127,7 +127,7 @@ func checkPEM(v string) error {
 
 func checkNumber(v string) error {
 	if _, err := strconv.ParseUint(v, 10, 63); err != nil {
-		return fmt.Errorf("%.40q is not a number from 0 on", v)
+		return fmt.Errorf("%.40q is not a number of at least 0", v)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func ParseCipherSuites(value string) (ids []uint16, _ error) {
 		}
 	}
 	if ids == nil {
-		return nil, errors.New("none of these suites is supported: want such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384")
+		return nil, errors.New("none of these suites is supported: want a suite such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384")
 	}
 	return ids, nil
 }

@@ -275,7 +275,7 @@ func (l *Log) settle(s *segment, end int64, snapshot []byte) {
 		}
 	}
 	if err != nil { // the next roll or Close does it; until then a recovery has more to read
-		l.cfg.Logger.Warn("settle sealed segment", "file", s.path, "cause", err)
+		l.cfg.Logger.Warn("finalize a closed segment", "file", s.path, "cause", err)
 		return
 	}
 	l.pruneSnapshots()

@@ -15,7 +15,7 @@ import (
 // not the CRC. Errors: [ErrCorruptBatch], [ErrUnsupportedMagic].
 func ParseHeader(b []byte) (recordbatch.Header, error) {
 	if len(b) < recordbatch.MagicEnd {
-		return recordbatch.Header{}, fmt.Errorf("%w: %d bytes are no batch", ErrCorruptBatch, len(b))
+		return recordbatch.Header{}, fmt.Errorf("%w: %d bytes are too few for a batch", ErrCorruptBatch, len(b))
 	}
 	if magic := recordbatch.MagicOf(b); magic != recordbatch.Magic {
 		if magic == 0 || magic == 1 {
@@ -24,7 +24,7 @@ func ParseHeader(b []byte) (recordbatch.Header, error) {
 		return recordbatch.Header{}, fmt.Errorf("%w: magic %d", ErrCorruptBatch, magic)
 	}
 	if len(b) < recordbatch.HeaderSize {
-		return recordbatch.Header{}, fmt.Errorf("%w: %d bytes are no header", ErrCorruptBatch, len(b))
+		return recordbatch.Header{}, fmt.Errorf("%w: %d bytes are too few for a header", ErrCorruptBatch, len(b))
 	}
 	if size := recordbatch.Size(b); size < recordbatch.HeaderSize || size > math.MaxInt32 {
 		return recordbatch.Header{}, fmt.Errorf("%w: batch length %d", ErrCorruptBatch, size-recordbatch.LengthEnd)

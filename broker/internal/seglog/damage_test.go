@@ -77,7 +77,7 @@ func TestTornTail(t *testing.T) {
 				t.Error(diff)
 			}
 			if cut := len(damaged) - tc.keep*size; cut > 0 {
-				for _, part := range []string{"log was torn", file(0, ".log"), fmt.Sprintf("position=%d", tc.keep*size), fmt.Sprintf("offset=%d", 2*tc.keep), fmt.Sprintf("bytes=%d", cut)} {
+				for _, part := range []string{"torn write", file(0, ".log"), fmt.Sprintf("position=%d", tc.keep*size), fmt.Sprintf("offset=%d", 2*tc.keep), fmt.Sprintf("bytes=%d", cut)} {
 					if !lines.has(part) {
 						t.Errorf("the log line lacks %q:\n%s", part, &lines)
 					}
@@ -389,7 +389,7 @@ func TestFailedSmallFilesDoNotStopAppends(t *testing.T) {
 	if err := l.Close(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Close = %v, want ENOSPC", err)
 	}
-	if !lines.has("settle sealed segment") {
+	if !lines.has("finalize a closed segment") {
 		t.Errorf("no line tells of the failure:\n%s", &lines)
 	}
 	failing = false

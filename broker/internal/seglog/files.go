@@ -26,7 +26,7 @@ func readFile(fsys vfs.FS, name string, limit int64) (_ []byte, err error) {
 		return nil, err
 	}
 	if size > limit {
-		return nil, fmt.Errorf("%s: %w: %d bytes, at most %d make sense", name, errTooLong, size, limit)
+		return nil, fmt.Errorf("%s: %w: %d bytes, at most %d are valid", name, errTooLong, size, limit)
 	}
 	b := make([]byte, size)
 	if n, err := f.ReadAt(b, 0); n < len(b) {

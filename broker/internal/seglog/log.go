@@ -140,7 +140,7 @@ func (l *Log) moveStart(upTo int64) error {
 	case err == nil:
 		l.covered.Store(max(covered, l.covered.Load()))
 	case vfs.IsFull(err) && l.failed() == nil:
-		l.cfg.Logger.Warn("the disk is full: deleted records go at once", "dir", l.cfg.Dir, "log_start_offset", upTo, "cause", err)
+		l.cfg.Logger.Warn("the disk is full: the files of deleted records are removed immediately", "dir", l.cfg.Dir, "log_start_offset", upTo, "cause", err)
 		if err := l.renameCheckpoint(upTo); err != nil {
 			return err
 		}
@@ -208,7 +208,7 @@ func (l *Log) publish(segs []*segment) { l.segs.Store(&segs) }
 func (l *Log) fail(cause error) error {
 	err := fmt.Errorf("%w: %w", ErrLogFailed, cause)
 	if l.failure.CompareAndSwap(nil, &err) {
-		l.cfg.Logger.Error("log has failed, appends are refused", "dir", l.cfg.Dir, "cause", cause)
+		l.cfg.Logger.Error("log has failed, appends are rejected", "dir", l.cfg.Dir, "cause", cause)
 	}
 	return err
 }

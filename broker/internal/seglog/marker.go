@@ -105,7 +105,7 @@ func (l *Log) Ends(m Marker) (bool, error) {
 
 func (l *Log) ends(m *Marker) (bool, error) {
 	if m.Ticket != 0 && m.Ticket != l.producers.ticket(m.ProducerID) {
-		return false, fmt.Errorf("%w: producer %d has got another marker meanwhile", ErrUnverified, m.ProducerID)
+		return false, fmt.Errorf("%w: producer %d has received another marker in the meantime", ErrUnverified, m.ProducerID)
 	}
 	first := l.producers.openSince(m.ProducerID)
 	if m.Before != 0 && (first < 0 || first >= m.Before) {

@@ -127,7 +127,7 @@ type bounded struct {
 
 func (w *bounded) Write(p []byte) (int, error) {
 	if len(w.b)+len(p) > w.max {
-		return 0, fmt.Errorf("%w: more than %d bytes when packed anew", ErrTooLarge, w.max)
+		return 0, fmt.Errorf("%w: more than %d bytes when recompressed", ErrTooLarge, w.max)
 	}
 	w.b = append(w.b, p...)
 	return len(p), nil

@@ -185,7 +185,7 @@ func (ps *producers) checkSequence(h *recordbatch.Header) (*sequenced, error) {
 		if notAfter(first, p.refused) {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("%w: producer %d epoch %d sends sequences %d to %d, but %d was refused and has not come again",
+		return nil, fmt.Errorf("%w: producer %d epoch %d sends sequences %d to %d, but %d was rejected and has not been resent",
 			ErrOutOfOrderSequence, h.ProducerID, h.ProducerEpoch, first, last, p.refused)
 	}
 	for i := range p.batches {

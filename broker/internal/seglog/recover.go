@@ -111,7 +111,7 @@ func (r *recovery) readMarks() error {
 	// No sync: a crash may bring the mark back. It then vouches for the same bytes as
 	// before, which are durable and never change, or the lengths differ.
 	if err := l.cfg.FS.Remove(filepath.Join(l.cfg.Dir, cleanName)); err != nil {
-		return fmt.Errorf("remove mark of the clean stop: %w", err)
+		return fmt.Errorf("remove the clean-stop marker: %w", err)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (r *recovery) readCleaned() error {
 		l.sparse.Store(mark[1])
 	case errors.Is(err, errMark):
 		l.sparse.Store(r.durable)
-		l.cfg.Logger.Warn("unusable cleaner checkpoint: the log will be compacted anew", "dir", l.cfg.Dir)
+		l.cfg.Logger.Warn("unusable cleaner checkpoint: the log will be compacted from its start", "dir", l.cfg.Dir)
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("read cleaner checkpoint: %w", err)
 	}
@@ -412,7 +412,7 @@ func (r *recovery) cut(i int, keep bool, damage *CorruptError) error {
 			return err
 		}
 	}
-	l.cfg.Logger.Warn("log was torn and is cut", "file", damage.File, "position", damage.Position, "offset", damage.Offset,
+	l.cfg.Logger.Warn("log ends in a torn write and is truncated", "file", damage.File, "position", damage.Position, "offset", damage.Offset,
 		"bytes", lost, "segments", len(gone), "cause", damage.Cause)
 	l.end.Store(damage.Offset)
 	r.torn = true

@@ -41,7 +41,7 @@ func (r *recovery) sync() error {
 	}
 	err := r.moveRecoveryPoint()
 	if r.marked && vfs.IsFull(err) { // the next recovery begins where this one did
-		l.cfg.Logger.Warn("the disk is full: the recovery point stays", "dir", l.cfg.Dir, "cause", err)
+		l.cfg.Logger.Warn("the disk is full: the recovery point is not advanced", "dir", l.cfg.Dir, "cause", err)
 		return nil
 	}
 	return err

@@ -24,7 +24,7 @@ import (
 type swap struct{ base, end int64 }
 
 // errHalf says that a swap failed on its way.
-var errHalf = errors.New("a compacted segment is half in place")
+var errHalf = errors.New("a compacted segment was only partly swapped in")
 
 func (w swap) path(dir string) string {
 	return filepath.Join(dir, fmt.Sprintf("%020d-%020d%s", w.base, w.end, swapSuffix))

@@ -54,7 +54,7 @@ func (w *walker) next() (recordbatch.Header, int64, error) {
 		return recordbatch.Header{}, w.pos, io.EOF
 	}
 	if w.end-w.pos < recordbatch.HeaderSize {
-		return recordbatch.Header{}, w.pos, w.damage(fmt.Errorf("%d bytes are no header", w.end-w.pos))
+		return recordbatch.Header{}, w.pos, w.damage(fmt.Errorf("%d bytes are too few for a header", w.end-w.pos))
 	}
 	span := w.span
 	if w.alone {

@@ -241,7 +241,7 @@ func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 		}
 		n := min(len(room), s.Len()-at)
 		if _, err := s.ReadAt(room[:n], int64(at)); err != nil {
-			return fmt.Errorf("read answer: %w", err)
+			return fmt.Errorf("read response: %w", err)
 		}
 		w.n += n
 		at += n
@@ -262,7 +262,7 @@ func (c *Conn) inChunks(ctx context.Context, n int, send sender) error {
 	for at := 0; at < n; {
 		m, err := c.chunk(ctx, at, min(n-at, writeChunk), send)
 		if err != nil {
-			return fmt.Errorf("write answer: %w", err)
+			return fmt.Errorf("write response: %w", err)
 		}
 		at += m
 	}

@@ -50,7 +50,7 @@ func (s *Server) admit(c *Conn, socket net.Conn) bool {
 		return false
 	}
 	if err := l.sizeBuffers(socket); err != nil {
-		c.log.Warn("the buffers of a socket keep their sizes", "err", err)
+		c.log.Warn("setting the buffer sizes of a socket failed", "err", err)
 	}
 	return true
 }

@@ -13,7 +13,7 @@ import (
 // maxStrangers bounds the connections that have not authenticated yet, and so their memory.
 const maxStrangers = 2048
 
-var errEvicted = errors.New("other connections need the room")
+var errEvicted = errors.New("closed to free a slot for other connections")
 
 // A lobby has the connections that have not authenticated yet. If room is needed, the address with the most
 // of them loses its oldest: connections that say nothing can't keep others out.

@@ -129,7 +129,7 @@ func (c *Conn) answer(ctx context.Context, frame []byte, out *Answer) error {
 		c.Listener.logins[expired].Add(1)
 		return fmt.Errorf("the session of %s has expired without a re-authentication", c.Principal)
 	default:
-		return fmt.Errorf("the request %s has come without a login: the listener is %s", key.Name(), c.Listener.Protocol)
+		return fmt.Errorf("the request %s was sent without a login: the listener is %s", key.Name(), c.Listener.Protocol)
 	}
 }
 

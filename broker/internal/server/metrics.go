@@ -30,7 +30,7 @@ func (l *Listener) Collectors() (all []prometheus.Collector) {
 		return all
 	}
 	return append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "millrace_broker_certificate_expiry_timestamp_seconds", Help: "When the certificate in force expires.",
+		Name: "millrace_broker_certificate_expiry_timestamp_seconds", Help: "When the current certificate expires.",
 		ConstLabels: prometheus.Labels{"listener": l.Name},
 	}, func() float64 { return float64(l.TLS.Expiry().Unix()) }))
 }

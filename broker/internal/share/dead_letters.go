@@ -19,7 +19,7 @@ import (
 )
 
 // errUnfit says that a topic can't take dead letters until somebody changes a config.
-var errUnfit = errors.New("unfit for dead letters")
+var errUnfit = errors.New("unusable as a dead-letter topic")
 
 // errEnough ends a walk over records.
 var errEnough = errors.New("enough")
@@ -40,7 +40,7 @@ func (c *Coordinator) post(ctx context.Context, k key, runs []run) bool {
 			return false
 		}
 		if err != nil && !errors.Is(err, errUnfit) {
-			c.cfg.Logger.Error("dead letters can't be written; tried again", "group", k.group, "err", err)
+			c.cfg.Logger.Error("dead letters can't be written; retrying", "group", k.group, "err", err)
 			machine.Pause(ctx, postPause)
 			continue
 		}
@@ -149,7 +149,7 @@ func (p *posting) fits(bytes int) bool {
 
 func (p *posting) add(letter seglog.Record) error {
 	if letter.Key == nil && p.to.Topic.Config().Compact {
-		p.skipped = errors.New("a compacted topic takes no letter without a key")
+		p.skipped = errors.New("a compacted topic accepts no dead letter without a key")
 		return nil
 	}
 	if p.size >= letterBatchBytes || !p.fits(p.size+letter.Bytes()) {

@@ -47,7 +47,7 @@ func (c *Coordinator) Heartbeat(ctx context.Context, client group.Client, req *k
 // create is do for a change that may add the first share partition.
 func (c *Coordinator) create(ctx context.Context, id string, fn event) error {
 	if err := c.Open(ctx); err != nil {
-		c.cfg.Logger.Error("share group can't begin", "group", id, "err", err)
+		c.cfg.Logger.Error("share group can't start", "group", id, "err", err)
 		return err
 	}
 	return c.do(ctx, id, fn)

@@ -81,7 +81,7 @@ func (ts *Transactions) coordinator(ctx context.Context) (*txn.Coordinator, erro
 	}
 	c, err := ts.start(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("begin to coordinate transactions: %w", err)
+		return nil, fmt.Errorf("start the transaction coordinator: %w", err)
 	}
 	ts.running.Store(c)
 	return c, nil

@@ -79,7 +79,7 @@ func (r *Registry) CheckNew(n NewTopic) error {
 		return fmt.Errorf("Unable to replicate the partition 1 time(s): %w", errCordoned)
 	}
 	if room := r.room(); int(n.Partitions) > room {
-		return fmt.Errorf("%w: %d, this broker has room for %d more", ErrPartitions, n.Partitions, room)
+		return fmt.Errorf("%w: %d, this broker allows only %d more", ErrPartitions, n.Partitions, room)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 		return errCordoned
 	}
 	if room := r.room(); int(n)-before > room {
-		return fmt.Errorf("%w: %d, this broker has room for %d more", ErrPartitions, n, room)
+		return fmt.Errorf("%w: %d, this broker allows only %d more", ErrPartitions, n, room)
 	}
 	return nil
 }
@@ -234,7 +234,7 @@ func (r *Registry) remove(t *Topic) {
 	r.log.Info("topic deleted", "topic", t.Name, "topic_id", t.ID.String())
 	if err := r.discard(t, t.Partitions()); err != nil {
 		// It is deleted all the same; the next start removes the rest.
-		r.log.Warn("the folder of a deleted topic could not be removed", "topic", t.Name, "topic_id", t.ID.String(), "err", err)
+		r.log.Warn("the directory of a deleted topic could not be removed", "topic", t.Name, "topic_id", t.ID.String(), "err", err)
 	}
 }
 

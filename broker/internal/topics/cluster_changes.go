@@ -42,7 +42,7 @@ func withPartitions(m *meta.Image, tm meta.Topic, first int32, assignment [][]in
 		}
 	}
 	if len(assignment) != int(tm.Partitions-first) {
-		return nil, refusal.New(kerr.InvalidReplicaAssignment, "The topic has got other partitions meanwhile.")
+		return nil, refusal.New(kerr.InvalidReplicaAssignment, "The topic's partitions have changed in the meantime.")
 	}
 	records := []meta.Record{tm}
 	for i, replicas := range assignment {
@@ -72,7 +72,7 @@ func (r *Registry) proposeTopic(ctx context.Context, n NewTopic) (*Topic, error)
 	if t := r.WithID(tm.ID); t != nil {
 		return t, nil
 	}
-	return nil, fmt.Errorf("%w: %q was deleted at once", ErrUnknown, n.Name)
+	return nil, fmt.Errorf("%w: %q was deleted immediately", ErrUnknown, n.Name)
 }
 
 func (r *Registry) proposePartitions(ctx context.Context, name string, n int32, assignment [][]int32) error {

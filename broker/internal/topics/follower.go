@@ -95,7 +95,7 @@ func (p *Partition) Truncate(ctx context.Context, leader isr.EpochEnd) error {
 // Reset empties a replica that has no offset in common with its leader, whose log begins at start. Another partition
 // takes the place of p.
 func (p *Partition) Reset(ctx context.Context, start int64) error {
-	p.r.log.Info("a replica begins anew at its leader's log start offset", "topic", p.Topic.Name, "partition", p.Index,
+	p.r.log.Info("a replica restarts at its leader's log start offset", "topic", p.Topic.Name, "partition", p.Index,
 		"log_end_offset", p.Log.LogEndOffset(), "start", start, "leader", p.Leader)
 	return p.reopen(ctx, func() (*seglog.Log, error) { return p.Log.Reset(start) })
 }

@@ -42,7 +42,7 @@ func (r *Registry) warnOfMissing(t *Topic, n int32) {
 	for i := range int(n) {
 		dir := r.partitionDir(t.ID, i)
 		if _, err := r.cfg.FS.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			r.log.Error("the folder of a partition is missing: it starts empty", "topic", t.Name, "partition", i, "dir", dir)
+			r.log.Error("the directory of a partition is missing: it starts empty", "topic", t.Name, "partition", i, "dir", dir)
 		}
 	}
 }

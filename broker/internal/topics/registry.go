@@ -141,7 +141,7 @@ func CheckDir(fsys vfs.FS, dir string, member bool) error {
 	}
 	remedy := "restore it, or start in another directory"
 	if member { // a copy would have forgotten votes
-		remedy = "a member of a cluster must not restore it; with an empty data directory the broker copies all from the others"
+		remedy = "a member of a cluster must not restore it; with an empty data directory the broker copies all data from the other brokers"
 	}
 	return fmt.Errorf("%s holds topics, but the file %q beside it is missing: %s", logs, meta.FileName, remedy)
 }
@@ -194,7 +194,7 @@ func (r *Registry) removeLeftOvers() error {
 			}
 			continue
 		}
-		r.log.Info("removing the folder of a topic that does not exist", "topic_id", e.Name())
+		r.log.Info("removing the directory of a topic that does not exist", "topic_id", e.Name())
 		if err := r.cfg.FS.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
 			return fmt.Errorf("remove left-over topic: %w", err)
 		}

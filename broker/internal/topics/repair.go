@@ -109,7 +109,7 @@ func (p *Partition) replaceDamaged(ctx context.Context, id meta.PartitionID, pro
 	r, state := p.r, p.State()
 	if !progress.logged {
 		progress.logged = true
-		r.log.Error("a replica is damaged: it is copied anew as soon as a whole one can lead, and kept as it is until then",
+		r.log.Error("a replica is damaged: it is copied again as soon as an intact replica can lead, and kept unchanged until then",
 			"topic", p.Topic.Name, "partition", p.Index, "replicas", state.Replicas, "err", p.Damage())
 	}
 	x = control.Damage{PartitionID: id, LeaderEpoch: p.Epoch, Unreadable: p.Log == nil}
@@ -123,7 +123,7 @@ func (p *Partition) replaceDamaged(ctx context.Context, id meta.PartitionID, pro
 		return x, false
 	}
 	*progress = repair{}
-	r.log.Warn("copying a damaged replica anew", "topic", p.Topic.Name, "partition", p.Index, "leader", p.Leader, "old_copy", p.dir()+asideSuffix)
+	r.log.Warn("copying a damaged replica again", "topic", p.Topic.Name, "partition", p.Index, "leader", p.Leader, "old_copy", p.dir()+asideSuffix)
 	return x, true
 }
 
@@ -191,7 +191,7 @@ func (p *Partition) salvage(ctx context.Context, aside string) {
 	_ = p.reopen(ctx, func() (*seglog.Log, error) { // it logs its error
 		if p.Log.LogEndOffset() == end {
 			err := r.noteFault(p.Log.Replicate(read.Data, p.Epoch, time.Now()))
-			r.log.Warn("a new copy of a replica takes records that its leader does not deliver from the damaged copy",
+			r.log.Warn("a new copy of a replica takes the records that its leader can't deliver from the damaged copy",
 				"topic", p.Topic.Name, "partition", p.Index, "from", end, "to", p.Log.LogEndOffset(), "err", err)
 		}
 		return p.Log, nil

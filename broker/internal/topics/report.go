@@ -103,6 +103,6 @@ func (r *Registry) warnOfOffline(now time.Time, offline []control.LogEnd) {
 			}
 		}
 	}
-	r.log.Warn("partitions have no leader, since only replicas that are down or damaged are known to have all their records: start or repair those, or give records up with millrace partitions elect --unclean",
+	r.log.Warn("partitions have no leader, because only replicas that are down or damaged are known to have all their records: start or repair those replicas, or accept the loss of records with millrace partitions elect --unclean",
 		"partitions", len(offline), "brokers", slices.Sorted(maps.Keys(awaited)))
 }

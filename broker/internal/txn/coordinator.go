@@ -115,7 +115,7 @@ func (c *Coordinator) settle(ctx context.Context) {
 		if known[i] {
 			continue
 		}
-		c.cfg.Logger.Warn("a transaction that no transactional id has open is aborted", "topic", o.Topic, "partition", o.Index,
+		c.cfg.Logger.Warn("aborting an open transaction that belongs to no transactional id", "topic", o.Topic, "partition", o.Index,
 			"producer_id", o.ProducerID, "epoch", o.ProducerEpoch, "first_offset", o.First)
 		c.markUntilDone(ctx, Marker{ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch, CoordinatorEpoch: c.cfg.Epoch},
 			[]Place{{o.Partition, o.First + 1}})
@@ -132,7 +132,7 @@ func (c *Coordinator) markUntilDone(ctx context.Context, m Marker, places []Plac
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		c.cfg.Logger.Error("transaction can't be ended; tried again", "producer_id", m.ProducerID, "err", err)
+		c.cfg.Logger.Error("transaction can't be ended; retrying", "producer_id", m.ProducerID, "err", err)
 		if !machine.Pause(ctx, markPause) {
 			return
 		}
@@ -147,11 +147,11 @@ func (c *Coordinator) do(ctx context.Context, j job) event {
 		return restoredEvent{j.id}
 	case j.flush != nil:
 		ends, err := c.cfg.Logs.Flush(ctx, j.flush)
-		c.report(ctx, "what a transaction has written can't be flushed: it is not committed", j.id, err)
+		c.report(ctx, "the records of a transaction can't be flushed: it is not committed", j.id, err)
 		return flushedEvent{j.id, j.of, ends, err}
 	default:
 		err := c.cfg.Logs.Mark(ctx, j.marker, j.places)
-		c.report(ctx, "markers of a transaction can't be written; tried again", j.id, err)
+		c.report(ctx, "markers of a transaction can't be written; retrying", j.id, err)
 		return markedEvent{j.id, j.of, err}
 	}
 }

@@ -174,7 +174,7 @@ func (c *core) fire(key timerKey) {
 	case t.restoring:
 		c.timers.Set(key, c.now.Add(markPause))
 	case key.kind == timerEnd && t.state == Ongoing && t.ending == nil:
-		c.note("transaction is aborted: it was open for longer than its time-out", t)
+		c.note("transaction is aborted: it was open for longer than its timeout", t)
 		c.abort(t, false)
 	case key.kind == timerMark && t.ending != nil:
 		c.mark(t)

@@ -28,7 +28,7 @@ func (e initEvent) apply(c *core) {
 		c.reply(t, e.token, ended{code: errProducerFenced})
 		return
 	case t != nil && t.state == Ongoing:
-		c.note("transaction is aborted: its producer begins anew", t)
+		c.note("transaction is aborted: its producer has restarted", t)
 		t.waiting = append(t.waiting, e)
 		c.abort(t, e.expected == t.owner)
 		return
