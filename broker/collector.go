@@ -25,7 +25,7 @@ type collector struct {
 	all  []*prometheus.Desc
 }
 
-// descs describe the metrics. docs/guide/metrics.md documents them.
+// descs describe the metrics. docs/reference/metrics.md documents them.
 type descs struct {
 	info, connections, accepted, refused, memory, memoryLimit                 *prometheus.Desc
 	sessions, sessionParts, sessionsEvicted, sessionsRefused, reads, recent   *prometheus.Desc

@@ -28,6 +28,18 @@ const inProcessAddr = "millrace.invalid:9092"
 // TCP returns an address that only [Broker.Dial] can reach.
 func (b *Broker) Addr() string { return b.advertise }
 
+// Bootstrap returns Addr as a list, the form in which clients take their seed brokers.
+func (b *Broker) Bootstrap() []string { return []string{b.advertise} }
+
+// ListenAddr returns the address that the first listener is bound to, with the actual port if the Config asked for port
+// 0. Without a listener it returns Addr.
+func (b *Broker) ListenAddr() string {
+	if len(b.cfg.Listeners) == 0 {
+		return b.advertise
+	}
+	return b.cfg.Listeners[0].Addr
+}
+
 // An Endpoint describes an open listener.
 type Endpoint struct {
 	Name          string // in upper case

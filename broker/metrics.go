@@ -16,7 +16,7 @@ import (
 )
 
 // Limits on the series of a scrape. Further topics share one set of counters, and above the partition limit logs are
-// reported only by topic. See docs/guide/metrics.md.
+// reported only by topic. See docs/reference/metrics.md.
 const (
 	maxTopicSeries     = 1000
 	maxPartitionSeries = 2000

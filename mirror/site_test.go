@@ -38,13 +38,13 @@ type site struct {
 func newSite(t *testing.T, alias string, change ...func(*broker.Config)) *site {
 	t.Helper()
 	cfg := broker.Config{
-		FS: vfs.NewCrashMem(), Dir: "/data", Listen: alias + ":9092", Logger: slog.New(slog.DiscardHandler), OffsetsPartitions: 1, TransactionPartitions: 1,
+		Dir: "/data", Listen: alias + ":9092", Logger: slog.New(slog.DiscardHandler), OffsetsPartitions: 1, TransactionPartitions: 1,
 		ListenFunc: func(_, addr string) (net.Listener, error) { return vnet.Listen(addr), nil },
 	}
 	for _, c := range change {
 		c(&cfg)
 	}
-	b := must(broker.Open(t.Context(), cfg))(t)
+	b := must(broker.Open(vfs.NewContext(t.Context(), vfs.NewCrashMem()), cfg))(t)
 	t.Cleanup(func() { b.Close() })
 	s := siteAt(t, alias, strings.Join(b.Bootstrap(), ","), b.Dial)
 	s.broker = b

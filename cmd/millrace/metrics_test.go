@@ -51,9 +51,9 @@ func TestMetricsOverHTTP(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		cfg := broker.Config{
-			Dir: "/data", FS: fs, Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(logs, nil)), Flush: broker.FlushPolicy{Mode: broker.FlushBatch},
+			Dir: "/data", Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(logs, nil)), Flush: broker.FlushPolicy{Mode: broker.FlushBatch},
 		}
-		ended <- runBroker(ctx, cfg, &brokerFlags{metrics: ":0"}, writerFunc(func(b []byte) (int, error) {
+		ended <- runBroker(vfs.NewContext(ctx, fs), cfg, &brokerFlags{metrics: ":0"}, writerFunc(func(b []byte) (int, error) {
 			defer close(listening)
 			return out.Write(b)
 		}))

@@ -5,6 +5,6 @@
 // and allocate nothing after the topic or the request key was set up. A scrape
 // reads them as Prometheus metrics; nothing is written for a scrape's sake.
 //
-// The names, units and labels that a user sees are in docs/guide/metrics.md,
+// The names, units and labels that a user sees are in docs/reference/metrics.md,
 // and package broker, which knows the gauges, puts them together.
 package metrics

@@ -47,8 +47,8 @@ type world struct {
 }
 
 func bundled(t *testing.T) string {
-	b, err := broker.Open(t.Context(), broker.Config{
-		Dir: "/data", FS: vfs.NewMem(), Listen: "127.0.0.1:0", GroupMinSessionTimeout: time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+	b, err := broker.Open(vfs.NewContext(t.Context(), vfs.NewMem()), broker.Config{
+		Dir: "/data", Listen: "127.0.0.1:0", GroupMinSessionTimeout: time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -72,7 +72,8 @@ func (c *Cluster) Start(ids ...int32) {
 	opened, errs := make([]*broker.Broker, len(ids)), make([]error, len(ids))
 	for i, id := range ids {
 		cfg := c.config(id)
-		opening.Go(func() { opened[i], errs[i] = broker.Open(ctx, cfg) })
+		onDisk := vfs.NewContext(ctx, c.disks[id])
+		opening.Go(func() { opened[i], errs[i] = broker.Open(onDisk, cfg) })
 	}
 	opening.Wait()
 	for i, id := range ids {
@@ -119,7 +120,7 @@ func (c *Cluster) config(id int32) broker.Config {
 	}
 	host := peers[id-1]
 	return broker.Config{
-		FS: c.disks[id], Dir: "/data", Listen: host + ":9092", ListenFunc: c.listen,
+		Dir: "/data", Listen: host + ":9092", ListenFunc: c.listen,
 		Logger: slog.New(slog.DiscardHandler), OffsetsPartitions: 2, TransactionPartitions: 2,
 		Cluster: broker.Cluster{Peers: peers, Addr: host, Rack: c.Racks[id], Secret: "a secret for the tests", Dial: c.dialer(host), PreferredLeaderInterval: -1},
 	}
