@@ -16,14 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unkeyedOverhead is what a record of "millrace perf" takes in a batch beside its value.
+// unkeyedOverhead is the size in bytes that a record of "millrace perf" adds to a batch, not counting its value.
 const unkeyedOverhead = 10
 
-// bare measures what the system takes for the bytes of a load, without any broker: one thread reads them from a
-// socket and writes them to a file, and then sends that by sendfile. There is no protocol, checksum or index.
+// bare measures the operating system's cost of moving a load's bytes without any broker: one thread reads them from a
+// socket and writes them to a file, then sends the file with sendfile. There is no protocol, checksum or index.
 func bare(ctx context.Context, dir string, l *brokerLoad) (err error) {
 	size := int64(l.records * (l.size + unkeyedOverhead))
-	if err := errors.Join(os.Mkdir(dir, 0o755), touch(filepath.Join(dir, "touched"), int(size))); err != nil {
+	if err := errors.Join(os.Mkdir(dir, 0o755), prefault(filepath.Join(dir, "touched"), int(size))); err != nil {
 		return err
 	}
 	log, err := os.Create(filepath.Join(dir, "bare.log"))
@@ -51,7 +51,7 @@ func bare(ctx context.Context, dir string, l *brokerLoad) (err error) {
 	if l.hot, err = t.run(ctx, send, read); err != nil {
 		return err
 	}
-	if err := drop(dir); err != nil {
+	if err := dropPageCache(dir); err != nil {
 		return err
 	}
 	l.cold, err = t.run(ctx, send, read)
@@ -72,7 +72,7 @@ func sendAll(to, from *os.File, at, end int64) error {
 	return nil
 }
 
-// A transfer moves the bytes of so many records over a connection on the loopback.
+// A transfer moves the bytes of a load's records over a loopback connection.
 type transfer struct {
 	records int
 	size    int64
@@ -92,7 +92,7 @@ func (t transfer) run(ctx context.Context, server func(c *os.File, at, n int64) 
 	var before, after unix.Timespec
 	begin := time.Now()
 	err = errors.Join(
-		unix.SetNonblock(int(near.Fd()), false), // so that no other thread has a part in the waiting
+		unix.SetNonblock(int(near.Fd()), false), // block in this thread, so that no other thread does any of the waiting
 		unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &before),
 		inBatches(near, t.size, server),
 		unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &after),

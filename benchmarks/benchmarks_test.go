@@ -42,27 +42,27 @@ func TestInputIsTheSameEachTime(t *testing.T) {
 
 func TestOutcomesTellWhatDiffers(t *testing.T) {
 	at := time.UnixMilli(base)
-	one := roll(0, &kgo.Record{Value: []byte("1"), Timestamp: at})
+	one := chainHash(0, &kgo.Record{Value: []byte("1"), Timestamp: at})
 	for name, tc := range map[string]struct {
 		other  map[string]outcome
 		differ bool
 	}{
 		"equal":            {map[string]outcome{"k": {1, one}}, false},
-		"another value":    {map[string]outcome{"k": {1, roll(0, &kgo.Record{Value: []byte("2"), Timestamp: at})}}, true},
-		"another time":     {map[string]outcome{"k": {1, roll(0, &kgo.Record{Value: []byte("1"), Timestamp: at.Add(time.Millisecond)})}}, true},
-		"null, not empty":  {map[string]outcome{"k": {1, roll(0, &kgo.Record{Timestamp: at})}}, true},
-		"more records":     {map[string]outcome{"k": {2, roll(one, &kgo.Record{Value: []byte("1"), Timestamp: at})}}, true},
+		"another value":    {map[string]outcome{"k": {1, chainHash(0, &kgo.Record{Value: []byte("2"), Timestamp: at})}}, true},
+		"another time":     {map[string]outcome{"k": {1, chainHash(0, &kgo.Record{Value: []byte("1"), Timestamp: at.Add(time.Millisecond)})}}, true},
+		"null, not empty":  {map[string]outcome{"k": {1, chainHash(0, &kgo.Record{Timestamp: at})}}, true},
+		"more records":     {map[string]outcome{"k": {2, chainHash(one, &kgo.Record{Value: []byte("1"), Timestamp: at})}}, true},
 		"a key is missing": {map[string]outcome{}, true},
 		"a key too many":   {map[string]outcome{"k": {1, one}, "l": {1, one}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := equal(map[string]outcome{"k": {1, one}}, tc.other)
+			got := difference(map[string]outcome{"k": {1, one}}, tc.other)
 			if (got != "") != tc.differ {
 				t.Errorf("equal answers %q", got)
 			}
 		})
 	}
-	if roll(0, &kgo.Record{Timestamp: at}) == roll(0, &kgo.Record{Value: []byte{}, Timestamp: at}) {
+	if chainHash(0, &kgo.Record{Timestamp: at}) == chainHash(0, &kgo.Record{Value: []byte{}, Timestamp: at}) {
 		t.Error("a null value and an empty one are the same")
 	}
 }
@@ -78,7 +78,7 @@ func TestAgainstPairsMillraceWithTheProgramsOfAnotherFolder(t *testing.T) {
 	}
 	var got []string
 	for _, w := range []workload{workloads(0.001)[0], queries[0]} {
-		for _, s := range b.takesPart(w) {
+		for _, s := range b.sidesFor(w) {
 			got = append(got, filepath.ToSlash(s.argv(b, s, w, &node{}, "")[0])+" on "+s.on)
 		}
 	}
@@ -150,9 +150,9 @@ func fixed() *report {
 			{workload: "count", side: "Kafka Streams", on: theirs, cold: 60, compilers: 0.5, app: 6, broker: 1.5, least: 7, total: 7.5, most: 8, rate: 1e5, appPeak: 500 << 20, brokerPeak: 1 << 30, times: 10},
 		},
 		engine:    []engineRow{{"map and filter", 80, 97, 0.3}},
-		restored:  []restored{{"Millrace", ours, 1000, true, time.Second, time.Second, 2 * time.Millisecond, time.Millisecond}},
+		restored:  []restoreResult{{"Millrace", ours, 1000, true, time.Second, time.Second, 2 * time.Millisecond, time.Millisecond}},
 		latencies: []latency{{"Millrace", ours, 2000, time.Millisecond, 2 * time.Millisecond, 3 * time.Millisecond, 4 * time.Millisecond, 1500 * time.Microsecond, 5 * time.Millisecond, 50, 40, 1}},
-		recovered: []recovered{{"Millrace", ours, 1, 1000, 2000, 1200 * time.Millisecond, 6300 * time.Millisecond}},
+		recovered: []recoveryResult{{"Millrace", ours, 1, 1000, 2000, 1200 * time.Millisecond, 6300 * time.Millisecond}},
 		loads: []brokerLoad{{
 			broker: ours, size: 100, acks: "all", codec: "none", records: 1000,
 			produce: brokerWork{5e5, time.Millisecond}, hot: brokerWork{1e6, 500 * time.Microsecond}, cold: brokerWork{9e5, 600 * time.Microsecond},
@@ -215,7 +215,7 @@ func TestRecordsThatCountTwiceAreFound(t *testing.T) {
 		"one lost":  {[]*kgo.Record{result("a", 1), result("b", 1), result("a", 1)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			counts := newTally()
+			counts := newCountChecker()
 			got := counts.add(kgo.Fetches{{Topics: []kgo.FetchTopic{{Partitions: []kgo.FetchPartition{{Records: tc.results}}}}}})
 			if got != tc.right {
 				t.Errorf("add = %t, %v", got, counts.err)

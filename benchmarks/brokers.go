@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A brokerLoad is a broker alone with one client: what it took to produce a topic,
-// to fetch it again while it was in the page cache (hot), and once more when it had
-// been dropped from there (cold). Both find memory that was used just before.
+// A brokerLoad measures one broker with one client: the cost of producing to a topic, of fetching the topic from the
+// page cache (hot), and of fetching it after the page cache was dropped (cold). Producing and the cold fetch both use
+// memory that was freed just before; see [ballast].
 type brokerLoad struct {
 	broker  string
 	size    int
@@ -31,13 +31,13 @@ type brokerLoad struct {
 	produce, hot, cold brokerWork
 }
 
-// bareCalls stands for a broker in the rows of [bare].
+// bareCalls is the broker name in the rows that [bare] measures.
 const bareCalls = "bare system calls"
 
-// brokerWork is what one command took.
+// brokerWork is the cost of one command.
 type brokerWork struct {
-	rate float64       // records a second
-	cpu  time.Duration // processor time of the broker
+	rate float64       // records per second
+	cpu  time.Duration // CPU time of the broker
 }
 
 // brokerLoads returns the loads of one round: the brokers take turns, and the bare system calls follow each size.
@@ -45,7 +45,7 @@ func (b *bench) brokerLoads() (loads []brokerLoad) {
 	acks := []string{"1", "all"}
 	bytes := 100_000_000.0
 	if b.quick {
-		acks, bytes = acks[1:], 200_000_000 // a tenth of it
+		acks, bytes = acks[1:], 200_000_000 // -quick scales this to a tenth
 	}
 	names := slices.DeleteFunc([]string{ours, others, theirs}, func(name string) bool { return b.nodes[name] == nil })
 	for _, size := range []int{100, 1024} {
@@ -62,7 +62,7 @@ func (b *bench) brokerLoads() (loads []brokerLoad) {
 	return loads
 }
 
-// brokers runs "millrace perf" against the brokers. As many rounds warm them up as are measured after that.
+// brokers runs "millrace perf" against the brokers: first the warm-up rounds, then as many measured rounds.
 func (b *bench) brokers(ctx context.Context, r *report) error {
 	loads := b.brokerLoads()
 	measured := make([][]brokerLoad, len(loads))
@@ -74,7 +74,7 @@ func (b *bench) brokers(ctx context.Context, r *report) error {
 			if round >= b.warm {
 				measured[i] = append(measured[i], l)
 			}
-			b.say("round %d, %s, %d B, acks %s, %s: produce %.3f us a record, fetch %.3f, cold %.3f", round, l.broker, l.size, l.acks, l.codec,
+			b.logf("round %d, %s, %d B, acks %s, %s: produce %.3f us a record, fetch %.3f, cold %.3f", round, l.broker, l.size, l.acks, l.codec,
 				per(l.produce.cpu, l.records), per(l.hot.cpu, l.records), per(l.cold.cpu, l.records))
 		}
 	}
@@ -84,7 +84,7 @@ func (b *bench) brokers(ctx context.Context, r *report) error {
 	return nil
 }
 
-// medianLoad returns the median of each work in the rounds of a load, which it reorders.
+// medianLoad returns the medians of produce, hot fetch and cold fetch over the rounds of a load. It reorders rounds.
 func medianLoad(rounds []brokerLoad) brokerLoad {
 	median := func(of func(brokerLoad) brokerWork) brokerWork {
 		slices.SortFunc(rounds, func(x, y brokerLoad) int { return cmp.Compare(of(x).cpu, of(y).cpu) })
@@ -113,7 +113,7 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 	if err := create(ctx, adm, topic); err != nil {
 		return err
 	}
-	if err := touch(filepath.Join(b.dir, "touched"), l.records*(l.size+64)); err != nil {
+	if err := prefault(filepath.Join(b.dir, "touched"), l.records*(l.size+64)); err != nil {
 		return err
 	}
 	if l.produce, err = b.perf(ctx, n, l.records, "produce", topic, "--quiet", "--json", "--brokers", n.addr,
@@ -123,7 +123,7 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 	if l.hot, err = b.perf(ctx, n, l.records, "consume", topic, "--quiet", "--json", "--brokers", n.addr); err != nil {
 		return err
 	}
-	if err := drop(n.dir); err != nil {
+	if err := dropPageCache(n.dir); err != nil {
 		return err
 	}
 	if l.cold, err = b.perf(ctx, n, l.records, "consume", topic, "--quiet", "--json", "--brokers", n.addr); err != nil {
@@ -135,8 +135,8 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 	return nil
 }
 
-// perf runs one command and answers its records a second, and the broker's processor
-// time. It must have had so many records, and no errors.
+// perf runs one "millrace perf" command and returns its records per second and the broker's CPU time. It fails unless
+// the command reports the given number of records and no errors.
 func (b *bench) perf(ctx context.Context, n *node, records int, args ...string) (brokerWork, error) {
 	before, err := used(n.pid)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// The group build measures what "go build" costs the author of a program.
+// The "build" group measures what "go build" costs the author of a program.
 
 const (
 	modulePath = "github.com/millrace/millrace"
@@ -29,7 +29,7 @@ const (
 
 // A buildCase is a program of one file.
 type buildCase struct {
-	part     string // the argument that asks for it
+	part     string // the command-line argument that selects it
 	name     string
 	file     string // its path in the repository; "" if it is generated
 	branches int    // of a generated topology
@@ -80,7 +80,7 @@ func (b *bench) chosenBuilds() ([]buildCase, error) {
 	}), nil
 }
 
-// builds runs the group build.
+// builds runs the "build" group.
 func (b *bench) builds(ctx context.Context, r *report) error {
 	cases, err := b.chosenBuilds()
 	if err != nil {
@@ -116,11 +116,11 @@ func (b *bench) builds(ctx context.Context, r *report) error {
 	return nil
 }
 
-// buildInTurns measures a program on each tree.
+// buildInTurns measures the builds of a program, alternating between the trees.
 func (b *bench) buildInTurns(ctx context.Context, c buildCase, trees []tree) ([]buildRow, error) {
 	rows, modules := make([]buildRow, len(trees)), make([]module, len(trees))
 	for i, t := range trees {
-		b.say("%s on %s: preparing", c.name, t.name)
+		b.logf("%s on %s: preparing", c.name, t.name)
 		dir, err := os.MkdirTemp(b.dir, "program-")
 		if err != nil {
 			return nil, err
@@ -140,7 +140,7 @@ func (b *bench) buildInTurns(ctx context.Context, c buildCase, trees []tree) ([]
 			if err != nil {
 				return nil, err
 			}
-			b.say("%s on %s: %.1f s", c.name, trees[i].name, s.cpu.Seconds())
+			b.logf("%s on %s: %.1f s", c.name, trees[i].name, s.cpu.Seconds())
 			rows[i].samples = append(rows[i].samples, s)
 		}
 	}
@@ -150,7 +150,7 @@ func (b *bench) buildInTurns(ctx context.Context, c buildCase, trees []tree) ([]
 // A tree is a directory with a version of the repository.
 type tree struct {
 	name, dir string
-	env       []string // of the go command
+	env       []string // extra environment of the go command
 }
 
 // extract fills the directory from the commit that the tree is named after.
@@ -167,7 +167,7 @@ func (t tree) extract(ctx context.Context) error {
 	return nil
 }
 
-// A module holds a program as its author has it: Millrace is one of its dependencies.
+// A module is a Go module set up like a user's: it holds one program and depends on Millrace.
 type module struct {
 	buildCase
 	dir, source string

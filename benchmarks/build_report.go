@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A buildReport is what the group build has found.
+// A buildReport holds the results of the "build" group.
 type buildReport struct {
 	base string // the commit to compare with
 	rows []buildRow
@@ -25,9 +25,9 @@ type buildRow struct {
 
 // A buildSample is one run of "go build".
 type buildSample struct {
-	cpu           time.Duration // of the go command with all that it starts
+	cpu           time.Duration // of the go command and all its subprocesses
 	compile, link time.Duration // parts of cpu
-	peak, size    int64         // bytes: of the largest process; of the binary
+	peak, size    int64         // in bytes: peak memory of the largest process; size of the binary
 }
 
 // sorted returns the samples, the cheapest first.

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	chartLeft   = 290 // px, of the bars
+	chartLeft   = 290 // x at which the bars start, in px
 	chartWidth  = 900
 	chartBar    = 16
 	chartGap    = 4
 	chartMargin = 130 // for the figures to the right of the longest bar
 )
 
-// chart draws processor time a record, application and broker, a bar a side. The
-// bars of a workload share a scale, those of different workloads do not.
+// chart draws the CPU time per record of application and broker, with one bar per side. Each workload has its own
+// scale.
 func (r *report) chart() string {
 	var b strings.Builder
 	y := 30
@@ -43,9 +43,9 @@ func (r *report) chart() string {
 	return head + title.String() + b.String() + "</svg>\n"
 }
 
-// longest is the longest bar of a workload.
+// longest returns the length of a workload's longest bar.
 func longest(after, before []row, workload string) float64 {
-	most := 1e-9 // of nothing
+	most := 1e-9 // avoids a division by zero
 	for _, rows := range [][]row{after, before} {
 		for _, x := range rows {
 			if x.workload == workload {

@@ -19,8 +19,8 @@ import (
 
 const (
 	clusterSize = 3
-	// clusterPatience bounds every wait for a cluster.
-	clusterPatience = 90 * time.Second
+	// clusterTimeout bounds every wait for a cluster.
+	clusterTimeout = 90 * time.Second
 )
 
 // A cluster is the running brokers of one side. The member at index i has the node id i+1.
@@ -30,18 +30,18 @@ type cluster struct {
 	admin   *kgo.Client
 }
 
-// A member is the process of one broker. Its address outlasts a restart.
+// A member is the process of one broker. It keeps its address across restarts.
 type member interface {
 	addr() string
 	pid() (int, error)
-	kill() // as kill -9; does nothing if it does not run
+	kill() // like kill -9; does nothing if the broker is not running
 	restart(context.Context) error
 }
 
-// wantsCluster reports whether the run is the group cluster.
+// wantsCluster reports whether the arguments select the "cluster" group.
 func (b *bench) wantsCluster() bool { return len(b.only) > 0 && b.only[0] == "cluster" }
 
-// clusters measures three brokers of Millrace beside three of Apache Kafka.
+// clusters compares a cluster of three Millrace brokers with a cluster of three Apache Kafka brokers.
 func (b *bench) clusters(ctx context.Context, r *report) error {
 	r.cluster = &clusterReport{plan: b.clusterPlan()}
 	for _, part := range b.only[1:] {
@@ -71,12 +71,12 @@ func (b *bench) clusters(ctx context.Context, r *report) error {
 		members, err := side.start(ctx)
 		c := &cluster{name: side.name, members: members}
 		if all = append(all, c); err == nil {
-			c.admin, err = c.client(impatient()...)
+			c.admin, err = c.client(fastFailoverOpts()...)
 		}
 		if err != nil {
 			return c.failed(err)
 		}
-		b.say("%s: %d brokers serve", c.name, len(members))
+		b.logf("%s: %d brokers serve", c.name, len(members))
 	}
 	if len(r.cluster.plan.loads) > 0 {
 		if err := b.loadClusters(ctx, all, r.cluster); err != nil {
@@ -91,12 +91,12 @@ func (b *bench) clusters(ctx context.Context, r *report) error {
 	return errors.Join(errs...)
 }
 
-// A clusterPlan says what the group measures, and for how long.
+// A clusterPlan defines what the "cluster" group measures, and for how long.
 type clusterPlan struct {
 	loads    []clusterLoad
-	round    time.Duration  // of one load
-	warmUp   map[string]int // rounds that do not count, by side
-	measured int            // rounds
+	round    time.Duration  // length of one round of one load
+	warmUp   map[string]int // number of unmeasured rounds, by side
+	measured int            // number of measured rounds
 	faults   []fault
 }
 
@@ -141,7 +141,7 @@ func killAll(members []member) {
 	}
 }
 
-// client opens a client that knows all members, and produces uncompressed to the partition that a record names.
+// client opens a client seeded with all members. It produces without compression, to the partition set in each record.
 func (c *cluster) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	var seeds []string
 	for _, m := range c.members {
@@ -157,7 +157,8 @@ func (c *cluster) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return client, nil
 }
 
-// create makes a topic with a replica on every member and a partition for each of leaders, and waits until these lead.
+// create creates a topic with a replica on every member and one partition per element of leaders. It waits until those
+// brokers lead their partitions.
 func (c *cluster) create(ctx context.Context, topic string, leaders ...int32) error {
 	size := int32(len(c.members))
 	t := kmsg.NewCreateTopicsRequestTopic()
@@ -182,8 +183,8 @@ func (c *cluster) create(ctx context.Context, topic string, leaders ...int32) er
 	return c.awaitInSync(ctx, topic, leaders...)
 }
 
-// awaitInSync waits until every member says that all replicas of a topic are in sync, and that its first partitions
-// have the given leaders.
+// awaitInSync waits until every member reports that all replicas of a topic are in sync, and that the topic's first
+// partitions have the given leaders.
 func (c *cluster) awaitInSync(ctx context.Context, topic string, leaders ...int32) error {
 	return await(ctx, "the replicas of "+topic, func(ctx context.Context) error {
 		for i := range c.members {
@@ -214,7 +215,8 @@ func (c *cluster) remove(ctx context.Context, topic string) error {
 	return nil
 }
 
-// controller returns the id of the active controller. Metadata would not do: there Apache Kafka names any broker.
+// controller returns the id of the active controller. It cannot use a Metadata request, because Apache Kafka names an
+// arbitrary broker in that response.
 func (c *cluster) controller(ctx context.Context) (id int32, err error) {
 	err = await(ctx, "a controller", func(ctx context.Context) error {
 		req := kmsg.NewPtrDescribeQuorumRequest()
@@ -235,11 +237,11 @@ func (c *cluster) controller(ctx context.Context) (id int32, err error) {
 	return id, err
 }
 
-// await calls check until it succeeds. After clusterPatience it returns the last error.
+// await calls check until it succeeds. After clusterTimeout it returns the last error.
 func await(ctx context.Context, what string, check func(context.Context) error) error {
 	poll := time.NewTicker(100 * time.Millisecond)
 	defer poll.Stop()
-	for deadline := time.Now().Add(clusterPatience); ; <-poll.C {
+	for deadline := time.Now().Add(clusterTimeout); ; <-poll.C {
 		err := check(ctx)
 		if err == nil {
 			return nil

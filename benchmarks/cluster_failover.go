@@ -14,29 +14,29 @@ import (
 )
 
 const (
-	probeEvery   = 10 * time.Millisecond // between two records of the producer
-	probeRecords = 100                   // acknowledged before a fault, and after it
+	probeEvery   = 10 * time.Millisecond // interval between the producer's records
+	probeRecords = 100                   // records acknowledged before a fault, and again after it
 
 	retryBackoff   = 100 * time.Millisecond
 	requestTimeout = 500 * time.Millisecond
 )
 
-// impatient returns the options of a client that notices a new leader soon. With franz-go's defaults, 5 s between two
-// requests for metadata and 20 s for an answer, the benchmark would measure the client.
-func impatient() []kgo.Opt {
+// fastFailoverOpts returns client options for finding a new leader quickly. With franz-go's defaults (5 s between
+// metadata requests, 20 s for a response) the benchmark would measure the client.
+func fastFailoverOpts() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }), kgo.MetadataMinAge(retryBackoff),
 		kgo.ProduceRequestTimeout(requestTimeout / 2), kgo.RequestTimeoutOverhead(requestTimeout / 2),
 	}
 }
 
-// A fault happens to the leader of a partition.
+// A fault is a failure injected into the leader of a partition.
 type fault struct {
 	silent     bool // SIGSTOP in place of kill -9
 	controller bool // the leader is the active controller too
 }
 
-// faults has the kills last: the final one needs no restart.
+// faults returns all faults. The kills come last, because the broker need not be restarted after the final one.
 func faults() []fault {
 	return []fault{{silent: true}, {silent: true, controller: true}, {}, {controller: true}}
 }
@@ -59,20 +59,20 @@ type failover struct {
 	gap   time.Duration
 }
 
-// failovers applies the faults one after the other, each to a whole cluster and a topic of its own.
+// failovers applies the faults one after the other, each to a healthy cluster and with a new topic.
 func (b *bench) failovers(ctx context.Context, c *cluster, r *clusterReport) error {
 	for i, f := range r.plan.faults {
 		topic := fmt.Sprintf("failover-%d", i)
-		gap, mend, err := c.failover(ctx, f, topic)
+		gap, repair, err := c.failover(ctx, f, topic)
 		if err != nil {
 			return fmt.Errorf("%s: %w", f, err)
 		}
-		b.say("%s: %s: %.2f s without an acknowledgement", c.name, f, gap.Seconds())
+		b.logf("%s: %s: %.2f s without an acknowledgement", c.name, f, gap.Seconds())
 		r.failovers = append(r.failovers, failover{f, c.name, gap})
 		if i == len(r.plan.faults)-1 {
 			break
 		}
-		if err = mend(); err == nil {
+		if err = repair(); err == nil {
 			err = c.awaitInSync(ctx, topic)
 		}
 		if err != nil {
@@ -82,8 +82,8 @@ func (b *bench) failovers(ctx context.Context, c *cluster, r *clusterReport) err
 	return nil
 }
 
-// failover applies a fault to the leader of a new topic while a producer writes to it. mend brings the broker back.
-func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time.Duration, mend func() error, err error) {
+// failover applies a fault to the leader of a new topic while a producer writes to it. repair brings the broker back.
+func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time.Duration, repair func() error, err error) {
 	controller, err := c.controller(ctx)
 	if err != nil {
 		return 0, nil, err
@@ -95,7 +95,7 @@ func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time
 	if err := c.create(ctx, topic, leader); err != nil {
 		return 0, nil, err
 	}
-	client, err := c.client(append(impatient(), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))...)
+	client, err := c.client(append(fastFailoverOpts(), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))...)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -112,7 +112,7 @@ func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time
 		return 0, nil, errors.Join(err, fmt.Errorf("broker %d is no longer the controller before the fault", controller))
 	}
 	before := len(p.acknowledged())
-	if mend, err = f.apply(ctx, c.members[leader-1]); err != nil {
+	if repair, err = f.apply(ctx, c.members[leader-1]); err != nil {
 		return 0, nil, err
 	}
 	if err := p.await(ctx, len(p.acknowledged())+probeRecords); err != nil {
@@ -120,11 +120,11 @@ func (c *cluster) failover(ctx context.Context, f fault, topic string) (gap time
 	}
 	p.stop()
 	acks := p.acknowledged()
-	return longestGap(acks[before-1:]), mend, readBack(ctx, client, topic, len(acks))
+	return longestGap(acks[before-1:]), repair, readBack(ctx, client, topic, len(acks))
 }
 
-// apply returns once the member answers no more.
-func (f fault) apply(ctx context.Context, m member) (mend func() error, err error) {
+// apply injects the fault and returns once the member has stopped responding.
+func (f fault) apply(ctx context.Context, m member) (repair func() error, err error) {
 	if !f.silent {
 		m.kill()
 		return func() error { return m.restart(ctx) }, nil
@@ -136,8 +136,8 @@ func (f fault) apply(ctx context.Context, m member) (mend func() error, err erro
 	return suspend(pid)
 }
 
-// A probe produces numbered records at a steady rate, and notes when each is acknowledged. It waits for each before
-// the next: franz-go would try five requests in flight at a silent leader one after the other, each until its time-out.
+// A probe produces numbered records at a steady rate and notes when each is acknowledged. It keeps one record in
+// flight: with five requests in flight to a suspended leader, franz-go would wait for each one's timeout in turn.
 type probe struct {
 	stop func()
 
@@ -202,7 +202,7 @@ func (p *probe) await(ctx context.Context, n int) error {
 	return err
 }
 
-// longestGap returns the longest time between two neighbours.
+// longestGap returns the longest interval between two consecutive times.
 func longestGap(times []time.Time) (gap time.Duration) {
 	for i := 1; i < len(times); i++ {
 		gap = max(gap, times[i].Sub(times[i-1]))
@@ -212,7 +212,7 @@ func longestGap(times []time.Time) (gap time.Duration) {
 
 // readBack checks that a topic begins with the first n records of a probe, each once and in order.
 func readBack(ctx context.Context, client *kgo.Client, topic string, n int) error {
-	ctx, cancel := context.WithTimeout(ctx, clusterPatience)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	client.AddConsumeTopics(topic)
 	for next := 0; next < n; {

@@ -49,9 +49,9 @@ func (l clusterLoad) due(batch int) time.Duration {
 	return time.Duration(batch) * time.Second / time.Duration(l.batches)
 }
 
-// batchBytes returns a limit for the producer that a batch of the load is within, and one more record is not.
+// batchBytes returns a producer batch size limit that fits exactly one batch of the load, and not one record more.
 func (l clusterLoad) batchBytes() int32 {
-	const header, fixed = 61, 4 // of a batch; a record's attributes, timestamp, null key and count of headers
+	const header, fixed = 61, 4 // bytes of a batch header; of a record's attributes, timestamp, null key and header count
 	n := header + l.size/2      // with room for the last record's key, and the length in the request
 	for offset := range l.batch {
 		record := fixed + kbin.VarintLen(int32(offset)) + kbin.VarintLen(int32(l.size)) + l.size
@@ -60,14 +60,14 @@ func (l clusterLoad) batchBytes() int32 {
 	return int32(n)
 }
 
-// A loadRound is what a load took for some seconds. Processor time and memory are those of all brokers together.
+// A loadRound is the cost of running a load for a few seconds. CPU time and memory are summed over all brokers.
 type loadRound struct {
 	records, batches int
-	cpu              time.Duration // without the compilers
+	cpu              time.Duration // excluding JIT compiler threads
 	compilers        time.Duration
 	memory           int64           // bytes resident at the end, with pages that the brokers share counted once
-	resident         int64           // the same with those counted for each
-	acked, read      []time.Duration // per batch, from its intended time of sending
+	resident         int64           // like memory, with shared pages counted for each broker
+	acked, read      []time.Duration // latency of each batch, from its scheduled send time
 }
 
 // A loadRun is all rounds of one load on one side.
@@ -77,13 +77,13 @@ type loadRun struct {
 	warmUp, measured []loadRound
 }
 
-// A loadDriver is a producer for each load, and a consumer that reads along.
+// A loadDriver has a producer for each load, and a consumer that reads the records as they arrive.
 type loadDriver struct {
 	cluster   *cluster
 	producers map[clusterLoad]*kgo.Client
 	consumer  *kgo.Client
 	written   batchCounter
-	ballast   string    // the file of runOnTouched
+	ballast   string    // path of the ballast file of runWithBallast
 	runs      []loadRun // one for each load of the plan
 }
 
@@ -95,8 +95,9 @@ func (n *batchCounter) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, 
 	n.Add(1)
 }
 
-// loadClusters runs the loads on all clusters. Each warms up by itself, with the loads in turn, so that a JVM has compiled the
-// code of all before any counts. Then the clusters take turns too: a machine's speed changes by half within minutes.
+// loadClusters runs the loads on all clusters. Each cluster first warms up alone, cycling through the loads, so that a
+// JVM has compiled the code of every load before any is measured. The measured rounds alternate between the clusters,
+// because a machine's speed can change by half within minutes.
 func (b *bench) loadClusters(ctx context.Context, all []*cluster, r *clusterReport) error {
 	plan := r.plan
 	var drivers []*loadDriver
@@ -108,7 +109,7 @@ func (b *bench) loadClusters(ctx context.Context, all []*cluster, r *clusterRepo
 		}
 		drivers = append(drivers, d)
 	}
-	for _, d := range slices.Backward(drivers) { // a JVM finishes its compiling meanwhile
+	for _, d := range slices.Backward(drivers) { // Kafka first, so that its JIT compilers finish while Millrace warms up
 		if err := b.loadRounds(ctx, plan, plan.warmUp[d.cluster.name], false, d); err != nil {
 			return err
 		}
@@ -137,7 +138,7 @@ func (b *bench) loadRounds(ctx context.Context, plan clusterPlan, n int, measure
 		for i, l := range plan.loads {
 			for turn := range drivers {
 				d := drivers[(turn+round)%len(drivers)]
-				x, err := d.runOnTouched(ctx, l, plan.round)
+				x, err := d.runWithBallast(ctx, l, plan.round)
 				if err != nil {
 					return d.cluster.failed(fmt.Errorf("%s: %w", l, err))
 				}
@@ -146,7 +147,7 @@ func (b *bench) loadRounds(ctx context.Context, plan clusterPlan, n int, measure
 					kind, rounds = "measured", &d.runs[i].measured
 				}
 				*rounds = append(*rounds, x)
-				b.say("%s: %s, %s: %.2f us per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", d.cluster.name, l, kind,
+				b.logf("%s: %s, %s: %.2f us per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", d.cluster.name, l, kind,
 					x.perRecord(), per(x.compilers, x.records), float64(x.records)/float64(x.batches), x.memory>>20, ms(quantiles(x.acked).p99))
 			}
 		}
@@ -168,7 +169,7 @@ func (d *loadDriver) open(ctx context.Context, loads []clusterLoad) (err error) 
 		return err
 	}
 	for _, l := range loads {
-		// ProduceSync ends the linger, which only keeps the client from sending a part of a batch.
+		// The linger only keeps the client from sending a partial batch. ProduceSync cuts it short.
 		producer, err := c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second),
 			kgo.ProducerBatchMaxBytes(l.batchBytes()), kgo.WithHooks(&d.written))
 		if err != nil {
@@ -192,7 +193,7 @@ func (d *loadDriver) close() {
 	}
 }
 
-// profile runs each load once more, and writes a processor profile of each of Millrace's brokers to a folder.
+// profile runs each load once more, and writes a CPU profile of each Millrace broker to dir.
 func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) error {
 	for _, l := range plan.loads {
 		errs := make([]error, len(d.cluster.members))
@@ -203,7 +204,7 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 				wg.Go(func() { errs[i] = m.profile(ctx, plan.round, file) })
 			}
 		}
-		_, err := d.runOnTouched(ctx, l, plan.round)
+		_, err := d.runWithBallast(ctx, l, plan.round)
 		wg.Wait()
 		if err := errors.Join(append(errs, err)...); err != nil {
 			return err
@@ -212,8 +213,9 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 	return nil
 }
 
-// runOnTouched is run beside a [ballast] that holds as much memory as the brokers will write, and shrinks as they do.
-func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
+// runWithBallast calls run with a [ballast] that holds as much memory as the brokers will write, and shrinks the
+// ballast as they write.
+func (d *loadDriver) runWithBallast(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
 	const steps = 40
 	batches := int(length * time.Duration(l.batches) / time.Second)
 	held, err := newBallast(d.ballast, len(d.cluster.members)*batches*l.batch*(l.size+recordOverhead))
@@ -237,7 +239,7 @@ func (d *loadDriver) runOnTouched(ctx context.Context, l clusterLoad, length tim
 
 // run sends batches of a load, and returns once every record is acknowledged and read.
 func (d *loadDriver) run(ctx context.Context, l clusterLoad, batches int) (loadRound, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.due(batches)+clusterPatience)
+	ctx, cancel := context.WithTimeout(ctx, l.due(batches)+clusterTimeout)
 	defer cancel()
 	before, err := d.cluster.used()
 	if err != nil {
@@ -261,8 +263,8 @@ func (d *loadDriver) run(ctx context.Context, l clusterLoad, batches int) (loadR
 	}, err
 }
 
-// send produces each batch at its time, without waiting for earlier ones, and returns their latencies.
-// The key of a batch's last record is that time, counted from begin.
+// send produces each batch at its scheduled time, without waiting for earlier batches, and returns their latencies. The
+// key of a batch's last record holds the scheduled time, relative to begin.
 func (d *loadDriver) send(ctx context.Context, l clusterLoad, batches int, begin time.Time) ([]time.Duration, error) {
 	producer, value := d.producers[l], make([]byte, l.size)
 	acked, errs := make([]time.Duration, batches), make([]error, batches)
@@ -281,7 +283,7 @@ func (d *loadDriver) send(ctx context.Context, l clusterLoad, batches int, begin
 			acked[i] = time.Since(begin) - due
 		})
 	}
-	// The context does not end the wait for a batch that is on its way, but closing the client does.
+	// Canceling the context does not end the wait for a batch in flight, but closing the client does.
 	defer context.AfterFunc(ctx, producer.Close)()
 	wg.Wait()
 	for _, err := range errs {
@@ -313,7 +315,7 @@ func (d *loadDriver) read(ctx context.Context, want int, begin time.Time) (times
 	return times, nil
 }
 
-// used returns the processor time of all members since their start, and their memory now.
+// used returns the total CPU time of all members since they started, and their current memory.
 func (c *cluster) used() (sum loadRound, err error) {
 	for _, m := range c.members {
 		pid, err := m.pid()
@@ -324,7 +326,7 @@ func (c *cluster) used() (sum loadRound, err error) {
 		if err != nil {
 			return sum, err
 		}
-		own, err := share(pid)
+		own, err := proportionalMemory(pid)
 		if err != nil {
 			return sum, err
 		}
@@ -336,5 +338,5 @@ func (c *cluster) used() (sum loadRound, err error) {
 	return sum, nil
 }
 
-// perRecord returns the microseconds of processor time per record.
+// perRecord returns the CPU time per record in microseconds.
 func (x loadRound) perRecord() float64 { return per(x.cpu, x.records) }

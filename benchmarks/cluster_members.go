@@ -24,7 +24,7 @@ type ourMember struct {
 	listen, metrics string
 	dir             string
 	starts          int
-	process         *process // nil while it does not run
+	process         *process // nil while the broker is not running
 }
 
 // startOurCluster starts Millrace's brokers with their defaults, and returns once all serve.
@@ -56,7 +56,7 @@ func (b *bench) startOurCluster(ctx context.Context) ([]member, error) {
 		}
 		members, launched = append(members, m), append(launched, m)
 	}
-	for _, m := range launched { // none serves before all run
+	for _, m := range launched { // no broker serves until all are running
 		if err := m.awaitServing(); err != nil {
 			killAll(members)
 			return nil, err
@@ -71,10 +71,11 @@ func (m *ourMember) launch(ctx context.Context) (err error) {
 	return err
 }
 
-// awaitServing kills a broker that does not serve in time: it would wait for the others for ever.
+// awaitServing waits until the broker serves. It kills a broker that is not ready in time, which would otherwise wait
+// forever for the others.
 func (m *ourMember) awaitServing() error {
 	p := m.process
-	defer time.AfterFunc(clusterPatience, func() { _ = p.cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(clusterTimeout, func() { _ = p.cmd.Process.Kill() }).Stop()
 	_, err := p.listening()
 	return err
 }
@@ -86,7 +87,7 @@ func (m *ourMember) pid() (int, error) { return m.process.cmd.Process.Pid, nil }
 func (m *ourMember) kill() {
 	if m.process != nil {
 		_ = m.process.cmd.Process.Kill()
-		_ = m.process.end()
+		_ = m.process.stop()
 		m.process = nil
 	}
 }
@@ -98,7 +99,7 @@ func (m *ourMember) restart(ctx context.Context) error {
 	return m.awaitServing()
 }
 
-// profile writes a processor profile of the next d to a file. The broker must have been started with -profiles.
+// profile records a CPU profile for the duration d and writes it to file. It needs the -profiles flag.
 func (m *ourMember) profile(ctx context.Context, d time.Duration, file string) error {
 	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", m.metrics, d.Seconds())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -123,7 +124,8 @@ func (m *ourMember) profile(ctx context.Context, d time.Duration, file string) e
 // A theirMember is a node of Apache Kafka that is broker and controller.
 type theirMember struct{ node *kafkanode.Node }
 
-// deleteSoon removes the files of the loads before a node is killed. Its restart would recover gigabytes otherwise.
+// deleteSoon makes Kafka remove the loads' files before a node is killed. Otherwise the restart would have to recover
+// gigabytes.
 const deleteSoon = "log.segment.delete.delay.ms=1000"
 
 // startTheirCluster starts Apache Kafka's nodes as its own script does, and returns once all serve.

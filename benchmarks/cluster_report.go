@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// The targets: the largest share of Apache Kafka's figure that Millrace's may be.
+// Each target is the highest acceptable ratio of Millrace's figure to Apache Kafka's.
 const (
-	processorTarget = 0.5
-	memoryTarget    = 0.1
-	failoverTarget  = 0.5
+	cpuTarget      = 0.5
+	memoryTarget   = 0.1
+	failoverTarget = 0.5
 )
 
-// A clusterReport is what the group cluster has found.
+// A clusterReport holds the results of the "cluster" group.
 type clusterReport struct {
 	plan      clusterPlan
 	loads     []loadRun
@@ -45,7 +45,7 @@ func (x loadRun) sorted() []loadRound {
 
 func (x loadRun) median() loadRound { return x.sorted()[len(x.measured)/2] }
 
-// memory returns the most MiB that were resident at the end of a measured round.
+// memory returns the highest resident memory at the end of a measured round, in MiB.
 func (x loadRun) memory() float64 {
 	var most int64
 	for _, round := range x.measured {
@@ -54,7 +54,7 @@ func (x loadRun) memory() float64 {
 	return float64(most) / (1 << 20)
 }
 
-// resident is memory with shared pages counted for each broker.
+// resident is like memory, but counts shared pages for each broker.
 func (x loadRun) resident() float64 {
 	var most int64
 	for _, round := range x.measured {
@@ -76,7 +76,7 @@ func (r *clusterReport) targetTable(b *strings.Builder) {
 	for _, our := range r.loads {
 		for _, their := range r.loads {
 			if our.on == ours && their.on == theirs && our.load == their.load {
-				row(our.load.String()+": us per record", 2, our.median().perRecord(), their.median().perRecord(), processorTarget)
+				row(our.load.String()+": us per record", 2, our.median().perRecord(), their.median().perRecord(), cpuTarget)
 				row(our.load.String()+": MiB, shared pages once", 0, our.memory(), their.memory(), memoryTarget)
 			}
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/benchmarks/nexmark"
 )
 
-// An outcome is what a side has written for a key: with every update, the number
-// of records and a hash over them in their order; folded, the last one alone.
+// An outcome summarizes a side's output for one key: the number of records and a hash over them in order. For a folded
+// workload or a NEXMark table, it covers only the last record.
 type outcome struct {
 	records int
 	hash    uint64
@@ -43,7 +43,7 @@ func (c *contender) outcomes(ctx context.Context, w workload, id string) (map[st
 	return all, nil
 }
 
-// read calls each with the committed records of topics, from their start to the given ends.
+// read calls each for every committed record of the topics, from their start to the given end offsets.
 func read(ctx context.Context, brokers string, ends kadm.ListedOffsets, each func(*kgo.Record)) error {
 	if err := ends.Error(); err != nil {
 		return err
@@ -60,7 +60,7 @@ func read(ctx context.Context, brokers string, ends kadm.ListedOffsets, each fun
 	})
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ConsumeTopics(slices.Collect(maps.Keys(ends))...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) // the end of a transaction is the last record
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) // the last record may be a transaction marker
 	if err != nil {
 		return fmt.Errorf("open a client: %w", err)
 	}
@@ -84,10 +84,10 @@ func read(ctx context.Context, brokers string, ends kadm.ListedOffsets, each fun
 	return nil
 }
 
-// addResult adds a result to those of its key.
+// addResult adds an output record to the outcome of its key.
 func (w workload) addResult(all map[string]outcome, r *kgo.Record) {
 	table := w.folded
-	if w.query != nil { // timestamps behind a repartition topic depend on the order of arrival
+	if w.query != nil { // timestamps after a repartition topic depend on the order of arrival
 		r, table = &kgo.Record{Key: r.Key, Value: r.Value}, w.query.Output != nexmark.Stream
 		if table && r.Value == nil {
 			delete(all, string(r.Key))
@@ -98,21 +98,21 @@ func (w workload) addResult(all map[string]outcome, r *kgo.Record) {
 	if table {
 		was = outcome{}
 	}
-	if w.folded { // such results have headers only in Kafka Streams
+	if w.folded { // folded results have headers only in Kafka Streams
 		r.Headers = nil
 	}
-	all[string(r.Key)] = outcome{was.records + 1, roll(was.hash, r)}
+	all[string(r.Key)] = outcome{was.records + 1, chainHash(was.hash, r)}
 }
 
-// expected returns what the workload must write by its input, or nil for a topology other than a count, a tumbling count
-// and a query of NEXMark.
+// expected computes the workload's expected output from its input. It supports the count, the tumbling count and the
+// NEXMark queries, and returns nil for other topologies.
 func expected(w workload) map[string]outcome {
 	if w.query != nil {
 		all := map[string]outcome{}
 		w.query.Expected(w.input.events, func(key, value []byte) { w.addResult(all, &kgo.Record{Key: key, Value: value}) })
 		return all
 	}
-	const size = 10_000 // ms, of the windows
+	const size = 10_000 // window size in ms
 	if w.topology != "count" && w.topology != "tumbling" {
 		return nil
 	}
@@ -120,7 +120,7 @@ func expected(w workload) map[string]outcome {
 	counts, all := map[string]uint64{}, map[string]outcome{}
 	for i := range w.input.records {
 		key, _, at := w.input.record(i, r)
-		if w.topology == "tumbling" { // Kafka's form of a windowed key
+		if w.topology == "tumbling" { // Kafka's encoding of a windowed key
 			key = binary.BigEndian.AppendUint64(key, uint64(at-at%size))
 		}
 		counts[string(key)]++
@@ -129,8 +129,9 @@ func expected(w workload) map[string]outcome {
 	return all
 }
 
-// roll hashes a record, null value, timestamp and headers included, onto what came before.
-func roll(before uint64, r *kgo.Record) uint64 {
+// chainHash extends the hash before with a record's timestamp, value and headers. Null and empty values hash
+// differently.
+func chainHash(before uint64, r *kgo.Record) uint64 {
 	h := fnv.New64a()
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 128), before)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.Timestamp.UnixMilli()))
@@ -146,8 +147,8 @@ func roll(before uint64, r *kgo.Record) uint64 {
 	return h.Sum64()
 }
 
-// equal tells how two sides' outcomes differ: a sentence, "" if they do not.
-func equal(a, b map[string]outcome) string {
+// difference describes how two sides' outcomes differ. It returns "" if they are equal.
+func difference(a, b map[string]outcome) string {
 	wrong, example := 0, ""
 	for key, x := range a {
 		if y := b[key]; x != y {

@@ -15,11 +15,11 @@ import (
 
 const (
 	mirrorPart, filePart = "mirror", "file"
-	// copyPatience bounds one round, the start of the copier included.
-	copyPatience = 3 * time.Minute
+	// copyTimeout bounds one round, including the start of the copier.
+	copyTimeout = 3 * time.Minute
 )
 
-// wantsConnect reports whether the run is the group connect.
+// wantsConnect reports whether the arguments select the "connect" group.
 func (b *bench) wantsConnect() bool { return len(b.only) > 0 && b.only[0] == "connect" }
 
 // connect measures programs that copy records into a topic.
@@ -47,7 +47,7 @@ func (b *bench) connect(ctx context.Context, r *report) error {
 func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	var stages []*stage
+	var stages []*copierSetup
 	for _, c := range copiers() {
 		if c.part != part || !c.isAmong(b.sides) {
 			continue
@@ -57,7 +57,7 @@ func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err
 				return err
 			}
 		}
-		s := &stage{copier: c}
+		s := &copierSetup{copier: c}
 		defer func() { err = s.close(err) }()
 		if err := s.open(ctx, b, fail); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
@@ -75,7 +75,7 @@ func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err
 				if err != nil {
 					return fmt.Errorf("%s, %s: %w", s.copier.name, load, err)
 				}
-				b.say("%s, %s: %.3f us per record", s.copier.name, load, x.perRecord())
+				b.logf("%s, %s: %.3f us per record", s.copier.name, load, x.perRecord())
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err
 	return nil
 }
 
-// prepareConnect has the jars of Kafka Connect in place.
+// prepareConnect makes sure that the jars of Kafka Connect are present.
 func (b *bench) prepareConnect(r *report) error {
 	dir, err := kafkanode.Jars("connect-"+connectVersion, "Kafka Connect "+connectVersion, "benchmarks", "peers", "connect", "pom.xml")
 	if err != nil {

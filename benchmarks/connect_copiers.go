@@ -11,23 +11,23 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// connectVersion is that of peers/connect/pom.xml.
+// connectVersion must match the version in peers/connect/pom.xml.
 const connectVersion = "4.3.2"
 
-// A copier is a program that copies records until it is ended.
+// A copier is a program that copies records until it is stopped.
 type copier struct {
 	name    string
 	part    string
 	peer    bool
-	prefix  string // of the names of its copies
-	command func(*bench, *stage) (argv []string, _ error)
+	prefix  string // of the names of the topics that it writes
+	command func(*bench, *copierSetup) (argv []string, _ error)
 }
 
 func (c copier) isAmong(sides string) bool { return strings.Contains(c.name, sides) }
 
 func copiers() []copier {
-	ourMirror := func(flags ...string) func(*bench, *stage) ([]string, error) {
-		return func(b *bench, s *stage) ([]string, error) {
+	ourMirror := func(flags ...string) func(*bench, *copierSetup) ([]string, error) {
+		return func(b *bench, s *copierSetup) ([]string, error) {
 			return append([]string{filepath.Join(b.bin, "millrace"), "mirror", "--from", "west=" + s.from, "--to", "east=" + s.to}, flags...), nil
 		}
 	}
@@ -35,7 +35,7 @@ func copiers() []copier {
 		{name: "millrace mirror", part: mirrorPart, prefix: "west.", command: ourMirror()},
 		{name: "millrace mirror --identity", part: mirrorPart, command: ourMirror("--identity")},
 		{name: "MirrorMaker 2", part: mirrorPart, peer: true, prefix: "west.", command: (*bench).mirrorMaker},
-		{name: "millrace connect source file", part: filePart, command: func(b *bench, s *stage) ([]string, error) {
+		{name: "millrace connect source file", part: filePart, command: func(b *bench, s *copierSetup) ([]string, error) {
 			return []string{
 				filepath.Join(b.bin, "millrace"), "connect", "source", "file", "--brokers", s.to,
 				"path=" + s.file, "topic=" + linesTopic, "format=lines", "follow=true",
@@ -52,7 +52,7 @@ var (
 	largeBatches = []string{"producer.batch.size=524288", "producer.linger.ms=100"}
 )
 
-func (b *bench) mirrorMaker(s *stage) ([]string, error) {
+func (b *bench) mirrorMaker(s *copierSetup) ([]string, error) {
 	lines := []string{"clusters=west,east", "west.bootstrap.servers=" + s.from, "east.bootstrap.servers=" + s.to, "west->east.enabled=true"}
 	for _, topics := range []string{"", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.", "offset.storage.", "status.storage.", "config.storage."} {
 		lines = append(lines, topics+"replication.factor=1")
@@ -63,7 +63,7 @@ func (b *bench) mirrorMaker(s *stage) ([]string, error) {
 	return b.kafkaConnect(s, "org.apache.kafka.connect.mirror.MirrorMaker", lines)
 }
 
-func (b *bench) fileStreamSource(s *stage) ([]string, error) {
+func (b *bench) fileStreamSource(s *copierSetup) ([]string, error) {
 	const text = "org.apache.kafka.connect.storage.StringConverter"
 	worker := append([]string{
 		"bootstrap.servers=" + s.to, "key.converter=" + text, "value.converter=" + text, "plugin.discovery=service_load",
@@ -73,8 +73,8 @@ func (b *bench) fileStreamSource(s *stage) ([]string, error) {
 	return b.kafkaConnect(s, "org.apache.kafka.connect.cli.ConnectStandalone", worker, connector)
 }
 
-// kafkaConnect returns the command that runs a class with some files of properties.
-func (b *bench) kafkaConnect(s *stage, class string, files ...[]string) ([]string, error) {
+// kafkaConnect writes the properties files and returns the command that runs a Java class with them.
+func (b *bench) kafkaConnect(s *copierSetup, class string, files ...[]string) ([]string, error) {
 	argv := append([]string{"java"}, kafkanode.CommandLine(connectJVM, filepath.Join(b.dir, "log4j2.yaml"), b.peers, class)...)
 	for i, lines := range files {
 		file := filepath.Join(s.dir, string(rune('a'+i))+".properties")

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// copyTarget is the largest share of the peer's processor time that Millrace's may be.
+// copyTarget is the highest acceptable ratio of Millrace's CPU time to the peer's.
 const copyTarget = 0.2
 
 var codecs = [...]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}
 
-// A connectReport is what the group connect has found.
+// A connectReport holds the results of the "connect" group.
 type connectReport struct {
-	warmUp   map[bool]int // rounds that do not count, by whether the copier is a peer
-	measured int          // rounds
+	warmUp   map[bool]int // number of unmeasured rounds, by whether the copier is a peer
+	measured int          // number of measured rounds
 	runs     []copyRun
 }
 

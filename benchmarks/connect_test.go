@@ -14,7 +14,7 @@ import (
 func TestACopyWithALostOrRepeatedRecordDoesNotCount(t *testing.T) {
 	addr := smoke(t).nodes[ours].addr
 	for topic, numbers := range map[string][]int{"whole": {0, 1, 2}, "lost": {0, 2, 3}, "repeated": {0, 1, 1}} {
-		s, err := openSupply(t.Context(), &stage{from: addr, to: addr, file: filepath.Join(t.TempDir(), "lines")}, copyLoad{topic: topic, size: 100, partitions: 1})
+		s, err := openFeed(t.Context(), &copierSetup{from: addr, to: addr, file: filepath.Join(t.TempDir(), "lines")}, copyLoad{topic: topic, size: 100, partitions: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,17 +14,16 @@ import (
 	"strings"
 )
 
-// An engineRow is the engine alone: the Go benchmark BenchmarkEngine of
-// internal/engine, which feeds the whole engine from memory and has what comes out
-// encoded and thrown away. Median of its runs.
+// An engineRow is the median result of BenchmarkEngine in internal/engine. That Go benchmark measures the engine alone:
+// it feeds records from memory, and encodes and discards the output.
 type engineRow struct {
 	workload string
-	cpu      float64 // ns of processor time a record
-	bytes    float64 // allocated a record
+	cpu      float64 // CPU time per record, in ns
+	bytes    float64 // allocated per record
 	allocs   float64
 }
 
-// engine runs the Go benchmarks of the engine; what they print is kept for benchstat.
+// engine runs the engine's Go benchmarks and keeps their output for benchstat.
 func (b *bench) engine(ctx context.Context, r *report) error {
 	runs, length := "6", "1s"
 	if b.quick {
@@ -41,12 +40,12 @@ func (b *bench) engine(ctx context.Context, r *report) error {
 		return err
 	}
 	for _, x := range r.engine {
-		b.say("engine alone: %s: %.0f ns of processor time a record, %.2f allocations", x.workload, x.cpu, x.allocs)
+		b.logf("engine alone: %s: %.0f ns of processor time a record, %.2f allocations", x.workload, x.cpu, x.allocs)
 	}
 	return nil
 }
 
-// engineRows reads what the benchmarks print.
+// engineRows parses the output of the engine's Go benchmarks.
 func engineRows(text string) ([]engineRow, error) {
 	names, medians, err := goBenchmarks(text, "BenchmarkEngine/workload=")
 	if err != nil {
@@ -60,11 +59,11 @@ func engineRows(text string) ([]engineRow, error) {
 	return rows, nil
 }
 
-// goBenchmarks reads what Go benchmarks print, lines as
+// goBenchmarks parses Go benchmark output lines such as
 //
 //	BenchmarkEngine/workload=pass-2  100000  54.1 ns/op  98.0 cpu-ns/record  3 B/op  0 allocs/op
 //
-// and gives, for each name behind the prefix, the figures of the run with the median of processor time.
+// For each name that follows prefix, it returns the figures of the run with the median CPU time.
 func goBenchmarks(text, prefix string) (names []string, medians map[string]map[string]float64, _ error) {
 	by := map[string][]map[string]float64{}
 	for in := bufio.NewScanner(strings.NewReader(text)); in.Scan(); {

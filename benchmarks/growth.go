@@ -16,24 +16,26 @@ import (
 )
 
 const (
-	// growthLimit is the time that the group may take, unless -limit says another.
+	// growthLimit is the default of -limit for the "growth" group.
 	growthLimit = 8 * time.Minute
-	// A size is repeated if its first repetition took less than repeatBelow, until the warm ones have taken repeatFor.
+	// A size is repeated if its first repetition took less than repeatBelow, until the warm repetitions have taken
+	// repeatFor.
 	repeatBelow, repeatFor = 5 * time.Second, 1500 * time.Millisecond
 )
 
-// A dimension is something that grows tenfold: a row of the table of growth.
+// A dimension is a quantity that the "growth" group increases in tenfold steps. Each is a row of the report.
 type dimension struct {
 	name    string // on the command line
 	title   string // what the size counts
 	per     string // the unit of work, which the time is divided by
 	least   int    // the first size
-	scales  bool   // -scale shrinks the sizes; else it shrinks the records
+	scales  bool   // -scale shrinks the sizes instead of the number of records
 	long    bool   // the third size takes a minute or more
 	measure func(*trial, context.Context) error
 }
 
-// dimensions returns the rows in the order in which they are measured. The longest is last, where a slow machine leaves it out.
+// dimensions returns the dimensions in the order of measurement. The slowest is last, so that it is the one skipped
+// when time runs out.
 func dimensions() []dimension {
 	return []dimension{
 		{name: "keys", title: "keys of a count", per: "record", least: 100_000, scales: true, long: true, measure: application(manyKeys, counts)},
@@ -72,7 +74,8 @@ func chosenDimensions(names []string) ([]dimension, error) {
 	return slices.DeleteFunc(all, func(d dimension) bool { return len(names) > 0 && !slices.Contains(names, d.name) }), nil
 }
 
-// sizes returns the sizes of a dimension. A long one has its third only if it is named, with -all, or at a tenth of the scale.
+// sizes returns the sizes to measure. A long dimension gets its third size only if it is named on the command line,
+// with -all, or at a scale of 0.1 or less.
 func (b *bench) sizes(d dimension) []int {
 	n := d.least
 	if d.scales {
@@ -84,10 +87,11 @@ func (b *bench) sizes(d dimension) []int {
 	return []int{n, 10 * n, 100 * n}
 }
 
-// wantsGrowth reports whether the run is the group growth.
+// wantsGrowth reports whether the arguments select the "growth" group.
 func (b *bench) wantsGrowth() bool { return len(b.only) > 0 && b.only[0] == "growth" }
 
-// growth measures each dimension at its sizes. If a size fails, the report says so, and the next dimension is measured.
+// growth measures each dimension at its sizes. If a size fails, it reports the failure and goes on to the next
+// dimension.
 func (b *bench) growth(ctx context.Context, r *report) error {
 	r.growth = &growthReport{backend: b.backend}
 	chosen, err := chosenDimensions(b.only[1:])
@@ -106,7 +110,7 @@ func (b *bench) growth(ctx context.Context, r *report) error {
 		case ctx.Err() != nil:
 			return err
 		default:
-			b.say("failed: %v", err)
+			b.logf("failed: %v", err)
 			r.failed = append(r.failed, err)
 		}
 	}
@@ -123,12 +127,13 @@ func (b *bench) grow(ctx context.Context, d dimension) (growthRow, error) {
 			return row, fmt.Errorf("%s: %w", t.name, err)
 		}
 		row.points = append(row.points, t.point)
-		b.say("%s: %s ns per %s, %d MiB, %d repetitions", t.name, figure(t.cost()), d.per, t.peak>>20, len(t.samples))
+		b.logf("%s: %s ns per %s, %d MiB, %d repetitions", t.name, figure(t.cost()), d.per, t.peak>>20, len(t.samples))
 	}
 	return row, nil
 }
 
-// A trial measures one size of a dimension. It has its own processes, so that their peaks of memory are its own.
+// A trial measures one size of a dimension. It starts its own processes, so that other sizes do not affect their peak
+// memory.
 type trial struct {
 	point
 	bench  *bench
@@ -136,10 +141,10 @@ type trial struct {
 	broker *ourMember
 }
 
-// records returns the share of n that -scale asks for.
+// records returns n scaled by -scale, but at least 1000.
 func (t *trial) records(n int) int { return max(1000, int(float64(n)*t.bench.scale)) }
 
-// startBroker starts an empty broker, in place of the one before. It serves metrics if it is asked to, or for profiles.
+// startBroker replaces the trial's broker with an empty one. The broker serves metrics if metrics or -profiles is set.
 func (t *trial) startBroker(ctx context.Context, metrics bool, flags ...string) error {
 	if err := t.removeBroker(); err != nil {
 		return err
@@ -165,10 +170,13 @@ func (t *trial) removeBroker() error {
 	return os.RemoveAll(t.broker.dir)
 }
 
-// touch prepares the system's memory for so many bytes of logs.
-func (t *trial) touch(bytes int) error { return touch(filepath.Join(t.bench.dir, "touched"), bytes) }
+// prefault prepares the system's memory for writing the given number of log bytes; see [ballast].
+func (t *trial) prefault(bytes int) error {
+	return prefault(filepath.Join(t.bench.dir, "touched"), bytes)
+}
 
-// repeat calls once for the cold repetition, and for warm ones as time allows. A profile needs a warm one.
+// repeat calls once for the cold repetition, then for as many warm repetitions as time allows. With -profiles it runs
+// warm repetitions even after a slow cold one, because only those are profiled.
 func (t *trial) repeat(once func(rep int) error) error {
 	if err := once(0); err != nil {
 		return err

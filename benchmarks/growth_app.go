@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// manyKeys has three records for two keys at each size, as the count of a million keys in the comparison.
+// manyKeys has 1.5 records per key at each size, like the workloads that count a million keys.
 func manyKeys(t *trial) workload {
 	return workload{topology: "count", stores: "rocksdb", input: input{records: t.size * 3 / 2, keys: t.size, every: 10, step: time.Millisecond, full: true}}
 }
@@ -25,22 +25,24 @@ func manySteps(t *trial) workload {
 	return workload{topology: "steps", stores: "memory", size: t.size, input: input{records: t.records(500_000), keys: 10_000, every: 10, step: time.Millisecond}}
 }
 
-// manyInputs has each record in another topic than the one before. The counts are right only if they are merged by time.
+// manyInputs spreads consecutive records over different topics. The counts are right only if the task merges the topics
+// by timestamp.
 func manyInputs(t *trial) workload {
 	return workload{topology: "inputs", stores: "memory", input: input{records: t.records(1_000_000), keys: 10_000, every: 1, step: time.Millisecond, topics: t.size}}
 }
 
 // openWindows counts in a series of tumbling windows, each with two records per key on average. A seventh of the keys
-// then gets none, so there are so many more keys. At least two windows are full, and a few records close the last.
+// then gets no record, so the number of keys is raised to make up for that. At least two windows are full, and a few
+// extra records close the last.
 func openWindows(t *trial) workload {
 	keys := t.size * 8 / 7
 	ms, full := int64(keys), 2*keys
 	in := input{records: max(2, t.records(500_000)/full)*full + min(1000, full), keys: keys, every: 2, step: time.Millisecond}
-	in.from = time.Duration(ms-base%ms) * time.Millisecond // where a window begins
+	in.from = time.Duration(ms-base%ms) * time.Millisecond // start at a window boundary
 	return workload{topology: "open-windows", stores: "rocksdb", size: keys, input: in}
 }
 
-// movingWindows has few keys, so that nearly each record completes a window at each size.
+// movingWindows has few keys, so that almost every record completes a window at each size.
 func movingWindows(t *trial) workload {
 	return workload{topology: "moving", stores: "rocksdb", size: t.size, input: input{records: t.records(500_000), keys: 20, every: 10, step: time.Millisecond}}
 }
@@ -51,7 +53,8 @@ func waitingRows(t *trial) workload {
 	return w
 }
 
-// units returns the work of one repetition: records, or their bytes or steps where those grow.
+// units returns the work of one repetition: the number of records, multiplied by the value size or the number of
+// operators if that is the dimension.
 func (w workload) units() int {
 	if w.topology == "steps" {
 		return w.records() * w.size
@@ -59,8 +62,8 @@ func (w workload) units() int {
 	return w.records() * cmp.Or(w.input.length, 1)
 }
 
-// application returns the measurement of a workload: each repetition is a new application on the same input, less the cost
-// of a start on the empty input. results computes the output that it must have.
+// application returns a function that measures a workload. Each repetition runs a new application on the same input;
+// the cost of a start on empty input is subtracted. results computes the expected output.
 func application(workloadOf func(*trial) workload, results func(workload) digest) func(*trial, context.Context) error {
 	return func(t *trial, ctx context.Context) error {
 		w := workloadOf(t)
@@ -76,7 +79,7 @@ func application(workloadOf func(*trial) workload, results func(workload) digest
 			start := c.samples[1]
 			return t.repeat(func(rep int) error {
 				id := fmt.Sprintf("%s-%d", t.name, rep)
-				if err := errors.Join(t.touch(min(w.input.bytes(), 256<<20)), c.repetition(ctx, w, id)); err != nil {
+				if err := errors.Join(t.prefault(min(w.input.bytes(), 256<<20)), c.repetition(ctx, w, id)); err != nil {
 					return err
 				}
 				if err := t.take(ctx, c, start, id, func() digest { return results(w) }); err != nil {
@@ -88,8 +91,8 @@ func application(workloadOf func(*trial) workload, results func(workload) digest
 	}
 }
 
-// partitions counts in one application that keeps running, and is suspended while a repetition's input is added. With
-// hundreds of tasks, two starts differ by more than the records cost.
+// partitions measures a count in one long-running application, which is suspended while each repetition's input is
+// added. It does not restart the application: with hundreds of tasks, two starts differ by more than the records cost.
 func (t *trial) partitions(ctx context.Context) error {
 	in := input{records: t.records(1_000_000), keys: 10_000, every: 10, step: time.Millisecond, spread: t.size}
 	w := workload{topology: "count", stores: "rocksdb", input: in}
@@ -97,17 +100,17 @@ func (t *trial) partitions(ctx context.Context) error {
 		if err := createWith(ctx, c.adm, in.partitions(), t.name); err != nil {
 			return err
 		}
-		if err := c.timed(ctx, workload{}, "", t.name, func() error { return c.program.order("run "+t.name+" "+t.name, "running") }); err != nil {
+		if err := c.timed(ctx, workload{}, "", t.name, func() error { return c.program.request("run "+t.name+" "+t.name, "running") }); err != nil {
 			return err
 		}
 		start := c.samples[0]
-		t.bench.say("%s: the start took %d ms; processor time: application %d ms, broker %d ms", t.name, start.took.Milliseconds(), start.app.Milliseconds(), start.broker.Milliseconds())
+		t.bench.logf("%s: the start took %d ms; processor time: application %d ms, broker %d ms", t.name, start.took.Milliseconds(), start.app.Milliseconds(), start.broker.Milliseconds())
 		err := t.repeat(func(rep int) error {
 			resume, err := suspend(c.program.cmd.Process.Pid)
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(fill(), t.touch(in.bytes())); err != nil {
+			if err := errors.Join(fill(), t.prefault(in.bytes())); err != nil {
 				return errors.Join(err, resume())
 			}
 			sofar := workload{input: input{records: (rep + 1) * in.records}}
@@ -116,8 +119,8 @@ func (t *trial) partitions(ctx context.Context) error {
 			}
 			return t.take(ctx, c, sample{}, t.name, func() digest { return counts(w) })
 		})
-		if err == nil && t.bench.profs != "" { // the profile is written at the stop
-			return c.program.order("stop", "stopped")
+		if err == nil && t.bench.profs != "" { // stopping writes the profile
+			return c.program.request("stop", "stopped")
 		}
 		return err
 	})
@@ -132,14 +135,15 @@ func (t *trial) withApplication(ctx context.Context, w workload, use func(c *con
 	defer client.Close()
 	t.units = w.units()
 	t.bench.nodes[ours] = &node{name: ours, addr: t.broker.listen, pid: t.broker.process.cmd.Process.Pid}
-	c, err := t.bench.enter(ctx, w, sides()[0])
+	c, err := t.bench.startContender(ctx, w, sides()[0])
 	if err != nil {
 		return err
 	}
-	return errors.Join(use(c, func() error { return produce(ctx, client, w.input) }), c.leave())
+	return errors.Join(use(c, func() error { return produce(ctx, client, w.input) }), c.close())
 }
 
-// take adds the application's last sample, less the start. After the cold repetition it checks the output.
+// take records the application's last sample, minus the cost of the start. After the cold repetition it checks the
+// output.
 func (t *trial) take(ctx context.Context, c *contender, start sample, output string, want func() digest) error {
 	s := c.samples[len(c.samples)-1]
 	t.samples = append(t.samples, sample{app: s.app - start.app, broker: s.broker - start.broker, took: s.took - start.took})

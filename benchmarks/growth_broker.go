@@ -29,7 +29,7 @@ func (t *trial) produce(ctx context.Context) error {
 	defer client.Close()
 	t.units = in.records
 	return t.repeat(func(rep int) error {
-		if err := t.touch(in.bytes()); err != nil {
+		if err := t.prefault(in.bytes()); err != nil {
 			return err
 		}
 		if err := t.timed(ctx, func() error { return produce(ctx, client, in) }); err != nil || rep > 0 {
@@ -39,7 +39,7 @@ func (t *trial) produce(ctx context.Context) error {
 	})
 }
 
-// fetch has a topic read a hundred times, each time by a new consumer, t.size of them at once.
+// fetch reads a topic a hundred times, each time with a new consumer, and with t.size consumers at once.
 func (t *trial) fetch(ctx context.Context) error {
 	const reads = 100
 	in := input{records: t.records(80_000), keys: 10_000, every: 10, step: time.Millisecond}
@@ -111,7 +111,7 @@ func (t *trial) manyTopics(ctx context.Context) ([]string, error) {
 		topics[i] = fmt.Sprint("topic-", i)
 	}
 	return topics, t.withClient(func(c *kgo.Client) error {
-		for some := range slices.Chunk(topics, 500) { // all at once would outlast the request's time-out
+		for some := range slices.Chunk(topics, 500) { // one request for all would time out
 			if err := createWith(ctx, kadm.NewClient(c), 1, some...); err != nil {
 				return err
 			}
@@ -120,16 +120,16 @@ func (t *trial) manyTopics(ctx context.Context) ([]string, error) {
 	})
 }
 
-// compact has a partition of t.size MB compacted, in which half of the records are their key's last.
+// compact measures the compaction of a partition of t.size MB, in which half of the records are the last of their key.
 func (t *trial) compact(ctx context.Context) error {
 	records := t.size * 1_000_000 / (valueBytes + recordOverhead)
 	in := input{records: records, keys: records / 2, every: 100, step: time.Millisecond, full: true, spread: 1}
 	t.units = records
 	return t.repeat(func(rep int) error {
-		if err := t.sealedLog(ctx, in); err != nil {
+		if err := t.startWithClosedSegments(ctx, in); err != nil {
 			return err
 		}
-		if err := t.touch(in.bytes() / 2); err != nil {
+		if err := t.prefault(in.bytes() / 2); err != nil {
 			return err
 		}
 		err := t.timed(ctx, func() error {
@@ -145,13 +145,14 @@ func (t *trial) compact(ctx context.Context) error {
 	})
 }
 
-// seal is the record that sealedLog writes after the input.
-func seal() *kgo.Record {
+// rollRecord returns the record that startWithClosedSegments writes after the input to roll the active segment.
+func rollRecord() *kgo.Record {
 	return &kgo.Record{Key: []byte("seal"), Value: []byte("seal"), Timestamp: time.UnixMilli(base)}
 }
 
-// sealedLog starts a broker with the input in segments that are sealed and on disk, so that one compaction takes all of it.
-func (t *trial) sealedLog(ctx context.Context, in input) error {
+// startWithClosedSegments starts a broker whose log holds the input in closed, synced segments, so that one compaction
+// covers all of it.
+func (t *trial) startWithClosedSegments(ctx context.Context, in input) error {
 	client, err := t.openTopic(ctx, in, true, "--set", "log.cleaner.backoff.ms=50")
 	if err != nil {
 		return err
@@ -163,10 +164,10 @@ func (t *trial) sealedLog(ctx context.Context, in input) error {
 	if err := t.configure(ctx, in.topic(), "segment.ms", "1"); err != nil {
 		return err
 	}
-	if err := client.ProduceSync(ctx, seal()).FirstErr(); err != nil {
+	if err := client.ProduceSync(ctx, rollRecord()).FirstErr(); err != nil {
 		return fmt.Errorf("seal the log: %w", err)
 	}
-	if err := t.broker.process.end(); err != nil { // syncs the log
+	if err := t.broker.process.stop(); err != nil { // syncs the log
 		return err
 	}
 	return t.broker.restart(ctx)
@@ -199,7 +200,7 @@ func (t *trial) createTopic(ctx context.Context, in input, metrics bool, flags .
 	return t.withClient(func(c *kgo.Client) error { return createWith(ctx, kadm.NewClient(c), in.partitions(), in.names()...) })
 }
 
-// openTopic is createTopic, and returns a producer for the topic.
+// openTopic calls createTopic and returns a producer for the topic.
 func (t *trial) openTopic(ctx context.Context, in input, metrics bool, flags ...string) (*kgo.Client, error) {
 	if err := t.createTopic(ctx, in, metrics, flags...); err != nil {
 		return nil, err
@@ -229,8 +230,8 @@ func (t *trial) withClient(use func(*kgo.Client) error) error {
 	return use(client)
 }
 
-// timed adds a sample of what the broker uses during work. With -profiles, the first warm repetition is profiled for as
-// long as the cold one took.
+// timed adds a sample of the broker's resource use during work. With -profiles, it profiles the first warm repetition
+// for as long as the cold one took.
 func (t *trial) timed(ctx context.Context, work func() error) (err error) {
 	if t.bench.profs != "" && len(t.samples) == 1 {
 		length, profiled := t.samples[0].took+time.Second, make(chan error)
@@ -248,7 +249,7 @@ func (t *trial) timed(ctx context.Context, work func() error) (err error) {
 	return t.addSample(begin, before)
 }
 
-// addSample adds what the broker has used since begin.
+// addSample adds a sample of the broker's resource use since begin.
 func (t *trial) addSample(begin time.Time, before usage) error {
 	after, err := used(t.broker.process.cmd.Process.Pid)
 	if len(t.samples) == 0 {

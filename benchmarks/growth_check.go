@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A digest stands for records in any order. Outcomes by key would take too long for ten million keys.
+// A digest summarizes a set of records, regardless of their order. An [outcome] per key would be too slow for ten
+// million keys.
 type digest struct {
 	records int
 	sum     uint64 // of the records' hashes
@@ -49,7 +50,7 @@ func (t *trial) ends(ctx context.Context, topics ...string) (ends kadm.ListedOff
 	return ends, err
 }
 
-// compare is check for known ends. It calls want while it reads.
+// compare is like check, for known end offsets. It calls want concurrently with the read.
 func (t *trial) compare(ctx context.Context, ends kadm.ListedOffsets, want func() digest) error {
 	var got, wanted digest
 	var wg sync.WaitGroup
@@ -73,13 +74,13 @@ func unchanged(in input) (d digest) {
 	return d
 }
 
-// latest returns the digest of each key's last record, and of the seal. The input must be full.
+// latest returns the digest of each key's last record plus the [rollRecord]. in.full must be set.
 func latest(in input) digest {
 	hashes := make([]uint64, in.keys)
 	for r := range in.all() {
 		hashes[keyIndex(r.Key)] = hashOf(r.Key, r.Value, r.Time)
 	}
-	d, last := digest{records: in.keys}, seal()
+	d, last := digest{records: in.keys}, rollRecord()
 	for _, h := range hashes {
 		d.sum += h
 	}
@@ -87,7 +88,7 @@ func latest(in input) digest {
 	return d
 }
 
-// passed returns the digest of the results of the topology pass.
+// passed returns the digest of the output of the "pass" topology.
 func passed(w workload) (d digest) {
 	for r := range w.input.all() {
 		if r.Value[0] != '0' {
@@ -97,7 +98,7 @@ func passed(w workload) (d digest) {
 	return d
 }
 
-// stepped returns the digest of the results of the topology steps: each step adds one to the value's first byte.
+// stepped returns the digest of the output of the "steps" topology: each operator adds one to the value's first byte.
 func stepped(w workload) (d digest) {
 	for r := range w.input.all() {
 		d.add(r.Key, withNumber(nil, int64(r.Value[0])+int64(w.size)), r.Time)
@@ -105,7 +106,7 @@ func stepped(w workload) (d digest) {
 	return d
 }
 
-// moved returns the digest of the results of the topology moving.
+// moved returns the digest of the output of the "moving" topology.
 func moved(w workload) (d digest) {
 	times := make([][]int64, w.input.keys)
 	for r := range w.input.all() {
@@ -146,7 +147,7 @@ func count(w workload) (updates, closed digest) {
 				start = r.Time - r.Time%size
 				clear(rows)
 			}
-			key = withNumber(key, start) // Kafka's form of a windowed key
+			key = withNumber(key, start) // Kafka's encoding of a windowed key
 		}
 		if row.count++; row.count == 1 {
 			open.records++

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// followedBatch is the number of records in a batch of the dimension follow.
+// followedBatch is the number of records per batch in the "follow" dimension.
 const followedBatch = 10
 
-// follow writes a short batch to each of t.size partitions in one request, and the next ones when a consumer has read these.
+// follow writes a short batch to each of t.size partitions in one request, and waits until a consumer has read the
+// batches before it sends the next request.
 func (t *trial) follow(ctx context.Context) error {
 	round := t.size * followedBatch
 	in := input{records: max(1, t.records(300_000)/round) * round, keys: 10_000, every: 10, step: time.Millisecond, spread: t.size}
@@ -29,14 +30,14 @@ func (t *trial) follow(ctx context.Context) error {
 	defer client.Close()
 	t.units = in.records
 	return t.repeat(func(int) error {
-		if err := t.touch(in.bytes()); err != nil {
+		if err := t.prefault(in.bytes()); err != nil {
 			return err
 		}
 		return t.timed(ctx, func() error { return inRounds(ctx, client, in, round) })
 	})
 }
 
-// inRounds writes the input and reads it back, so many records at a time.
+// inRounds writes the input and reads it back, round records at a time.
 func inRounds(ctx context.Context, client *kgo.Client, in input, round int) error {
 	var want digest
 	sent := kgo.AbortingFirstErrPromise(client)

@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// idle has a consumer follow t.size partitions, of which one gets records: each when the one before has arrived.
+// idle measures a consumer of t.size partitions, only one of which gets records. Each record is sent when the previous
+// one has arrived.
 func (t *trial) idle(ctx context.Context) error {
 	in := input{records: t.records(4000), spread: t.size}
 	if err := t.createTopic(ctx, in, false); err != nil {

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// growthTarget is the most that a cost may grow from one size to the next.
+// growthTarget is the highest acceptable factor between the costs of two consecutive sizes.
 const growthTarget = 1.3
 
-// A growthReport is what the group growth has found.
+// A growthReport holds the results of the "growth" group.
 type growthReport struct {
 	backend string
 	rows    []growthRow
@@ -40,7 +40,7 @@ func (p point) counted() []sample {
 	return slices.SortedFunc(slices.Values(warm), func(a, b sample) int { return cmp.Compare(a.app+a.broker, b.app+b.broker) })
 }
 
-// median returns the middle one of the counted repetitions, or the cheaper of the middle two.
+// median returns the median of the counted repetitions; with an even number, the cheaper of the middle two.
 func (p point) median() sample {
 	all := p.counted()
 	return all[(len(all)-1)/2]
@@ -55,7 +55,7 @@ func (p point) cost() float64 { return p.costOf(p.median()) }
 
 func (p point) bytesPerItem() float64 { return float64(p.peak) / float64(p.size) }
 
-// series returns a value of each point as text, and the factors from each to the next. Those above the target are bold.
+// series formats one value per point, and the factors between consecutive points. Factors above the target are bold.
 func (x growthRow) series(value func(point) float64) (values, factors string) {
 	var all, steps []string
 	for i, p := range x.points {
@@ -72,7 +72,7 @@ func (x growthRow) series(value func(point) float64) (values, factors string) {
 	return strings.Join(all, " / "), strings.Join(steps, " / ")
 }
 
-// figure writes a number with three digits, and k or M for thousands and millions.
+// figure formats a number with three significant digits, using k for thousands and M for millions.
 func figure(v float64) string {
 	switch {
 	case v >= 999_500:

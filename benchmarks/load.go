@@ -21,13 +21,12 @@ func fill(ctx context.Context, brokers string, w workload) error {
 	return nil
 }
 
-// load makes and fills the topic of an input, if it does not exist. The zero
-// input is none.
+// load creates and fills the topic of an input, unless the topic exists. It does nothing for the zero input.
 func load(ctx context.Context, brokers string, in input) error {
 	if in == (input{}) {
 		return nil
 	}
-	client, err := producer(brokers, in.topic(), in.wire.options()...)
+	client, err := producer(brokers, in.topic(), in.settings.options()...)
 	if err != nil {
 		return err
 	}
@@ -62,8 +61,8 @@ var compressions = map[string]kgo.CompressionCodec{
 	"lz4": kgo.Lz4Compression(), "snappy": kgo.SnappyCompression(), "zstd": kgo.ZstdCompression(),
 }
 
-// options returns those of a producer that writes so.
-func (w wire) options() (options []kgo.Opt) {
+// options returns the producer options for these settings.
+func (w producerSettings) options() (options []kgo.Opt) {
 	if w.codec != "" {
 		options = append(options, kgo.ProducerBatchCompression(compressions[w.codec]))
 	}
@@ -73,7 +72,8 @@ func (w wire) options() (options []kgo.Opt) {
 	return options
 }
 
-// produce writes the records of an input to the client's topic, or to its own if it has several.
+// produce writes the records of an input to the client's default topic, or in turn to the input's topics if there are
+// several.
 func produce(ctx context.Context, client *kgo.Client, in input) error {
 	failed := make(chan error, 1)
 	i, names := 0, in.names()
@@ -87,7 +87,7 @@ func produce(ctx context.Context, client *kgo.Client, in input) error {
 			if err != nil {
 				select {
 				case failed <- err:
-				default: // the first is enough
+				default: // keep only the first error
 				}
 			}
 		})
@@ -107,7 +107,7 @@ func create(ctx context.Context, adm *kadm.Client, topic string) error {
 	return createWith(ctx, adm, partitions, topic)
 }
 
-// createWith makes topics of so many partitions each.
+// createWith creates topics with the given number of partitions.
 func createWith(ctx context.Context, adm *kadm.Client, partitions int32, topics ...string) error {
 	made, err := adm.CreateTopics(ctx, partitions, 1, nil, topics...)
 	if err == nil {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program benchmarks compares Millrace with Kafka Streams on Apache Kafka, and
-// with the loop that a Go engineer writes by hand, in one run on one machine:
-// the same input, stop rule, commit interval and linger, all over TCP, outputs
-// compared record for record before a figure counts. The figure to look at is
-// processor time a record: it survives a noisy machine.
+// Program benchmarks compares Millrace with Kafka Streams on Apache Kafka, and with a hand-written franz-go loop, in
+// one run on one machine. Each combination of a program and a broker is called a side. All sides have the same input,
+// stop rule, commit interval and linger, and use TCP. Their outputs are compared record for record before a result
+// counts. The main figure is CPU time per record, which is stable on a noisy machine.
 //
 // "make bench" builds and runs it; results go to benchmarks/results.
 package main
@@ -25,27 +24,27 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// A bench is one run of everything.
+// A bench holds the settings and state of one run of the program.
 type bench struct {
-	bin    string // the folder of our programs
-	other  string // the folder of another build's programs; "" for none
-	base   string // the commit that the group build compares with; "" for none
-	dir    string // of all files of this run; removed at a good end
+	bin    string // directory of Millrace's binaries
+	other  string // directory of another build's binaries; "" for none
+	base   string // commit that the "build" group compares with; "" for none
+	dir    string // holds all files of this run; removed on success
 	kafka  string // class path of Apache Kafka
 	peers  string // class path of Peer
-	cpus   string // processors that all programs share; "" for any
-	noCgo  bool   // the group build also measures this tree with CGO_ENABLED=0
+	cpus   string // CPUs that all programs share; "" for any
+	noCgo  bool   // the "build" group also measures this tree with CGO_ENABLED=0
 	quick  bool
 	long   bool
-	scale  float64 // share of the records
+	scale  float64 // fraction of the records to use
 	warm   int     // repetitions after the first, at most
 	limit  time.Duration
 	linger time.Duration
 	only   []string
-	group  []workload // of nexmark, if that is asked for
-	sides  string     // "" for all
-	among  []side     // nil: sides()
-	// backend is what Millrace has for RocksDB.
+	group  []workload // the workloads of the "nexmark" group, if it is selected
+	sides  string     // substring that selects sides by name; "" for all
+	among  []side     // the sides to select from; nil means sides()
+	// backend is the state backend that Millrace uses in "rocksdb" workloads.
 	backend string
 	profs   string // where Millrace's profiles go; "" for none
 
@@ -89,7 +88,7 @@ func main() {
 		b.among = tunings(b.bin)
 	}
 	b.exactlyOnce()
-	b.settle()
+	b.applyDefaults()
 	err := b.against()
 	if err == nil {
 		err = b.pin()
@@ -105,8 +104,8 @@ func main() {
 	}
 }
 
-// exactlyOnce replaces the sides by those of exactly-once if the first argument asks for them. They take part in the parts that
-// follow, or in those that tell what exactly-once costs. A recovery is measured with them alone.
+// exactlyOnce switches to the exactly-once sides if the first argument is "exactly-once" or "recovery". Further
+// arguments select the parts to run; without any, the parts that show the cost of exactly-once run.
 func (b *bench) exactlyOnce() {
 	if len(b.only) == 0 || b.only[0] != "exactly-once" && b.only[0] != "recovery" {
 		return
@@ -120,7 +119,7 @@ func (b *bench) exactlyOnce() {
 	}
 }
 
-// against replaces the sides by the first one and its twin of the other build, if there is another build.
+// against applies -against: it keeps only the first side, and adds the same side from the other build.
 func (b *bench) against() error {
 	if b.other == "" {
 		return nil
@@ -137,8 +136,8 @@ func (b *bench) against() error {
 	return nil
 }
 
-// settle fills in what follows from the kind of run.
-func (b *bench) settle() {
+// applyDefaults sets the defaults that depend on the kind of run.
+func (b *bench) applyDefaults() {
 	if b.quick {
 		b.warm = min(b.warm, 1)
 	}
@@ -187,7 +186,7 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 	}()
 	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus, other: b.other}
 	if group := b.standalone(); group != nil {
-		if err := group(ctx, r); err != nil { // what was measured before is kept
+		if err := group(ctx, r); err != nil { // keep the results so far
 			r.failed = append(r.failed, err)
 		}
 		r.took = time.Since(b.begin)
@@ -198,14 +197,14 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 			return fmt.Errorf("engine: %w", err)
 		}
 	}
-	if slices.Contains(b.only, "patterns") { // not without being asked: it takes minutes, and needs Apache Flink
+	if slices.Contains(b.only, "patterns") { // only on request: it takes minutes and needs Apache Flink
 		if err := b.patterns(ctx, r); err != nil {
 			return fmt.Errorf("patterns: %w", err)
 		}
 	}
 	needsBrokers := func(part string) bool { return part != "engine" && part != "patterns" }
 	if len(b.only) == 0 || slices.ContainsFunc(b.only, needsBrokers) {
-		if err := b.compare(ctx, r); err != nil { // what was measured before is kept
+		if err := b.compare(ctx, r); err != nil { // keep the results so far
 			r.left = append(r.left, "all after "+err.Error())
 			r.took = time.Since(b.begin)
 			return errors.Join(err, r.write(os.Stdout, out))
@@ -215,7 +214,7 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 	return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
 }
 
-// standalone returns the group that was asked for if it needs none of the common brokers, and else nil.
+// standalone returns the selected group if it does not use the shared brokers, and nil otherwise.
 func (b *bench) standalone() func(context.Context, *report) error {
 	switch {
 	case b.wantsCluster():
@@ -241,10 +240,10 @@ func (b *bench) kind() string {
 	return fmt.Sprintf("%g of the records, %d warm repetitions: good for a look, not for a claim", b.scale, b.warm)
 }
 
-// wants tells whether a part is asked for.
+// wants reports whether a part is selected.
 func (b *bench) wants(part string) bool { return len(b.only) == 0 || slices.Contains(b.only, part) }
 
-// compare runs everything that has peers.
+// compare runs the parts that compare Millrace with its peers on the shared brokers.
 func (b *bench) compare(ctx context.Context, r *report) error {
 	if b.needs(theirs) {
 		if err := b.preparePeers(ctx, r); err != nil {
@@ -257,8 +256,7 @@ func (b *bench) compare(ctx context.Context, r *report) error {
 	return errors.Join(b.all(ctx, r), b.stopNodes())
 }
 
-// preparePeers has the jars of Apache Kafka in place, and compiles Kafka Streams' side
-// with the JDK's compiler.
+// preparePeers makes sure that the jars of Apache Kafka are present, and compiles the Kafka Streams program with javac.
 func (b *bench) preparePeers(ctx context.Context, r *report) (err error) {
 	if b.kafka, err = kafkanode.Classpath(); err != nil {
 		return fmt.Errorf("the peers need Apache Kafka: %w", err)
@@ -272,7 +270,7 @@ func (b *bench) preparePeers(ctx context.Context, r *report) (err error) {
 	return compileJava(ctx, b.kafka, b.peers, filepath.Join("benchmarks", "peers", "src", "main", "java", "Peer.java"))
 }
 
-// compileJava compiles a file, and those beside it that it uses, into a folder of classes.
+// compileJava compiles a Java file, and the files in its directory that it uses, into the directory to.
 func compileJava(ctx context.Context, classpath, to, file string) error {
 	if text, err := exec.CommandContext(ctx, "javac", "--release", "25", "-nowarn", "-cp", classpath, "-sourcepath", filepath.Dir(file), "-d", to, file).CombinedOutput(); err != nil {
 		return fmt.Errorf("compile %s (it needs a JDK 25): %w\n%s", filepath.Base(file), err, text)
@@ -280,8 +278,7 @@ func compileJava(ctx context.Context, classpath, to, file string) error {
 	return nil
 }
 
-// startNodes starts the brokers that are needed and tells how long each took until it served,
-// and what it has in memory then.
+// startNodes starts the brokers that are needed, and records each one's startup time and resident memory.
 func (b *bench) startNodes(ctx context.Context, r *report) error {
 	for _, x := range []struct {
 		name   string
@@ -342,7 +339,7 @@ func (b *bench) all(ctx context.Context, r *report) error {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context, *report) error
-		own  bool // a group of its own, which runs only if it is named
+		own  bool // runs only if it is named on the command line
 	}{
 		{"restore", b.restores, false},
 		{"latency", b.latencies, false},
@@ -366,13 +363,13 @@ func (b *bench) all(ctx context.Context, r *report) error {
 	return nil
 }
 
-// leaveOut notes what the time was too short for.
+// leaveOut records that a part was skipped for lack of time.
 func (b *bench) leaveOut(r *report, what string) {
 	r.left = append(r.left, what)
-	b.say("%s: left out, the time is over (-limit)", what)
+	b.logf("%s: left out, the time is over (-limit)", what)
 }
 
-// say tells how far the run is.
-func (b *bench) say(format string, args ...any) {
+// logf prints a progress message with the elapsed time.
+func (b *bench) logf(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "%6s  %s\n", time.Since(b.begin).Round(time.Second), fmt.Sprintf(format, args...))
 }

@@ -49,7 +49,7 @@ func (r *report) markdown() string {
 	return strings.TrimRight(b.String(), "\n") + "\n"
 }
 
-// configurations says what the sides are set to.
+// configurations writes the settings of each side.
 func (r *report) configurations(b *strings.Builder) {
 	fmt.Fprintf(b, "- all sides: %d partitions, %d workers or threads, commit interval %v, linger %v, batches up to %d B, no compression, acks=all; "+
 		"over TCP, but for the rows with the broker in its process; both brokers leave flushing to the system, which is Kafka's default\n",
@@ -200,7 +200,7 @@ func (r *report) startTable(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
-// per is a processor time in microseconds a record.
+// per converts a CPU time to microseconds per record.
 func per(d time.Duration, records int) float64 { return float64(d.Microseconds()) / float64(records) }
 
 func ms(d time.Duration) string { return fmt.Sprintf("%.2f", float64(d.Microseconds())/1000) }

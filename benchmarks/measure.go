@@ -18,21 +18,21 @@ import (
 
 // A sample is one repetition of one side.
 type sample struct {
-	app, broker time.Duration // processor time
-	compilers   time.Duration // of the application, not in app
-	took        time.Duration // by the clock
+	app, broker time.Duration // CPU time
+	compilers   time.Duration // CPU time of the application's JIT compilers, not included in app
+	took        time.Duration // wall-clock time
 	records     int
-	rate        float64 // records a second, from the first commit that was seen to the end; from the start, if that came after half of them or of the time
-	appPeak     int64   // bytes resident, the most so far
+	rate        float64 // records per second; see commitProgress.rateSince
+	appPeak     int64   // peak resident bytes so far
 	brokerPeak  int64
 }
 
-// perRecord is processor time a record, in microseconds.
+// perRecord converts a CPU time to microseconds per record.
 func (s sample) perRecord(d time.Duration) float64 {
 	return float64(d.Microseconds()) / float64(s.records)
 }
 
-// A contender is a side's program, running, with what it has measured.
+// A contender is a side's running program, with its samples.
 type contender struct {
 	side    side
 	node    *node
@@ -42,14 +42,14 @@ type contender struct {
 	data    string
 	samples []sample
 	written int      // records in the output that was checked
-	ballast *ballast // of the repetition that runs; nil: none
+	ballast *ballast // of the current repetition, or nil
 
 	launched time.Time
 }
 
-// enter starts a side's program; it has nothing to do yet. Who has its broker in
-// its own process gets the inputs now.
-func (b *bench) enter(ctx context.Context, w workload, s side) (*contender, error) {
+// startContender starts a side's program, which is idle until it gets a command. If the program embeds its broker,
+// startContender also loads the inputs into that broker.
+func (b *bench) startContender(ctx context.Context, w workload, s side) (*contender, error) {
 	b.runs++
 	data := filepath.Join(b.dir, fmt.Sprintf("app-%d", b.runs))
 	n := b.nodes[s.on]
@@ -66,19 +66,19 @@ func (b *bench) enter(ctx context.Context, w workload, s side) (*contender, erro
 			err = fill(ctx, n.addr, w)
 		}
 		if err != nil {
-			return nil, errors.Join(err, c.program.end())
+			return nil, errors.Join(err, c.program.stop())
 		}
 	}
 	if c.client, err = kgo.NewClient(kgo.SeedBrokers(n.addr)); err != nil {
-		return nil, errors.Join(fmt.Errorf("open a client: %w", err), c.program.end())
+		return nil, errors.Join(fmt.Errorf("open a client: %w", err), c.program.stop())
 	}
 	c.adm = kadm.NewClient(c.client)
 	return c, nil
 }
 
-func (c *contender) leave() error {
+func (c *contender) close() error {
 	c.client.Close()
-	err := c.program.end()
+	err := c.program.stop()
 	for _, dir := range []string{c.data, c.data + "-broker"} {
 		if rm := os.RemoveAll(dir); err == nil && rm != nil {
 			err = fmt.Errorf("remove stores: %w", rm)
@@ -93,21 +93,22 @@ func (c *contender) repetition(ctx context.Context, w workload, id string) error
 	if err := create(ctx, c.adm, id); err != nil {
 		return err
 	}
-	if err := c.timed(ctx, w, w.input.topic(), id, func() error { return c.program.order("run "+id+" "+id, "running") }); err != nil {
+	if err := c.timed(ctx, w, w.input.topic(), id, func() error { return c.program.request("run "+id+" "+id, "running") }); err != nil {
 		return err
 	}
-	return c.program.order("stop", "stopped")
+	return c.program.request("stop", "stopped")
 }
 
 const (
 	// ballastLead is the share of a ballast that is freed ahead of the committed records.
 	ballastLead = 0.25
-	// ballastAhead is the time by which it is freed ahead of a side that keeps the pace of its last repetition.
+	// ballastAhead is how early the ballast is freed for a side that runs as fast as in its last repetition.
 	ballastAhead = 300 * time.Millisecond
 )
 
-// ballastLeft returns the share of the ballast that is still held when a share of the records is committed. Commits alone
-// would free it too late: a short run writes most results before its first one, and Kafka Streams at times commits only at the end.
+// ballastLeft returns the fraction of the ballast to keep when the given fraction of the records is committed. Going by
+// commits alone would free it too late: a short run writes most results before its first commit, and Kafka Streams
+// sometimes commits only at the end.
 func (c *contender) ballastLeft(committed float64, elapsed time.Duration) float64 {
 	freed := committed + ballastLead
 	if n := len(c.samples); n > 0 {
@@ -116,8 +117,8 @@ func (c *contender) ballastLeft(committed float64, elapsed time.Duration) float6
 	return max(0, 1-freed)
 }
 
-// repetitionOnTouched is repetition beside a [ballast] as large as the input, which shrinks ahead of the results.
-func (c *contender) repetitionOnTouched(ctx context.Context, w workload, id string) (err error) {
+// repetitionWithBallast calls repetition with a [ballast] as large as the input, which shrinks ahead of the output.
+func (c *contender) repetitionWithBallast(ctx context.Context, w workload, id string) (err error) {
 	if c.ballast, err = newBallast(c.data+"-ballast", min(w.input.bytes()+w.table.bytes(), 256<<20)); err != nil {
 		return err
 	}
@@ -128,7 +129,8 @@ func (c *contender) repetitionOnTouched(ctx context.Context, w workload, id stri
 	return c.repetition(ctx, w, id)
 }
 
-// timed adds a sample of what is used from the call of start until application id has committed the workload's records.
+// timed adds a sample of the resources used from the call of start until application id has committed the workload's
+// records.
 func (c *contender) timed(ctx context.Context, w workload, topic, id string, start func() error) error {
 	before, err := c.used()
 	if err != nil {
@@ -153,8 +155,8 @@ func (c *contender) timed(ctx context.Context, w workload, topic, id string, sta
 	return nil
 }
 
-// used is what the program and its broker have used so far. A broker in the
-// program's process has nothing of its own.
+// used returns the resources that the program and its broker have used so far. An embedded broker counts as part of the
+// program.
 func (c *contender) used() (both [2]usage, err error) {
 	if both[0], err = used(c.program.cmd.Process.Pid); err == nil && c.node.pid != 0 {
 		both[1], err = used(c.node.pid)
@@ -162,17 +164,17 @@ func (c *contender) used() (both [2]usage, err error) {
 	return both, err
 }
 
-// askEvery is how often the committed offsets are asked for: the end is seen so
-// much late, and each time costs the broker a request.
-const askEvery = 25 * time.Millisecond
+// pollInterval is how often the committed offsets are fetched. The end of a run is detected up to this much late, and
+// each poll costs the broker a request.
+const pollInterval = 25 * time.Millisecond
 
-// untilDone waits until the committed offsets of the group have reached the end
-// of the input topic and of the table, and answers at which rate they went on since the first commit.
+// untilDone waits until the group's committed offsets have reached the end of the input topic and of the table. It
+// returns the records per second since the first commit.
 func (c *contender) untilDone(ctx context.Context, w workload, topic, group string) (rate float64, err error) {
-	ask := time.NewTicker(askEvery)
+	ask := time.NewTicker(pollInterval)
 	defer ask.Stop()
 	start := time.Now()
-	var first headway
+	var first commitProgress
 	for {
 		committed, err := c.adm.FetchOffsets(ctx, group)
 		if err != nil {
@@ -193,41 +195,42 @@ func (c *contender) untilDone(ctx context.Context, w workload, topic, group stri
 				return 0, err
 			}
 		}
-		switch now := (headway{sum, time.Since(start)}); {
+		switch now := (commitProgress{sum, time.Since(start)}); {
 		case done:
 			return now.rateSince(first), nil
-		case first.records == 0 && w.query == nil: // behind repartition topics, the input's offsets do not tell how much is done
+		case first.records == 0 && w.query == nil: // with repartition topics, the input's offsets do not show the real progress
 			first = now
 		}
 		select {
 		case <-ctx.Done():
 			return 0, fmt.Errorf("%s, %s: %d of %d records are done: %w", c.side, w.name, sum, w.records(), ctx.Err())
 		case <-c.program.lines:
-			return 0, c.program.ended()
+			return 0, c.program.exitError()
 		case <-ask.C:
 		}
 	}
 }
 
-// A headway is how many records a run has committed at some time after its start.
-type headway struct {
+// A commitProgress is the number of records that a run has committed at some time after its start.
+type commitProgress struct {
 	records int64
 	after   time.Duration
 }
 
-// rateSince returns the records per second since the first commit. If that came after half of the records or of the time,
-// the rest was mostly the wait for the last commit, and the whole run counts.
-func (p headway) rateSince(first headway) float64 {
+// rateSince returns the records per second since the first commit. If the first commit came after half of the records
+// or half of the time, the rest was mostly waiting for the last commit, so the rate covers the whole run.
+func (p commitProgress) rateSince(first commitProgress) float64 {
 	if first.records == 0 || first.records >= p.records/2 || first.after > p.after/2 {
-		first = headway{}
+		first = commitProgress{}
 	}
 	return float64(p.records-first.records) / (p.after - first.after).Seconds()
 }
 
-// drained reports whether the committed offsets are the ends of the application's repartition topics. The ends are read
-// after the offsets, and a commit follows the records that it covers, so no record can then be on its way.
+// drained reports whether the committed offsets have reached the ends of the application's repartition topics. No
+// record can then be in flight: the ends are read after the offsets, and a commit follows the output of the records
+// that it covers.
 func (c *contender) drained(ctx context.Context, id string, committed kadm.OffsetResponses) (bool, error) {
-	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // kadm may answer from a cache
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // kadm may return a cached list
 	if err != nil {
 		return false, fmt.Errorf("list topics: %w", err)
 	}

@@ -30,8 +30,8 @@ func TestTheBallastIsFreedAheadOfTheResults(t *testing.T) {
 }
 
 func TestTheRateLeavesOutTheStartOnlyIfMostOfTheRunFollows(t *testing.T) {
-	end := headway{1000, 10 * time.Second}
-	for first, want := range map[headway]float64{
+	end := commitProgress{1000, 10 * time.Second}
+	for first, want := range map[commitProgress]float64{
 		{100, 4 * time.Second}: 150,
 		{100, 9 * time.Second}: 100,
 		{900, 2 * time.Second}: 100,

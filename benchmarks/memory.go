@@ -8,9 +8,10 @@ import (
 	"os"
 )
 
-// A ballast is a file that holds memory until a broker needs it. In a virtual machine, memory that was free for two
-// seconds may belong to the host: to write a KiB to it takes 2.5 us of processor time, and 0.2 us where it was in use
-// just before. Without a ballast, a side's figure would depend on when files were last deleted.
+// A ballast is a file whose page cache holds memory until a broker needs it. In a virtual machine, memory that has been
+// free for two seconds may be returned to the host. Writing a KiB to such memory takes 2.5 us of CPU time, against 0.2
+// us for memory that was in use just before. Without a ballast, a side's result would depend on when files were last
+// deleted.
 type ballast struct {
 	file *os.File
 	size int64
@@ -31,7 +32,7 @@ func newBallast(path string, n int) (*ballast, error) {
 	return b, nil
 }
 
-// shrink frees memory so that a share of the file is left.
+// shrink truncates the file to the fraction left of its original size, which frees memory.
 func (b *ballast) shrink(left float64) error {
 	if b == nil {
 		return nil
@@ -41,8 +42,8 @@ func (b *ballast) shrink(left float64) error {
 
 func (b *ballast) remove() error { return errors.Join(b.file.Close(), os.Remove(b.file.Name())) }
 
-// touch has n bytes of memory used and freed, for a run that ends within two seconds.
-func touch(path string, n int) error {
+// prefault uses n bytes of memory and frees them again. It replaces a [ballast] for runs that end within two seconds.
+func prefault(path string, n int) error {
 	b, err := newBallast(path, n)
 	if err != nil {
 		return err

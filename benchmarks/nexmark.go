@@ -13,10 +13,11 @@ import (
 	"github.com/millrace/millrace/benchmarks/nexmark"
 )
 
-// nexmarkLimit is the time that the group may take, unless -limit says another.
+// nexmarkLimit is the default of -limit for the "nexmark" group.
 const nexmarkLimit = 13*time.Minute + 30*time.Second
 
-// wantsNexmark reports whether the first argument asks for the group. The other arguments are then names of queries.
+// wantsNexmark reports whether the first argument selects the "nexmark" group. The other arguments are then query
+// names.
 func (b *bench) wantsNexmark() bool { return len(b.only) > 0 && b.only[0] == "nexmark" }
 
 // nexmarkSides are the two engines, each on its own broker.
@@ -50,8 +51,8 @@ func nexmarkWorkloads(scale float64, names []string) ([]workload, error) {
 	return chosen(all, names, false), nil
 }
 
-// nexmark measures the workloads, each in an equal share of the time that is left. If one fails or hangs, the report
-// says so, and the others are still measured.
+// nexmark measures the workloads, each in an equal share of the remaining time. If one fails or hangs, it reports the
+// failure and goes on to the next.
 func (b *bench) nexmark(ctx context.Context, rows []workload, r *report) {
 	r.nexmark = true
 	for i, w := range rows {
@@ -60,10 +61,10 @@ func (b *bench) nexmark(ctx context.Context, rows []workload, r *report) {
 			b.leaveOut(r, w.name)
 			continue
 		}
-		share := left / time.Duration(len(rows)-i+1) // one share is kept for those that overrun
+		share := left / time.Duration(len(rows)-i+1) // one share is kept for workloads that overrun
 		bounded, cancel := context.WithTimeout(ctx, min(left, max(3*share, 2*time.Minute)))
 		if err := b.measure(bounded, w, time.Now().Add(share), r); err != nil {
-			b.say("%s: failed: %v", w.name, err)
+			b.logf("%s: failed: %v", w.name, err)
 			r.failed = append(r.failed, fmt.Errorf("%s: %w", w.name, errors.Join(bounded.Err(), err)))
 		}
 		cancel()

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// A patternRow is a pattern that Millrace and Apache Flink's CEP library find in the same events: the Go
-// benchmark BenchmarkPatterns of internal/engine, and peers/flink, each in one process and fed from memory.
+// A patternRow compares Millrace with Apache Flink's CEP library on one pattern and the same events. The two sides are
+// BenchmarkPatterns in internal/engine and peers/flink. Each runs in one process and is fed from memory.
 type patternRow struct {
 	pattern    string
 	keys       int
@@ -53,13 +53,13 @@ func (b *bench) patterns(ctx context.Context, r *report) error {
 		if matches != x.matches {
 			return fmt.Errorf("pattern %s, %d keys, %d events: Flink finds %s, and Millrace %s", x.pattern, x.keys, x.events, matches, x.matches)
 		}
-		b.say("pattern %s, %d keys, %s: %.2f us of processor time an event, Flink %.2f", x.pattern, x.keys, x.stores, x.ours, x.them)
+		b.logf("pattern %s, %d keys, %s: %.2f us of processor time an event, Flink %.2f", x.pattern, x.keys, x.stores, x.ours, x.them)
 		r.patterns = append(r.patterns, x)
 	}
 	return nil
 }
 
-// patternRows reads what the Go benchmark prints, with its log lines.
+// patternRows parses the Go benchmark's output, including its log lines.
 func patternRows(text string) ([]patternRow, error) {
 	names, medians, err := goBenchmarks(text, "BenchmarkPatterns/")
 	if err != nil {
@@ -81,7 +81,7 @@ func patternRows(text string) ([]patternRow, error) {
 	return rows, nil
 }
 
-// prepareFlink compiles Flink's side, and gives its class path.
+// prepareFlink compiles Flink's side and returns its class path.
 func (b *bench) prepareFlink(ctx context.Context) (string, error) {
 	jars, err := kafkanode.Jars("flink", "Apache Flink (200 MB)", "benchmarks", "peers", "flink", "pom.xml")
 	if err != nil {
@@ -91,10 +91,10 @@ func (b *bench) prepareFlink(ctx context.Context) (string, error) {
 	return classes + ":" + jars, compileJava(ctx, jars, classes, filepath.Join("benchmarks", "peers", "flink", "Flink.java"))
 }
 
-// runFlink gives the median of processor time an event in microseconds, and the matches.
+// runFlink returns the median CPU time per event in microseconds, and the matches.
 func (b *bench) runFlink(ctx context.Context, classpath string, x patternRow) (cpu float64, matches string, err error) {
 	backend, warm, runs := "hashmap", 500_000, "3"
-	if x.stores != "memory" { // which takes minutes
+	if x.stores != "memory" { // a run on RocksDB takes minutes
 		backend, warm, runs = "rocksdb", x.events, "1"
 	}
 	cmd := exec.CommandContext(ctx, "java", "-Xms3g", "-Xmx3g", "-XX:+AlwaysPreTouch", "-XX:+UseG1GC",

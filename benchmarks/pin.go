@@ -12,8 +12,8 @@ import (
 // pinned is set in the environment of a run that taskset has started.
 const pinned = "MILLRACE_BENCH_PINNED"
 
-// pin has this program and all that it starts run on the same processors: it starts
-// itself again under taskset. Without taskset they share those that there are.
+// pin restricts this program and its subprocesses to the same CPUs, by re-executing itself under taskset. Without
+// taskset they share all CPUs.
 func (b *bench) pin() error {
 	switch b.cpus {
 	case "two":
@@ -25,7 +25,7 @@ func (b *bench) pin() error {
 		return nil
 	}
 	taskset, err := exec.LookPath("taskset")
-	if err != nil || exec.Command(taskset, "-c", b.cpus, "true").Run() != nil { // no Linux, or one processor
+	if err != nil || exec.Command(taskset, "-c", b.cpus, "true").Run() != nil { // not Linux, or only one CPU
 		b.cpus = ""
 		return nil
 	}

@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// A process is a program that takes orders, or a broker that says where it listens.
+// A process is a subprocess: an application that takes commands, or a broker that prints its address.
 type process struct {
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	lines chan string // of its output; closed when it has ended
+	lines chan string // its standard output; closed when it has exited
 	log   string
 }
 
-// launch starts a program, its standard error in the file log.
+// launch starts a program and redirects its standard error to the file log.
 func launch(ctx context.Context, log string, argv ...string) (*process, error) {
 	errs, err := os.Create(log)
 	if err != nil {
@@ -44,7 +44,7 @@ func launch(ctx context.Context, log string, argv ...string) (*process, error) {
 		return nil, fmt.Errorf("start %s: %w", argv[0], err)
 	}
 	p := &process{cmd: cmd, stdin: stdin, lines: make(chan string, 1), log: log}
-	go func() { // until the program ends, which end waits for
+	go func() { // runs until the program exits; stop waits for it
 		defer close(p.lines)
 		for in := bufio.NewScanner(stdout); in.Scan(); {
 			p.lines <- in.Text()
@@ -53,23 +53,23 @@ func launch(ctx context.Context, log string, argv ...string) (*process, error) {
 	return p, nil
 }
 
-// line is the next line of the program's output.
+// line returns the next line of the program's output.
 func (p *process) line() (string, error) {
 	text, ok := <-p.lines
 	if !ok {
-		return "", p.ended()
+		return "", p.exitError()
 	}
 	return text, nil
 }
 
-// ended is the error of a program that has ended, with what it said last.
-func (p *process) ended() error {
+// exitError returns the error for a program that has exited, with the end of its log.
+func (p *process) exitError() error {
 	said, _ := os.ReadFile(p.log)
 	return fmt.Errorf("%s has ended: %s", p.cmd.Path, said[max(0, len(said)-2000):])
 }
 
-// order sends a line and waits for the answer.
-func (p *process) order(order, answer string) error {
+// request sends a command and waits for the expected response.
+func (p *process) request(order, answer string) error {
 	if _, err := io.WriteString(p.stdin, order+"\n"); err != nil {
 		return fmt.Errorf("order %q: %w", order, err)
 	}
@@ -82,13 +82,13 @@ func (p *process) order(order, answer string) error {
 	return nil
 }
 
-// end closes the program's input and waits; one that does not end is killed.
-func (p *process) end() error {
+// stop closes the program's input, interrupts it and waits for it. It kills a program that has not exited after 30 s.
+func (p *process) stop() error {
 	_ = p.stdin.Close()
 	_ = p.cmd.Process.Signal(os.Interrupt)
 	late := time.AfterFunc(30*time.Second, func() { _ = p.cmd.Process.Kill() })
 	defer late.Stop()
-	for range p.lines { // what it says now nobody asked for
+	for range p.lines { // discard the remaining output
 	}
 	var exit *exec.ExitError
 	if err := p.cmd.Wait(); err != nil && !errors.As(err, &exit) {
@@ -97,10 +97,10 @@ func (p *process) end() error {
 	return nil
 }
 
-// usage is what a process has used.
+// usage is the CPU time and memory that a process has used.
 type usage struct {
-	cpu       time.Duration // of all threads but the compilers
-	compilers time.Duration // of a JVM: their work ends some time, and whatever runs first would pay for it
+	cpu       time.Duration // of all threads except the JIT compilers
+	compilers time.Duration // of a JVM's JIT compilers; kept apart because whichever workload runs first would pay for this one-off work
 	peak, now int64         // bytes resident
 }
 
@@ -109,7 +109,7 @@ func used(pid int) (u usage, err error) {
 	if u.compilers, err = compilerTime(pid); err != nil {
 		return usage{}, err
 	}
-	all, err := processorTime(pid)
+	all, err := cpuTime(pid)
 	if err != nil {
 		return usage{}, err
 	}
@@ -118,13 +118,14 @@ func used(pid int) (u usage, err error) {
 	return u, err
 }
 
-// share returns the bytes that are resident for a process. A page that several have mapped is divided among them.
-func share(pid int) (bytes int64, err error) {
+// proportionalMemory returns a process's proportional set size in bytes: a shared page is divided among the processes
+// that map it.
+func proportionalMemory(pid int) (bytes int64, err error) {
 	err = readSizes(pid, "smaps_rollup", map[string]*int64{"Pss:": &bytes})
 	return bytes, err
 }
 
-// readSizes sets the named sizes, in bytes, from a file about a process.
+// readSizes reads the named sizes from /proc/pid/file and stores them in bytes.
 func readSizes(pid int, file string, sizes map[string]*int64) error {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	if err != nil {

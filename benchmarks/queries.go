@@ -17,29 +17,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A queried is a count that is asked over HTTP while it goes on: one look-up after the other, and then by many clients at
-// once, as fast as they are answered.
-type queried struct {
+// A queryResult measures HTTP lookups in a running count: first by one client, then by many concurrent clients. Each
+// client sends its next request as soon as it has a response.
+type queryResult struct {
 	side, on string
 	p50, p99 time.Duration // of one client
-	rate     float64       // answers a second to many
-	cpu      float64       // us of the application's processor time an answer, records and all
+	rate     float64       // responses per second with many clients
+	cpu      float64       // the application's CPU time per response in us, including record processing
 }
 
 const (
 	queryClients = 32
-	queryRecords = 10_000 // that come each second meanwhile
+	queryRecords = 10_000 // input records per second during the lookups
 	queryKeys    = 10_000
 )
 
-// queries asks Millrace's JSON API, and the layer that Kafka Streams' documentation has users write.
+// queries measures Millrace's JSON API, and the HTTP layer that the Kafka Streams documentation tells users to write.
 func (b *bench) queries(ctx context.Context, r *report) error {
 	seconds := 8
 	if b.quick {
 		seconds = 3
 	}
 	w := workload{name: "queries", topology: "count", stores: "memory", folded: true, input: input{records: queryKeys, keys: queryKeys, full: true, every: 1, step: time.Millisecond}}
-	for _, s := range b.takesPart(w) {
+	for _, s := range b.sidesFor(w) {
 		if s.on == inside {
 			continue
 		}
@@ -47,42 +47,42 @@ func (b *bench) queries(ctx context.Context, r *report) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
-		b.say("queries: %s: p50 %v, %.0f answers/s to %d clients, %.0f us each", s, q.p50, q.rate, queryClients, q.cpu)
+		b.logf("queries: %s: p50 %v, %.0f answers/s to %d clients, %.0f us each", s, q.p50, q.rate, queryClients, q.cpu)
 		r.queries = append(r.queries, q)
 	}
 	return nil
 }
 
-func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q queried, err error) {
+func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q queryResult, err error) {
 	if w.http, err = freeAddr(); err != nil {
 		return q, err
 	}
 	if err := fill(ctx, b.nodes[s.on].addr, w); err != nil {
 		return q, err
 	}
-	c, err := b.enter(ctx, w, s)
+	c, err := b.startContender(ctx, w, s)
 	if err != nil {
 		return q, err
 	}
-	defer func() { err = errors.Join(err, c.leave()) }()
+	defer func() { err = errors.Join(err, c.close()) }()
 	id := fmt.Sprintf("queries-%d", b.runs)
 	if err := create(ctx, c.adm, id); err != nil {
 		return q, err
 	}
-	if err := c.program.order("run "+id+" "+id, "running"); err != nil {
+	if err := c.program.request("run "+id+" "+id, "running"); err != nil {
 		return q, err
 	}
-	asker := &asker{client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: queryClients}}, url: "http://" + w.http + "/api/stores/counts/row?key="}
-	defer asker.client.CloseIdleConnections()
-	if err := asker.await(ctx); err != nil {
+	lookups := &lookupClient{client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: queryClients}}, url: "http://" + w.http + "/api/stores/counts/row?key="}
+	defer lookups.client.CloseIdleConnections()
+	if err := lookups.await(ctx); err != nil {
 		return q, err
 	}
 	stop := feed(ctx, b.nodes[s.on].addr, w.input)
 	defer func() { err = errors.Join(err, stop()) }()
-	if _, err := asker.ask(ctx, queryClients, time.Duration(seconds)*time.Second); err != nil { // which warms up
+	if _, err := lookups.run(ctx, queryClients, time.Duration(seconds)*time.Second); err != nil { // warm-up
 		return q, err
 	}
-	one, err := asker.ask(ctx, 1, time.Duration(seconds)*time.Second)
+	one, err := lookups.run(ctx, 1, time.Duration(seconds)*time.Second)
 	if err != nil {
 		return q, err
 	}
@@ -91,7 +91,7 @@ func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q q
 		return q, err
 	}
 	began := time.Now()
-	many, err := asker.ask(ctx, queryClients, time.Duration(seconds)*time.Second)
+	many, err := lookups.run(ctx, queryClients, time.Duration(seconds)*time.Second)
 	if err != nil {
 		return q, err
 	}
@@ -101,8 +101,8 @@ func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q q
 		return q, err
 	}
 	l := quantiles(one)
-	q = queried{s.name, s.on, l.p50, l.p99, float64(len(many)) / took.Seconds(), per(after[0].cpu-before[0].cpu, len(many))}
-	return q, errors.Join(c.program.order("stop", "stopped"), c.remove(ctx, id))
+	q = queryResult{s.name, s.on, l.p50, l.p99, float64(len(many)) / took.Seconds(), per(after[0].cpu-before[0].cpu, len(many))}
+	return q, errors.Join(c.program.request("stop", "stopped"), c.remove(ctx, id))
 }
 
 func freeAddr() (string, error) {
@@ -113,7 +113,7 @@ func freeAddr() (string, error) {
 	return l.Addr().String(), l.Close()
 }
 
-// feed has records come until it is stopped.
+// feed produces records until stop is called.
 func feed(ctx context.Context, addr string, in input) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
@@ -134,14 +134,14 @@ func feed(ctx context.Context, addr string, in input) (stop func() error) {
 	}
 }
 
-// An asker looks keys up.
-type asker struct {
+// A lookupClient looks up keys over HTTP.
+type lookupClient struct {
 	client *http.Client
 	url    string
 }
 
 // await waits until all keys have a count.
-func (a *asker) await(ctx context.Context) error {
+func (a *lookupClient) await(ctx context.Context) error {
 	deadline := time.Now().Add(time.Minute)
 	for key := 0; key < queryKeys; {
 		err := a.get(ctx, key)
@@ -154,7 +154,7 @@ func (a *asker) await(ctx context.Context) error {
 	return nil
 }
 
-func (a *asker) get(ctx context.Context, key int) error {
+func (a *lookupClient) get(ctx context.Context, key int) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%sk%08d", a.url, key), nil)
 	if err != nil {
 		return fmt.Errorf("ask: %w", err)
@@ -170,8 +170,9 @@ func (a *asker) get(ctx context.Context, key int) error {
 	return err
 }
 
-// ask looks up one key after the other with some clients for a while. It returns how long each took.
-func (a *asker) ask(ctx context.Context, clients int, long time.Duration) ([]time.Duration, error) {
+// run looks up random keys from the given number of concurrent clients for the duration long. It returns the latency of
+// each lookup.
+func (a *lookupClient) run(ctx context.Context, clients int, long time.Duration) ([]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, long+time.Minute)
 	defer cancel()
 	until := time.Now().Add(long)

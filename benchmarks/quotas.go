@@ -26,7 +26,7 @@ const (
 	bystanderRate = 1000 // records per second
 )
 
-// A quotaRun is a client that takes all that its quota gives, beside one that measures its own latency.
+// A quotaRun measures a greedy client that uses its whole quota, and the latency of a second client on the same broker.
 type quotaRun struct {
 	broker, greedy string
 	seconds        int
@@ -50,7 +50,7 @@ func (b *bench) quotasOn(ctx context.Context, n *node, r *report) error {
 	if err := prepareQuotas(ctx, n.addr, (seconds+30)*quotaRate); err != nil {
 		return err
 	}
-	if err := b.bystander(ctx, n, &quotaRun{seconds: 1 + seconds/4}); err != nil { // warms up
+	if err := b.bystander(ctx, n, &quotaRun{seconds: 1 + seconds/4}); err != nil { // warm-up
 		return err
 	}
 	for _, greedy := range []string{"none", "producer", "consumer"} {
@@ -63,13 +63,13 @@ func (b *bench) quotasOn(ctx context.Context, n *node, r *report) error {
 		if err := errors.Join(errs[:]...); err != nil {
 			return err
 		}
-		b.say("quotas: %s, greedy client: %s, %.1f %% of its quota; the other's p99 %.2f ms", n.name, greedy, 100*q.share, q.p99)
+		b.logf("quotas: %s, greedy client: %s, %.1f %% of its quota; the other's p99 %.2f ms", n.name, greedy, 100*q.share, q.p99)
 		r.quotas = append(r.quotas, q)
 	}
 	return nil
 }
 
-// prepareQuotas makes the topics, the quotas, and a backlog of some bytes.
+// prepareQuotas creates the topics and the quotas, and produces backlog bytes.
 func prepareQuotas(ctx context.Context, addr string, backlog int) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {

@@ -14,30 +14,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A recovered is how long the results of an application were late after kill -9 of one of its two instances.
-type recovered struct {
+// A recoveryResult shows how long an application's results were late after kill -9 of one of its two instances.
+type recoveryResult struct {
 	side, on string
 	standbys int
 	keys     int
-	rate     int           // records a second
-	silent   time.Duration // the longest time without results of a partition
+	rate     int           // records per second
+	silent   time.Duration // the longest time without results from a partition
 	took     time.Duration // from the kill until results were less than lateness behind
 }
 
 const (
 	recoveryKeys    = 1e6
-	recoverySession = 6 * time.Second  // the least that brokers take by default
-	lateness        = time.Second      // by which results are late that do not count as caught up
-	steady          = 10 * time.Second // of records before the kill, in which standbys catch up; a fifth with -quick, and a tenth of the records
-	calm            = 5 * time.Second  // without late results, after which they have caught up for good
+	recoverySession = 6 * time.Second  // the minimum that brokers accept by default
+	lateness        = time.Second      // results that are further behind count as late
+	steady          = 10 * time.Second // load before the kill, while standbys catch up; -quick uses a fifth of the time and a tenth of the rate
+	calm            = 5 * time.Second  // time without late results after which the recovery counts as complete
 	recoveryLimit   = 5 * time.Minute
 )
 
-// recoveries kills one of two instances of a count while records come, without and with a standby.
+// recoveries kills one of two instances of a count under load, first without and then with a standby.
 func (b *bench) recoveries(ctx context.Context, r *report) error {
 	for standbys := range 2 {
 		w := workload{name: "recovery", topology: "count", stores: "rocksdb", session: recoverySession, standbys: standbys}
-		for _, s := range b.takesPart(w) {
+		for _, s := range b.sidesFor(w) {
 			if err := b.recovery(ctx, w, s, r); err != nil {
 				return fmt.Errorf("%s, %d standbys: %w", s, standbys, err)
 			}
@@ -50,7 +50,7 @@ func (b *bench) recovery(ctx context.Context, w workload, s side, r *report) (er
 	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
 	keys := int(recoveryKeys * b.scale)
-	// Empty until both instances have their tasks, and named after a time that no other input has.
+	// The topic stays empty until both instances have their tasks. A unique start time gives it a unique name.
 	w.input = input{keys: keys, every: 10, step: time.Millisecond, full: true, from: time.Duration(b.runs) * time.Millisecond}
 	if err := load(ctx, b.nodes[s.on].addr, w.input); err != nil {
 		return err
@@ -60,10 +60,10 @@ func (b *bench) recovery(ctx context.Context, w workload, s side, r *report) (er
 		if w.http, err = freeAddr(); err != nil {
 			return err
 		}
-		if both[i], err = b.enter(ctx, w, s); err != nil {
+		if both[i], err = b.startContender(ctx, w, s); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, both[i].leave()) }()
+		defer func() { err = errors.Join(err, both[i].close()) }()
 	}
 	left := both[1]
 	id := fmt.Sprintf("recovery-%d", b.runs)
@@ -98,34 +98,34 @@ func (b *bench) recovery(ctx context.Context, w workload, s side, r *report) (er
 	begin := time.Now()
 	go func() { sent <- pace(ctx, client, w.input, rate, math.MaxInt, stop) }()
 	due := func(at time.Time) int { return keys + int(at.Sub(begin).Seconds()*float64(rate)) }
-	x := recovered{side: s.name, on: s.on, standbys: w.standbys, keys: keys, rate: rate}
-	x.took, x.silent, err = t.killed(ctx, both[0].program.cmd.Process.Kill, before, due)
+	x := recoveryResult{side: s.name, on: s.on, standbys: w.standbys, keys: keys, rate: rate}
+	x.took, x.silent, err = t.measureKill(ctx, both[0].program.cmd.Process.Kill, before, due)
 	close(stop)
 	if err = errors.Join(err, t.await(ctx, keys+<-sent)); err != nil {
 		return err
 	}
 	r.recovered = append(r.recovered, x)
-	b.say("recovery of %d keys, %d standbys: %s: in time again after %v, silent for %v", keys, w.standbys, s, x.took.Round(time.Millisecond), x.silent.Round(time.Millisecond))
-	return errors.Join(left.program.order("stop", "stopped"), left.remove(ctx, id))
+	b.logf("recovery of %d keys, %d standbys: %s: in time again after %v, silent for %v", keys, w.standbys, s, x.took.Round(time.Millisecond), x.silent.Round(time.Millisecond))
+	return errors.Join(left.program.request("stop", "stopped"), left.remove(ctx, id))
 }
 
 // startBoth starts an application's instances and waits until each has half of the tasks.
 func startBoth(ctx context.Context, both [2]*contender, id string) error {
 	errs := make(chan error, len(both))
 	for _, c := range both {
-		go func() { errs <- c.program.order("run "+id+" "+id, "running") }()
+		go func() { errs <- c.program.request("run "+id+" "+id, "running") }()
 	}
 	if err := errors.Join(<-errs, <-errs); err != nil {
 		return err
 	}
-	ask := time.NewTicker(askEvery)
+	ask := time.NewTicker(pollInterval)
 	defer ask.Stop()
 	for {
 		groups, err := both[0].adm.DescribeGroups(ctx, id)
 		if err != nil {
 			return fmt.Errorf("describe the group of %s: %w", id, err)
 		}
-		// A thread of Kafka Streams is a member of its own.
+		// In Kafka Streams each thread is a separate group member.
 		members, even := groups[id].Members, groups[id].State == "Stable"
 		for _, m := range members {
 			assigned, ok := m.Assigned.AsConsumer()
@@ -148,23 +148,23 @@ func startBoth(ctx context.Context, both [2]*contender, id string) error {
 	}
 }
 
-// A tally follows the counts that an application writes, and fails at a record that does not count once.
-type tally struct {
+// A countChecker tracks the counts that an application writes, and fails unless each record is counted exactly once.
+type countChecker struct {
 	mu      sync.Mutex
 	counts  map[string]uint64
 	total   int
 	err     error
-	arrived map[int32]time.Time     // the last result, by partition
-	silent  map[int32]time.Duration // the longest time between two
+	arrived map[int32]time.Time     // time of the last result, by partition
+	silent  map[int32]time.Duration // longest gap between two results, by partition
 }
 
-func newTally() *tally {
-	return &tally{counts: map[string]uint64{}, arrived: map[int32]time.Time{}, silent: map[int32]time.Duration{}}
+func newCountChecker() *countChecker {
+	return &countChecker{counts: map[string]uint64{}, arrived: map[int32]time.Time{}, silent: map[int32]time.Duration{}}
 }
 
 // follow reads the client's topic until ctx ends or the client is closed.
-func follow(ctx context.Context, client *kgo.Client) *tally {
-	t := newTally()
+func follow(ctx context.Context, client *kgo.Client) *countChecker {
+	t := newCountChecker()
 	go func() {
 		for t.add(client.PollFetches(ctx)) {
 		}
@@ -172,7 +172,7 @@ func follow(ctx context.Context, client *kgo.Client) *tally {
 	return t
 }
 
-func (t *tally) add(fetches kgo.Fetches) bool {
+func (t *countChecker) add(fetches kgo.Fetches) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.err = fetches.Err()
@@ -195,14 +195,14 @@ func (t *tally) add(fetches kgo.Fetches) bool {
 	return t.err == nil
 }
 
-// await waits until there are so many results.
-func (t *tally) await(ctx context.Context, want int) error {
+// await waits until want results have arrived.
+func (t *countChecker) await(ctx context.Context, want int) error {
 	return t.poll(ctx, func(total int) bool { return total >= want })
 }
 
 // poll calls done with the number of results until it returns true.
-func (t *tally) poll(ctx context.Context, done func(total int) bool) error {
-	ask := time.NewTicker(askEvery)
+func (t *countChecker) poll(ctx context.Context, done func(total int) bool) error {
+	ask := time.NewTicker(pollInterval)
 	defer ask.Stop()
 	for {
 		t.mu.Lock()
@@ -222,9 +222,9 @@ func (t *tally) poll(ctx context.Context, done func(total int) bool) error {
 	}
 }
 
-// killed kills an instance after a while, and returns how long results were late then and for how long a partition had
-// none. due tells how many there should be at a time.
-func (t *tally) killed(ctx context.Context, kill func() error, after time.Duration, due func(time.Time) int) (took, silent time.Duration, err error) {
+// measureKill waits for the duration after, then kills an instance. It returns how long the results were late, and the
+// longest time that a partition had no results. due returns the number of results expected at a given time.
+func (t *countChecker) measureKill(ctx context.Context, kill func() error, after time.Duration, due func(time.Time) int) (took, silent time.Duration, err error) {
 	begin := time.Now()
 	if err := t.poll(ctx, func(int) bool { return time.Since(begin) > after }); err != nil {
 		return 0, 0, err
@@ -236,7 +236,7 @@ func (t *tally) killed(ctx context.Context, kill func() error, after time.Durati
 	if err := kill(); err != nil {
 		return 0, 0, fmt.Errorf("kill an instance: %w", err)
 	}
-	late := at // when results were late last; a quick recovery may have none
+	late := at // the last time that results were late; after a quick recovery they may never be
 	err = t.poll(ctx, func(total int) bool {
 		now := time.Now()
 		if total < due(now.Add(-lateness)) {

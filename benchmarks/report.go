@@ -14,50 +14,49 @@ import (
 	"time"
 )
 
-// A report is what a run has found.
+// A report holds the results of a run.
 type report struct {
 	took      time.Duration
-	kind      string // what a run with fewer records says of itself
+	kind      string // the caveat printed for a shortened run
 	machine   []string
 	cpus      string
-	other     string   // the folder of -against
-	left      []string // what was left out for lack of time
-	failed    []error  // of workloads after which the run went on
-	nexmark   bool     // the rows are those of the group nexmark
+	other     string   // the directory of -against
+	left      []string // parts skipped for lack of time
+	failed    []error  // errors of workloads after which the run continued
+	nexmark   bool     // the rows belong to the "nexmark" group
 	starts    []start
 	rows      []row
 	engine    []engineRow
-	goBench   string // what the Go benchmarks printed
+	goBench   string // output of the Go benchmarks
 	patterns  []patternRow
-	restored  []restored
+	restored  []restoreResult
 	latencies []latency
-	recovered []recovered
-	queries   []queried
+	recovered []recoveryResult
+	queries   []queryResult
 	quotas    []quotaRun
 	loads     []brokerLoad
-	cluster   *clusterReport // nil unless the run is the group cluster
-	connect   *connectReport // nil unless the run is the group connect
-	growth    *growthReport  // nil unless the run is the group growth
-	build     *buildReport   // nil unless the run is the group build
+	cluster   *clusterReport // nil unless the "cluster" group ran
+	connect   *connectReport // nil unless the "connect" group ran
+	growth    *growthReport  // nil unless the "growth" group ran
+	build     *buildReport   // nil unless the "build" group ran
 }
 
 // A row is one side of a workload.
 type row struct {
 	workload, side, on string
-	cold               float64 // us of processor time a record, the first repetition
-	app, broker        float64 // of the median warm one
-	compilers          float64 // of its application, not counted
-	least, total, most float64 // of the warm ones
-	rate               float64 // records a second, median
+	cold               float64 // CPU time per record in us, in the first repetition
+	app, broker        float64 // the same in the median warm repetition
+	compilers          float64 // the same for the application's JIT compilers, not counted
+	least, total, most float64 // minimum, median and maximum of app + broker in the warm repetitions
+	rate               float64 // records per second, in the median repetition
 	appPeak            int64
 	brokerPeak         int64
-	times              float64 // total against Millrace on its own broker
+	times              float64 // total divided by the first side's total
 	read, written      int     // records
 	warm               int     // repetitions
 }
 
-// add adds the rows of a workload; the first contender is what the others are
-// compared with.
+// add adds the rows of a workload. The first contender is the baseline for the others.
 func (r *report) add(w workload, all []*contender) {
 	var first float64
 	for i, c := range all {
@@ -83,7 +82,7 @@ func (r *report) add(w workload, all []*contender) {
 	}
 }
 
-// slowest is the lowest rate of a workload's rows, records a second; 0: it has none.
+// slowest returns the lowest rate among a workload's rows in records per second, or 0 if it has no rows.
 func (r *report) slowest(workload string) int {
 	least := 0
 	for _, x := range r.rows {
@@ -94,8 +93,8 @@ func (r *report) slowest(workload string) int {
 	return least
 }
 
-// write prints the tables, and keeps them as Markdown and as a chart if out is given,
-// with what the Go benchmarks printed, for benchstat.
+// write prints the tables. If out is set, it also saves them as Markdown and as a chart, and saves the output of the Go
+// benchmarks for benchstat.
 func (r *report) write(w io.Writer, out string) error {
 	text := r.markdown()
 	if _, err := io.WriteString(w, text); err != nil {
@@ -119,7 +118,7 @@ func (r *report) write(w io.Writer, out string) error {
 	return nil
 }
 
-// machine is what the figures were measured on, and the versions.
+// machine describes the hardware and the software versions of the run.
 func machine(ctx context.Context) []string {
 	lines := []string{fmt.Sprintf("%s/%s, %d processors, %s", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version())}
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {

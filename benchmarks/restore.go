@@ -14,28 +14,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A restored is what a side has taken to read its state back from the changelog after
-// the state had been removed: until all its tasks ran, less what the same start took
-// with the state in place.
-type restored struct {
+// A restoreResult is a side's cost of restoring deleted state from the changelog: the cost of a start until all tasks
+// run, minus the cost of the same start with the state in place.
+type restoreResult struct {
 	side, on string
 	keys     int
-	mixed    bool          // the changelog has them in any order
-	start    time.Duration // with the state in place: to join the group, above all
-	took     time.Duration // more than that
-	app      time.Duration // processor time, the same way
+	mixed    bool          // the keys are shuffled in the changelog
+	start    time.Duration // time of a start with the state in place, mostly spent joining the group
+	took     time.Duration // extra time of a start without the state
+	app      time.Duration // extra CPU time
 	broker   time.Duration
 }
 
-func (x restored) order() string {
+func (x restoreResult) order() string {
 	if x.mixed {
 		return "mixed"
 	}
 	return "in order"
 }
 
-// restores counts a million keys, that come in order and mixed, and with -all 20 million,
-// and restores them.
+// restores measures the restore of a count of a million keys, in order and shuffled. With -all it adds 20 million keys.
 func (b *bench) restores(ctx context.Context, r *report) error {
 	type size struct {
 		keys  float64
@@ -48,8 +46,8 @@ func (b *bench) restores(ctx context.Context, r *report) error {
 	for _, size := range sizes {
 		keys := int(size.keys * b.scale)
 		w := workload{name: "restore", topology: "count", folded: true, stores: "rocksdb"}
-		for i, s := range b.takesPart(w) {
-			// Each has a topic of its own, since the check adds to it.
+		for i, s := range b.sidesFor(w) {
+			// Each side has its own topic, because the check appends to it.
 			in := input{records: keys, keys: keys, every: 10, step: time.Millisecond, once: !size.mixed, full: size.mixed, from: time.Duration(i) * time.Millisecond}
 			w.input = in
 			if err := load(ctx, b.nodes[s.on].addr, in); err != nil {
@@ -64,68 +62,68 @@ func (b *bench) restores(ctx context.Context, r *report) error {
 }
 
 func (b *bench) restore(ctx context.Context, w workload, s side, r *report) (err error) {
-	c, err := b.enter(ctx, w, s)
+	c, err := b.startContender(ctx, w, s)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.leave()) }()
+	defer func() { err = errors.Join(err, c.close()) }()
 	id := fmt.Sprintf("restore-%d", b.runs)
 	if err := c.repetition(ctx, w, id); err != nil {
 		return err
 	}
-	var with comeback
-	for range 2 { // the first has to do what is done once
-		if with, err = c.comeBack(ctx, id); err != nil {
+	var with restartCost
+	for range 2 { // the first restart includes one-off work
+		if with, err = c.restart(ctx, id); err != nil {
 			return err
 		}
-		if err := c.program.order("stop", "stopped"); err != nil {
+		if err := c.program.request("stop", "stopped"); err != nil {
 			return err
 		}
 	}
 	if err := os.RemoveAll(filepath.Join(c.data, id)); err != nil {
 		return fmt.Errorf("remove the state: %w", err)
 	}
-	without, err := c.comeBack(ctx, id)
+	without, err := c.restart(ctx, id)
 	if err != nil {
 		return err
 	}
-	if err := c.countedOn(ctx, w, id); err != nil {
+	if err := c.checkRestored(ctx, w, id); err != nil {
 		return err
 	}
-	x := restored{s.name, s.on, w.input.records, w.input.full, with.took, without.took - with.took, without.app - with.app, without.broker - with.broker}
+	x := restoreResult{s.name, s.on, w.input.records, w.input.full, with.took, without.took - with.took, without.app - with.app, without.broker - with.broker}
 	r.restored = append(r.restored, x)
-	b.say("restore of %d keys %s: %s: %v, a start without %v", x.keys, x.order(), s, x.took.Round(time.Millisecond), x.start.Round(time.Millisecond))
-	return errors.Join(c.program.order("stop", "stopped"), c.remove(ctx, id))
+	b.logf("restore of %d keys %s: %s: %v, a start without %v", x.keys, x.order(), s, x.took.Round(time.Millisecond), x.start.Round(time.Millisecond))
+	return errors.Join(c.program.request("stop", "stopped"), c.remove(ctx, id))
 }
 
-// A comeback is a start of an application until all its tasks run.
-type comeback struct{ took, app, broker time.Duration }
+// A restartCost is the wall-clock and CPU time from an application's start until all its tasks run.
+type restartCost struct{ took, app, broker time.Duration }
 
-// comeBack starts the application again, when its group has forgotten its last members,
-// which Kafka Streams leaves to their session.
-func (c *contender) comeBack(ctx context.Context, id string) (comeback, error) {
-	if err := c.forgotten(ctx, id); err != nil {
-		return comeback{}, err
+// restart starts the application again. It first waits until the group is empty, because Kafka Streams does not leave
+// the group on close: its members remain until their sessions expire.
+func (c *contender) restart(ctx context.Context, id string) (restartCost, error) {
+	if err := c.awaitEmptyGroup(ctx, id); err != nil {
+		return restartCost{}, err
 	}
 	before, err := c.used()
 	if err != nil {
-		return comeback{}, err
+		return restartCost{}, err
 	}
 	begin := time.Now()
-	if err := c.program.order("run "+id+" "+id, "running"); err != nil {
-		return comeback{}, err
+	if err := c.program.request("run "+id+" "+id, "running"); err != nil {
+		return restartCost{}, err
 	}
 	took := time.Since(begin)
 	after, err := c.used()
 	if err != nil {
-		return comeback{}, err
+		return restartCost{}, err
 	}
-	return comeback{took, after[0].cpu - before[0].cpu, after[1].cpu - before[1].cpu}, nil
+	return restartCost{took, after[0].cpu - before[0].cpu, after[1].cpu - before[1].cpu}, nil
 }
 
-// forgotten waits until a group has no members.
-func (c *contender) forgotten(ctx context.Context, id string) error {
-	ask := time.NewTicker(askEvery)
+// awaitEmptyGroup waits until a group has no members.
+func (c *contender) awaitEmptyGroup(ctx context.Context, id string) error {
+	ask := time.NewTicker(pollInterval)
 	defer ask.Stop()
 	for {
 		groups, err := c.adm.DescribeGroups(ctx, id)
@@ -143,9 +141,8 @@ func (c *contender) forgotten(ctx context.Context, id string) error {
 	}
 }
 
-// countedOn checks what was restored: some keys get a second record, and their
-// counts must be two.
-func (c *contender) countedOn(ctx context.Context, w workload, id string) error {
+// checkRestored checks the restored state: it sends a second record for some keys, whose counts must then be two.
+func (c *contender) checkRestored(ctx context.Context, w workload, id string) error {
 	again := min(1000, w.input.keys)
 	last := w.input
 	last.records += again
@@ -165,7 +162,7 @@ func (c *contender) countedOn(ctx context.Context, w workload, id string) error 
 	if err != nil {
 		return err
 	}
-	two := roll(0, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, 2), Timestamp: at})
+	two := chainHash(0, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, 2), Timestamp: at})
 	for i := range again {
 		if key := fmt.Sprintf("k%08d", i); got[key].hash != two {
 			return fmt.Errorf("%s: after the restore the second record of %s does not count as one", c.side, key)

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// measure runs all sides of a workload, a repetition of each in turn: the first and
-// one more, and others as long as they are likely to end in time.
+// measure runs a workload on all sides, which take turns after each repetition. It runs one cold and one warm
+// repetition, and more as long as they are likely to end before until.
 func (b *bench) measure(ctx context.Context, w workload, until time.Time, r *report) (err error) {
 	for _, n := range b.nodes {
 		if err := fill(ctx, n.addr, w); err != nil {
@@ -25,28 +25,28 @@ func (b *bench) measure(ctx context.Context, w workload, until time.Time, r *rep
 	var all []*contender
 	defer func() {
 		for _, c := range all {
-			err = errors.Join(err, c.leave())
+			err = errors.Join(err, c.close())
 		}
 	}()
-	for _, s := range b.takesPart(w) {
-		c, err := b.enter(ctx, w, s)
+	for _, s := range b.sidesFor(w) {
+		c, err := b.startContender(ctx, w, s)
 		if err != nil {
 			return err
 		}
 		all = append(all, c)
 	}
 	want, least := expected(w), 2
-	if w.query != nil { // with so many operators, the JVM still compiles in the second repetition
+	if w.query != nil { // with this many operators, the JVM is still compiling in the second repetition
 		least = 3
 	}
 	for rep, took := 0, time.Duration(0); rep <= b.warm && (rep < least || time.Now().Add(took).Before(until)); rep++ {
 		begin := time.Now()
 		for i, c := range all {
 			id := fmt.Sprintf("%s-%d-%d-%d", w.topology, b.runs, i, rep)
-			if err := c.repetitionOnTouched(ctx, w, id); err != nil {
+			if err := c.repetitionWithBallast(ctx, w, id); err != nil {
 				return err
 			}
-			b.say("%s", progress(w, c, rep))
+			b.logf("%s", progress(w, c, rep))
 			if rep == 0 {
 				if want, err = c.check(ctx, w, id, want); err != nil {
 					return err
@@ -62,8 +62,8 @@ func (b *bench) measure(ctx context.Context, w workload, until time.Time, r *rep
 	return nil
 }
 
-// check compares the output of a first repetition with what the input says or, if want is nil, has it be what the other sides
-// are compared with.
+// check compares the output of a first repetition with want, and returns the outcomes expected of the remaining sides.
+// If want is nil, this side's output becomes the reference.
 func (c *contender) check(ctx context.Context, w workload, id string, want map[string]outcome) (map[string]outcome, error) {
 	got, err := c.outcomes(ctx, w, id)
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *contender) check(ctx context.Context, w workload, id string, want map[s
 	if want == nil {
 		return got, nil
 	}
-	if differ := equal(got, want); differ != "" {
+	if differ := difference(got, want); differ != "" {
 		return nil, fmt.Errorf("the outputs of %s are others than expected: %s", c.side, differ)
 	}
 	return want, nil

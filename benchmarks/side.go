@@ -16,16 +16,16 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// A node is a broker that runs.
+// A node is a running broker.
 type node struct {
 	name string
 	addr string
-	dir  string // of its logs, "" if it is not a process of its own
+	dir  string // log directory; "" if the broker has no process of its own
 	pid  int
 	stop func() error
 }
 
-// A side is a program on a broker: a row of each workload.
+// A side is a combination of a program and a broker. It has one row in each workload.
 type side struct {
 	name  string
 	on    string // the broker's name
@@ -39,12 +39,12 @@ func (s side) String() string { return s.name + " on " + s.on }
 
 const (
 	ours   = "Millrace's broker"
-	others = "the other build's broker" // of -against; the application on it is of that build too
+	others = "the other build's broker" // from -against; the application on it comes from that build too
 	theirs = "Apache Kafka"
 	inside = "the broker in its process"
 )
 
-// sides are the rows, ours first: ratios are to it.
+// sides returns the default sides. Millrace is first, as the baseline of the ratios.
 func sides() []side {
 	never := func(workload) bool { return false }
 	return []side{
@@ -57,7 +57,7 @@ func sides() []side {
 	}
 }
 
-// tunings compare settings of Go's collector: docs/internals/decisions/collector.md.
+// tunings returns sides that compare garbage collector settings; see docs/internals/decisions/collector.md.
 func tunings(bin string) []side {
 	with := func(settings ...string) commandLine {
 		return func(b *bench, s side, w workload, n *node, data string) []string {
@@ -80,7 +80,7 @@ func tunings(bin string) []side {
 	return all
 }
 
-// guarantees compare exactly-once, which the first side has.
+// guarantees returns the sides of the exactly-once comparison. The first, the baseline, is Millrace with exactly-once.
 func guarantees() []side {
 	with := func(argv commandLine, flags ...string) commandLine {
 		return func(b *bench, s side, w workload, n *node, data string) []string {
@@ -88,7 +88,7 @@ func guarantees() []side {
 		}
 	}
 	never := func(workload) bool { return false }
-	recovers := func(w workload) bool { return w.session > 0 } // where a record may count twice
+	recovers := func(w workload) bool { return w.session > 0 } // at-least-once may count a record twice in a recovery
 	return []side{
 		{"Millrace, exactly-once", ours, with(millrace, "-exactly-once"), never},
 		{"Millrace, at-least-once", ours, millrace, recovers},
@@ -98,13 +98,13 @@ func guarantees() []side {
 	}
 }
 
-// takesPart are the sides of a workload.
-func (b *bench) takesPart(w workload) []side {
-	return slices.DeleteFunc(b.wanted(), func(s side) bool { return s.skips(w) })
+// sidesFor returns the selected sides that run a workload.
+func (b *bench) sidesFor(w workload) []side {
+	return slices.DeleteFunc(b.selectedSides(), func(s side) bool { return s.skips(w) })
 }
 
-// wanted are the sides that were asked for.
-func (b *bench) wanted() []side {
+// selectedSides returns the sides that the command line selects.
+func (b *bench) selectedSides() []side {
 	all := b.among
 	if all == nil {
 		all = sides()
@@ -112,14 +112,14 @@ func (b *bench) wanted() []side {
 	return slices.DeleteFunc(slices.Clone(all), func(s side) bool { return !strings.Contains(s.String(), b.sides) })
 }
 
-// needs tells whether a side runs on a broker.
+// needs reports whether any selected side runs on the named broker.
 func (b *bench) needs(node string) bool {
-	return slices.ContainsFunc(b.wanted(), func(s side) bool { return s.on == node })
+	return slices.ContainsFunc(b.selectedSides(), func(s side) bool { return s.on == node })
 }
 
 func notByHand(w workload) bool { return !w.byHand }
 
-// What is the same for all sides.
+// Settings that all sides share.
 const (
 	commitInterval = 100 * time.Millisecond
 	linger         = 10 * time.Millisecond
@@ -128,7 +128,7 @@ const (
 	cacheBytes     = 64 << 20 // Kafka Streams' record cache where results are folded
 )
 
-// flags are those of Millrace and Kafka Streams.
+// flags returns the flags that the Millrace and Kafka Streams programs have in common.
 func (b *bench) flags(w workload, n *node, data string) []string {
 	stores := w.stores
 	if stores == "rocksdb" {
@@ -171,7 +171,8 @@ func byHand(b *bench, _ side, w workload, n *node, _ string) []string {
 	}
 }
 
-// streams is a JVM as Kafka's scripts start one: G1, its own choice of heap.
+// streams returns the command line of the Kafka Streams program. As with Kafka's scripts, the JVM uses G1 and chooses
+// its own heap size.
 func streams(b *bench, _ side, w workload, n *node, data string) []string {
 	line := kafkanode.CommandLine([]string{lastingCompilers}, filepath.Join(b.dir, "log4j2.yaml"), b.peers+string(os.PathListSeparator)+b.kafka, "Peer")
 	return append(append([]string{"java"}, line...), append(b.flags(w, n, data), "-folded", strconv.FormatBool(w.folded), "-cache", strconv.Itoa(cacheBytes),
@@ -179,7 +180,8 @@ func streams(b *bench, _ side, w workload, n *node, data string) []string {
 		"-batch", strconv.Itoa(batchBytes))...)
 }
 
-// startOurs starts bin/millrace broker with Kafka's default flush policy, the page cache.
+// startOurs starts bin/millrace broker with Kafka's default flush policy, which leaves flushing to the operating
+// system.
 func (b *bench) startOurs(ctx context.Context) (*node, error) {
 	return b.startOursIn(ctx, filepath.Join(b.dir, "millrace-broker"))
 }
@@ -199,12 +201,12 @@ func startBroker(ctx context.Context, name, bin, dir string) (*node, error) {
 	}
 	addr, err := p.listening()
 	if err != nil {
-		return nil, errors.Join(err, p.end())
+		return nil, errors.Join(err, p.stop())
 	}
-	return &node{name: name, addr: addr, dir: dir, pid: p.cmd.Process.Pid, stop: p.end}, nil
+	return &node{name: name, addr: addr, dir: dir, pid: p.cmd.Process.Pid, stop: p.stop}, nil
 }
 
-// listening is the address of a program whose first line tells it.
+// listening returns the address that the program prints in its first line.
 func (p *process) listening() (string, error) {
 	line, err := p.line()
 	if err != nil {

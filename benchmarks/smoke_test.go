@@ -147,12 +147,12 @@ func TestWrongOutputsDoNotCount(t *testing.T) {
 	if err := fill(ctx, b.nodes[ours].addr, w); err != nil {
 		t.Fatal(err)
 	}
-	c, err := b.enter(ctx, w, b.among[0])
+	c, err := b.startContender(ctx, w, b.among[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := c.leave(); err != nil {
+		if err := c.close(); err != nil {
 			t.Error(err)
 		}
 	}()
@@ -197,7 +197,7 @@ func TestRecoveryIsMeasuredFromTheKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const every, outage = 100 * time.Millisecond, 6 * time.Second
 		ctx, cancel := context.WithCancel(t.Context())
-		results, begin := newTally(), time.Now()
+		results, begin := newCountChecker(), time.Now()
 		due := func(at time.Time) int { return int(at.Sub(begin) / every) }
 		killed := make(chan struct{}, 1)
 		var wg sync.WaitGroup
@@ -216,8 +216,8 @@ func TestRecoveryIsMeasuredFromTheKill(t *testing.T) {
 				}
 			}
 		})
-		took, silent, err := results.killed(ctx, func() error { killed <- struct{}{}; return nil }, steady, due)
-		if err != nil || silent != outage+every || (took-outage).Abs() > every+askEvery {
+		took, silent, err := results.measureKill(ctx, func() error { killed <- struct{}{}; return nil }, steady, due)
+		if err != nil || silent != outage+every || (took-outage).Abs() > every+pollInterval {
 			t.Errorf("after an outage of %v: late for %v, silent for %v, error %v", outage, took, silent, err)
 		}
 	})

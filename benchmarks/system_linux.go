@@ -17,9 +17,9 @@ import (
 // dontNeed is POSIX_FADV_DONTNEED.
 const dontNeed = 4
 
-// processorTime is what all threads of a process have used, of the process's own
-// clock: to the nanosecond, where /proc counts hundredths of a second. The system call takes an address, hence unsafe.
-func processorTime(pid int) (time.Duration, error) {
+// cpuTime returns the CPU time of all threads of a process. It reads the process's CPU clock, which counts nanoseconds,
+// whereas /proc counts hundredths of a second. The system call takes an address, hence unsafe.
+func cpuTime(pid int) (time.Duration, error) {
 	const sched = 2 // CPUCLOCK_SCHED, of a process
 	clock := ^pid<<3 | sched
 	var at syscall.Timespec
@@ -29,10 +29,10 @@ func processorTime(pid int) (time.Duration, error) {
 	return time.Duration(at.Nano()), nil
 }
 
-// peakMemory returns the most resident bytes of an ended process or any one of its descendants.
+// peakMemory returns the peak resident bytes of an exited process or of its largest descendant.
 func peakMemory(p *os.ProcessState) int64 { return p.SysUsage().(*syscall.Rusage).Maxrss << 10 }
 
-// compilerTime returns the processor time of a JVM's just-in-time compilers; 0 for any other process.
+// compilerTime returns the CPU time of a JVM's JIT compilers, and 0 for any other process.
 func compilerTime(pid int) (time.Duration, error) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))
 	if err != nil {
@@ -56,7 +56,7 @@ func compilerTime(pid int) (time.Duration, error) {
 	return sum, nil
 }
 
-// stolenTime returns how long the host has kept the machine's processors from running, in all.
+// stolenTime returns the total steal time: how long the host has kept this virtual machine's CPUs from running.
 func stolenTime() (time.Duration, error) {
 	stat, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -77,9 +77,8 @@ func suspend(pid int) (resume func() error, err error) {
 	return func() error { return syscall.Kill(pid, syscall.SIGCONT) }, nil
 }
 
-// drop has the system forget what it holds of the segments in a broker's folder: the
-// next to read them reads the disk.
-func drop(dir string) error {
+// dropPageCache evicts the segments in a broker's directory from the page cache, so that the next read goes to disk.
+func dropPageCache(dir string) error {
 	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) { // deleted meanwhile
 			return nil
@@ -95,7 +94,7 @@ func drop(dir string) error {
 			return fmt.Errorf("drop the page cache: %w", err)
 		}
 		defer f.Close()
-		if err := f.Sync(); err != nil { // what is not written can't be dropped
+		if err := f.Sync(); err != nil { // dirty pages cannot be dropped
 			return fmt.Errorf("drop the page cache: %w", err)
 		}
 		if _, _, errno := syscall.Syscall6(syscall.SYS_FADVISE64, f.Fd(), 0, 0, dontNeed, 0, 0); errno != 0 {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// processorTime is known on Linux only.
-func processorTime(int) (time.Duration, error) {
+// cpuTime is known on Linux only.
+func cpuTime(int) (time.Duration, error) {
 	return 0, errors.New("measure: Linux is needed")
 }
 
@@ -20,10 +20,10 @@ func processorTime(int) (time.Duration, error) {
 func peakMemory(*os.ProcessState) int64 { return 0 }
 
 // compilerTime is known on Linux only.
-func compilerTime(pid int) (time.Duration, error) { return processorTime(pid) }
+func compilerTime(pid int) (time.Duration, error) { return cpuTime(pid) }
 
 // stolenTime is known on Linux only.
-func stolenTime() (time.Duration, error) { return processorTime(0) }
+func stolenTime() (time.Duration, error) { return cpuTime(0) }
 
 // suspend works on Linux only.
 func suspend(int) (resume func() error, err error) {
@@ -35,5 +35,5 @@ func bare(context.Context, string, *brokerLoad) error {
 	return errors.New("bare system calls: Linux is needed")
 }
 
-// drop does nothing: the benchmarks measure on Linux.
-func drop(string) error { return nil }
+// dropPageCache does nothing: the benchmarks measure on Linux only.
+func dropPageCache(string) error { return nil }

@@ -19,65 +19,64 @@ import (
 // A workload is one row of the table: a topology over an input.
 type workload struct {
 	name     string
-	topology string // of benchmarks/app and Peer.java
-	folded   bool   // results once a commit; else with every update
+	topology string // its name in benchmarks/app and Peer.java
+	folded   bool   // results are coalesced and emitted once per commit, not on every update
 	stores   string // memory or rocksdb
-	byHand   bool   // the loop by hand does it as well
-	inside   bool   // a row with the broker in the application's process, too
+	byHand   bool   // the hand-written loop runs it too
+	inside   bool   // it also runs with the broker embedded in the application
 	input    input
 	table    input         // the other side of a join; no records if there is none
 	long     bool          // only with -all: it takes minutes
-	http     string        // where the application answers queries; "": nowhere
-	memory   int64         // bytes, the same bound for all sides; 0: what each has by default
-	session  time.Duration // the group's session time-out; 0: what each has by default
+	http     string        // address at which the application serves queries; "" for none
+	memory   int64         // memory limit in bytes for all sides; 0 for each side's default
+	session  time.Duration // the group's session timeout; 0 for each side's default
 	standbys int           // copies of each state on other instances
-	size     int           // steps, or ms or records of a window, for the topologies of the group growth
+	size     int           // for the "growth" group: number of operators, or window size in ms or records
 
-	query *nexmark.Query // nil outside the group nexmark
+	query *nexmark.Query // nil outside the "nexmark" group
 }
 
-// An input is a topic that is filled before anything is measured, the same for
-// all sides: keys drawn evenly with a fixed seed, values of 100 B, time going on
-// by a fixed step.
+// An input is a topic that is filled before the measurement, identically for all sides. Keys are drawn uniformly with a
+// fixed seed, values have 100 B, and timestamps advance by a fixed step.
 type input struct {
-	records int
-	keys    int
-	every   int           // records that have the same timestamp
-	step    time.Duration // from one timestamp to the next
-	from    time.Duration // the first timestamp, after base
-	once    bool          // each key once, in order: a table
-	full    bool          // each key comes once, mixed, before any comes again
-	length  int           // bytes of a value; 0: valueBytes
-	spread  int           // partitions of the topic; 0: partitions
-	topics  int           // more than one: the records go to them in turn
-	wire    wire
+	records  int
+	keys     int
+	every    int           // records that have the same timestamp
+	step     time.Duration // from one timestamp to the next
+	from     time.Duration // the first timestamp, after base
+	once     bool          // each key once, in order: a table
+	full     bool          // every key appears once, shuffled, before any key repeats
+	length   int           // bytes of a value; 0: valueBytes
+	spread   int           // partitions of the topic; 0: partitions
+	topics   int           // number of topics; with more than one, the records go to them in turn
+	settings producerSettings
 
-	// With events, the records are NEXMark's of one kind, and only their number is set above.
+	// If events is set, the input is NEXMark's events of one kind. Of the fields above, only records is then set.
 	events nexmark.Generator
 	kind   nexmark.Kind
 }
 
-// A wire is how a producer has written an input. The zero value: large batches, not compressed, without headers.
-type wire struct {
+// producerSettings define how an input is produced. The zero value means large, uncompressed batches without headers.
+type producerSettings struct {
 	uuids   bool   // keys have 36 bytes
-	headers bool   // each record has a trace's context and a content type
-	codec   string // of compressions; the values are then text
-	batch   int32  // most bytes of a batch, not compressed; 0: the client's default
+	headers bool   // each record has a trace context and a content type
+	codec   string // a key of compressions; the values are then text
+	batch   int32  // maximum batch size in bytes before compression; 0 for the client's default
 }
 
 const (
 	partitions = 4
 	valueBytes = 100
-	// recordOverhead is what a record takes in a batch beside its value: the key, lengths and deltas.
+	// recordOverhead is the size in bytes that a record adds to a batch besides its value: the key, lengths and deltas.
 	recordOverhead = 19
-	mixer          = 7_368_787 // a prime, so that multiples of it modulo a number of keys are all keys
+	mixer          = 7_368_787 // a prime, so that its multiples modulo the number of keys cover all keys
 )
 
-// base is the timestamp of the first record, ms: a whole hour, so that windows
-// begin where it does, and not long ago, or retention would delete the input.
+// base is the timestamp of the first record, in ms. It is a whole hour, so that windows start at it, and recent, so
+// that retention does not delete the input.
 var base = time.Now().Add(-6 * time.Hour).Truncate(time.Hour).UnixMilli()
 
-// prefix returns how the names of NEXMark's topics begin, or "" for another input.
+// prefix returns the prefix of NEXMark's topic names, or "" for another input.
 func (in input) prefix() string {
 	if in.events.Events == 0 {
 		return ""
@@ -99,13 +98,13 @@ func (in input) topic() string {
 	if in.length != 0 || in.spread != 0 {
 		kind = fmt.Sprintf("%s-%d-%d", kind, in.length, in.spread)
 	}
-	if in.wire != (wire{}) {
-		kind = fmt.Sprintf("%s-%t-%t-%s-%d", kind, in.wire.uuids, in.wire.headers, in.wire.codec, in.wire.batch)
+	if in.settings != (producerSettings{}) {
+		kind = fmt.Sprintf("%s-%t-%t-%s-%d", kind, in.settings.uuids, in.settings.headers, in.settings.codec, in.settings.batch)
 	}
 	return fmt.Sprintf("%s-%d-%d-%d-%d-%d", kind, in.records, in.keys, in.every, in.step.Milliseconds(), in.from.Milliseconds())
 }
 
-// names returns the topics of the input. All begin with its topic.
+// names returns the input's topic names. Each begins with in.topic().
 func (in input) names() []string {
 	names := []string{in.topic()}
 	for i := 1; i < in.topics; i++ {
@@ -116,7 +115,7 @@ func (in input) names() []string {
 
 func (in input) partitions() int32 { return int32(cmp.Or(in.spread, partitions)) }
 
-// bytes returns roughly how much of a log the records take.
+// bytes returns the approximate size of the records in a log.
 func (in input) bytes() int { return in.records * (cmp.Or(in.length, valueBytes) + recordOverhead) }
 
 // all returns the records of the input.
@@ -134,7 +133,7 @@ func (in input) all() iter.Seq[nexmark.Record] {
 	}
 }
 
-// record is the i-th record of the input. The result's slices are its own.
+// record returns the i-th record of the input, in newly allocated slices.
 func (in input) record(i int, r *rand.Rand) (key, value []byte, timestamp int64) {
 	k := i
 	switch {
@@ -144,7 +143,7 @@ func (in input) record(i int, r *rand.Rand) (key, value []byte, timestamp int64)
 		k = r.IntN(in.keys)
 	}
 	key = fmt.Appendf(make([]byte, 0, 9), "k%08d", k)
-	if in.wire.uuids {
+	if in.settings.uuids {
 		a, b := uint64(k+1)*0x9e3779b97f4a7c15, uint64(k+1)*0xc2b2ae3d27d4eb4f
 		key = fmt.Appendf(nil, "%08x-%04x-%04x-%04x-%012x", a>>32, a>>16&0xffff, a&0xffff, b>>48, b<<16>>16)
 	}
@@ -152,10 +151,10 @@ func (in input) record(i int, r *rand.Rand) (key, value []byte, timestamp int64)
 	for j := 0; j+8 <= len(value); j += 8 {
 		binary.BigEndian.PutUint64(value[j:], r.Uint64())
 	}
-	if in.wire.codec != "" {
+	if in.settings.codec != "" {
 		asText(value)
 	}
-	value[0] = "0123456789"[i%10] // the topology pass drops the records with a 0
+	value[0] = "0123456789"[i%10] // the "pass" topology drops records that begin with 0
 	return key, value, base + in.from.Milliseconds() + int64(i/in.every)*in.step.Milliseconds()
 }
 
@@ -169,9 +168,9 @@ func asText(value []byte) {
 	}
 }
 
-// headers returns those of the i-th record.
+// headers returns the headers of the i-th record.
 func (in input) headers(i int) []kgo.RecordHeader {
-	if !in.wire.headers {
+	if !in.settings.headers {
 		return nil
 	}
 	return []kgo.RecordHeader{
@@ -180,13 +179,13 @@ func (in input) headers(i int) []kgo.RecordHeader {
 	}
 }
 
-// written returns the input as a producer with other settings writes it.
-func (in input) written(w wire) input {
-	in.wire = w
+// written returns a copy of the input with other producer settings.
+func (in input) written(w producerSettings) input {
+	in.settings = w
 	return in
 }
 
-// workloads are those of the table. scale is the share of the records: 1 for all.
+// workloads returns all workloads of the main table. scale is the fraction of the records to use: 1 for all.
 func workloads(scale float64) []workload {
 	n := func(records int) int { return max(1000, int(float64(records)*scale)) }
 	hot := input{records: n(2_000_000), keys: 10_000, every: 10, step: time.Millisecond}
@@ -198,13 +197,13 @@ func workloads(scale float64) []workload {
 	batches.keys = 100
 	hops := input{records: n(250_000), keys: 1_000, every: 5, step: time.Millisecond}
 	bursts := input{records: n(500_000), keys: 10_000, every: 10, step: 5 * time.Millisecond}
-	// All before the stream: which of two records with the same timestamp a task of
-	// Kafka Streams takes first is not defined.
+	// The table's records all precede the stream's, because Kafka Streams does not define which of two records with the
+	// same timestamp a task takes first.
 	users := input{records: 10_000, keys: 10_000, every: 1, from: -time.Minute, once: true}
 	customers := users // more than the cache holds
 	customers.records, customers.keys = million.keys, million.keys
-	// Two streams that never have the same timestamp, so that the order in which
-	// they are joined is one; a record meets some two of the other stream.
+	// The two streams never share a timestamp, so the join order is deterministic. A record matches about two records
+	// of the other stream.
 	left := input{records: n(250_000), keys: 25_000, every: 10, step: 2 * time.Millisecond}
 	right := left
 	right.from = time.Millisecond
@@ -214,9 +213,9 @@ func workloads(scale float64) []workload {
 	paidSoon.from, paidLate.from = 201*time.Millisecond, 4501*time.Millisecond
 	visits := input{records: n(2_000_000), keys: n(1_000_000), every: 100, step: time.Millisecond}
 	cold := input{records: n(30_000_000), keys: n(20_000_000), every: 10, step: time.Millisecond, full: true}
-	// A row of the store takes some 40 B: the state is four times this.
+	// A row of the store takes about 40 B, so the state is four times this limit.
 	coldMemory := int64(float64(200<<20) * scale)
-	const usualBatch = 16 << 10 // of Kafka's Java producer
+	const usualBatch = 16 << 10 // default batch size of Kafka's Java producer
 	return []workload{
 		{name: "pass-through map+filter", topology: "pass", stores: "memory", byHand: true, inside: true, input: hot},
 		{name: "count, 10 k keys, every update", topology: "count", stores: "rocksdb", byHand: true, inside: true, input: warm},
@@ -231,7 +230,7 @@ func workloads(scale float64) []workload {
 		{name: "tumbling count, 10 s", topology: "tumbling", stores: "rocksdb", input: windows},
 		{name: "hopping count, 60 s by 10 s", topology: "hopping", stores: "rocksdb", input: hops},
 		{name: "session count, 5 s gap", topology: "session", stores: "rocksdb", input: bursts},
-		// Kafka Streams has none: a Processor with a store does it there.
+		// Kafka Streams has no count windows, so its side uses a Processor with a store.
 		{name: "count windows of 100 records", topology: "count-window", folded: true, stores: "rocksdb", input: batches},
 		{name: "stream-table join", topology: "stream-table", stores: "rocksdb", input: warm, table: users},
 		{name: "stream-stream join, 5 s", topology: "stream-stream", stores: "rocksdb", input: left, table: right},
@@ -242,18 +241,18 @@ func workloads(scale float64) []workload {
 		{name: "join, 1 M keys, partner late", topology: "stream-stream", stores: "rocksdb", input: orders, table: paidLate, long: true},
 		{name: "sliding count, 5 s", topology: "sliding", stores: "rocksdb", input: bursts, long: true},
 		{name: "sessions, 1 M keys", topology: "session", stores: "rocksdb", input: visits, long: true},
-		{name: "pass-through, snappy", topology: "pass", stores: "memory", byHand: true, input: hot.written(wire{codec: "snappy"}), long: true},
-		{name: "pass-through, 2 headers", topology: "pass", stores: "memory", byHand: true, input: hot.written(wire{headers: true}), long: true},
-		{name: "tumbling count, UUIDs", topology: "tumbling", stores: "rocksdb", input: windows.written(wire{uuids: true}), long: true},
-		{name: "count, folded, 2 headers", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{headers: true}), long: true},
-		{name: "count, folded, lz4", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{codec: "lz4", batch: usualBatch}), long: true},
-		{name: "count, folded, snappy", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{codec: "snappy", batch: usualBatch}), long: true},
-		{name: "count, folded, zstd", topology: "count", folded: true, stores: "rocksdb", input: hot.written(wire{codec: "zstd", batch: usualBatch}), long: true},
-		{name: "count, folded, batches of 3", topology: "count", folded: true, stores: "rocksdb", input: warm.written(wire{batch: 512}), long: true},
+		{name: "pass-through, snappy", topology: "pass", stores: "memory", byHand: true, input: hot.written(producerSettings{codec: "snappy"}), long: true},
+		{name: "pass-through, 2 headers", topology: "pass", stores: "memory", byHand: true, input: hot.written(producerSettings{headers: true}), long: true},
+		{name: "tumbling count, UUIDs", topology: "tumbling", stores: "rocksdb", input: windows.written(producerSettings{uuids: true}), long: true},
+		{name: "count, folded, 2 headers", topology: "count", folded: true, stores: "rocksdb", input: hot.written(producerSettings{headers: true}), long: true},
+		{name: "count, folded, lz4", topology: "count", folded: true, stores: "rocksdb", input: hot.written(producerSettings{codec: "lz4", batch: usualBatch}), long: true},
+		{name: "count, folded, snappy", topology: "count", folded: true, stores: "rocksdb", input: hot.written(producerSettings{codec: "snappy", batch: usualBatch}), long: true},
+		{name: "count, folded, zstd", topology: "count", folded: true, stores: "rocksdb", input: hot.written(producerSettings{codec: "zstd", batch: usualBatch}), long: true},
+		{name: "count, folded, batches of 3", topology: "count", folded: true, stores: "rocksdb", input: warm.written(producerSettings{batch: 512}), long: true},
 	}
 }
 
-// records is how many a run of the workload processes and commits.
+// records returns the number of records that a run of the workload processes and commits.
 func (w workload) records() int {
 	if w.topology == "stream-global" { // a global table has no offsets in the group
 		return w.input.records
@@ -261,8 +260,8 @@ func (w workload) records() int {
 	return w.input.records + w.table.records
 }
 
-// chosen are the workloads whose topology or name is among the given ones, or
-// all, but for the long ones if they are not asked for.
+// chosen returns the workloads whose topology or name is in names, or all if names is empty. A long workload is
+// included only if long is set or names has its name.
 func chosen(all []workload, names []string, long bool) []workload {
 	return slices.DeleteFunc(all, func(w workload) bool {
 		if len(names) > 0 && !slices.Contains(names, w.topology) && !slices.Contains(names, w.name) {

@@ -26,17 +26,17 @@ func (k Kind) Topic(prefix string) string {
 
 // The proportions are the suite's defaults.
 const (
-	round         = 50   // events: a person, 3 auctions, 46 bids
+	round         = 50   // events per round: 1 person, 3 auctions, 46 bids
 	activePersons = 1000 // the newest persons sell and bid
 	openAuctions  = 100  // the newest auctions get bids
 	lead          = 10   // an event may name one of the next IDs, which do not exist yet
-	hotEvery      = 100  // one of so many persons or auctions is hot
+	hotEvery      = 100  // one in this many persons or auctions is hot
 )
 
 // LongestAuction bounds how long an auction is open. At 10,000 events per second, 100 are open on average.
 const LongestAuction = 334 * time.Millisecond
 
-// places returns where the kind's events are in a round.
+// places returns the position and number of the kind's events within a round.
 func (k Kind) places() (first, n int64) { return [...]int64{0, 1, 4}[k], [...]int64{1, 3, 46}[k] }
 
 // A Generator makes events in the order of their times. Equal generators make equal events.
@@ -46,8 +46,8 @@ type Generator struct {
 	Rate   int64 // events per second of event time
 	Start  int64 // time of the first event
 
-	// Population, unless 0, limits the IDs to so many persons and three times as many auctions. Later events use the
-	// IDs again, and so update the rows of tables.
+	// Population, unless 0, limits the IDs to this many persons and three times as many auctions. Later events reuse
+	// the IDs, and so update table rows.
 	Population int64
 }
 
@@ -84,7 +84,8 @@ func (g Generator) persons() iter.Seq[Person]   { return events(g, Persons, draw
 func (g Generator) auctions() iter.Seq[Auction] { return events(g, Auctions, draw.auction) }
 func (g Generator) bids() iter.Seq[Bid]         { return events(g, Bids, draw.bid) }
 
-// events gives each kind random numbers of its own, so that it can be generated without the others.
+// events returns the events of one kind. Each kind has its own random source, so that it can be generated without the
+// others.
 func events[E any](g Generator, k Kind, next func(draw) E) iter.Seq[E] {
 	return func(yield func(E) bool) {
 		r := rand.New(rand.NewPCG(g.Seed, uint64(k)))
@@ -104,7 +105,7 @@ func events[E any](g Generator, k Kind, next func(draw) E) iter.Seq[E] {
 	}
 }
 
-// A draw makes one event.
+// A draw holds the state from which one event is generated.
 type draw struct {
 	*rand.Rand
 	letters            string // texts are cut from these
@@ -136,8 +137,8 @@ func (d draw) bid() Bid {
 	}
 }
 
-// pick returns the index of a person or an auction. With the probability hot it is the one at hotPlace of the current
-// hundred, else any of the recent ones.
+// pick returns the index of a person or an auction. With probability hot it picks the one at position hotPlace in the
+// current block of hotEvery; otherwise it picks any recent one.
 func (d draw) pick(newest, recent int64, hot float64, hotPlace int64) int64 {
 	if d.Float64() < hot {
 		return newest - newest%hotEvery + hotPlace
@@ -153,7 +154,7 @@ func (d draw) id(k Kind, index int64) int64 {
 	return 1000 + index
 }
 
-// price is between a dollar and a million, evenly on a logarithmic scale.
+// price returns a price between one dollar and a million dollars, uniform on a logarithmic scale.
 func (d draw) price() int64 { return int64(100 * math.Exp(6*math.Ln10*d.Float64())) }
 
 func (d draw) text(n int) string { return d.letters[d.IntN(len(d.letters)-n):][:n] }

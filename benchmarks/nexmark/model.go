@@ -2,7 +2,8 @@
 
 package nexmark
 
-// Times are milliseconds since 1970, prices are cents. Extra fills an event up to its size in the suite.
+// Times are milliseconds since the Unix epoch, and prices are cents. Extra pads an event to its size in the NEXMark
+// suite.
 
 // A Person has registered, to sell or to bid.
 type Person struct {
@@ -40,13 +41,13 @@ type RecentSales []Sale
 // A Listing is an item with its seller.
 type Listing struct{ Item, Name, City, State string }
 
-// A Total is what an average is computed from.
+// A Total holds the sum and count for an average.
 type Total struct{ Sum, Count int64 }
 
 // A Tally is the number of bids in an auction.
 type Tally struct{ Auction, Bids int64 }
 
-// A Newcomer is a person with the start of the window of the registration.
+// A Newcomer is a person's name with the start of the window in which the person registered.
 type Newcomer struct {
 	Window int64
 	Name   string

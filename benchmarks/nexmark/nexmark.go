@@ -3,11 +3,12 @@
 // Package nexmark defines NEXMark, a benchmark about an auction site: the events, a seeded generator, and a naive
 // computation of each query's result.
 //
-// Package queries has the programs for Millrace, benchmarks/peers/src/main/java/Nexmark.java those for Kafka Streams.
-// docs/internals/nexmark.md says how they are compared, and where they differ from the suite's SQL.
+// The programs for Millrace are in package queries, and those for Kafka Streams in
+// benchmarks/peers/src/main/java/Nexmark.java. docs/internals/nexmark.md explains how they are compared, and where they
+// differ from the suite's SQL.
 package nexmark
 
-// A Query has what is needed to measure and check a program.
+// A Query describes the input and the expected output of one NEXMark query.
 type Query struct {
 	Name, Title string
 	Reads       []Kind
@@ -18,7 +19,7 @@ type Query struct {
 	naive func(g Generator, emit emitter)
 }
 
-// An Output says how the records of a query's output topic are to be read.
+// An Output defines how to interpret the records in a query's output topic.
 type Output uint8
 
 // The kinds of output.
@@ -53,6 +54,6 @@ func Queries() []Query {
 	}
 }
 
-// Expected computes the query's output without the engine, and calls emit with each encoded record. Of a table, only
-// the last record of each key counts.
+// Expected computes the query's output without the engine, and calls emit with each encoded record. If the output is a
+// table, only the last record of each key counts.
 func (q Query) Expected(g Generator, emit func(key, value []byte)) { q.naive(g, emit) }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package app is Millrace's side of the benchmarks: the topologies of
-// benchmarks/peers/src/main/java/Peer.java, run on the same orders.
+// Package app is Millrace's side of the benchmarks. It has the same topologies and takes the same commands as
+// benchmarks/peers/src/main/java/Peer.java.
 //
-// It reads orders, a line each, and answers each with a line:
+// It reads one command per line, and responds to each with one line:
 //
 //	run APPLICATION OUTPUT   starts the topology; "running" when all its tasks run
 //	stop                     closes it; "stopped"
 //
-// With -broker it runs a broker in its own process and uses that one; its first
-// line is then "listening on ADDRESS", for those who fill and read topics.
+// With -broker it runs and uses a broker in its own process. Its first line of output is then "listening on ADDRESS",
+// so that the harness can fill and read topics.
 package app
 
 import (
@@ -43,9 +43,9 @@ import (
 // Queries adds a query of NEXMark to a topology.
 type Queries func(t *processor.Topology, name, prefix, output string) error
 
-// Run is the program: flags, orders and answers. queries may be nil.
-func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) error {
-	a := app{out: answers, queries: queries}
+// Run parses the flags, then executes commands until the input ends. queries may be nil.
+func Run(argv []string, commands io.Reader, out io.Writer, queries Queries) error {
+	a := app{out: out, queries: queries}
 	flags := flag.NewFlagSet("app", flag.ContinueOnError)
 	brokers := flags.String("brokers", "", "addresses of the cluster")
 	flags.StringVar(&a.topology, "topology", "", "which topology")
@@ -73,12 +73,12 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	a.cfg.Queries.Address = a.http
 	a.cfg.SessionTimeout = time.Duration(*session) * time.Millisecond
 	if a.cfg.Workers == runtime.GOMAXPROCS(0) {
-		a.cfg.Workers = 0 // as many, and the default
+		a.cfg.Workers = 0 // the default, which is the same number
 	}
 	if !*once {
 		a.cfg.Guarantee = processor.AtLeastOnce
 	}
-	// franz-go compresses with Snappy by itself; the other sides do not.
+	// franz-go compresses with Snappy by default; the other sides do not compress.
 	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	a.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	defer malloc.Tune()() // these three as in millrace.Main
@@ -86,16 +86,15 @@ func Run(argv []string, orders io.Reader, answers io.Writer, queries Queries) er
 	defer gctune.Limit(processor.HeapLimit(a.cfg.MemoryLimit))()
 	err := a.startBroker(*dir)
 	if err == nil {
-		err = a.serve(orders)
+		err = a.serve(commands)
 	}
-	if a.inside != nil {
-		err = errors.Join(err, a.inside.Close())
+	if a.embedded != nil {
+		err = errors.Join(err, a.embedded.Close())
 	}
 	return err
 }
 
-// startBroker runs a broker in this process and has the application use it, if dir
-// is not "".
+// startBroker runs a broker in this process and points the application at it. It does nothing if dir is "".
 func (a *app) startBroker(dir string) error {
 	if dir == "" {
 		return nil
@@ -106,7 +105,7 @@ func (a *app) startBroker(dir string) error {
 	if err != nil {
 		return fmt.Errorf("start a broker: %w", err)
 	}
-	a.inside = b
+	a.embedded = b
 	a.cfg.Brokers, a.cfg.Dial = b.Bootstrap(), b.Dial
 	fmt.Fprintln(a.out, "listening on", b.Addr())
 	return nil
@@ -125,17 +124,17 @@ type app struct {
 	linger                 time.Duration
 	out                    io.Writer
 	cfg                    processor.Config
-	inside                 *broker.Broker // nil if the broker is elsewhere
+	embedded               *broker.Broker // nil if the broker is elsewhere
 
-	running *processor.App
-	answers func() // ends the answers to queries
-	backend state.Backend
-	end     func() error // of the profile
+	running     *processor.App
+	stopQueries func() // stops the HTTP server
+	backend     state.Backend
+	end         func() error // ends the profile
 }
 
 func (a *app) serve(in io.Reader) error {
-	for orders := bufio.NewScanner(in); orders.Scan(); {
-		switch words := strings.Fields(orders.Text()); {
+	for commands := bufio.NewScanner(in); commands.Scan(); {
+		switch words := strings.Fields(commands.Text()); {
 		case len(words) == 3 && words[0] == "run":
 			if err := a.run(words[1], words[2]); err != nil {
 				return err
@@ -147,7 +146,7 @@ func (a *app) serve(in io.Reader) error {
 			}
 			fmt.Fprintln(a.out, "stopped")
 		default:
-			return fmt.Errorf("order %q is not understood", orders.Text())
+			return fmt.Errorf("order %q is not understood", commands.Text())
 		}
 	}
 	return nil
@@ -178,7 +177,7 @@ func (a *app) run(id, output string) error {
 		return errors.Join(fmt.Errorf("start %s: %w", id, err), a.close())
 	}
 	a.running = started
-	if err := a.answer(); err != nil {
+	if err := a.serveQueries(); err != nil {
 		return err
 	}
 	select {
@@ -189,9 +188,9 @@ func (a *app) run(id, output string) error {
 	}
 }
 
-// answer serves the JSON API, if it has an address.
-func (a *app) answer() error {
-	a.answers = func() {}
+// serveQueries serves the JSON API if -http is set.
+func (a *app) serveQueries() error {
+	a.stopQueries = func() {}
 	if a.http == "" {
 		return nil
 	}
@@ -208,7 +207,7 @@ func (a *app) answer() error {
 		defer close(ended)
 		_ = server.Serve(l) // until it is closed
 	}()
-	a.answers = func() {
+	a.stopQueries = func() {
 		_ = server.Close()
 		<-ended
 		c.Close()
@@ -230,7 +229,7 @@ func (a *app) store(dir string) state.Backend {
 func (a *app) stop() error {
 	bound, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	a.answers()
+	a.stopQueries()
 	return errors.Join(a.running.Close(bound), a.close())
 }
 

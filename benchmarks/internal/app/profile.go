@@ -9,8 +9,8 @@ import (
 	"runtime/pprof"
 )
 
-// profile begins profiles of a run, if names is not "". The function that it
-// returns ends and writes them.
+// profile starts the profiles of a run, unless the file name prefix names is "". The returned function ends and writes
+// them.
 func profile(names, id string) (end func() error, err error) {
 	if names == "" {
 		return func() error { return nil }, nil

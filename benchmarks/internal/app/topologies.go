@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// topologies are those of Peer.java, by the same names, and five that only the group growth
-// runs. Keys are strings, values bytes, results counts or bytes.
+// topologies has the topologies of Peer.java under the same names, and five that only the "growth" group runs. Keys are
+// strings, values are bytes, and results are counts or bytes.
 var topologies = map[string]func(t *processor.Topology, a *app, output string){
 	"pass": func(t *processor.Topology, a *app, output string) {
 		a.stream(t).

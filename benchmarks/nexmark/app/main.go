@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program app is Millrace's side of NEXMark. It is apart from benchmarks/app because the queries take long to compile.
+// Program app is Millrace's side of NEXMark. It is separate from benchmarks/app because the queries are slow to
+// compile.
 package main
 
 import (

@@ -22,8 +22,8 @@ const (
 	period = 10 * time.Second // the size of windows, and the gap of sessions
 	day    = 24 * time.Hour
 
-	// drift is the grace period behind a repartition topic. While a program catches up, its tasks are minutes of
-	// event time apart, and their records meet there.
+	// drift is the grace period of windows after a repartition topic. While a program catches up, its tasks are minutes
+	// apart in event time, and the repartition topic mixes their records.
 	drift = time.Hour
 )
 
@@ -116,7 +116,7 @@ func sellerPrices(t *processor.Topology, in topics, out string) {
 		To(topic.Of[int64, int64](out))
 }
 
-// withSale adds a sale, or replaces that of the same auction.
+// withSale adds a sale, or replaces the sale of the same auction. It keeps the ten that expire last.
 func withSale(all recentSales, s sale) recentSales {
 	i, found := slices.BinarySearchFunc(all, s, func(a, b sale) int {
 		return cmp.Or(cmp.Compare(b.Expires, a.Expires), cmp.Compare(b.Auction, a.Auction))
@@ -175,7 +175,8 @@ func winningBids(t *processor.Topology, in topics, out string) {
 	winners(t, in).To(topic.Of[int64, sale](out))
 }
 
-// winners is the table of the highest bid that each auction has got while it was open. Of equal bids the first wins.
+// winners returns the table of the highest bid that each auction received while it was open. The first of equal bids
+// wins.
 func winners(t *processor.Topology, in topics) *ktable.KTable[int64, sale] {
 	offers := kstream.From(t, in.bids).MapValues(offerOf)
 	return kstream.From(t, in.auctions).MapValues(termsOf).

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program byhand is the loop that a Go engineer writes without a framework: a
-// franz-go consumer group, a Go map, the changed keys produced to a changelog
-// and the offsets committed at an interval, at-least-once. It does what the
-// topologies pass and count of benchmarks/app do, on the same orders.
+// Program byhand is the loop that a Go engineer would write without a framework, with at-least-once semantics. It uses
+// a franz-go consumer group and a Go map. At each commit interval it produces the changed keys to a changelog and
+// commits the offsets. It implements the "pass" and "count" topologies of benchmarks/app and takes the same commands.
 //
-// There is no restore, no rebalance but the loss of the map, no late records and
-// no error policy: it is the least that the job costs.
+// It does not restore state, move state in a rebalance, or handle late records or errors, so it shows the minimum cost
+// of the job.
 package main
 
 import (
@@ -43,7 +42,7 @@ func main() {
 	flag.DurationVar(&cfg.linger, "linger", 10*time.Millisecond, "the producer's linger")
 	flag.Parse()
 	cfg.brokers = strings.Split(*brokers, ",")
-	if os.Getenv("GOGC") == "" { // as Millrace's side has it for a small heap
+	if os.Getenv("GOGC") == "" { // the same as Millrace's side with a small heap
 		debug.SetGCPercent(400)
 	}
 	if err := serve(cfg); err != nil {
@@ -54,8 +53,8 @@ func main() {
 
 func serve(cfg config) error {
 	var l *loop
-	for orders := bufio.NewScanner(os.Stdin); orders.Scan(); {
-		switch words := strings.Fields(orders.Text()); words[0] {
+	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		switch words := strings.Fields(commands.Text()); words[0] {
 		case "run":
 			var err error
 			if l, err = start(cfg, words[1], words[2]); err != nil {

@@ -25,7 +25,7 @@ const (
 
 // A copyLoad is the records of one round.
 type copyLoad struct {
-	topic      string // linesTopic: they are lines of a file
+	topic      string // linesTopic means that the records are lines of a file
 	size       int
 	lz4        bool
 	partitions int32
@@ -54,19 +54,20 @@ func copyLoads(part string, scale float64) []copyLoad {
 	}
 }
 
-// A supply gives a copier the records of a load, and checks what arrives. Record n is in partition n modulo their number.
-type supply struct {
+// A copyFeed gives a copier the records of a load and checks the copy. Record n goes to partition n modulo the
+// partition count.
+type copyFeed struct {
 	load           copyLoad
 	file, copy     string
 	source, target *kgo.Client
 	words          []byte
 	fed, arrived   int
-	codec          uint8 // the highest that a batch of the copy has had
-	next           []int // the record that each partition of the copy must have next
+	codec          uint8 // highest compression codec id seen in the copy
+	next           []int // number of the next expected record, by partition
 }
 
-func openSupply(ctx context.Context, s *stage, l copyLoad) (_ *supply, err error) {
-	f := &supply{load: l, file: s.file, copy: s.copier.prefix + l.topic, words: words()}
+func openFeed(ctx context.Context, s *copierSetup, l copyLoad) (_ *copyFeed, err error) {
+	f := &copyFeed{load: l, file: s.file, copy: s.copier.prefix + l.topic, words: words()}
 	for p := range int(l.partitions) {
 		f.next = append(f.next, p)
 	}
@@ -96,12 +97,12 @@ func openSupply(ctx context.Context, s *stage, l copyLoad) (_ *supply, err error
 	return f, nil
 }
 
-func (f *supply) close() {
+func (f *copyFeed) close() {
 	f.source.Close()
 	f.target.Close()
 }
 
-// words returns text that lz4 packs to about two thirds.
+// words returns text that lz4 compresses to about two thirds.
 func words() (text []byte) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for len(text) < 1<<20 {
@@ -110,16 +111,16 @@ func words() (text []byte) {
 	return text
 }
 
-func (f *supply) appendValue(dst []byte, n int) []byte {
+func (f *copyFeed) appendValue(dst []byte, n int) []byte {
 	dst = strconv.AppendInt(dst, 1e11+int64(n), 10)
 	at := n * 7919 % (len(f.words) - f.load.size)
 	return append(dst, f.words[at:at+f.load.size-12]...)
 }
 
-// A copyRound is what a copier used for some records.
+// A copyRound is the cost of copying one round's records.
 type copyRound struct {
 	records        int
-	cpu, compilers time.Duration // cpu is without the compilers
+	cpu, compilers time.Duration // cpu excludes the JIT compilers
 	took           time.Duration
 	memory         int64
 	codec          uint8 // of the copy
@@ -127,10 +128,11 @@ type copyRound struct {
 
 func (x copyRound) perRecord() float64 { return per(x.cpu, x.records) }
 
-// round adds records to the source while the copier's process is stopped, and measures it until all have arrived.
-// Meanwhile a [ballast] as large as the copy shrinks: the copier's sockets take their memory where the broker does.
-func (f *supply) round(ctx context.Context, pid, records int) (_ copyRound, err error) {
-	ctx, cancel := context.WithTimeout(ctx, copyPatience)
+// round adds records to the source while the copier's process is suspended, then measures the copier until all have
+// arrived. Meanwhile it shrinks a [ballast] as large as the copy, because the copier's socket buffers come from the
+// same free memory as the broker's page cache.
+func (f *copyFeed) round(ctx context.Context, pid, records int) (_ copyRound, err error) {
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	resume, err := suspend(pid)
 	if err != nil {
@@ -160,7 +162,7 @@ func (f *supply) round(ctx context.Context, pid, records int) (_ copyRound, err 
 	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.now, f.codec}, f.free(ctx)
 }
 
-func (f *supply) add(ctx context.Context, records int) error {
+func (f *copyFeed) add(ctx context.Context, records int) error {
 	first := f.fed
 	f.fed += records
 	if f.load.topic == linesTopic {
@@ -170,7 +172,7 @@ func (f *supply) add(ctx context.Context, records int) error {
 		}
 		w := bufio.NewWriterSize(file, 1<<20)
 		for n := first; n < f.fed; n++ {
-			_, _ = w.Write(append(f.appendValue(w.AvailableBuffer(), n), '\n')) // Flush tells
+			_, _ = w.Write(append(f.appendValue(w.AvailableBuffer(), n), '\n')) // Flush returns the error
 		}
 		return errors.Join(w.Flush(), file.Close())
 	}
@@ -179,14 +181,14 @@ func (f *supply) add(ctx context.Context, records int) error {
 		value := f.appendValue(make([]byte, 0, f.load.size), n)
 		f.source.Produce(ctx, &kgo.Record{Topic: f.load.topic, Partition: int32(n) % f.load.partitions, Value: value}, outcome.Promise())
 	}
-	if err := f.source.Flush(ctx); err != nil { // a batch that was sent does not end with ctx
+	if err := f.source.Flush(ctx); err != nil { // canceling ctx does not end a batch in flight
 		return err
 	}
 	return outcome.Err()
 }
 
 // check reads the copy until it has all records, each once and in its place. It calls progress after each poll.
-func (f *supply) check(ctx context.Context, progress func() error) (err error) {
+func (f *copyFeed) check(ctx context.Context, progress func() error) (err error) {
 	var want []byte
 	for f.arrived < f.fed && err == nil {
 		if ctx.Err() != nil {
@@ -205,7 +207,7 @@ func (f *supply) check(ctx context.Context, progress func() error) (err error) {
 }
 
 // free deletes the records that have been checked.
-func (f *supply) free(ctx context.Context) error {
+func (f *copyFeed) free(ctx context.Context) error {
 	for client, topic := range map[*kgo.Client]string{f.source: f.load.topic, f.target: f.copy} {
 		admin := kadm.NewClient(client)
 		ends, err := admin.ListCommittedOffsets(ctx, topic)

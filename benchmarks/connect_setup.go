@@ -12,21 +12,22 @@ import (
 	"sync"
 )
 
-// A stage is a copier at work: it reads the broker from, or the file, and writes to the broker to.
-type stage struct {
+// A copierSetup is a running copier with its brokers. The copier reads from the broker at address from, or from the
+// file, and writes to the broker at address to.
+type copierSetup struct {
 	copier    copier
 	dir, file string
 	from, to  string
 
-	pid      int
-	supplies []*supply
-	runs     []copyRun      // one for each supply
-	stops    []func() error // of all that was started
+	pid   int
+	feeds []*copyFeed
+	runs  []copyRun      // one per feed
+	stops []func() error // one per process or client that was started
 }
 
-// open starts brokers and copier, and has a few records of each load copied, so that no round includes the start.
-// fail is called when the copier ends. close must follow, also after an error.
-func (s *stage) open(ctx context.Context, b *bench, fail func(error)) error {
+// open starts the brokers and the copier, and copies a few records of each load, so that no round includes startup.
+// fail is called if the copier exits. The caller must call close, even after an error.
+func (s *copierSetup) open(ctx context.Context, b *bench, fail func(error)) error {
 	b.runs++
 	s.dir = filepath.Join(b.dir, fmt.Sprint("connect-", b.runs))
 	s.file = filepath.Join(s.dir, "lines.txt")
@@ -41,17 +42,17 @@ func (s *stage) open(ctx context.Context, b *bench, fail func(error)) error {
 		*addr, s.stops = n.addr, append(s.stops, n.stop)
 	}
 	for _, l := range copyLoads(s.copier.part, b.scale) {
-		f, err := openSupply(ctx, s, l)
+		f, err := openFeed(ctx, s, l)
 		if err != nil {
 			return err
 		}
-		s.supplies, s.runs = append(s.supplies, f), append(s.runs, copyRun{copier: s.copier.name, peer: s.copier.peer, load: l})
+		s.feeds, s.runs = append(s.feeds, f), append(s.runs, copyRun{copier: s.copier.name, peer: s.copier.peer, load: l})
 		s.stops = append(s.stops, func() error { f.close(); return nil })
 	}
 	if err := s.launch(ctx, b, fail); err != nil {
 		return err
 	}
-	for _, f := range s.supplies {
+	for _, f := range s.feeds {
 		if _, err := f.round(ctx, s.pid, int(f.load.partitions)); err != nil {
 			return fmt.Errorf("%s: %w", f.load, err)
 		}
@@ -59,7 +60,7 @@ func (s *stage) open(ctx context.Context, b *bench, fail func(error)) error {
 	return nil
 }
 
-func (s *stage) launch(ctx context.Context, b *bench, fail func(error)) error {
+func (s *copierSetup) launch(ctx context.Context, b *bench, fail func(error)) error {
 	argv, err := s.copier.command(b, s)
 	if err != nil {
 		return err
@@ -78,15 +79,15 @@ func (s *stage) launch(ctx context.Context, b *bench, fail func(error)) error {
 				return
 			}
 		}
-		fail(p.ended())
+		fail(p.exitError())
 	})
-	s.pid, s.stops = p.cmd.Process.Pid, append(s.stops, func() error { close(over); watcher.Wait(); return p.end() })
+	s.pid, s.stops = p.cmd.Process.Pid, append(s.stops, func() error { close(over); watcher.Wait(); return p.stop() })
 	return nil
 }
 
-// round runs the load with an index once.
-func (s *stage) round(ctx context.Context, load int, measured bool) (copyRound, error) {
-	f, rounds := s.supplies[load], &s.runs[load].warmUp
+// round runs the load with the given index once.
+func (s *copierSetup) round(ctx context.Context, load int, measured bool) (copyRound, error) {
+	f, rounds := s.feeds[load], &s.runs[load].warmUp
 	if measured {
 		rounds = &s.runs[load].measured
 	}
@@ -95,8 +96,8 @@ func (s *stage) round(ctx context.Context, load int, measured bool) (copyRound, 
 	return x, err
 }
 
-// close stops all, and adds its errors to err. The folder with the logs stays if there is any.
-func (s *stage) close(err error) error {
+// close stops everything and joins its errors to err. After any error it keeps the directory with the logs.
+func (s *copierSetup) close(err error) error {
 	for _, stop := range slices.Backward(s.stops) {
 		err = errors.Join(err, stop())
 	}
