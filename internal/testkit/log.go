@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// A Log collects what other goroutines write while a test reads it.
+// A Log is a text buffer that other goroutines can write while a test reads it.
 type Log struct {
 	mu   sync.Mutex
 	text strings.Builder

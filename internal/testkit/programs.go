@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// packageDir is the directory in which the test has begun: that of its package.
+// packageDir is the test's initial working directory, which is its package's directory.
 var packageDir, _ = os.Getwd()
 
 // Root returns the root directory of the repository.
@@ -38,7 +38,7 @@ func Tags() string {
 	return ""
 }
 
-// Program returns the path of an installed program, and makes the test one of the [Integration] tier.
+// Program returns the path of an installed program. It puts the test in the [Integration] tier.
 func Program(t testing.TB, name string) string {
 	t.Helper()
 	Integration(t)
@@ -58,15 +58,15 @@ func Missing(t testing.TB, why error) {
 	t.Skip(why)
 }
 
-// Command returns the path of the command millrace, as [Build] does.
+// Command builds the millrace command with [Build] and returns its path.
 func Command(t testing.TB) string {
 	t.Helper()
 	return Build(t, "cmd/millrace")
 }
 
-// Build returns the path of the program whose source is in dir, a path from the repository's root. It is built with the test's tags,
-// into bin/test, where the tests of all packages share it: the go command leaves a program alone that is up to date.
-// With -short the test is skipped.
+// Build builds the program in dir, a path from the repository root, and returns the binary's path. It uses the test's
+// build tags. The binary goes into bin/test, where the tests of all packages share it: the go command does not rewrite
+// a binary that is up to date. With -short the test is skipped.
 func Build(t testing.TB, dir string) string {
 	t.Helper()
 	if testing.Short() {
@@ -85,7 +85,7 @@ var built = struct {
 	paths map[string]string
 }{paths: map[string]string{}}
 
-// TryBuild is [Build] for a TestMain.
+// TryBuild is like [Build], but returns an error, for use in TestMain.
 func TryBuild(dir string) (string, error) {
 	built.Lock()
 	defer built.Unlock()

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Race reports whether the race detector is on. Bounds on allocations and memory do not hold then: it takes memory of
-// its own, moves values to the heap, and has a sync.Pool drop a quarter of what it gets.
+// Race reports whether the race detector is on. Bounds on allocations and memory do not hold then: the detector uses
+// memory itself, moves values to the heap, and makes a sync.Pool drop a quarter of the items put into it.
 func Race() bool {
 	info, _ := debug.ReadBuildInfo()
 	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
@@ -24,7 +24,7 @@ func Sequential(t testing.TB) {
 	}
 }
 
-// Repetitive marks a long test that goes again and again over paths which shorter tests take too. The race detector finds
+// Repetitive marks a long test that only repeats code paths which shorter tests cover too. The race detector finds
 // nothing new in it, so -race -short skips it.
 func Repetitive(t testing.TB) {
 	t.Helper()

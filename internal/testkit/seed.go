@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// Seed returns the seed for a test's random choices: 0, or a random one in the long tier. A test that fails logs it, and
-// SEED in the environment sets it.
+// Seed returns the seed for a test's random choices: 0, or a random seed in the long tier. The environment variable
+// SEED overrides it. A failing test logs its seed.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	var seed uint64
@@ -32,7 +32,7 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// Seeds returns n consecutive seeds from [Seed] on.
+// Seeds returns n consecutive seeds, starting at [Seed].
 func Seeds[N int | uint64](t testing.TB, n N) []uint64 {
 	t.Helper()
 	first, seeds := Seed(t), make([]uint64, n)
@@ -48,7 +48,7 @@ var sources = struct {
 	count map[testing.TB]uint64
 }{count: map[testing.TB]uint64{}}
 
-// Rand returns a random source with the seed that [Seed] chooses. Each test, and each call in it, gets other numbers.
+// Rand returns a random source seeded from [Seed]. Each test, and each call within a test, gets a different sequence.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
 	sources.Lock()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testkit holds what tests of any package share: the tier that runs, seeds, programs and waiting.
-// The packages below it start real servers or drive particular suites. CONTRIBUTING.md describes the tiers.
+// Package testkit has helpers for the tests of any package: test tiers, seeds, external programs and waiting. Its
+// subpackages start real servers or drive particular suites. CONTRIBUTING.md describes the tiers.
 package testkit
 
 import (
@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// tier returns the switch MILLRACE_TIER, which the Makefile sets. Unset, it selects the tests that "unit" does.
+// tier returns MILLRACE_TIER, which the Makefile sets. If it is unset, the same tests run as for "unit".
 func tier() string {
 	switch name := os.Getenv("MILLRACE_TIER"); name {
 	case "", "unit", "integration", "long":
@@ -23,7 +23,8 @@ func tier() string {
 // Long reports whether tests run in their long form, with more seeds, kills and records.
 func Long() bool { return tier() == "long" }
 
-// Size chooses how many seeds, kills or records a test takes: with -short, usually, and in the long tier.
+// Size chooses the number of seeds, kills or records of a test: short with -short, long in the long tier, and usual
+// otherwise.
 func Size(short, usual, long int) int {
 	switch {
 	case testing.Short():
@@ -42,10 +43,10 @@ func OnlyLong(t testing.TB) {
 	}
 }
 
-// Integration skips a test that needs more than Go and gcc, unless the integration tier or the long one runs.
+// Integration skips a test that needs more than Go and gcc, except in the integration and long tiers.
 //
-// Outside its own directories, "make test-integration" finds tests by the prefix TestIntegration. So "make test", which
-// leaves those directories out, fails a test without the prefix: CI would never run it.
+// Outside its own directories, "make test-integration" selects tests by the prefix TestIntegration, so CI would never
+// run a test there that lacks the prefix. "make test", which leaves those directories out, therefore fails such a test.
 func Integration(t testing.TB) {
 	t.Helper()
 	switch name := tier(); {

@@ -10,18 +10,21 @@ import (
 	"time"
 )
 
-// Patience bounds a wait in real time for something that takes seconds on an idle machine. It only ends a test that hangs.
+// Patience is the real-time limit for a wait that takes seconds on an idle machine. It only serves to end a test that
+// hangs.
 const Patience = 3 * time.Minute
 
-// Never is a timeout of the product, such as a session's, that a test must not wait for: it outlasts [Patience].
+// Never is a value for timeouts of the code under test, such as a session timeout, that must not expire during a test.
+// It is longer than [Patience].
 const Never = 4 * Patience
 
 var started = time.Now()
 
-// Virtual reports whether the caller is in a bubble of testing/synctest, whose clock begins in the year 2000.
+// Virtual reports whether the caller is in a testing/synctest bubble, whose clock begins in the year 2000.
 func Virtual() bool { return time.Now().Before(started.Add(-24 * time.Hour)) }
 
-// Limit bounds a wait in a helper that runs on both clocks: by virtual in a bubble, and by [Patience] in real time.
+// Limit returns the limit for a wait in code that runs in both virtual and real time: virtual in a synctest bubble, and
+// [Patience] otherwise.
 func Limit(virtual time.Duration) time.Duration {
 	if Virtual() {
 		return virtual
@@ -41,8 +44,8 @@ func Until(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// FreeAddr returns a loopback address at which nothing listens. Its port is below those that the system gives to outgoing
-// connections, one of which could take it first.
+// FreeAddr returns a loopback address that nothing listens on. Its port is below the ephemeral range, so that no
+// outgoing connection can take it first.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	for range 100 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package brokerproxy makes the bundled broker look like another product: it changes the request versions that are
-// offered, and some responses. That shows what a client does with such responses, not that the product gives them.
+// Package brokerproxy makes the bundled broker look like another product, by changing the advertised request versions
+// and some responses. Tests with it show how a client handles those responses, not that the real product sends them.
 //
-// The proxy is a wrapper of the client's connections. With [Product.Wrap] it works in a bubble of testing/synctest.
+// The proxy wraps the client's connections. With [Product.Wrap] it works in a testing/synctest bubble.
 package brokerproxy
 
 import (
@@ -21,7 +21,7 @@ import (
 // A Dial connects to a broker.
 type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Wrap returns a dialer whose connections lead through the proxy. All clients of a test should share it.
+// Wrap returns a dialer whose connections go through the proxy. All clients of a test should share it.
 func (p Product) Wrap(dial Dial) Dial {
 	shared := &proxy{Product: p}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -40,7 +40,7 @@ type conn struct {
 
 	requests, responses bytes.Buffer // incomplete frames
 	unread              bytes.Buffer // responses for the client
-	pending             sync.Map     // of exchange, by correlation id
+	pending             sync.Map     // correlation id to exchange
 }
 
 // An exchange is a request whose response will be edited.
@@ -81,7 +81,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	return c.unread.Read(b)
 }
 
-// request returns what the broker gets in place of a request.
+// request returns the request to forward to the broker.
 func (c *conn) request(body []byte) ([]byte, error) {
 	r := kbin.Reader{Src: body}
 	key, version, id := r.Int16(), r.Int16(), r.Int32()
@@ -102,7 +102,7 @@ func (c *conn) request(body []byte) ([]byte, error) {
 	return req.AppendTo(bytes.Clone(body[:len(body)-len(r.Src)])), nil
 }
 
-// response returns what the client gets in place of a response.
+// response returns the response to forward to the client.
 func (c *conn) response(body []byte) ([]byte, error) {
 	r := kbin.Reader{Src: body}
 	found, ok := c.pending.LoadAndDelete(r.Int32())
@@ -120,7 +120,7 @@ func (c *conn) response(body []byte) ([]byte, error) {
 	return e.response.AppendTo(bytes.Clone(body[:len(body)-len(r.Src)])), nil
 }
 
-// nextFrame takes the body of the first frame from b, or returns nil if that is incomplete.
+// nextFrame removes the first frame from b and returns its body, or returns nil if the frame is incomplete.
 func nextFrame(b *bytes.Buffer) []byte {
 	if b.Len() < 4 {
 		return nil

@@ -12,13 +12,14 @@ import (
 
 const cleanupPolicy = "cleanup.policy"
 
-// A proxy is what the connections of one dialer share.
+// A proxy is the state shared by the connections of one dialer.
 type proxy struct {
 	Product
 	policies sync.Map // cleanup.policy by topic, as it was set through the proxy
 }
 
-// intercept takes out of a request what the product would reject. It returns the change to the response, or nil.
+// intercept removes the parts of a request that the product would reject. It returns a function that edits the
+// response, or nil.
 func (p *proxy) intercept(req kmsg.Request) func(kmsg.Response) {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:

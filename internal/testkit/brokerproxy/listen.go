@@ -52,7 +52,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	proxied := &conn{Conn: near, proxy: l.proxy}
 	for from, to := range map[net.Conn]net.Conn{client: proxied, proxied: client} {
 		l.copies.Go(func() {
-			_, _ = io.Copy(to, from) // the end of either side ends both
+			_, _ = io.Copy(to, from) // when either side closes, close both
 			_ = to.Close()
 		})
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// A Product is how another Kafka-compatible service differs from the bundled broker. The zero value changes nothing.
+// A Product describes how another Kafka-compatible service differs from the bundled broker. The zero value changes
+// nothing.
 type Product struct {
 	Name string
-	// Versions bounds the request versions that are offered. If it is set, no feature is offered.
+	// Versions limits the advertised request versions. If it is set, no features are advertised.
 	Versions *kversion.Versions
 	// ZeroTopicIDs replaces the topic ids in metadata with zeros.
 	ZeroTopicIDs bool
@@ -31,8 +32,8 @@ func Products() []Product {
 	return []Product{Redpanda(), UpgradedKafka(), MSKServerless(), ConfluentCloud()}
 }
 
-// Redpanda is Redpanda 24.3, by its source: it has no topic ids, keeps tombstones for ever, and rejects even
-// replication factors. Requests that are not listed here have the versions of Apache Kafka 2.7.
+// Redpanda models Redpanda 24.3 after its source code: it has no topic ids, keeps tombstones forever, and rejects
+// even-numbered replication factors. Requests that are not listed here have the versions of Apache Kafka 2.7.
 func Redpanda() Product {
 	versions := kversion.V2_7_0()
 	for key, last := range map[kmsg.Key]int16{kmsg.Produce: 7, kmsg.Fetch: 11, kmsg.Metadata: 8, kmsg.EndTxn: 3} {
@@ -49,13 +50,13 @@ func Redpanda() Product {
 	}
 }
 
-// UpgradedKafka is Apache Kafka 3.9 on ZooKeeper with an inter.broker.protocol.version below 2.8. It offers fetches by
-// topic id, and its topics have none.
+// UpgradedKafka models Apache Kafka 3.9 on ZooKeeper with an inter.broker.protocol.version below 2.8. It advertises
+// fetching by topic id, but its topics have no ids.
 func UpgradedKafka() Product {
 	return Product{Name: "upgraded-kafka", Versions: kversion.V3_9_0(), ZeroTopicIDs: true}
 }
 
-// MSKServerless is Amazon MSK Serverless, by its documentation: only seven topic configs can be set.
+// MSKServerless models Amazon MSK Serverless after its documentation: only seven topic configs can be set.
 func MSKServerless() Product {
 	allowed := []string{
 		"cleanup.policy", "compression.type", "max.message.bytes", "message.timestamp.difference.max.ms", "message.timestamp.type",
@@ -71,8 +72,8 @@ func MSKServerless() Product {
 	}}
 }
 
-// ConfluentCloud is Confluent Cloud, by its documentation: segments have at least 50 MiB, and a topic that deletes
-// must become a compacted one before it does both.
+// ConfluentCloud models Confluent Cloud after its documentation: segments have at least 50 MiB, and cleanup.policy
+// cannot change directly from "delete" to "compact,delete".
 func ConfluentCloud() Product {
 	return Product{
 		Name: "confluent-cloud",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package brokertest runs a cluster of brokers in the process of a test, for tests of its clients. Disks and network are
-// in memory, so that it works in a bubble of testing/synctest.
+// Package brokertest runs a broker cluster inside the test process, for testing clients. Disks and network are in
+// memory, so that it works in a testing/synctest bubble.
 package brokertest
 
 import (
@@ -24,9 +24,9 @@ import (
 // Seeds are the addresses of the first three brokers, for clients that use [Cluster.Dial].
 const Seeds = "b1:9092,b2:9092,b3:9092"
 
-// A Cluster has brokers with ids from 1. Leaders do not go back to the preferred replicas by themselves.
+// A Cluster is a set of brokers with ids from 1. Automatic preferred leader election is off.
 type Cluster struct {
-	// Racks has the rack of each broker that is started from now on.
+	// Racks gives the rack of each broker. A change takes effect when the broker starts.
 	Racks map[int32]string
 
 	t       testing.TB
@@ -36,7 +36,7 @@ type Cluster struct {
 	mu      sync.Mutex
 	sockets map[string]*vnet.Listener
 
-	network *network // nil unless [NewFaultyCluster] has made the cluster
+	network *network // nil unless the cluster comes from [NewFaultyCluster]
 }
 
 // NewCluster starts the brokers 1, 2 and 3 in the given racks, if any. They live as long as the test.
@@ -86,7 +86,7 @@ func (c *Cluster) Start(ids ...int32) {
 	}
 }
 
-// Stop closes a broker, if it runs. Its disk stays.
+// Stop closes a broker, if it is running. Its disk is kept.
 func (c *Cluster) Stop(id int32) {
 	if b := c.brokers[id]; b != nil {
 		_ = b.Close() // a broker that was removed from the cluster may have failed already
@@ -94,10 +94,11 @@ func (c *Cluster) Stop(id int32) {
 	}
 }
 
-// FillDisk lets a broker's disk take no more data.
+// FillDisk makes a broker's disk full.
 func (c *Cluster) FillDisk(id int32) { c.disks[id].Limit(1) }
 
-// AwaitExit waits until a removed broker fails, if it runs, and then closes it as its process would.
+// AwaitExit waits until a broker that was removed from the cluster fails, and then closes it as its process would. It
+// does nothing if the broker is not running.
 func (c *Cluster) AwaitExit(id int32) {
 	c.t.Helper()
 	if b := c.brokers[id]; b != nil {

@@ -29,7 +29,7 @@ const (
 // Faults lists all faults.
 var Faults = []Fault{Frozen, Isolated, Gone, Crashed}
 
-// client is the host of everything that is no broker.
+// client is the host name of everything that is not a broker.
 const client = "client"
 
 // NewFaultyCluster is [NewCluster] on a network that allows [Cluster.Inject].
@@ -43,7 +43,7 @@ func NewFaultyCluster(t testing.TB) *Cluster {
 	return newCluster(t, n, nil)
 }
 
-// Inject starts a fault of a broker. It lasts until the result is called or the test ends. One fault is active at a time.
+// Inject starts a fault of a broker. It lasts until end is called or the test ends. Only one fault is active at a time.
 func (c *Cluster) Inject(f Fault, id int32) (end func()) {
 	n, over := c.network, make(chan struct{})
 	n.mu.Lock()
@@ -51,7 +51,7 @@ func (c *Cluster) Inject(f Fault, id int32) (end func()) {
 	n.fault, n.host, n.over = f, fmt.Sprint("b", id), over
 	if f == Crashed {
 		for _, conn := range n.conns[n.host] {
-			_ = conn.Close() // a pipe
+			_ = conn.Close() // closing a pipe cannot fail
 		}
 	}
 	end = sync.OnceFunc(func() { close(over) })
@@ -59,7 +59,7 @@ func (c *Cluster) Inject(f Fault, id int32) (end func()) {
 	return end
 }
 
-// A network relays the bytes of connections, and holds those back that the active fault covers.
+// A network relays the bytes of connections, and holds them back on links that the active fault affects.
 type network struct {
 	relays sync.WaitGroup
 
@@ -70,7 +70,8 @@ type network struct {
 	conns map[string][]net.Conn // by host at either end
 }
 
-// blocked returns the active fault and its end, if it covers the link between two hosts.
+// blocked returns the active fault and a channel that is closed when it ends, if the fault affects the link between two
+// hosts.
 func (n *network) blocked(from, to string) (Fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -118,7 +119,7 @@ func (c *Cluster) dialer(from string) func(ctx context.Context, network, addr st
 	}
 }
 
-// relay copies one direction of a connection, and its end.
+// relay copies one direction of a connection, and closes dst when src ends.
 func (n *network) relay(dst, src net.Conn, from, to string) {
 	defer dst.Close()
 	buf := make([]byte, 4<<10)

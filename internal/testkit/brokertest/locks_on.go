@@ -4,5 +4,5 @@
 
 package brokertest
 
-// durableLocks says that a goroutine which waits for a lock of franz-go lets virtual time go on.
+// durableLocks is true if virtual time can advance while a goroutine waits for one of franz-go's locks.
 const durableLocks = true

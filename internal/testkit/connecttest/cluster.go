@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Cluster is the brokers of a test.
+// A Cluster gives a test access to its brokers.
 type Cluster struct {
 	Addr string
 
@@ -33,7 +33,7 @@ func Broker(t testing.TB) *Cluster {
 	return At(t, b.Addr())
 }
 
-// At returns a cluster that runs already.
+// At connects to a cluster that is already running.
 func At(t testing.TB, addr string) *Cluster {
 	t.Helper()
 	c, cfg := &Cluster{Addr: addr, t: t}, kafkaio.Config{Brokers: []string{addr}, Group: "test"}
@@ -47,7 +47,7 @@ func At(t testing.TB, addr string) *Cluster {
 	return c
 }
 
-// Client returns a client that writes records to the partitions that they name.
+// Client returns a client that writes each record to the partition set in it.
 func (c *Cluster) Client() *kgo.Client { return c.client }
 
 // CreateTopic creates a topic unless it exists.
@@ -56,8 +56,8 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 	must(c.t, c.link.CreateTopics(c.t.Context(), []kafkaio.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}))
 }
 
-// Produce writes records, and creates missing topics with one partition. A record with a key and Partition 0 goes to the
-// partition of its key, any other to its Partition.
+// Produce writes records, and creates missing topics with one partition. A record with a key and Partition 0 is
+// partitioned by its key; any other record goes to its Partition.
 func (c *Cluster) Produce(records ...connect.Record) {
 	c.t.Helper()
 	dests := map[connect.Partition]*kafkaio.Dest{}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connecttest has what tests of connectors share: a broker, workers and servers as processes that can be killed,
-// and an output in memory.
+// Package connecttest has shared helpers for connector tests: a broker, workers and database servers as processes that
+// can be killed, and an in-memory output.
 package connecttest
 
 import (
@@ -32,8 +32,8 @@ func Await(t testing.TB, what string, check func() error) {
 	}
 }
 
-// Program returns the path of a program: on the PATH, in /usr/sbin, or the last match of a pattern. Otherwise it is
-// [testkit.Program].
+// Program is like [testkit.Program], but after the PATH it also tries the glob patterns, taking the last match, and
+// then /usr/sbin.
 func Program(t testing.TB, name, debianPackage string, patterns ...string) string {
 	t.Helper()
 	testkit.Integration(t)

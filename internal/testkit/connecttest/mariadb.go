@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// A MySQLServer is a server of MariaDB or MySQL with a binary log of rows. Its user root has no password.
+// A MySQLServer is a MariaDB or MySQL server with a row-based binary log. Its root user has no password.
 type MySQLServer struct {
 	*Process
 	Addr    string
@@ -26,7 +26,8 @@ type MySQLServer struct {
 	flags []string
 }
 
-// MariaDB starts a server with more flags. If MILLRACE_MYSQLD names the program of MySQL 8 or newer, it starts that.
+// MariaDB starts a MariaDB server with additional flags. If MILLRACE_MYSQLD names a mysqld of MySQL 8 or newer, it
+// starts that instead.
 func MariaDB(t testing.TB, flags ...string) *MySQLServer {
 	t.Helper()
 	program := os.Getenv("MILLRACE_MYSQLD")
@@ -45,8 +46,9 @@ func MariaDB(t testing.TB, flags ...string) *MySQLServer {
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", install.Path, err, out)
 	}
-	host, port, _ := net.SplitHostPort(s.Addr) // FreeAddr has made it
-	// The socket's path is relative to the data: a whole one may be too long. --user matters only to root.
+	host, port, _ := net.SplitHostPort(s.Addr) // an address from FreeAddr always parses
+	// The socket path is relative to the data directory, because an absolute path may be too long. --user matters only
+	// to root.
 	s.flags = slices.Concat(common, []string{
 		"--bind-address=" + host, "--port=" + port, "--socket=socket", "--user=root", "--character-set-server=utf8mb4",
 		"--server-id=1", "--log-bin=binlog", "--binlog-format=ROW",
@@ -55,8 +57,8 @@ func MariaDB(t testing.TB, flags ...string) *MySQLServer {
 	return s
 }
 
-// Standby copies the server with its log, and restarts it. The copy receives nothing more. promote kills the server, and
-// puts the copy in its place, with another server id.
+// Standby copies the server's data and binary log, and restarts the server. The copy receives no further changes.
+// promote kills the server and starts the copy in its place, with another server id.
 func (s *MySQLServer) Standby() (promote func()) {
 	s.t.Helper()
 	replace := s.fork(s.Dir)
@@ -75,7 +77,7 @@ func (s *MySQLServer) greets() error {
 		return err
 	}
 	defer c.Close()
-	var head [5]byte // length, sequence number, version of the protocol
+	var head [5]byte // length, sequence number, protocol version
 	err = c.SetDeadline(time.Now().Add(time.Minute))
 	if _, readErr := io.ReadFull(c, head[:]); err != nil || readErr != nil || head[4] != 10 {
 		return errors.Join(errors.New("no greeting"), err, readErr)

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// An Output is a [connect.Output] in memory. It commits only when it is told to. Its methods may be called concurrently.
+// An Output is an in-memory [connect.Output]. It commits only when Commit is called. It is safe for concurrent use.
 type Output struct {
 	mu                sync.Mutex
 	committed, open   []connect.Record
@@ -66,7 +66,7 @@ func (o *Output) Commit() error {
 	return nil
 }
 
-// Crash drops all that is not committed.
+// Crash drops all uncommitted records and positions.
 func (o *Output) Crash() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,7 +74,7 @@ func (o *Output) Crash() {
 	clear(o.marked)
 }
 
-// Records returns those that are committed.
+// Records returns the committed records.
 func (o *Output) Records() []connect.Record {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// A PostgresServer is a PostgreSQL of a test. It trusts all users, and its superuser is "postgres".
+// A PostgresServer is a PostgreSQL server for a test. It trusts all users, and its superuser is "postgres".
 type PostgresServer struct {
 	*Process
 	Addr string
@@ -23,8 +23,8 @@ type PostgresServer struct {
 	command func(program string, args ...string) *exec.Cmd
 }
 
-// Postgres starts an empty PostgreSQL with logical decoding on the loopback interface. Each setting is name=value.
-// It takes the version whose initdb is on the PATH, or else Debian's newest.
+// Postgres starts an empty PostgreSQL server with logical decoding on the loopback interface. Each setting is
+// name=value. It uses the version whose initdb is on the PATH, or else the newest one installed by Debian.
 func Postgres(t testing.TB, settings ...string) *PostgresServer {
 	t.Helper()
 	initdb, err := filepath.EvalSymlinks(Program(t, "initdb", "postgresql", "/usr/lib/postgresql/*/bin/initdb"))
@@ -33,7 +33,7 @@ func Postgres(t testing.TB, settings ...string) *PostgresServer {
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
 	var runAs []string
-	if os.Geteuid() == 0 { // which PostgreSQL refuses
+	if os.Geteuid() == 0 { // PostgreSQL does not run as root
 		const nobody = 65534
 		must(t, os.Chown(dir, nobody, nobody))
 		id := strconv.Itoa(nobody)
@@ -55,7 +55,7 @@ func Postgres(t testing.TB, settings ...string) *PostgresServer {
 	for _, s := range append([]string{
 		"wal_level=logical", "max_replication_slots=50", "max_wal_senders=50", "max_connections=200", "shared_buffers=16MB",
 		"log_min_messages=log", "log_min_error_statement=panic", "log_error_verbosity=terse",
-		"fsync=off",                       // the machine outlives kill -9
+		"fsync=off",                       // the page cache survives kill -9
 		"dynamic_shared_memory_type=mmap", // so that kill -9 leaves nothing in /dev/shm
 	}, settings...) {
 		args = append(args, "-c", s)
@@ -65,13 +65,13 @@ func Postgres(t testing.TB, settings ...string) *PostgresServer {
 	})}
 }
 
-// URL returns that of a database, for the superuser.
+// URL returns the superuser's connection URL for a database.
 func (s *PostgresServer) URL(database string) string {
 	return "postgres://postgres@" + s.Addr + "/" + database + "?sslmode=disable"
 }
 
-// Standby copies the server with its slots, and restarts it. The copy is a standby that receives nothing more. promote
-// kills the server, and puts the copy in its place, on a new timeline.
+// Standby copies the server's data and replication slots, and restarts the server. The copy is a standby that receives
+// no further changes. promote kills the server and starts the copy in its place, on a new timeline.
 func (s *PostgresServer) Standby() (promote func()) {
 	s.t.Helper()
 	data := filepath.Join(s.dir, "data")

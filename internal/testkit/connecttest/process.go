@@ -15,15 +15,15 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A Process is a program that a test can kill and start again. It ends with the test, and a test that has failed logs
-// the end of its output. Its methods are for the test's goroutine.
+// A Process is a program that a test can kill and restart. It is killed when the test ends; if the test failed, the end
+// of its output is logged. Call its methods only from the test's goroutine.
 type Process struct {
 	t       testing.TB
 	command func() *exec.Cmd
 	ready   func() error
 	log     *os.File
-	running *exec.Cmd     // nil: it was killed
-	ended   chan struct{} // closed when running has
+	running *exec.Cmd     // nil after Kill
+	ended   chan struct{} // closed when the running program has exited
 }
 
 // Server starts a program, and waits until ready returns nil. ready may be nil.
@@ -46,8 +46,8 @@ func Server(t testing.TB, command func() *exec.Cmd, ready func() error) *Process
 	return p
 }
 
-// Start starts the program unless it runs, and waits until it is ready. One that ends before is started again: what a
-// killed one has held may not be free at once.
+// Start starts the program unless it is running, and waits until it is ready. A program that exits before it is ready
+// is started again, because the ports and locks of a killed process may not be free immediately.
 func (p *Process) Start() {
 	p.t.Helper()
 	tries := 0
@@ -79,11 +79,11 @@ func (p *Process) launch() {
 	p.running, p.ended = cmd, ended
 	go func() {
 		defer close(ended)
-		_ = cmd.Wait() // it is killed
+		_ = cmd.Wait() // it ends by being killed
 	}()
 }
 
-// Kill is kill -9 of the program and its children.
+// Kill kills the program and its children, like kill -9.
 func (p *Process) Kill() {
 	if p.running != nil {
 		killAll(p.running.Process)
@@ -92,11 +92,12 @@ func (p *Process) Kill() {
 	}
 }
 
-// fork copies the program's directory while it is down, and restarts it. replace kills it, and puts the copy back.
+// fork kills the program, copies its directory and restarts it. replace kills it again and replaces the directory with
+// the copy.
 func (p *Process) fork(dir string) (replace func()) {
 	p.t.Helper()
 	p.Kill()
-	must(p.t, exec.Command("cp", "-a", dir, dir+".copy").Run()) // it keeps the owner
+	must(p.t, exec.Command("cp", "-a", dir, dir+".copy").Run()) // -a keeps the owner
 	p.Start()
 	return func() {
 		p.t.Helper()
@@ -112,13 +113,13 @@ func (p *Process) Signal(s os.Signal) {
 	must(p.t, p.running.Process.Signal(s))
 }
 
-// Log returns all that the program has printed.
+// Log returns everything that the program has printed.
 func (p *Process) Log() string {
-	text, _ := os.ReadFile(p.log.Name()) // it is there until the test's end
+	text, _ := os.ReadFile(p.log.Name()) // the file exists until the test ends
 	return string(text)
 }
 
-// workerVariable holds the config of a test binary that is a worker.
+// workerVariable is the environment variable that makes the test binary run as a worker. It holds the worker's config.
 const workerVariable = "CONNECTTEST_WORKER"
 
 type workerConfig struct {
@@ -132,7 +133,7 @@ func Worker(t testing.TB, broker string, connectors map[string]map[string]string
 	return NamedWorker(t, broker, "", connectors)
 }
 
-// NamedWorker is [Worker] for one of several that share connectors.
+// NamedWorker is like [Worker], for one of several workers that share the connectors.
 func NamedWorker(t testing.TB, broker, id string, connectors map[string]map[string]string) *Process {
 	t.Helper()
 	config, err := json.Marshal(workerConfig{broker, id, connectors})
@@ -142,7 +143,7 @@ func NamedWorker(t testing.TB, broker, id string, connectors map[string]map[stri
 	return Server(t, func() *exec.Cmd {
 		cmd := exec.Command(self)
 		cmd.Env = append(os.Environ(), workerVariable+"="+string(config))
-		_, err := cmd.StdinPipe() // it ends with the test's process
+		_, err := cmd.StdinPipe() // the worker exits when this pipe closes with the test process
 		must(t, err)
 		return cmd
 	}, nil)

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// isolate gives a program a process group of its own, and has it die with the test's process.
+// isolate gives a program its own process group, and makes it die with the test process.
 func isolate(cmd *exec.Cmd) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
@@ -18,9 +18,9 @@ func isolate(cmd *exec.Cmd) {
 	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = true, syscall.SIGKILL
 }
 
-// killAll kills a program's group, and those of its children that have left it, as PostgreSQL's do.
+// killAll kills a program's process group, and any children that have left the group, as PostgreSQL's do.
 func killAll(p *os.Process) {
-	_ = p.Signal(syscall.SIGSTOP) // so that it gets no more children; it may have ended
+	_ = p.Signal(syscall.SIGSTOP) // keep it from forking more children; it may have exited already
 	pid := strconv.Itoa(p.Pid)
 	children, _ := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
 	for child := range strings.FieldsSeq(string(children)) {

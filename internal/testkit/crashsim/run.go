@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package crashsim runs a topology in a property test, as exactly-once does, on one goroutine and without a broker. Its
-// tasks take turns, commit and crash at random. A task's output is visible once the task commits. After a crash the task
-// goes on from its last commit, with the stores that it had or with new ones that are restored from the changelogs.
+// Package crashsim runs a topology for property tests, with exactly-once semantics, on one goroutine and without a
+// broker. Its tasks are scheduled, commit and crash at random. A task's output is visible once the task commits. After
+// a crash the task resumes from its last commit, either with its old stores or with new ones restored from the
+// changelogs.
 //
-//	run := lives.New(t, lives.Seeded(t), topology, lives.Config{Partitions: 3})
+//	run := crashsim.New(t, testkit.Rand(t), topology, crashsim.Config{Partitions: 3})
 //	run.Send(Orders, processor.Record[string, Order]{...})
 //	run.Settle()
 //	got := run.Read(Totals)
@@ -26,25 +27,25 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Config is the setting of a run. The zero value has one partition and stores in memory.
+// Config configures a run. The zero value has one partition and in-memory stores.
 type Config struct {
 	Partitions int32                          // of each topic
 	Stores     func(dir string) state.Backend // see [Backends]
-	Task       func(*task.Config)             // changes what a task is made of, such as its policies
-	Calm       bool                           // tasks crash only by [Run.Crash]
+	Task       func(*task.Config)             // edits each task's config, such as its policies
+	Calm       bool                           // no random crashes, only those of [Run.Crash]
 }
 
-// A Run is a topology with its topics. A task takes the records of [Run.Send] in the order in which they were sent, also
-// from several topics. Records that tasks have written come in between at random.
+// A Run is a topology with its topics. A task processes the records of [Run.Send] in the order in which they were sent,
+// even across topics. Records that tasks have written are interleaved at random.
 type Run struct {
 	t      testing.TB
 	rnd    *rand.Rand
 	cfg    Config
-	root   string // of the folders of stores
-	lives  []*life
+	root   string // parent of the stores' directories
+	tasks  []*simTask
 	topics map[partition][]record // committed
 	sent   int
-	wall   int64 // the time of day, in ms
+	wall   int64 // wall-clock time, in ms
 	burst  int
 }
 
@@ -55,7 +56,7 @@ type partition struct {
 
 type record struct {
 	plan.Raw
-	sent int // its place among the records of Send, from 1; 0: a task wrote it
+	sent int // position among the records of Send, from 1; 0 if a task wrote it
 }
 
 // New starts the tasks of a topology. The test's Cleanup stops them.
@@ -70,10 +71,10 @@ func New(t testing.TB, rnd *rand.Rand, top *processor.Topology, cfg Config) *Run
 	r.must(err)
 	for _, sub := range p.Subs {
 		for index := range cfg.Partitions {
-			l := &life{run: r, app: p.App, sub: sub, index: index, dir: r.newDir(), changelogs: map[string][]state.Change{}, committed: map[string]task.Origin{}}
+			l := &simTask{run: r, app: p.App, sub: sub, index: index, dir: r.newDir(), changelogs: map[string][]state.Change{}, committed: map[string]task.Origin{}}
 			l.start()
 			t.Cleanup(l.stop)
-			r.lives = append(r.lives, l)
+			r.tasks = append(r.tasks, l)
 		}
 	}
 	return r
@@ -106,7 +107,7 @@ func (r *Run) Send[K, V any](to topic.Topic[K, V], rec processor.Record[K, V]) {
 	r.append(partition{to.Name(), r.PartitionOf(key)}, record{plan.Raw{Key: key, Value: value, Timestamp: rec.Timestamp, Headers: rec.Headers}, r.sent})
 }
 
-// PartitionOf returns the partition of an encoded key; that of a null key is 0.
+// PartitionOf returns the partition of an encoded key. A null key goes to partition 0.
 func (r *Run) PartitionOf(key []byte) int32 {
 	if key == nil {
 		return 0
@@ -123,7 +124,7 @@ func (r *Run) append(p partition, rec record) {
 func (r *Run) Settle() {
 	r.t.Helper()
 	for {
-		busy := slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool { return !l.dirty && !l.unfinished() && len(l.ready()) == 0 })
+		busy := slices.DeleteFunc(slices.Clone(r.tasks), func(l *simTask) bool { return !l.dirty && !l.unfinished() && len(l.ready()) == 0 })
 		if len(busy) == 0 {
 			return
 		}
@@ -132,7 +133,7 @@ func (r *Run) Settle() {
 		case dice == 0 && !r.cfg.Calm:
 			l.crash()
 		case dice > 3 && l.unfinished():
-			l.goOn()
+			l.resume()
 		case dice <= 3 || len(ready) == 0:
 			l.commit()
 		default:
@@ -141,26 +142,28 @@ func (r *Run) Settle() {
 	}
 }
 
-// Pass settles, lets the time of day pass, runs what is due by it, and settles again. The time of day begins at 0.
+// Pass calls [Run.Settle], advances the wall clock by d, fires the wall-clock timers that are due, and settles again.
+// The wall clock starts at 0.
 func (r *Run) Pass(d time.Duration) {
 	r.t.Helper()
 	r.Settle()
 	r.wall += d.Milliseconds()
-	for _, l := range r.lives {
+	for _, l := range r.tasks {
 		l.punctuate()
 	}
 	r.Settle()
 }
 
-// Idle settles, lets stream time go on without a record as Config.SourceIdleness does, and settles again.
+// Idle calls [Run.Settle], advances stream time by d without a record, as the engine's SourceIdleness setting does, and
+// settles again.
 func (r *Run) Idle(d time.Duration) {
 	r.t.Helper()
 	r.Settle()
 	for _, by := range []int64{1, d.Milliseconds()} {
 		r.wall += by
-		for _, l := range r.lives {
-			for l.unfinished() { // without a crash, which would begin the idle time anew
-				l.goOn()
+		for _, l := range r.tasks {
+			for l.unfinished() { // no crashes here: one would restart the idle period
+				l.resume()
 			}
 			for _, name := range l.sub.Topics(nil) {
 				l.burst = 0
@@ -173,10 +176,10 @@ func (r *Run) Idle(d time.Duration) {
 	r.Settle()
 }
 
-// Crash has all tasks crash and start again.
+// Crash crashes and restarts all tasks.
 func (r *Run) Crash() {
 	r.t.Helper()
-	for _, l := range r.lives {
+	for _, l := range r.tasks {
 		l.crash()
 	}
 }
@@ -200,11 +203,11 @@ func (r *Run) Read[K, V any](from topic.Topic[K, V]) []processor.Record[K, V] {
 // Burst returns the most records that a task has written without a chance to commit in between.
 func (r *Run) Burst() int { return r.burst }
 
-// Rows returns the number of rows that the changelog of a store has after a compaction.
+// Rows returns the number of rows that a store's changelog would have after compaction.
 func (r *Run) Rows(store string) int {
 	r.t.Helper()
 	n, known := 0, false
-	for _, l := range r.lives {
+	for _, l := range r.tasks {
 		known = known || l.task.Store(store) != nil
 		rows := map[string]bool{}
 		for _, c := range l.changelogs[store] {

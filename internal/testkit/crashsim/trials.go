@@ -29,8 +29,8 @@ func Backends() map[string]func(dir string) state.Backend {
 	return all
 }
 
-// Trials runs a property n times in memory, as subtests that are named after their seeds.
-// In the long tier there are 50 times as many, and a few on each backend. It ends at the first one that fails.
+// Trials runs a property n times with in-memory stores, as subtests named after their seeds. The long tier runs 50
+// times as many, and a few on each backend. Trials stops at the first failure.
 func Trials(t *testing.T, n int, property func(t *testing.T, rnd *rand.Rand, cfg Config)) {
 	t.Helper()
 	try := func(name string, n int, cfg Config) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package golden runs tests from files of answers that other engines have given.
+// Package golden runs tests from files of results that were recorded from other engines.
 package golden
 
 import (
@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Vectors runs a subtest for each file in testdata/golden whose name is wanted, with what it has as JSON. GOLDEN_DIR
-// names a folder with a folder of further ones, which is read instead.
+// Vectors runs a subtest for each JSON file in testdata/golden whose name wanted accepts, and passes it the decoded
+// contents. If GOLDEN_DIR is set, it reads the files in GOLDEN_DIR/folder instead.
 func Vectors[V any](t *testing.T, folder string, wanted func(name string) bool, run func(t *testing.T, v *V)) {
 	t.Helper()
 	dir := filepath.Join("testdata", "golden")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package joinmodel is a naive model of joins of two streams, for tests.
+// Package joinmodel is a naive model of stream-stream joins, for tests.
 package joinmodel
 
 import (
@@ -13,19 +13,19 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Model is a join of two streams as slices and loops, after the notes that came
-// with the vectors of Kafka Streams.
+// A Model implements a stream-stream join with slices and loops. It follows the notes that came with the test vectors
+// recorded from Kafka Streams.
 type Model struct {
 	within window.JoinSpec
 	kind   string
-	Format string // of a result, from the values of left and right
-	// Early has a late record make its lone result at once, though a match may still come
-	// within the grace period, as Kafka Streams does (KAFKA-19536).
+	Format string // formats a result from the left and right values
+	// Early makes a late record emit its unmatched result immediately, even though a match may still arrive within the
+	// grace period. Kafka Streams behaves this way (KAFKA-19536).
 	Early bool
 	next  func(key *string, value string, at int64)
 
-	kept   [2][]row // of right and left
-	seen   [2]int64 // the highest times of kept
+	kept   [2][]row // records of the right side, and of the left side
+	seen   [2]int64 // highest timestamp on each side of kept
 	time   int64
 	oldest int64
 	wait   []row
@@ -33,11 +33,11 @@ type Model struct {
 
 type row struct {
 	at         int64
-	left       int // 1, else 0
+	left       int // 1 for the left side, 0 for the right
 	key, value string
 }
 
-// New returns a join of the kind "inner", "left" or "outer", which gives its results to next.
+// New returns a join of the kind "inner", "left" or "outer", which passes its results to next.
 func New(kind string, within window.JoinSpec, next func(key *string, value string, at int64)) *Model {
 	return &Model{
 		within: within, kind: kind, Format: "%s+%s", next: next,
@@ -52,20 +52,20 @@ func (m *Model) emit(key *string, left int, v, other string, at int64) {
 	m.next(key, fmt.Sprintf(m.Format, v, other), at)
 }
 
-// Process takes a record of the left side if left is 1, and of the right side if it is 0. A nil is a null.
+// Process takes a record of the left side if left is 1, and of the right side if it is 0. A nil key or value is a null.
 func (m *Model) Process(left int, key, value *string, at int64) {
 	m.ProcessAt(at, left, key, value, at)
 }
 
-// Advance moves the time of the join without a record, and sends on what can meet nothing any more.
+// Advance moves the join's stream time without a record, and emits the unmatched records whose windows have closed.
 func (m *Model) Advance(to int64) {
-	oldest := m.oldest // only the looks after a record move it
+	oldest := m.oldest // only a scan triggered by a record updates oldest
 	m.time = max(m.time, to)
 	m.due()
 	m.oldest = oldest
 }
 
-// ProcessAt is Process for a join whose time the record moves to now.
+// ProcessAt is like Process, but advances the join's stream time to now instead of the record's timestamp.
 func (m *Model) ProcessAt(now int64, left int, key, value *string, at int64) {
 	before, after := m.within.BeforeMs(), m.within.AfterMs()
 	if left == 0 {
@@ -101,7 +101,7 @@ func (m *Model) ProcessAt(now int64, left int, key, value *string, at int64) {
 		m.wait = slices.DeleteFunc(m.wait, func(w row) bool { return w.at == o.at && w.left == o.left && w.key == o.key })
 		m.emit(key, left, r.value, o.value, max(at, o.at))
 	}
-	last := to + m.within.GraceMs() // the stream time until which a match is in time
+	last := to + m.within.GraceMs() // the last stream time at which a match is not late
 	if m.Early {
 		last = to
 	}

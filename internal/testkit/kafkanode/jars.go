@@ -11,13 +11,12 @@ import (
 	"sync"
 )
 
-// Version of Apache Kafka, as test/conformance/pom.xml has it.
+// Version is the version of Apache Kafka. It must match test/conformance/pom.xml.
 const Version = "4.4.0"
 
-// Classpath returns what Apache Kafka, Kafka Streams and their tools run from:
-// the jars that test/conformance/pom.xml names, which Maven copies into the cache
-// folder once a machine. The error says what to install where it can't be had.
-// The working folder must be inside the module.
+// Classpath returns the class path of Apache Kafka, Kafka Streams and their tools: the jars that
+// test/conformance/pom.xml names, which Maven copies into the cache directory once per machine. If a required program
+// is missing, the error says what to install. The working directory must be inside the module.
 func Classpath() (string, error) {
 	for _, p := range []struct{ program, hint string }{
 		{"java", "install a JDK 25 or newer"},
@@ -35,16 +34,16 @@ func Classpath() (string, error) {
 	return filepath.Join(dir, "*"), nil
 }
 
-// jars returns the folder of the jars; the work is done once a process.
+// jars returns the directory of Apache Kafka's jars. It does the work once per process.
 var jars = sync.OnceValues(func() (string, error) {
 	return Jars("kafka-"+Version, "Apache Kafka "+Version+" (150 MB)", "test", "conformance", "pom.xml")
 })
 
-// Jars returns the folder of the jars that a pom names, which Maven copies into the cache folder once
-// a machine. The pom is a path from the module's root. The working folder must be inside the module.
+// Jars returns the directory of the jars that a pom names, which Maven copies into the cache directory once per
+// machine. path is the pom's path from the module root. The working directory must be inside the module.
 func Jars(name, what string, path ...string) (string, error) { return jarsWith(name, what, path) }
 
-// jarsWith is Jars with more arguments for Maven.
+// jarsWith is like Jars, with additional arguments for Maven.
 func jarsWith(name, what string, path []string, args ...string) (string, error) {
 	pom, err := findPom(path)
 	if err != nil {
@@ -54,7 +53,7 @@ func jarsWith(name, what string, path []string, args ...string) (string, error) 
 	if err != nil {
 		return "", fmt.Errorf("read the pom: %w", err)
 	}
-	// Named by the pom's hash: another pom makes another folder.
+	// The name includes the pom's hash, so a changed pom gets a new directory.
 	return Cached(fmt.Sprintf("%s-%.4x", name, sha256.Sum256(text)), func(dir string) error {
 		fmt.Fprintf(os.Stderr, "fetching %s with Maven, once\n", what)
 		cmd := exec.Command("mvn", "-B", "-q", "-Dstyle.color=never", "-f", pom, "dependency:copy-dependencies",
@@ -67,9 +66,8 @@ func jarsWith(name, what string, path []string, args ...string) (string, error) 
 	})
 }
 
-// Cached returns the folder of that name in the cache folder. If it is not
-// there, build fills a new one, which is kept complete or not at all; another
-// process that wants it waits meanwhile.
+// Cached returns the named subdirectory of the cache directory. If it does not exist, build fills a new one, which is
+// kept only if build succeeds. Other processes that need it wait meanwhile.
 func Cached(name string, build func(dir string) error) (string, error) {
 	cache, err := CacheRoot()
 	if err != nil {
@@ -108,7 +106,7 @@ func Cached(name string, build func(dir string) error) (string, error) {
 	return dir, nil
 }
 
-// findPom looks upwards from the working folder for the module's root.
+// findPom looks for the pom at path, relative to the working directory and then to each of its parents.
 func findPom(path []string) (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -126,7 +124,7 @@ func findPom(path []string) (string, error) {
 	}
 }
 
-// CacheRoot is the cache folder, where cmd/rocksdb keeps its files as well.
+// CacheRoot returns the cache directory, which cmd/rocksdb uses as well.
 func CacheRoot() (string, error) {
 	if dir := os.Getenv("MILLRACE_CACHE"); dir != "" {
 		return filepath.Abs(dir)

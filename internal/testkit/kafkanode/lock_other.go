@@ -4,5 +4,5 @@
 
 package kafkanode
 
-// Lock does nothing: without a Unix shell nothing comes this far.
+// Lock does nothing on platforms other than Unix, which cannot run a node anyway.
 func Lock(string) (unlock func(), err error) { return func() {}, nil }

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Lock waits until no other process holds the lock file name, which is made if it is
-// missing. unlock, or the end of the process, gives it up.
+// Lock takes an exclusive lock on the file name, creating it if necessary, and waits while another process holds it.
+// The lock is released by unlock or when the process exits.
 func Lock(name string) (unlock func(), err error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kafkanode runs a real Apache Kafka, one KRaft node or a cluster of them on
-// the loopback interface, for tests (package internal/testkit/kafkatest) and benchmarks.
-// Maven brings the jars into the cache folder once.
+// Package kafkanode runs a real Apache Kafka on the loopback interface, as one KRaft node or a cluster, for tests
+// (package internal/testkit/kafkatest) and benchmarks. Maven downloads the jars into the cache directory once.
 package kafkanode
 
 import (
@@ -25,7 +24,7 @@ import (
 )
 
 const (
-	startTimeout = 2 * time.Minute  // two busy cores take 10 s
+	startTimeout = 2 * time.Minute  // a start takes 10 s on two busy cores
 	stopTimeout  = 20 * time.Second // then it is killed
 	pollEvery    = 50 * time.Millisecond
 )
@@ -37,30 +36,29 @@ var (
 	supervise string
 )
 
-// ErrKilled is returned by Stop for a node that did not stop in good time.
+// ErrKilled is returned by Stop for a node that did not stop in time.
 var ErrKilled = errors.New("it did not stop and was killed")
 
-// Config says how a node runs.
+// Config configures a node.
 type Config struct {
-	// Dir is an empty folder for data, configuration and log.
+	// Dir is an empty directory for the data, configuration and log.
 	Dir string
-	// Format are arguments of Kafka's storage tool besides those that it must have.
+	// Format holds additional arguments for Kafka's storage tool.
 	Format []string
-	// Props are lines of server.properties ("auto.create.topics.enable=false"),
-	// which win over ours.
+	// Props are lines of server.properties ("auto.create.topics.enable=false"). They override this package's defaults.
 	Props []string
 	// Listeners are opened besides PLAINTEXT. Each is named after its protocol ("SASL_SSL").
 	Listeners []string
-	// JVM are options of the virtual machine; nil: ShortLife.
+	// JVM holds the JVM options. Default: ShortLife.
 	JVM []string
 	// Remove removes Dir when the node ends.
 	Remove bool
 }
 
-// ShortLife are options of a JVM for a short life on a small machine.
+// ShortLife holds JVM options for a short-lived process on a small machine.
 var ShortLife = []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"}
 
-// Node is one running node. Its methods are for one goroutine at a time.
+// Node is one running node. It is not safe for concurrent use.
 type Node struct {
 	Addr  string            // host:port that clients bootstrap from
 	Addrs map[string]string // of all listeners, by name
@@ -69,12 +67,12 @@ type Node struct {
 	cp, class  string
 	id         int
 	controller string    // host:port
-	cmd        *exec.Cmd // nil while it does not run
+	cmd        *exec.Cmd // nil while the node is not running
 	hold       io.WriteCloser
 }
 
-// Start formats a node's storage and runs the node until Stop or Kill. It
-// returns once it serves. A node ends with this process, whatever ends that.
+// Start formats a node's storage, starts the node and returns once it serves. The node runs until Stop or Kill, or
+// until this process exits for any reason.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n, err := newNode(cfg, 1)
 	if err != nil {
@@ -111,7 +109,7 @@ func newClusterID() string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// format runs Kafka's storage tool on the node's folder.
+// format runs Kafka's storage tool on the node's directory.
 func (n *Node) format(ctx context.Context, clusterID string) error {
 	args := append(CommandLine(ShortLife, n.path("log4j2.yaml"), n.cp, "kafka.tools.StorageTool"),
 		"format", "-t", clusterID, "-c", n.path("server.properties"))
@@ -122,7 +120,7 @@ func (n *Node) format(ctx context.Context, clusterID string) error {
 	return nil
 }
 
-// WriteLogging writes the logging configuration that CommandLine is given.
+// WriteLogging writes the logging configuration file to pass to CommandLine.
 func WriteLogging(file string) error {
 	if err := os.WriteFile(file, log4j2, 0o644); err != nil {
 		return fmt.Errorf("write the logging configuration: %w", err)
@@ -130,7 +128,7 @@ func WriteLogging(file string) error {
 	return nil
 }
 
-// CommandLine is what java is given to run a class.
+// CommandLine returns the arguments for java to run a class.
 func CommandLine(jvm []string, logging, classpath, class string) []string {
 	return append(slices.Clone(jvm),
 		"-Djava.awt.headless=true", "-Dlog4j2.configurationFile="+logging, "-cp", classpath, class)
@@ -198,8 +196,8 @@ func (n *Node) writeProperties(names, voters []string) error {
 	return nil
 }
 
-// FreeAddrs returns n loopback addresses that nothing listens on now. Another
-// process may take them before we do; launch then asks for others.
+// FreeAddrs returns n loopback addresses that nothing is listening on. Another process may take them first; [Start]
+// then retries with new ones.
 func FreeAddrs(n int) ([]string, error) {
 	addrs := make([]string, n)
 	for i := range addrs {
@@ -234,7 +232,7 @@ func (n *Node) launch() error {
 // start starts the process and waits until its log says that it serves.
 func (n *Node) start() error { return n.run("Kafka Server started") }
 
-// run starts the process with some properties replaced, and waits until its log has a text.
+// run starts the process with some properties overridden, and waits until its log contains until.
 func (n *Node) run(until string, props ...string) error {
 	log, err := os.Create(n.path("server.log"))
 	if err != nil {
@@ -251,7 +249,7 @@ func (n *Node) run(until string, props ...string) error {
 	if n.cfg.Remove {
 		cmd.Env = append(os.Environ(), "KAFKANODE_REMOVE="+n.cfg.Dir)
 	}
-	cmd.Stdout, cmd.Stderr = log, log // a file: no goroutine copies, none is left over
+	cmd.Stdout, cmd.Stderr = log, log // a file, so that no copying goroutine can be left behind
 	hold, err := cmd.StdinPipe()
 	if err != nil {
 		return fmt.Errorf("make a pipe: %w", err)
@@ -276,7 +274,7 @@ func (n *Node) run(until string, props ...string) error {
 	return fmt.Errorf("it does not serve after %v", startTimeout)
 }
 
-// PID is the process of the node's virtual machine.
+// PID returns the process id of the node's JVM.
 func (n *Node) PID() (int, error) {
 	text, err := os.ReadFile(n.path("server.log"))
 	if err != nil {
@@ -290,8 +288,8 @@ func (n *Node) PID() (int, error) {
 	return pid, nil
 }
 
-// Kill ends the node as kill -9 would and returns when it is gone. Its data
-// stay. It does nothing if the node does not run.
+// Kill kills the node like kill -9 and waits until it has exited. Its data is kept. Kill does nothing if the node is
+// not running.
 func (n *Node) Kill() {
 	if n.cmd == nil {
 		return
@@ -301,13 +299,13 @@ func (n *Node) Kill() {
 	n.cmd = nil
 }
 
-// Stop ends the node in good order; one that takes too long is killed, which
-// ErrKilled tells. Its data stay. It does nothing if the node does not run.
+// Stop shuts the node down gracefully. If that takes too long, it kills the node and returns ErrKilled. The data is
+// kept. Stop does nothing if the node is not running.
 func (n *Node) Stop() error {
 	if n.cmd == nil {
 		return nil
 	}
-	// The kill comes by the same pipe as the request to stop.
+	// The same pipe carries both requests: "stop" stops the node, and closing the pipe kills it.
 	late := time.AfterFunc(stopTimeout, func() { _ = n.hold.Close() })
 	_, _ = io.WriteString(n.hold, "stop\n")
 	_ = n.cmd.Wait()
@@ -318,8 +316,7 @@ func (n *Node) Stop() error {
 	return nil
 }
 
-// Restart starts the node on the data that it had, at the same address; a node
-// that runs is stopped first.
+// Restart starts the node with its old data and address. It first stops a running node.
 func (n *Node) Restart() error {
 	if err := n.Stop(); err != nil && !errors.Is(err, ErrKilled) {
 		return err
@@ -331,9 +328,10 @@ func (n *Node) Restart() error {
 	return nil
 }
 
-// Fence runs the controller of a killed node alone, until it has taken the broker's partitions away. Without that the
-// broker leads them after Restart until its old session ends, and its transaction coordinator then skips the markers
-// that it has not written yet (KAFKA-20734): committed transactions hang for ever.
+// Fence runs only the controller of a killed node, until the controller has fenced the broker and revoked its
+// partitions. Otherwise the broker would still lead them after Restart, until its old session expires. Its transaction
+// coordinator would then skip the markers that it has not yet written (KAFKA-20734), and committed transactions would
+// hang forever.
 func (n *Node) Fence() error {
 	listener := "CONTROLLER://" + n.controller
 	err := n.run("handleBrokerFenced", "process.roles=controller", "listeners="+listener, "advertised.listeners="+listener,
@@ -345,7 +343,7 @@ func (n *Node) Fence() error {
 	return n.Stop()
 }
 
-// Tail is the end of the node's log.
+// Tail returns the end of the node's log.
 func (n *Node) Tail() []byte {
 	text, _ := os.ReadFile(n.path("server.log"))
 	return text[max(0, len(text)-4000):]

@@ -17,14 +17,14 @@ log4j.appender.out.layout=org.apache.log4j.PatternLayout
 log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n
 `
 
-// An Older is a broker of a release before 4.0 with its ZooKeeper. Both end with this process, whatever ends that.
+// An Older is a broker of a release before 4.0, with its ZooKeeper. Both exit when this process exits for any reason.
 type Older struct {
 	Addr string
 
 	broker, zooKeeper *Node
 }
 
-// StartOlder runs a release such as 2.8.2 in a temporary folder, and returns once it serves. Each of props is a line
+// StartOlder runs a release such as 2.8.2 in a temporary directory, and returns once it serves. Each of props is a line
 // of server.properties.
 func StartOlder(release string, props ...string) (*Older, error) {
 	jars, err := jarsWith("kafka-"+release, "Apache Kafka "+release, []string{"test", "conformance", "older", "pom.xml"}, "-Dkafka.version="+release)
@@ -54,7 +54,8 @@ func StartOlder(release string, props ...string) (*Older, error) {
 	return o, nil
 }
 
-// runOlder runs a server until its log has a text. dataKey is the property that names its data directory.
+// runOlder starts a server and waits until its log contains until. dataKey is the property that names its data
+// directory.
 func runOlder(jars, class, until, dataKey string, props ...string) (*Node, error) {
 	dir, err := os.MkdirTemp("", "kafkatest-")
 	if err != nil {
@@ -69,7 +70,7 @@ func runOlder(jars, class, until, dataKey string, props ...string) (*Node, error
 		}
 	}
 	if err := n.run(until); err != nil {
-		defer n.Kill() // which removes the log
+		defer n.Kill() // deferred, because Kill removes the log
 		return nil, fmt.Errorf("start %s: %w\n%s", class, err, n.Tail())
 	}
 	return n, nil

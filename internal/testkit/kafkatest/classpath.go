@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// classpath returns what Apache Kafka and its tools run from; it skips the test
-// where they can't be had, and fails it under CI=true.
+// classpath returns the class path of Apache Kafka and its tools. If they are unavailable it skips the test, or fails
+// it under CI=true.
 func classpath(t testing.TB) string {
 	t.Helper()
 	testkit.Integration(t)

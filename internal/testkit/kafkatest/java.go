@@ -14,17 +14,17 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// Java compiles a file with one class against Apache Kafka and Kafka Streams, and returns a function that makes the
-// commands that run it. The test is skipped where Apache Kafka or Java's compiler can't be had. more are further jars.
+// Java compiles a single-class file against Apache Kafka, Kafka Streams and the jars in more. It returns a function
+// that builds commands to run the class. It skips the test if Apache Kafka or the Java compiler is unavailable.
 func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.Cmd {
 	t.Helper()
 	cp, dir := classpath(t), t.TempDir()
-	// A runtime may have the compiler without the command javac.
+	// A Java runtime may include the compiler module without the javac command.
 	modules, err := exec.CommandContext(t.Context(), "java", "--list-modules").Output()
 	if err != nil || !strings.Contains(string(modules), "jdk.compiler@") {
 		testkit.Missing(t, errors.New("Java's compiler is missing: install a JDK 25 or newer"))
 	}
-	jars, err := filepath.Glob(cp) // only the launcher javac expands "*"
+	jars, err := filepath.Glob(cp) // only the javac launcher expands "*"
 	if err != nil {
 		t.Fatal(err)
 	}

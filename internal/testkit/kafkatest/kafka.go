@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kafkatest runs a real Apache Kafka for tests: one KRaft node on the
-// loopback interface, out of the jars that test/conformance/pom.xml names, and the
-// official command-line tools against any broker. Maven brings the jars into
-// the cache folder once. Where Java or Maven is missing a test is skipped, with
-// a line that says what to install; under CI=true it fails. A test that uses
-// this package is of the integration tier, or of the long one.
+// Package kafkatest runs a real Apache Kafka for tests, as one KRaft node on the loopback interface. It also runs
+// Kafka's command-line tools against any broker. Maven downloads the jars that test/conformance/pom.xml names into the
+// cache directory once.
+//
+// If Java or Maven is missing, the test is skipped with a message that says what to install; under CI=true it fails.
+// Tests that use this package belong to the integration tier or the long tier.
 package kafkatest
 
 import (
@@ -15,10 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// noRetention keeps the records of 1970 that tests write, which would go half a minute after the start.
+// noRetention postpones retention by a day. Tests write records with timestamps in 1970, which Kafka would delete half
+// a minute after it starts.
 const noRetention = "log.initial.task.delay.ms=86400000"
 
-// Kafka is one running node. Its methods are for one goroutine at a time.
+// Kafka is one running node. It is not safe for concurrent use.
 type Kafka struct {
 	Addr  string            // host:port that clients bootstrap from
 	Addrs map[string]string // of all listeners, by name
@@ -26,15 +27,15 @@ type Kafka struct {
 	node *kafkanode.Node
 }
 
-// Start runs a node until the test ends. Each of props is a line of
-// server.properties ("auto.create.topics.enable=false") and wins over ours. If
-// the test has failed, the end of the broker's log is logged.
+// Start runs a node until the test ends. Each of props is a line of server.properties
+// ("auto.create.topics.enable=false") and overrides the defaults. If the test fails, the end of the broker's log is
+// logged.
 func Start(t testing.TB, props ...string) *Kafka {
 	t.Helper()
 	return StartWith(t, kafkanode.Config{Props: props})
 }
 
-// StartWith is Start with more that can be said; Dir is set by it.
+// StartWith is like Start, with a full config. It sets cfg.Dir itself.
 func StartWith(t testing.TB, cfg kafkanode.Config) *Kafka {
 	t.Helper()
 	classpath(t)
@@ -59,12 +60,12 @@ func start(t testing.TB, cfg kafkanode.Config) *Kafka {
 	return &Kafka{Addr: node.Addr, Addrs: node.Addrs, node: node}
 }
 
-// Kill ends the node as kill -9 would and returns when it is gone. Its data
-// stay. It does nothing if the node does not run.
+// Kill kills the node like kill -9 and waits until it has exited. Its data is kept. Kill does nothing if the node is
+// not running.
 func (k *Kafka) Kill() { k.node.Kill() }
 
-// Stop ends the node in good order, or kills it if that takes too long. Its
-// data stay. It does nothing if the node does not run.
+// Stop shuts the node down gracefully, or kills it if that takes too long. Its data is kept. Stop does nothing if the
+// node is not running.
 func (k *Kafka) Stop(t testing.TB) {
 	t.Helper()
 	switch err := k.node.Stop(); {
@@ -75,8 +76,7 @@ func (k *Kafka) Stop(t testing.TB) {
 	}
 }
 
-// Restart starts the node on the data that it had, at the same address; a node
-// that runs is stopped first.
+// Restart starts the node with its old data and address. It first stops a running node.
 func (k *Kafka) Restart(t testing.TB) {
 	t.Helper()
 	if err := k.node.Restart(); err != nil {

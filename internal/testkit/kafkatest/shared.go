@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// sharedVariable has the address of the node that [Share] runs.
+// sharedVariable is the environment variable with the address of the node that [Share] runs.
 const sharedVariable = "MILLRACE_TEST_KAFKA"
 
-// releaseVariable makes the shared node one of a release before 4.0. Lines of server.properties may follow, separated by
-// spaces: "3.9.1 inter.broker.protocol.version=2.7".
+// releaseVariable is the environment variable that selects a release before 4.0 for the shared node. Lines of
+// server.properties may follow, separated by spaces: "3.9.1 inter.broker.protocol.version=2.7".
 const releaseVariable = "MILLRACE_KAFKA"
 
 // A sharedNode is a running node of any release.
@@ -31,9 +31,9 @@ var shared struct {
 	node *sharedNode
 }
 
-// Shared returns a node that tests share, and cannot stop. They keep apart by the names of topics, groups and transactions.
-// Under [Share] the tests of all packages have the same node. Otherwise the first test of a process starts one, which ends with the
-// process, whatever ends that.
+// Shared returns a node that tests share and cannot stop. Each test must use its own topic names, group ids and
+// transactional ids. Under [Share] the tests of all packages use the same node. Otherwise the first test of a process
+// starts a node, which exits with the process.
 func Shared(t testing.TB) *Kafka {
 	t.Helper()
 	classpath(t)
@@ -52,7 +52,8 @@ func Shared(t testing.TB) *Kafka {
 	return &Kafka{Addr: shared.node.Addr}
 }
 
-// Share runs a command, and for that time a node for all of its tests. Where Apache Kafka can't be had, the tests report it.
+// Share runs a command, together with one node for all of its tests. If Apache Kafka is unavailable it runs the command
+// anyway, and the tests report the problem.
 func Share(ctx context.Context, cmd *exec.Cmd) error {
 	if _, err := kafkanode.Classpath(); err != nil {
 		return cmd.Run()
@@ -68,7 +69,7 @@ func Share(ctx context.Context, cmd *exec.Cmd) error {
 
 func startShared(ctx context.Context) (*sharedNode, error) {
 	if words := strings.Fields(os.Getenv(releaseVariable)); len(words) > 0 {
-		// These releases have no noRetention.
+		// These releases do not support the noRetention setting.
 		older, err := kafkanode.StartOlder(words[0], append([]string{"log.retention.ms=-1"}, words[1:]...)...)
 		if err != nil {
 			return nil, err

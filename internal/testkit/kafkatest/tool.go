@@ -44,10 +44,9 @@ var classes = map[string]string{
 	"share-groups":           tools + "consumer.group.ShareGroupCommand",
 }
 
-// Tool runs one of Apache Kafka's command-line tools ("console-consumer",
-// "topics" ...) to its end with stdin, against whatever broker args name, and
-// returns its standard output. The test fails if the tool does, and is skipped
-// where Apache Kafka can't be had. The tool is killed when the test's context ends.
+// Tool runs one of Apache Kafka's command-line tools ("console-consumer", "topics" ...) against the broker named in
+// args, feeds it stdin, and returns its standard output. The test fails if the tool fails, and is skipped if Apache
+// Kafka is unavailable. The tool is killed when the test's context ends.
 func Tool(t testing.TB, name string, args []string, stdin string) string {
 	t.Helper()
 	class, ok := classes[name]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package property runs rapid's property tests with the seed of [testkit.Seed]. That seed is a flag of the process, so
-// such tests do not run in parallel.
+// Package property runs rapid's property tests with the seed of [testkit.Seed]. The seed is set through a process-wide
+// flag, so these tests must not run in parallel.
 package property
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// Check is rapid.Check.
+// Check is rapid.Check with the test's seed.
 func Check(t *testing.T, property func(*rapid.T)) {
 	t.Helper()
 	if err := flag.Set("rapid.seed", strconv.FormatUint(testkit.Seed(t)+1, 10)); err != nil { // rapid replaces 0 with a random seed
@@ -23,7 +23,7 @@ func Check(t *testing.T, property func(*rapid.T)) {
 	rapid.Check(t, property)
 }
 
-// MakeCheck is rapid.MakeCheck.
+// MakeCheck is rapid.MakeCheck with the test's seed.
 func MakeCheck(property func(*rapid.T)) func(*testing.T) {
 	return func(t *testing.T) { Check(t, property) }
 }

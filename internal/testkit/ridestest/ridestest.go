@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ridestest computes the results of examples/rides naively, from the whole input at once, and compares them with
-// those of a run. It shares no code with the engine or the example.
+// Package ridestest computes the results of examples/rides naively, from the whole input at once, and compares them
+// with the output of a run. It shares no code with the engine or the example.
 package ridestest
 
 import (
@@ -72,7 +72,7 @@ func (r result) String() string {
 	return string(text)
 }
 
-// matches allows the error of 1% that quantiles have.
+// matches reports whether r equals want, allowing for the 1% error of quantiles.
 func (r result) matches(want result) bool {
 	if math.Abs(r.P95-want.P95) <= want.P95*0.010001 {
 		r.P95 = want.P95
@@ -80,14 +80,14 @@ func (r result) matches(want result) bool {
 	return r.String() == want.String()
 }
 
-// An identity tells the results of all topics apart.
+// An identity identifies a result across all output topics.
 type identity struct{ topic, key, detail string }
 
 func identify(topic, key string, r result) identity {
 	return identity{topic, key, r.From.Format(time.RFC3339Nano) + r.Trip + strings.Join(r.Trips, " ")}
 }
 
-// A Comparison holds the expected results, and those that a run has given so far.
+// A Comparison holds the expected results, and the results that a run has produced so far.
 type Comparison struct {
 	t       testing.TB
 	want    map[identity]result
@@ -148,7 +148,8 @@ func rowAt(changes []event, at time.Time) (row event) {
 	return row
 }
 
-// expectRides returns the completed trips whose driver exists, each with its city.
+// expectRides expects a ride for each completed trip whose driver and city exist, and returns those trips with their
+// cities.
 func (c *Comparison) expectRides(trips []event, drivers, cities map[string][]event) (joined []event) {
 	for _, t := range trips {
 		t.City = rowAt(drivers[t.Driver], t.At).City
@@ -208,7 +209,7 @@ func (c *Comparison) expectAlerts(rider string, trips []event, final time.Time) 
 	}
 }
 
-// Add takes a record of an output topic.
+// Add adds a record from an output topic.
 func (c *Comparison) Add(topic string, key, value []byte) {
 	c.t.Helper()
 	var r result
@@ -222,7 +223,7 @@ func (c *Comparison) Add(topic string, key, value []byte) {
 	c.got[id] = append(c.got[id], r)
 }
 
-// Missing returns the number of expected results that have not come, right or wrong.
+// Missing returns the number of expected results for which no record, right or wrong, has arrived.
 func (c *Comparison) Missing() int { return c.missing }
 
 // Check fails the test for each topic that differs, with the number of differences of each kind and the first few.

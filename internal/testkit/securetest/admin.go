@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// AddUsers gives the site's users their passwords for both mechanisms of SCRAM.
+// AddUsers sets the passwords of the site's users for both SCRAM mechanisms.
 func (s *Site) AddUsers(t testing.TB, admin *kadm.Client) {
 	t.Helper()
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
@@ -22,7 +22,7 @@ func (s *Site) AddUsers(t testing.TB, admin *kadm.Client) {
 	}
 }
 
-// CreateACLs creates all, or fails the test.
+// CreateACLs creates the given ACLs, or fails the test.
 func CreateACLs(t testing.TB, admin *kadm.Client, all ...*kadm.ACLBuilder) {
 	t.Helper()
 	for _, acls := range all {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package securetest makes what tests of TLS and SASL need: a certificate
-// authority, and an OAuth provider on the loopback interface.
+// Package securetest provides fixtures for tests of TLS and SASL: a certificate authority, and an OAuth provider on the
+// loopback interface.
 package securetest
 
 import (
@@ -64,7 +64,7 @@ func (ca *CA) Sign(t testing.TB, template *x509.Certificate) Cert {
 	return certify(t, template, &ca.root)
 }
 
-// Client returns the configuration of a client of localhost that trusts the authority and shows certs.
+// Client returns the TLS config of a client of localhost that trusts the authority and presents certs.
 func (ca *CA) Client(certs ...Cert) *tls.Config {
 	cfg := &tls.Config{RootCAs: ca.Pool, ServerName: "localhost"}
 	for _, c := range certs {
@@ -73,7 +73,7 @@ func (ca *CA) Client(certs ...Cert) *tls.Config {
 	return cfg
 }
 
-// certify makes a key and its certificate. Without an issuer the key signs it.
+// certify creates a key and its certificate. Without an issuer the certificate is self-signed.
 func certify(t testing.TB, template *x509.Certificate, issuer *tls.Certificate) Cert {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -19,18 +19,17 @@ import (
 	"time"
 )
 
-// The claims iss and aud of a Provider's tokens.
+// The iss and aud claims of a Provider's tokens.
 const (
 	Issuer   = "https://login.test"
 	Audience = "kafka"
 )
 
-// Password is the password of a user, and its client secret at a Provider.
+// Password returns a user's password, which is also the user's client secret at a Provider.
 func Password(user string) string { return user + "-secret" }
 
-// A Provider is an OAuth provider. It publishes its keys as a JWKS, and gives a
-// token, signed with RS256, to every client that shows its [Password] (the grant
-// client_credentials). It is safe for concurrent use.
+// A Provider is an OAuth provider. It publishes its keys as a JWKS, and issues a token signed with RS256 to every
+// client that presents its [Password] in a client_credentials grant. It is safe for concurrent use.
 type Provider struct {
 	KeysURL, TokenURL          string
 	KeyRequests, TokenRequests atomic.Int64
@@ -70,7 +69,7 @@ func (p *Provider) Rotate() {
 	p.keys = append(p.keys[max(0, len(p.keys)-1):], signingKey{rand.Text(), key})
 }
 
-// SetLifetime sets how long new tokens are valid; at first an hour.
+// SetLifetime sets how long new tokens are valid. Default: an hour.
 func (p *Provider) SetLifetime(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,7 +85,7 @@ func (p *Provider) current() ([]signingKey, time.Duration) {
 // Token returns a valid token of a user.
 func (p *Provider) Token(user string) string { return p.TokenWith(user, nil) }
 
-// TokenWith is Token with claims that replace the usual ones. A nil value removes a claim.
+// TokenWith is like Token, with claims that override the usual ones. A nil value removes a claim.
 func (p *Provider) TokenWith(user string, claims map[string]any) string {
 	keys, lifetime := p.current()
 	key, now := keys[len(keys)-1], time.Now()
@@ -116,7 +115,7 @@ func (p *Provider) serveKeys(w http.ResponseWriter, _ *http.Request) {
 			"n": encode(k.N.Bytes()), "e": encode(big.NewInt(int64(k.E)).Bytes()),
 		})
 	}
-	answer(w, http.StatusOK, map[string]any{"keys": set})
+	respond(w, http.StatusOK, map[string]any{"keys": set})
 }
 
 func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
@@ -127,20 +126,20 @@ func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
 	}
 	switch _, lifetime := p.current(); {
 	case r.PostFormValue("grant_type") != "client_credentials":
-		answer(w, http.StatusBadRequest, map[string]any{"error": "unsupported_grant_type"})
+		respond(w, http.StatusBadRequest, map[string]any{"error": "unsupported_grant_type"})
 	case secret != Password(user):
-		answer(w, http.StatusUnauthorized, map[string]any{"error": "invalid_client"})
+		respond(w, http.StatusUnauthorized, map[string]any{"error": "invalid_client"})
 	default:
-		answer(w, http.StatusOK, map[string]any{
+		respond(w, http.StatusOK, map[string]any{
 			"access_token": p.Token(user), "token_type": "Bearer", "expires_in": int(lifetime.Seconds()),
 		})
 	}
 }
 
-func answer(w http.ResponseWriter, status int, body map[string]any) {
+func respond(w http.ResponseWriter, status int, body map[string]any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the client has gone
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client has disconnected
 }
 
 func encode(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }

@@ -16,16 +16,17 @@ import (
 // Admin is the super user of every Site.
 const Admin = "admin"
 
-// Mechanisms are the SASL mechanisms of a Site.
+// Mechanisms returns the SASL mechanisms of a Site.
 func Mechanisms() []string {
 	return []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}
 }
 
-// Listeners are the secured listeners of a Site, each named after its protocol.
-// SSL requires a client certificate, whose CN is the user. The others take all Mechanisms.
+// Listeners returns the secured listeners of a Site, each named after its protocol. SSL requires a client certificate,
+// whose CN is the user. The others accept all [Mechanisms].
 func Listeners() []string { return []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-// A Site is what surrounds a secured broker. Several brokers can share one.
+// A Site is the environment of a secured broker: certificates, an OAuth provider and users. Several brokers can share
+// one.
 type Site struct {
 	CA       *CA
 	Server   Cert // of the broker
@@ -40,9 +41,9 @@ func NewSite(t testing.TB, users ...string) *Site {
 	return &Site{CA: ca, Server: ca.Issue(t, "localhost"), Provider: NewProvider(t), Users: append([]string{Admin}, users...)}
 }
 
-// Props are the lines of server.properties that secure the Listeners and turn on ACLs.
-// The addresses and the users of SCRAM are not among them. The anonymous user of a
-// plain listener is a super user, because Apache Kafka's broker reaches its controller so.
+// Props returns the lines of server.properties that secure the [Listeners] and turn on ACLs. They do not include the
+// addresses or the SCRAM users. The anonymous user of a plaintext listener is a super user, because Apache Kafka's
+// broker connects to its controller as that user.
 func (s *Site) Props() []string {
 	const security = "org.apache.kafka.common.security."
 	props := []string{
@@ -75,7 +76,7 @@ func (s *Site) Props() []string {
 	return props
 }
 
-// SASL returns what franz-go needs to log in as a user with one of the Mechanisms.
+// SASL returns the franz-go mechanism that logs in as user with one of the [Mechanisms].
 func (s *Site) SASL(mechanism, user string) sasl.Mechanism {
 	switch mechanism {
 	case "PLAIN":

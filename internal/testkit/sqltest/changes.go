@@ -16,14 +16,15 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// A Source writes the events of a table, each a millisecond after the other.
+// A Source builds the change events of a table, with timestamps one millisecond apart.
 type Source struct {
 	Connector, Table string
 	columns          []change.Column
 	now              int64
 }
 
-// Columns declares the columns of the next events. Each is "name type" or "name type native", after a * in a key.
+// Columns declares the columns of the following events. Each is "name type" or "name type native"; a leading * marks a
+// key column.
 func (s *Source) Columns(columns ...string) *Source {
 	s.columns = nil
 	for _, text := range columns {
@@ -68,14 +69,14 @@ func (s *Source) Begin() string { return s.marked(change.Truncate, change.Snapsh
 // Read returns a row of a snapshot.
 func (s *Source) Read(row string) string { return s.marked(change.Read, "true", "", row) }
 
-// End returns the end of a snapshot that has all rows.
+// End returns the event that ends a complete snapshot.
 func (s *Source) End() string { return s.marked(change.SnapshotEnd, change.SnapshotLast, "", "") }
 
 func debezium(op, before, after string) string {
 	return fmt.Sprintf(`{"before":%s,"after":%s,"source":{"version":"3.7.1.Final","table":"t"},"op":%q,"ts_ms":5}`, before, after, op)
 }
 
-// Changes are the cases of change events.
+// Changes returns the cases for change events.
 func Changes() []Case {
 	return []Case{
 		{"a copy that was dropped has no offsets", func(s *Scene) {
@@ -92,7 +93,7 @@ func Changes() []Case {
 			s.Name += ".topic-1a2b"
 			s.Put(src.Truncate(), src.Create(`{"id":1,"big":"B","b":""}`), src.Create(`{"id":2,"big":"C"}`), src.Create(`{"id":3}`))
 			s.Put(src.Update("", `{"id":1,"b":"AP8="}`), src.Delete(`{"id":2}`), `{"id":2} =>`, src.Create(`{"id":2,"b":""}`))
-			s.Send(s.Open(0), 0, `{"id":3} =>`) // compaction has removed its deletion
+			s.Send(s.Open(0), 0, `{"id":3} =>`) // a tombstone whose delete event was compacted away
 			s.Name = src.Table
 			s.Has("id|big|b", "1|B|\x00\xff", "2|NULL|")
 		}},
@@ -183,8 +184,8 @@ func refusedTruncations(s *Scene) {
 	s.Has("id", "1", "2")
 }
 
-// history returns the events of a table's partitions, and its last columns and rows. Its column v is renamed and
-// retyped at each truncation.
+// history returns random events for each partition of a table, and the table's final columns and rows. Column v is
+// renamed and retyped at each truncation.
 func (s *Scene) history(partitions, events int) (logs [][]string, columns string, rows []string) {
 	random, src, model := testkit.Rand(s.T), new(Source), map[int]string{}
 	logs, v, quote := make([][]string, partitions), "", ""
@@ -216,7 +217,7 @@ func (s *Scene) history(partitions, events int) (logs [][]string, columns string
 	return logs, "id|" + v, slices.Collect(maps.Values(model))
 }
 
-// addSnapshot adds a snapshot with other rows than the model has, at times after one that is interrupted.
+// addSnapshot appends a snapshot whose rows differ from the model's, sometimes preceded by an interrupted snapshot.
 func addSnapshot(random *rand.Rand, src *Source, logs [][]string, model map[int]string, read func(id int) (event, row string)) {
 	everywhere := func(event string) {
 		for p := range logs {

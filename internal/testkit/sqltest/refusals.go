@@ -17,13 +17,13 @@ const (
 	bad    = `{"n":-1}`
 )
 
-// partitionRow returns the query for an expression of the partition's row in the table of offsets.
+// partitionRow returns a query that selects expression from partition 0's row in the offsets table.
 func partitionRow(s *Scene, expression string) string {
 	return "SELECT " + expression + " FROM millrace_offsets WHERE part = 0 AND connector = '" + s.Name + "'"
 }
 
-// OneTransaction expects that 100 records, of which every tenth is refused, are committed together. The table is new,
-// and takes {"n":1}.
+// OneTransaction sends 100 records, every tenth of which the sink must reject, and expects them to be committed in one
+// transaction. The table must be new and accept {"n":1}.
 func OneTransaction(s *Scene, refused ...string) {
 	s.Helper()
 	s.Put(good)
@@ -45,7 +45,7 @@ func OneTransaction(s *Scene, refused ...string) {
 	s.Gives(partitionRow(s, "next_offset, version - "+before[0]), "101|2")
 }
 
-// Savepoints are the cases of the dialects that have them.
+// Savepoints returns the cases for dialects that have savepoints.
 func Savepoints() []Case {
 	return []Case{
 		{Name: "bad records of all kinds cost no transactions of their own", Run: func(s *Scene) {
@@ -74,7 +74,7 @@ func Savepoints() []Case {
 	}
 }
 
-// Refusals are the cases that every dialect passes.
+// Refusals returns the cases for rejected records that every dialect must pass.
 func Refusals() []Case {
 	return []Case{
 		{Name: "no offset passes a record whose dead letter fails", Run: func(s *Scene) {

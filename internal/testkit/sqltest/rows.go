@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// Rows are the cases of flat rows and of offsets, which the plain dialect passes too.
+// Rows returns the cases for flat rows and offsets, which the plain dialect passes too.
 func Rows() []Case {
 	return []Case{
 		{"a table is created and grows columns", func(s *Scene) {
@@ -95,7 +95,7 @@ func Rows() []Case {
 	}
 }
 
-// resumesAt expects the offset of partition 0, or -1 for none.
+// resumesAt expects a new task to resume partition 0 at the offset want; -1 means no stored offset.
 func (s *Scene) resumesAt(want int64) {
 	s.Helper()
 	got, ok := s.Open(0).Offsets[s.partition(0)]
@@ -134,7 +134,7 @@ func moved(s *Scene) {
 	s.resumesAt(-1)
 }
 
-// Constraints are the cases of tables that their users have made.
+// Constraints returns the cases for tables that users have created themselves.
 func Constraints() []Case {
 	return []Case{
 		{"rows that the database refuses are found", func(s *Scene) {

@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// Snapshots are the cases of snapshots that meet a table with rows.
+// Snapshots returns the cases for snapshots into a table that already has rows.
 func Snapshots() []Case { return slices.Concat(sameShape(), newShape(), usersTable()) }
 
-// sameShape are the snapshots whose rows fit the table.
+// sameShape returns the cases for snapshots whose rows fit the table.
 func sameShape() []Case {
 	return []Case{
 		{"rows stay until the end of a snapshot, through restarts", func(s *Scene) {
@@ -53,7 +53,7 @@ func sameShape() []Case {
 		{"a snapshot with rejected rows removes none", rejectedRows},
 		{"old rows are removed when the last partition ends", func(s *Scene) {
 			src, even, odd := new(Source).Columns("*id int"), s.Open(0), s.Open(1)
-			s.Open(2) // it was added later, and has no records
+			s.Open(2) // a partition that was added later and has no records
 			s.Send(even, 0, src.Create(`{"id":0}`))
 			s.Send(odd, 1, src.Create(`{"id":1}`), src.Create(`{"id":3}`))
 			begin, two, one, end := src.Begin(), src.Read(`{"id":2}`), src.Read(`{"id":1}`), src.End()
@@ -65,7 +65,7 @@ func sameShape() []Case {
 	}
 }
 
-// newShape are the snapshots with other types, keys or columns.
+// newShape returns the cases for snapshots with different types, keys or columns.
 func newShape() []Case {
 	return []Case{
 		{"a table gets other types, keys and columns at the end of its snapshot", otherShapes},
@@ -91,7 +91,7 @@ func newShape() []Case {
 	}
 }
 
-// usersTable are the snapshots into a table that the sink must not alter.
+// usersTable returns the cases for snapshots into a table that the sink must not alter.
 func usersTable() []Case {
 	return []Case{
 		{"a table that can't be staged stops the task", func(s *Scene) {
@@ -133,15 +133,15 @@ func rejectedRows(s *Scene) {
 	src := new(Source).Columns("*id int")
 	s.restart(src.Create(`{"id":1}`), src.Create(`{"id":2}`))
 
-	s.restart(src.Begin(), src.marked(change.SnapshotEnd, change.SnapshotIncomplete, "", "")) // by the source
+	s.restart(src.Begin(), src.marked(change.SnapshotEnd, change.SnapshotIncomplete, "", "")) // rejected by the source
 	s.Has("id", "1", "2")
 
-	s.restart(src.Begin(), src.Read(`{"id":3}`), src.Read(`{"id":null}`)) // by the sink
+	s.restart(src.Begin(), src.Read(`{"id":3}`), src.Read(`{"id":null}`)) // rejected by the sink
 	s.restart(src.End())
 	s.Rejected(`{"id":null}`)
 	s.Has("id", "1", "2", "3")
 
-	s.restart(src.Begin()) // by a transform
+	s.restart(src.Begin()) // rejected by a transform
 	s.must(s.try(s.Open(0), []connect.Record{{Topic: s.Name, Offset: s.next[s.partition(0)], Rejected: true}}))
 	s.restart(src.End())
 	s.Has("id", "1", "2", "3")
@@ -151,7 +151,7 @@ func rejectedRows(s *Scene) {
 }
 
 func otherShapes(s *Scene) {
-	const third = "0.333333333333333333" // SQLite needs a column of digits
+	const third = "0.333333333333333333" // in SQLite this needs a __digits column
 	src, even, odd := new(Source).Columns("*id int", "v int"), s.Open(0), s.Open(1)
 	s.Send(even, 0, src.Create(`{"id":0,"v":0}`))
 	s.Send(odd, 1, src.Create(`{"id":1,"v":1}`))
@@ -191,7 +191,7 @@ func otherShapes(s *Scene) {
 	s.hasNoStagingTable()
 }
 
-// Alterations are the cases for dialects that change a table's types in place.
+// Alterations returns the cases for dialects that change a table's types in place.
 func Alterations() []Case {
 	return []Case{{"a snapshot with another type keeps what the user has added, and waits while that refuses its rows", func(s *Scene) {
 		s.Exec(`CREATE TABLE @ ("id" int PRIMARY KEY, "v" int, "day" date, "own" int DEFAULT 7, CONSTRAINT small CHECK ("id" < 2))`,

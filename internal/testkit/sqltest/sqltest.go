@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sqltest is the tests of connect/sqldb that every database must pass. The modules that have the drivers run them.
+// Package sqltest has the tests of connect/sqldb that every database must pass. The modules with the drivers run them.
 package sqltest
 
 import (
@@ -20,13 +20,13 @@ import (
 
 // A Target is an empty database.
 type Target struct {
-	Sink sqldb.Sink // has the way to it
-	DB   *sql.DB    // for the test's own statements, with " around names
+	Sink sqldb.Sink // configured to connect to the database
+	DB   *sql.DB    // for the test's own statements, which quote names with "
 
 	DDLCommits bool // a table can't be altered in a transaction
 }
 
-// A Case is a test that has a topic, a table and a connector to itself, all with one name.
+// A Case is a test with its own topic, table and connector, all with the same name.
 type Case struct {
 	Name string
 	Run  func(*Scene)
@@ -44,7 +44,7 @@ func (target Target) Run(t *testing.T, cases ...[]Case) {
 	}
 }
 
-// A Scene is where a case runs. In its statements, @ is the table.
+// A Scene is the fixture of a running case. In its SQL statements, @ stands for the table.
 type Scene struct {
 	*testing.T
 	Target
@@ -60,7 +60,7 @@ type Scene struct {
 type Writer struct {
 	connect.Writer
 	connect.Resumer
-	Offsets map[connect.Partition]int64 // as resumed
+	Offsets map[connect.Partition]int64 // as returned by Resume
 }
 
 func (s *Scene) must(err error) {
@@ -74,7 +74,7 @@ func (s *Scene) partition(n int32) connect.Partition {
 	return connect.Partition{Topic: s.Name, Number: n}
 }
 
-// Open starts a task that has partitions of the topic.
+// Open starts a task and assigns it the given partitions of the topic.
 func (s *Scene) Open(partitions ...int32) *Writer {
 	s.Helper()
 	opened, err := s.Sink.Open(s.Context(), s.Task.Task)
@@ -118,7 +118,7 @@ func (s *Scene) Send(w *Writer, partition int32, texts ...string) {
 	s.must(s.try(w, s.records(s.partition(partition), texts...)))
 }
 
-// Put sends to partition 0, with a task that it opens once.
+// Put sends records to partition 0, through a task that it opens on first use.
 func (s *Scene) Put(texts ...string) {
 	s.Helper()
 	if s.first == nil {
@@ -127,7 +127,7 @@ func (s *Scene) Put(texts ...string) {
 	s.Send(s.first, 0, texts...)
 }
 
-// Fails expects that records fail a task.
+// Fails sends records to partition 0 and expects the task to fail with an error that contains want.
 func (s *Scene) Fails(w *Writer, want string, texts ...string) {
 	s.Helper()
 	s.failsAt(w, 0, want, texts...)
@@ -149,7 +149,7 @@ func (s *Scene) Exec(statements ...string) {
 	}
 }
 
-// Query returns the rows of a query, sorted, each as its values with | between them, and the names of its columns.
+// Query returns the sorted rows of a query, each as its values joined by |, and the column names.
 func (target Target) Query(query string) (rows, columns []string, err error) {
 	found, err := target.DB.Query(query)
 	if err != nil {
@@ -178,7 +178,7 @@ func (target Target) Query(query string) (rows, columns []string, err error) {
 	return rows, columns, cmp.Or(err, found.Err())
 }
 
-// Gives expects the rows of a query, in any order.
+// Gives expects a query to return the rows want, in any order. It returns the column names.
 func (s *Scene) Gives(query string, want ...string) (columns []string) {
 	s.Helper()
 	got, columns, err := s.Query(strings.ReplaceAll(query, "@", `"`+s.Name+`"`))
@@ -189,7 +189,8 @@ func (s *Scene) Gives(query string, want ...string) (columns []string) {
 	return columns
 }
 
-// Has expects the table's columns and rows. In SQLite it takes a number from its column of digits, as a user would.
+// Has expects the table to have the given columns and rows. In SQLite it reads a number from its __digits column where
+// there is one, as a user would.
 func (s *Scene) Has(columns string, rows ...string) {
 	s.Helper()
 	_, names, err := s.Query(`SELECT * FROM "` + s.Name + `" WHERE 1 = 0`)
@@ -215,7 +216,8 @@ func (s *Scene) causes() (causes []string) {
 	return causes
 }
 
-// Rejected expects the rejections since its last call, in order: a part of each one's record or cause.
+// Rejected expects the given rejections since its last call, in order. Each element of want is a substring of the
+// rejected record or of the cause.
 func (s *Scene) Rejected(want ...string) {
 	s.Helper()
 	got := s.causes()

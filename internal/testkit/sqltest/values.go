@@ -2,7 +2,7 @@
 
 package sqltest
 
-// Values are the cases of values that must keep their meaning in every database.
+// Values returns the cases for values that must keep their meaning in every database.
 func Values() []Case {
 	return []Case{
 		{"a date that needs a guess is rejected", func(s *Scene) {
@@ -49,7 +49,7 @@ func Values() []Case {
 	}
 }
 
-// Types are the cases of databases whose columns have a scale, and dates without a time.
+// Types returns the cases for databases that have decimals with a fixed scale, and dates without a time.
 func Types() []Case {
 	return []Case{
 		{"a decimal is not rounded", func(s *Scene) {

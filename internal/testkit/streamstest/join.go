@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// Join switches off the delays of m's group on a cluster of one broker, and sends heartbeats until m has tasks.
+// Join turns off the rebalance delays of m's group on a single-broker cluster, and sends heartbeats until m has tasks.
 func (m *Member) Join(t testing.TB, cl *kgo.Client) {
 	t.Helper()
 	_, err := cl.Request(t.Context(), &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{

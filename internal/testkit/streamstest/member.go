@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package streamstest plays members of streams groups (KIP-1071) in tests. It makes requests and takes answers; the test
-// carries them to a broker or to a core.
+// Package streamstest simulates members of streams groups (KIP-1071) in tests. It builds requests and applies
+// responses; the test passes them to a broker or directly to the coordinator's state machine.
 package streamstest
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// A Member is a stream thread that does at once what it is told.
+// A Member is a stream thread that applies each assignment immediately.
 type Member struct {
 	Group, ID, Process string
 	Instance           *string
@@ -17,8 +17,8 @@ type Member struct {
 	Tasks                kmsg.StreamsAssignment
 }
 
-// NewMember returns a member in a process of its own that counts the words of a topic. Subtopology 0 reads source and
-// writes GROUP-words-repartition. Subtopology 1 reads that, and has the changelog GROUP-counts-changelog.
+// NewMember returns a member with its own process id and a word count topology. Subtopology 0 reads source and writes
+// GROUP-words-repartition. Subtopology 1 reads that topic, and has the changelog GROUP-counts-changelog.
 func NewMember(group, id, source string) *Member {
 	repartition := group + "-words-repartition"
 	changelog := kmsg.TopicInfo{Topic: group + "-counts-changelog", Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}}
@@ -48,7 +48,7 @@ func (m *Member) Heartbeat() *kmsg.StreamsGroupHeartbeatRequest {
 	return req
 }
 
-// Obey takes over the epochs and the tasks of an answer, unless that is an error.
+// Obey applies the epochs and the assignment of a heartbeat response, unless the response is an error.
 func (m *Member) Obey(resp *kmsg.StreamsGroupHeartbeatResponse) {
 	if resp.ErrorCode != 0 {
 		return

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Withkafka runs a command, whose tests all share one Apache Kafka.
+// Withkafka runs a command whose tests all share one Apache Kafka node.
 //
 //	go run ./internal/testkit/withkafka go test ./test/e2e
 package main

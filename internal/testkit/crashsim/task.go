@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A life is one task with what outlives its crashes.
-type life struct {
+// A simTask is one simulated task, with the state that survives its crashes.
+type simTask struct {
 	run        *Run
 	app        string
 	sub        *plan.Sub
@@ -29,7 +29,7 @@ type life struct {
 	next    map[string]int64 // offset, by topic
 	written []written        // since the last commit
 	dirty   bool             // there is something to commit
-	burst   int              // records written in the call at hand
+	burst   int              // records written in the current call into the task
 }
 
 type written struct {
@@ -37,14 +37,14 @@ type written struct {
 	plan.Raw
 }
 
-func (l *life) header(s state.Core) state.Header {
+func (l *simTask) header(s state.Core) state.Header {
 	return state.Header{
 		Changelog: s.Name(), Position: int64(len(l.changelogs[s.Name()])), LeaderEpoch: state.NoEpoch,
 		Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
 	}
 }
 
-func (l *life) start() {
+func (l *simTask) start() {
 	r := l.run
 	cfg := task.Config{
 		App: l.app, Sub: l.sub, Partition: l.index, Stores: l.restore(), Out: l, Start: maps.Clone(l.committed),
@@ -63,8 +63,8 @@ func (l *life) start() {
 	l.punctuate()
 }
 
-// restore opens the stores, with caches that keep everything or nothing, and brings them to the ends of their changelogs.
-func (l *life) restore() (stores []state.Core) {
+// restore opens the stores and replays their changelogs to the end. At random, the caches keep everything or nothing.
+func (l *simTask) restore() (stores []state.Core) {
 	r := l.run
 	if l.backend = state.Memory(); r.cfg.Stores != nil {
 		l.backend = r.cfg.Stores(l.dir)
@@ -88,15 +88,15 @@ func (l *life) restore() (stores []state.Core) {
 }
 
 // Output implements task.Outputs.
-func (l *life) Output(topic string) plan.Output {
+func (l *simTask) Output(topic string) plan.Output {
 	return l.OutputOf(task.Way{Topic: topic, Partition: task.AnyPartition})
 }
 
 // Partitions implements task.SinkOutputs.
-func (l *life) Partitions(string) int32 { return l.run.cfg.Partitions }
+func (l *simTask) Partitions(string) int32 { return l.run.cfg.Partitions }
 
 // OutputOf implements task.SinkOutputs.
-func (l *life) OutputOf(way task.Way) plan.Output {
+func (l *simTask) OutputOf(way task.Way) plan.Output {
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
 		to := partition{way.Topic, way.Partition}
 		if to.index == task.AnyPartition {
@@ -109,8 +109,9 @@ func (l *life) OutputOf(way task.Way) plan.Output {
 	}
 }
 
-// ready returns the topics whose next record the task may take.
-func (l *life) ready() (names []string) {
+// ready returns the topics whose next record the task may process. Of the records from [Run.Send], only the earliest
+// sent is eligible.
+func (l *simTask) ready() (names []string) {
 	first, sent := "", math.MaxInt
 	for _, name := range l.sub.Topics(nil) {
 		switch left := l.run.topics[partition{name, l.index}][l.next[name]:]; {
@@ -127,12 +128,13 @@ func (l *life) ready() (names []string) {
 	return names
 }
 
-// unfinished reports whether the task has portions to run, or a record that has waited for them or for timers.
-func (l *life) unfinished() bool {
+// unfinished reports whether the task has chunks of output left to emit, or a record that waited for those chunks or
+// for timers.
+func (l *simTask) unfinished() bool {
 	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Input(name).Pending() > 0 })
 }
 
-func (l *life) goOn() {
+func (l *simTask) resume() {
 	if l.dirty, l.burst = true, 0; l.task.Unfinished() {
 		l.run.must(l.task.Continue(l.run.wall))
 		l.punctuate()
@@ -142,15 +144,15 @@ func (l *life) goOn() {
 	_, err := l.task.Run(l.run.wall, 1)
 	l.run.must(err)
 	for _, name := range l.sub.Topics(nil) {
-		l.task.Behind(name, false) // a record may wait to hear that none follows it
+		l.task.Behind(name, false) // a record may be waiting to learn that no other input has more records
 	}
 }
 
-func (l *life) process(topic string) {
+func (l *simTask) process(topic string) {
 	l.burst = 0
 	l.task.BeginPortion()
 	take := l.task.Process
-	if len(l.task.Timers()) > 0 { // only Run has them send their results before the record
+	if len(l.task.Timers()) > 0 { // only Task.Run emits the timers' results before the record
 		take = l.task.Offer
 	}
 	l.run.must(take(topic, []plan.Raw{l.run.topics[partition{topic, l.index}][l.next[topic]].Raw}))
@@ -160,14 +162,14 @@ func (l *life) process(topic string) {
 	l.dirty = true
 }
 
-func (l *life) punctuate() {
+func (l *simTask) punctuate() {
 	l.burst = 0
 	ran, err := l.task.Punctuate(l.run.wall)
 	l.run.must(err)
 	l.dirty = l.dirty || ran
 }
 
-func (l *life) commit() {
+func (l *simTask) commit() {
 	sealed, err := l.task.Seal()
 	l.run.must(err)
 	for _, layer := range sealed.Layers {
@@ -187,15 +189,15 @@ func (l *life) commit() {
 	l.written, l.dirty = nil, false
 }
 
-func (l *life) crash() {
+func (l *simTask) crash() {
 	l.stop()
 	if l.run.rnd.IntN(2) == 0 {
-		l.dir = l.run.newDir() // the base is lost
+		l.dir = l.run.newDir() // lose the backing store
 	}
 	l.start()
 }
 
-func (l *life) stop() {
+func (l *simTask) stop() {
 	if l.task == nil {
 		return
 	}
