@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package dsl has the property tests of the DSL, a package for each subject: operators run in package crashsim, and their
-// results are compared with those of naive models. They stand apart from kstream and ktable so that each compiles quickly.
+// Package dsl has the property tests of the DSL, with one subpackage per subject. They run operators in package
+// crashsim and compare the results with naive models. They are separate from kstream and ktable so that each package
+// compiles quickly.
 package dsl

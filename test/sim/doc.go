@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sim runs whole applications against whole brokers in its tests, with
-// faults, in two ways:
+// Package sim tests whole applications and their brokers under faults, in two ways:
 //
-//   - The core simulation has several instances, their group and their logs on one
-//     goroutine, under one queue of events in virtual time. What decides is the real
-//     thing: the balancer (runtime/assign), the member's core (link/member) and the
-//     task's core (task.Task) with its stores. What carries is simulated: the
-//     coordinator of the classic protocol, the network, the logs, and the order in
-//     which an instance and its client call the cores. A seed replays byte for byte.
-//   - The shells, the client included, run as they are against the bundled broker in
-//     memory, in real time: franz-go holds commits back with a mutex while a group joins,
-//     which the time of a synctest bubble does not get over. A seed fixes input and faults there, not the interleaving.
+//   - The core simulation runs several instances, their group and their logs on one goroutine, with one event queue in
+//     virtual time. The code that makes decisions is real: the balancer (engine/assign), the group member's state
+//     machine (kafkaio/member), and task.Task with its stores. The rest is simulated: the coordinator of the classic
+//     protocol, the network, the logs, and the order in which an instance and its client call the state machines. A
+//     seed replays byte for byte.
+//   - The drivers of those state machines, including the client, run unchanged against the bundled broker in memory.
+//     They run in real time, because franz-go blocks commits with a mutex while a group joins, which stops the clock of
+//     a synctest bubble. There a seed fixes the input and the faults, but not the interleaving.
 //
-// The core simulation leaves out the records that an instance has on the wire when its
-// group evicts it: they can get into a changelog beside those of the task's next owner.
+// The core simulation does not model the records that an instance has in flight when its group evicts it. Those can
+// reach a changelog alongside the records of the task's next owner.
 package sim

@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package upgrade has tests alone: of what a release promises for the
-// data that it leaves behind. testdata has a folder for each release that is held to,
-// named after its commit, whose files are never changed:
+// Package upgrade has only tests. They check that the current code can use the data that earlier releases wrote.
+// testdata has a directory for each supported release, named after its commit, whose files never change:
 //
-//   - pebble.tar.zst and rocksdb.tar.zst are data directories that the release has
-//     written, by make.sh, and results.txt is what comes of an undisturbed run.
-//   - job is the program that has written them. It compiles with today's code, too. That of 30fd65b2 is in
-//     internal/released/testdata and can't move: stores of generic types have its import path in their form.
-//   - broker.tar.zst and cluster.tar.zst have users, ACLs, quotas, schemas and connectors,
-//     which package site has stored. 94ee7f8 had none of these.
+//   - pebble.tar.zst and rocksdb.tar.zst are data directories that the release wrote when make.sh ran. results.txt is
+//     the output of an uninterrupted run.
+//   - job is the program that wrote them. It also compiles with the current code. The job of 30fd65b2 is in
+//     internal/released/testdata and cannot move, because the format fingerprints of its stores of generic types
+//     contain its import path.
+//   - broker.tar.zst and cluster.tar.zst hold the users, ACLs, quotas, schemas and connectors that package site stored.
+//     94ee7f8 had none of these features.
 //
-// The directory of 94ee7f8 also has source.tar.zst, the source of the release's engine, and instance, a program that is
-// built with it for a rolling update.
+// The directory of 94ee7f8 also has source.tar.zst, the source of that release's engine, and instance, a program that
+// is built with it to test a rolling update.
 //
-// "What a release promises" in CONTRIBUTING.md says what to do when a test fails, and
-// how a release is added.
+// "What a release promises" in CONTRIBUTING.md says what to do when a test fails, and how to add a release.
 package upgrade

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package link runs the engine's link to Kafka against clusters of several brokers
-// that exist in memory alone: leaders move, and brokers answer with errors at will.
+// Package link tests the engine's Kafka I/O (package kafkaio) against in-memory clusters of several brokers, in which
+// the tests move leaders and inject error responses.
 package link
