@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Check runs the quick tests of the packages whose files differ from a commit: by default origin/main, or main. For a package
-// without tests it runs those of the packages that import it.
+// Check runs the short tests of the packages whose files differ from a commit: by default origin/main, or else main.
+// For a package without tests it runs the tests of its importers.
 //
 //	go run -C tools ./check [-tags TAGS] [COMMIT]
 package main
@@ -22,7 +22,7 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-const root = ".." // from tools/
+const root = ".." // relative to tools/
 
 func main() {
 	tags := flag.String("tags", "", "build `tags`")
@@ -34,7 +34,7 @@ func main() {
 }
 
 func run(tags, base string) error {
-	upstream, _ := git("rev-parse", "--verify", "--quiet", "origin/main") // none without that remote
+	upstream, _ := git("rev-parse", "--verify", "--quiet", "origin/main") // empty if there is no such remote
 	base = cmp.Or(base, strings.TrimSpace(upstream), "main")
 	edited, err := git("diff", "-z", "--name-only", "--no-renames", "--merge-base", base)
 	if err != nil {
@@ -76,8 +76,8 @@ func git(args ...string) (string, error) {
 	return string(out), nil
 }
 
-// changedPackages returns the packages that files belong to, by the directory of their module and as paths from there. Test data
-// and embedded files belong to the nearest package above them. Only Go files belong to the root package.
+// changedPackages returns the packages that the files belong to, as relative patterns grouped by module directory. Test
+// data and embedded files belong to the nearest package above them. Only Go files belong to the root package.
 func changedPackages(tree fs.FS, files []string) map[string][]string {
 	nearest := func(dir, pattern string) string {
 		for ; dir != "."; dir = path.Dir(dir) {
@@ -103,7 +103,8 @@ func changedPackages(tree fs.FS, files []string) map[string][]string {
 	return changed
 }
 
-// withTests returns the import paths of some packages of a module, with each that has no tests replaced by its importers.
+// withTests returns the import paths of the module's packages that patterns name. A package without tests is replaced
+// by its importers.
 func withTests(module string, patterns []string) ([]string, error) {
 	dir, err := filepath.Abs(module)
 	if err != nil {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Platforms checks that the main module and the command compile, their tests included, on platforms that this
-// machine is not. It only type-checks, from source: a build for each would take minutes.
+// Platforms checks that the main module and the command, including their tests, compile for other platforms. It only
+// type-checks from source, because a build for each platform would take minutes.
 //
 //	go run -C tools ./platforms linux/arm64 darwin/arm64 windows/amd64
 package main
@@ -37,8 +37,8 @@ func main() {
 	}
 }
 
-// check says what does not compile for a platform, "GOOS/GOARCH", without cgo: of a module below
-// root, and of the packages below root that it imports.
+// check returns the compile errors for a platform ("GOOS/GOARCH") without cgo. It covers a module below root, and the
+// packages below root that the module imports.
 func check(root, module, platform string) ([]string, error) {
 	system, arch, ok := strings.Cut(platform, "/")
 	if !ok {
@@ -57,7 +57,7 @@ func check(root, module, platform string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen := map[string]bool{} // a package with tests is there twice
+	seen := map[string]bool{} // a package with tests is loaded twice
 	var problems []string
 	for p := range packages.Postorder(found) {
 		if p.Module == nil || !strings.HasPrefix(p.Module.Dir, root) {
@@ -73,11 +73,11 @@ func check(root, module, platform string) ([]string, error) {
 	return problems, nil
 }
 
-// parseBelow returns a parser that leaves out the bodies of functions outside of root: only their types matter.
+// parseBelow returns a parser that drops the bodies of functions outside root, because only their types matter.
 func parseBelow(root string) func(*token.FileSet, string, []byte) (*ast.File, error) {
 	return func(files *token.FileSet, name string, src []byte) (*ast.File, error) {
 		f, err := parser.ParseFile(files, name, src, parser.SkipObjectResolution)
-		if err != nil || strings.HasPrefix(name, root) || f.Name.Name == "main" { // the go command generates one for each test
+		if err != nil || strings.HasPrefix(name, root) || f.Name.Name == "main" { // the go command generates a main package for each test binary
 			return f, err
 		}
 		for _, decl := range f.Decls {

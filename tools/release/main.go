@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Release prepares a release in the checkout that holds this module: it runs all tests,
-// gives the change log's newest section the version, has the modules beside the main one
-// require it, commits, and sets the tags. It pushes nothing.
+// Release prepares a release in the checkout that holds this module. It runs all tests, names the changelog's newest
+// section after the version, makes the nested modules require that version of the main module, commits, and sets the
+// tags. It pushes nothing.
 //
-// "go install" refuses a module with replace directives. So the tagged commit lacks those of the
-// command, and a second commit puts them back.
+// "go install" rejects a module with replace directives. So the tagged commit removes them from the command's go.mod,
+// and a second commit puts them back.
 //
 //	make release VERSION=v0.3.0
 package main
@@ -25,10 +25,10 @@ import (
 
 const mainModule = "github.com/millrace/millrace"
 
-// beside are the folders of the modules that are released with the main one.
-var beside = append(slices.Clone(connectors), "otel", commandDir)
+// nestedModules are the directories of the modules that are released with the main module.
+var nestedModules = append(slices.Clone(connectors), "otel", commandDir)
 
-// connectors are those of them that the command requires.
+// connectors are the nested modules that the command requires.
 var connectors = []string{"connect/mysql", "connect/postgres", "connect/redis", "connect/s3"}
 
 const commandDir = "cmd/millrace"
@@ -49,16 +49,16 @@ func main() {
 // A release is a version of the modules in a checkout.
 type release struct{ dir, version string }
 
-// tags are those of all modules.
+// tags returns the release tags of all modules.
 func (r release) tags() []string {
 	tags := []string{r.version}
-	for _, dir := range beside {
+	for _, dir := range nestedModules {
 		tags = append(tags, dir+"/"+r.version)
 	}
 	return tags
 }
 
-// prepare leaves a commit with tags, or the checkout as it was.
+// prepare creates the release commit and its tags. If the checks or the tests fail, it leaves the checkout unchanged.
 func (r release) prepare(test func() error) error {
 	if err := r.check(); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (r release) prepare(test func() error) error {
 	if err := os.WriteFile(log, []byte(named), 0o644); err != nil {
 		return err
 	}
-	for _, dir := range beside {
+	for _, dir := range nestedModules {
 		if err := r.run("go", "-C", dir, "mod", "edit", "-require="+mainModule+"@"+r.version); err != nil {
 			return err
 		}
@@ -101,8 +101,8 @@ func (r release) prepare(test func() error) error {
 	return r.run("git", "commit", "-qam", "cmd/millrace: build from the checkout again after "+r.version)
 }
 
-// commandEdits returns the arguments of the go command that have the command's module require the released
-// modules, and those that have it take them from the checkout again.
+// commandEdits returns two argument lists for the go command. drop makes the command's module require the released
+// modules; restore makes it use the checkout again.
 func (r release) commandEdits() (drop, restore []string) {
 	drop, restore = []string{"-C", commandDir, "mod", "edit"}, []string{"-C", commandDir, "mod", "edit"}
 	for _, dir := range append([]string{""}, connectors...) {
@@ -113,7 +113,7 @@ func (r release) commandEdits() (drop, restore []string) {
 	return drop, restore
 }
 
-// check says why there can be no release of this version from here.
+// check returns an error if this version cannot be released from the checkout.
 func (r release) check() error {
 	if !semver.IsValid(r.version) || semver.Canonical(r.version) != r.version {
 		return fmt.Errorf("%q is no version such as v0.3.0", r.version)
@@ -137,8 +137,8 @@ func (r release) check() error {
 	return nil
 }
 
-// nameNewest gives the section of what is unreleased a version, and puts an empty one
-// before it.
+// nameNewest renames the changelog's "Unreleased" section to the version, and adds an empty "Unreleased" section before
+// it.
 func nameNewest(log, version string) (string, error) {
 	const heading = "## Unreleased\n"
 	before, rest, ok := strings.Cut(log, heading)

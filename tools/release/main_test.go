@@ -74,7 +74,7 @@ func TestReleasedModulesInstall(t *testing.T) {
 	}
 	proxy, bin, empty := t.TempDir(), t.TempDir(), t.TempDir()
 	serve(t, proxy, mainModule, r.version, r.dir, "")
-	for _, dir := range beside {
+	for _, dir := range nestedModules {
 		serve(t, proxy, mainModule+"/"+dir, r.version, r.dir, dir)
 	}
 	cache := strings.TrimSpace(command(t, "", nil, "go", "env", "GOMODCACHE"))
@@ -90,7 +90,7 @@ func TestReleasedModulesInstall(t *testing.T) {
 	command(t, empty, env, "go", "mod", "init", "example.com/empty")
 	var imports strings.Builder
 	get := []string{"get"} // at once: a later go get that raises a shared dependency leaves its sum out
-	for _, dir := range slices.DeleteFunc(slices.Clone(beside), func(dir string) bool { return dir == commandDir }) {
+	for _, dir := range slices.DeleteFunc(slices.Clone(nestedModules), func(dir string) bool { return dir == commandDir }) {
 		get = append(get, mainModule+"/"+dir+"@"+r.version)
 		fmt.Fprintf(&imports, "import _ %q\n", mainModule+"/"+dir)
 	}
