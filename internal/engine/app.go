@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/takeover"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -25,7 +26,7 @@ type App struct {
 	plan *plan.Plan
 	cfg  Config
 	log  *slog.Logger
-	dir  *dataDir
+	dir  *taskstore.Dir
 	life *lifecycle
 
 	// Sources belongs to package query: what its handles of a store share.
@@ -80,7 +81,7 @@ type App struct {
 
 	// Set by the control goroutine before joined is closed.
 	cluster   kafkaio.Cluster
-	clusterID string
+	stores    taskstore.Env
 	topics    atomic.Pointer[topics.Set] // replaced by the watcher later, under mu
 	layout    *layout.Layout             // as the cluster has it, if it has one; the watcher's later
 	witnesses readWitnesses
@@ -150,7 +151,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		starts:      starts{of: map[kafkaio.Partition]start{}, found: make(chan struct{})},
 	}
 	var err error
-	if a.dir, err = openDataDir(cfg.Stores.Dir(), p.App); err != nil {
+	if a.dir, err = taskstore.OpenDir(cfg.Stores.Dir(), p.App); err != nil {
 		return nil, err
 	}
 	a.transactions = transactions(p.App, a.instance())
@@ -163,7 +164,11 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		warnOfLongCalls(log, p, &cfg.Policies, lc.TransactionTimeout)
 	}
 	if a.cluster, err = cfg.Connect(lc); err != nil {
-		return nil, errors.Join(withoutTransactions(err), a.dir.close())
+		return nil, errors.Join(withoutTransactions(err), a.dir.Close())
+	}
+	a.stores = taskstore.Env{
+		Plan: p, Cluster: a.cluster, Topics: a.topics.Load, Log: log, Dir: a.dir, Backend: cfg.Stores, Options: cfg.StoreOptions,
+		FlushBytes: cfg.BaseLagBytes, FlushInterval: cfg.BaseLagTime, CheckFormat: a.changedStore,
 	}
 	a.hard, a.stopHard = context.WithCancelCause(context.Background())
 	a.standbys = newStandbys(a)
@@ -208,6 +213,9 @@ func (a *App) Close(ctx context.Context) error {
 	return errors.Join(fmt.Errorf("close %s: %w", a.plan.App, ctx.Err()), a.Err())
 }
 
+// ErrInUse reports that another process is using the same data directory.
+var ErrInUse = taskstore.ErrInUse
+
 var errClosing = errors.New("the application is closed")
 
 // fail ends the App with an error. The first one counts.
@@ -249,7 +257,7 @@ func (a *App) control(ctx context.Context) {
 	}()
 	err := a.connect(up)
 	if err == nil {
-		a.log.Debug("started", "cluster", a.clusterID, "workers", len(a.workers), "instance", a.instance())
+		a.log.Debug("started", "cluster", a.stores.ClusterID, "workers", len(a.workers), "instance", a.instance())
 	} else if up.Err() == nil {
 		a.fail(err)
 	}
@@ -310,9 +318,9 @@ func (a *App) shutDown() {
 	a.closeGlobals()
 	a.registries.close()
 	if a.Err() == nil {
-		a.dir.setStarts(0)
+		a.dir.ResetStarts()
 	}
-	if err := a.dir.close(); err != nil {
+	if err := a.dir.Close(); err != nil {
 		a.log.Warn("release the data directory", "err", err)
 	}
 	close(a.done)

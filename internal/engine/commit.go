@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
@@ -114,13 +115,13 @@ func (w *worker) seal(c *commit, s *slot) error {
 		if err := w.awaitDrained(s, l); err != nil {
 			return err
 		}
-		o := s.store(l.Store)
+		o := s.stores.Of(l.Store)
 		if err := w.appendChanges(o, l.Layer, kept); err != nil {
 			return fmt.Errorf("task %s: changelog of store %q: %w", s.id, l.Store.Name(), err)
 		}
-		c.logs = append(c.logs, o.log())
+		c.logs = append(c.logs, o.Partition())
 		if newest, gone, ok := l.Layer.Times(); ok {
-			c.trims = append(c.trims, trim{o.log(), o.changelog, newest, gone})
+			c.trims = append(c.trims, trim{o.Partition(), o.Changelog, newest, gone})
 		}
 	}
 	for topic, pos := range sealed.Next {
@@ -138,8 +139,8 @@ func (w *worker) seal(c *commit, s *slot) error {
 }
 
 // appendChanges appends a layer to its changelog. The last record gets the headers kept, if they fit.
-func (w *worker) appendChanges(o *openStore, layer *state.Layer, kept []plan.Header) error {
-	d, left := o.changelog, layer.Len()
+func (w *worker) appendChanges(o *taskstore.Store, layer *state.Layer, kept []plan.Header) error {
+	d, left := o.Changelog, layer.Len()
 	if lane, ok := w.lane.(kafkaio.BurstProducer); ok && left >= burstRecords {
 		lane.BeginBurst()
 		defer lane.EndBurst()
@@ -153,16 +154,11 @@ func (w *worker) appendChanges(o *openStore, layer *state.Layer, kept []plan.Hea
 		if left--; left == 0 && kafkaio.RecordBytes(ch.Key, ch.Value, kept) <= w.app.maxRecord(d.Topic) {
 			headers = kept
 		}
-		if left == 0 && o.header.ChangelogID == [16]byte{} {
-			o.sentSum = topicidentity.Of(0, ch.Timestamp, ch.Key, ch.Value, headers).Sum
+		if left == 0 && o.Header.ChangelogID == [16]byte{} {
+			o.SentSum = topicidentity.Of(0, ch.Timestamp, ch.Key, ch.Value, headers).Sum
 		}
 		return send(ch.Key, ch.Value, ch.Timestamp, headers)
 	})
-}
-
-func (s *slot) store(st state.Core) *openStore {
-	i := slices.IndexFunc(s.stores, func(o *openStore) bool { return o.store == st })
-	return s.stores[i]
 }
 
 // runCommits waits for what the broker has to say to a worker's commits.
@@ -279,25 +275,25 @@ func (w *worker) finishCommit(c *commit, err error) {
 func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	s := p.slot
 	err := s.task.Commit(p.sealed, func(st state.Core) state.Header {
-		o := s.store(st)
-		if last := o.changelog.Last(); last >= 0 { // less than before where the log was cut
-			o.header.Position = last + 1
-			if o.sentSum != 0 {
-				o.header.LastOffset, o.header.LastSum = last, o.sentSum
+		o := s.stores.Of(st)
+		if last := o.Changelog.Last(); last >= 0 { // less than before where the log was cut
+			o.Header.Position = last + 1
+			if o.SentSum != 0 {
+				o.Header.LastOffset, o.Header.LastSum = last, o.SentSum
 			}
 		}
-		o.header.AppliedAt = now.UnixMilli()
-		o.header.LeaderEpoch = state.NoEpoch
-		if e, ok := c.epochs[o.log()]; ok {
-			o.header.LeaderEpoch = e.Epoch
+		o.Header.AppliedAt = now.UnixMilli()
+		o.Header.LeaderEpoch = state.NoEpoch
+		if e, ok := c.epochs[o.Partition()]; ok {
+			o.Header.LeaderEpoch = e.Epoch
 		}
-		return o.header
+		return o.Header
 	})
 	if err != nil {
 		return err
 	}
 	s.activity.committed(s.touched)
-	s.noteLogs()
+	s.stores.NotePosition()
 	for part, in := range s.inputs() {
 		if pos, ok := c.offsets[part]; ok && !p.sealed.Unfinished {
 			in.committed.Store(pos.Offset)
@@ -305,8 +301,8 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	}
 	w.noteDirty(s)
 	s.noteStateBytes()
-	s.misses.note(s.stores)
+	s.misses.note(s.stores.All)
 	w.app.noteSpills(s)
 	w.app.warnAhead(s, now)
-	return w.flush(s, func(o *openStore) bool { return o.store.Unflushed() >= w.app.cfg.BaseLagBytes }, now)
+	return s.stores.Flush(func(o *taskstore.Store) bool { return o.Core.Unflushed() >= w.app.cfg.BaseLagBytes }, now)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
@@ -237,7 +238,7 @@ func (c *Config) check() error {
 	if c.Replication < -1 {
 		errs = append(errs, fmt.Errorf("Replication is %d", c.Replication))
 	}
-	if c.Instance != "" && !validID(c.Instance) {
+	if c.Instance != "" && !taskstore.ValidInstanceID(c.Instance) {
 		errs = append(errs, fmt.Errorf("the instance's id %q is not of letters, digits, \".\", \"_\" and \"-\", at most 249", c.Instance))
 	}
 	if c.Stay && c.Instance == "" && c.Stores.Dir() == "" {

@@ -17,7 +17,7 @@ import (
 // connect finds the cluster, sets the topics up and joins the group.
 func (a *App) connect(ctx context.Context) error {
 	var err error
-	if a.clusterID, err = a.cluster.ID(ctx); err != nil {
+	if a.stores.ClusterID, err = a.cluster.ID(ctx); err != nil {
 		return err
 	}
 	if err := a.prepareSchemas(ctx); err != nil {
@@ -54,15 +54,15 @@ func (a *App) connect(ctx context.Context) error {
 
 // findDormant notes the tasks whose state lies on disk.
 func (a *App) findDormant() error {
-	others, err := a.dir.otherClusters(a.clusterID)
+	others, err := a.dir.OtherClusters(a.stores.ClusterID)
 	if err != nil {
 		return err
 	}
 	for _, dir := range others {
 		a.log.Warn("state of this application under another cluster id is left aside: it belongs to other topics",
-			"path", dir, "cluster", a.clusterID)
+			"path", dir, "cluster", a.stores.ClusterID)
 	}
-	for _, id := range a.dir.tasks(a.clusterID) {
+	for _, id := range a.dir.Tasks(a.stores.ClusterID) {
 		a.dormant[id] = -1 // how far it is shows when it is opened
 	}
 	return nil
@@ -156,7 +156,7 @@ func (a *App) join() error {
 	close(a.joined)
 	a.wg.Go(func() {
 		if backoff.Sleep(a.hard, earlyEnd) == nil {
-			a.dir.setStarts(0)
+			a.dir.ResetStarts()
 		}
 	})
 	a.refresh()

@@ -3,8 +3,9 @@
 package engine
 
 import (
-	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/engine/taskstore"
 )
 
 const (
@@ -32,26 +33,12 @@ func (w *worker) flushOld(now time.Time) {
 			w.flushAt, w.flushBy = at.Add(flushRest), by
 			return
 		}
-		err := w.flush(s, func(o *openStore) bool {
-			return w.flushAt.Sub(o.flushed) >= w.app.cfg.BaseLagTime && o.store.Unflushed() > 0
+		err := s.stores.Flush(func(o *taskstore.Store) bool {
+			return w.flushAt.Sub(o.Flushed) >= w.app.cfg.BaseLagTime && o.Core.Unflushed() > 0
 		}, now)
 		if err != nil {
 			w.failed(err)
 			return
 		}
 	}
-}
-
-// flush bounds what a crash would have to restore.
-func (w *worker) flush(s *slot, due func(*openStore) bool, now time.Time) error {
-	for _, o := range s.stores {
-		if !due(o) {
-			continue
-		}
-		if err := o.store.Flush(); err != nil {
-			return fmt.Errorf("task %s: flush store %q: %w", s.id, o.store.Name(), err)
-		}
-		o.flushed = now
-	}
-	return nil
 }

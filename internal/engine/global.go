@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -14,9 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
+	"github.com/millrace/millrace/internal/sys/parallel"
 	"github.com/millrace/millrace/state"
 )
 
@@ -39,7 +42,7 @@ type global struct {
 	sub    *plan.Sub
 	task   *task.Task
 	db     state.DB
-	stores []*openStore
+	stores []state.Core
 	part   *Part               // for queries
 	noted  *state.KeyValueCore // a state.Header for each partition
 	parts  []*globalPart
@@ -84,7 +87,7 @@ func (a *App) openGlobals(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("global table of topic %q: %w", sub.Name, err)
 		}
-		g.part = a.serve(assign.TaskID{Sub: sub.Name, Partition: wholeTopic}, nil, storesOf(g.stores))
+		g.part = a.serve(assign.TaskID{Sub: sub.Name, Partition: wholeTopic}, nil, g.stores)
 		a.log.Debug("global table is up to date", "topic", sub.Name, "took", time.Since(began))
 	}
 	return nil
@@ -127,7 +130,9 @@ func (a *App) closeGlobals() {
 // run reads on until ctx ends. A failure ends the App.
 func (g *global) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		trimStores(g.stores)
+		for _, o := range g.stores {
+			o.Trim()
+		}
 		g.addPartitions()
 		err := g.updateForJoins(ctx)
 		if err == nil {
@@ -172,19 +177,19 @@ func (g *global) update(ctx context.Context) error {
 
 // readAll reads partitions up to their ends, or a little further.
 func (g *global) readAll(ctx context.Context, parts []*globalPart) error {
-	reads := aheads{
-		count: len(parts), offsets: func(i int) int64 { return parts[i].end.Load() - parts[i].position.Load() },
-		open: func(i int) *ahead {
+	reads := taskstore.ReadAheadQueue{
+		Count: len(parts), Offsets: func(i int) int64 { return parts[i].end.Load() - parts[i].position.Load() },
+		Open: func(i int) *taskstore.ReadAhead {
 			p := parts[i]
 			if p.reader == nil {
 				p.reader = g.app.cluster.Read(p.Partition, g.app.topics.Load().Topics[p.Topic].ID, p.position.Load(), math.MaxInt64)
 			}
-			return readAhead(ctx, &boundedReader{reader: p.reader, next: kafkaio.Position{Offset: p.position.Load()}, end: p.end.Load()})
+			return taskstore.NewReadAhead(ctx, &boundedReader{reader: p.reader, next: kafkaio.Position{Offset: p.position.Load()}, end: p.end.Load()})
 		},
 	}
-	defer reads.close()
+	defer reads.Close()
 	for _, p := range parts {
-		err := g.read(ctx, p, reads.next())
+		err := g.read(ctx, p, reads.Next())
 		if gone, ok := errors.AsType[*kafkaio.OutOfRangeError](err); ok {
 			err = g.again(ctx, p, gone.Error())
 		}
@@ -212,7 +217,7 @@ func (g *global) compare(ctx context.Context, ends map[kafkaio.Partition]kafkaio
 			return fmt.Sprintf("it ends at offset %d, and was read up to %d", end, at), nil
 		}
 		have := state.Header{Changelog: p.Topic, Partition: p.Num, LeaderEpoch: p.epoch, Position: at}
-		return checker{g.app.cluster, time.Now()}.diverged(ctx, have)
+		return taskstore.NewValidator(g.app.cluster).Diverged(ctx, have)
 	})
 	for i := 0; i < len(unsure) && err == nil; i++ {
 		p := unsure[i]
@@ -237,10 +242,10 @@ func (g *global) again(ctx context.Context, p *globalPart, cause string) error {
 }
 
 // read applies what r reads of a partition, and closes r. After an error, it is read again from its start or not at all.
-func (g *global) read(ctx context.Context, p *globalPart, r *ahead) error {
-	defer r.close()
+func (g *global) read(ctx context.Context, p *globalPart, r *taskstore.ReadAhead) error {
+	defer r.Close()
 	for end := p.end.Load(); p.position.Load() < end; {
-		recs, next, err := r.next(ctx)
+		recs, next, err := r.Next(ctx)
 		if err != nil {
 			return err
 		}
@@ -314,7 +319,7 @@ func (g *global) settle(ctx context.Context) error {
 
 func (g *global) unflushed() (bytes int64) {
 	for _, o := range g.stores {
-		bytes += o.store.Unflushed()
+		bytes += o.Unflushed()
 	}
 	return bytes
 }
@@ -326,8 +331,8 @@ func (g *global) note() error {
 		return nil
 	}
 	for _, o := range g.stores {
-		if err := o.store.Flush(); err != nil {
-			return fmt.Errorf("flush store %q: %w", o.store.Name(), err)
+		if err := o.Flush(); err != nil {
+			return fmt.Errorf("flush store %q: %w", o.Name(), err)
 		}
 	}
 	for _, p := range g.parts {
@@ -367,4 +372,32 @@ func (o deadOutputs) Output(topic string) plan.Output {
 		g.buried = true
 		return send(key, value, timestamp, headers)
 	}
+}
+
+// A boundedReader ends with the piece that reaches an offset. An ahead then takes nothing from a reader that is used again later.
+type boundedReader struct {
+	reader kafkaio.Reader
+	next   kafkaio.Position
+	end    int64
+}
+
+// Next implements [kafkaio.Reader].
+func (b *boundedReader) Next(ctx context.Context) (recs []plan.Raw, _ kafkaio.Position, err error) {
+	if b.next.Offset >= b.end {
+		return nil, b.next, io.EOF
+	}
+	recs, b.next, err = b.reader.Next(ctx)
+	return recs, b.next, err
+}
+
+// checksAtOnce is how many logs are checked at a time: each check is a few round trips.
+const checksAtOnce = 16
+
+// checkAll runs the checks of several logs side by side. It returns their causes, and the first error.
+func checkAll[L any](ctx context.Context, logs []L, check func(context.Context, L) (cause string, err error)) ([]string, error) {
+	causes := make([]string, len(logs))
+	return causes, parallel.UntilError(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {
+		causes[i], err = check(ctx, logs[i])
+		return err
+	})
 }

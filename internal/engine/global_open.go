@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
@@ -20,29 +21,26 @@ import (
 
 // open opens the stores. Those that do not fit are set aside, and read from the start.
 func (g *global) open(ctx context.Context) error {
-	path := g.app.dir.global(g.app.clusterID, g.sub.Name)
+	path := g.app.stores.GlobalDir(g.sub.Name)
 	for try := 0; ; try++ {
 		err := g.tryOpen(ctx, path)
-		rebuild, ok := errors.AsType[*errRebuild](err)
+		rebuild, ok := errors.AsType[*taskstore.RebuildError](err)
 		if !ok || try > 0 {
 			return err
 		}
 		if err := g.close(); err != nil {
 			g.app.log.Debug("close stores that are set aside", "topic", g.sub.Name, "err", err)
 		}
-		g.app.log.Warn("a global table is set aside and read again from its topic", "topic", g.sub.Name, "path", path, "cause", rebuild.cause)
-		if err := g.app.cfg.Stores.SetAside(path, rebuild.cause); err != nil {
+		g.app.log.Warn("a global table is set aside and read again from its topic", "topic", g.sub.Name, "path", path, "cause", rebuild.Cause)
+		if err := g.app.cfg.Stores.SetAside(path, rebuild.Cause); err != nil {
 			return fmt.Errorf("set state aside: %w", err)
 		}
 	}
 }
 
 func (g *global) tryOpen(ctx context.Context, path string) (err error) {
-	if g.db, err = g.app.openDB(path, g.sub); errors.Is(err, state.ErrUnusable) {
-		return &errRebuild{err.Error()}
-	}
-	if err != nil {
-		return fmt.Errorf("open state: %w", err)
+	if g.db, err = g.app.stores.OpenDB(path, g.sub); err != nil {
+		return err
 	}
 	base, err := g.db.Base("positions of the topic") // no store has a name with a space
 	if err != nil {
@@ -58,7 +56,7 @@ func (g *global) tryOpen(ctx context.Context, path string) (err error) {
 		return err
 	}
 	g.task, err = task.New(task.Config{
-		Sub: g.sub, Stores: storesOf(g.stores), Out: deadOutputs{g}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: g.app.cfg.Interceptors,
+		Sub: g.sub, Stores: g.stores, Out: deadOutputs{g}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: g.app.cfg.Interceptors,
 		Policies: g.app.cfg.Policies, Pause: func(ms int64) error { return backoff.Sleep(g.app.hard, time.Duration(ms)*time.Millisecond) },
 		Report: func(e *task.RecordError) { g.failures.report(g.app.log, e) },
 	})
@@ -70,17 +68,17 @@ func (g *global) openStore(def *plan.Store) error {
 	if err != nil {
 		return fmt.Errorf("open the base of store %q: %w", def.Name, err)
 	}
-	o := &openStore{base: base, store: def.Open(base, g.app.cfg.StoreOptions)}
+	o := def.Open(base, g.app.cfg.StoreOptions)
 	g.stores = append(g.stores, o)
 	have, ok, err := base.Header()
 	switch {
 	case errors.Is(err, state.ErrDamaged) || errors.Is(err, state.ErrUnusable):
-		return &errRebuild{fmt.Sprintf("store %q: %v", def.Name, err)}
+		return &taskstore.RebuildError{Cause: fmt.Sprintf("store %q: %v", def.Name, err)}
 	case err != nil:
 		return fmt.Errorf("read the header of store %q: %w", def.Name, err)
 	case ok:
-		if cause := have.Differs(g.header(o.store)); cause != "" {
-			return &errRebuild{fmt.Sprintf("store %q: %s", def.Name, cause)}
+		if cause := have.Differs(g.header(o)); cause != "" {
+			return &taskstore.RebuildError{Cause: fmt.Sprintf("store %q: %s", def.Name, cause)}
 		}
 	}
 	return nil
@@ -90,7 +88,7 @@ func (g *global) openStore(def *plan.Store) error {
 // how far it is.
 func (g *global) header(s state.Core) state.Header {
 	return state.Header{
-		Cluster: g.app.clusterID, ChangelogID: g.app.topics.Load().Topics[g.sub.Name].ID, Changelog: g.sub.Name, Partition: -1,
+		Cluster: g.app.stores.ClusterID, ChangelogID: g.app.topics.Load().Topics[g.sub.Name].ID, Changelog: g.sub.Name, Partition: -1,
 		LeaderEpoch: state.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
 	}
 }
@@ -98,7 +96,7 @@ func (g *global) header(s state.Core) state.Header {
 // place is what is noted of a partition, but for the position.
 func (g *global) place(p *globalPart) state.Header {
 	return state.Header{
-		Cluster: g.app.clusterID, ChangelogID: g.app.topics.Load().Topics[p.Topic].ID, Changelog: p.Topic, Partition: p.Num, Format: state.Format,
+		Cluster: g.app.stores.ClusterID, ChangelogID: g.app.topics.Load().Topics[p.Topic].ID, Changelog: p.Topic, Partition: p.Num, Format: state.Format,
 	}
 }
 
@@ -119,7 +117,7 @@ func (g *global) locate(ctx context.Context) error {
 		p.end.Store(ranges[p.Partition].End)
 		b, _, ok, err := state.Typed[*state.KeyValueStore[int32, []byte]](g.noted).Get(p.Num)
 		if err != nil {
-			return &errRebuild{err.Error()}
+			return &taskstore.RebuildError{Cause: err.Error()}
 		}
 		if !ok {
 			p.position.Store(ranges[p.Partition].Start)
@@ -127,7 +125,7 @@ func (g *global) locate(ctx context.Context) error {
 		}
 		have, err := state.ParseHeader(b)
 		if err != nil {
-			return &errRebuild{err.Error()}
+			return &taskstore.RebuildError{Cause: err.Error()}
 		}
 		p.position.Store(have.Position)
 		p.epoch, noted[p] = have.LeaderEpoch, have
@@ -138,10 +136,10 @@ func (g *global) locate(ctx context.Context) error {
 		if !ok {
 			return "", nil
 		}
-		return checker{g.app.cluster, time.Now()}.misfit(ctx, have, g.place(p), ranges[p.Partition])
+		return taskstore.NewValidator(g.app.cluster).ValidateHeader(ctx, have, g.place(p), ranges[p.Partition])
 	})
 	if cause := cmp.Or(causes...); err == nil && cause != "" {
-		return &errRebuild{cause}
+		return &taskstore.RebuildError{Cause: cause}
 	}
 	for _, p := range g.parts {
 		if !p.last.IsZero() {
@@ -157,7 +155,7 @@ func (g *global) close() error {
 		g.lane.Close()
 	}
 	for _, o := range g.stores {
-		errs = append(errs, o.store.Close())
+		errs = append(errs, o.Close())
 	}
 	if g.noted != nil {
 		errs = append(errs, g.noted.Close())

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -90,12 +91,11 @@ func (a *App) lastMetadata(ctx context.Context, topics map[string]kafkaio.Topic)
 		if err != nil {
 			return nil, err
 		}
-		var last lastCommit
-		if record != nil {
-			last.note(record.Headers)
+		if record == nil {
+			continue
 		}
-		if k, ok := decodeKept(last.inputs); ok {
-			for _, in := range k.now {
+		if k, ok := taskstore.CommitHeaderIn(record.Headers); ok {
+			for _, in := range k.Inputs {
 				metadata = append(metadata, in.Metadata)
 			}
 		}

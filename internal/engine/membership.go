@@ -23,7 +23,7 @@ func (a *App) instance() string {
 	if a.cfg.Instance != "" {
 		return a.cfg.Instance
 	}
-	return a.dir.instance
+	return a.dir.Instance
 }
 
 // Instance returns the id of this instance, or "" if it has none that lasts.
@@ -46,7 +46,7 @@ func (a *App) data() assign.Data {
 	}
 	for _, s := range a.tasks() {
 		if len(s.sub.Stores) > 0 && (s.phase == restoring || s.phase == running) {
-			at := s.logs.Load()
+			at := s.stores.Position()
 			if at < 0 {
 				at = a.standbys.position(s.id)
 			}
@@ -69,21 +69,12 @@ func (a *App) View() *assign.View {
 	return nil
 }
 
-// noteLogs notes how far the task's stores are in their changelogs.
-func (s *slot) noteLogs() {
-	sum := int64(0)
-	for _, o := range s.stores {
-		sum += o.header.Position
-	}
-	s.logs.Store(sum)
-}
-
 // noteDormant notes that a task's state is left on disk.
 func (a *App) noteDormant(s *slot) {
-	if a.dir.path == "" || s.logs.Load() < 0 || len(s.sub.Stores) == 0 {
+	if a.dir.Path == "" || s.stores.Position() < 0 || len(s.sub.Stores) == 0 {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.dormant[s.id] = s.logs.Load()
+	a.dormant[s.id] = s.stores.Position()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
@@ -231,14 +232,8 @@ func (a *App) trimCaches(now time.Time) {
 func (w *worker) trim() {
 	w.trimming.Store(false)
 	for _, s := range w.slots {
-		trimStores(s.stores)
+		s.stores.Trim()
 		s.noteStateBytes()
-	}
-}
-
-func trimStores(stores []*openStore) {
-	for _, o := range stores {
-		o.store.Trim()
 	}
 }
 
@@ -252,17 +247,17 @@ func (s *slot) noteStateBytes() {
 // noteSpills counts the buffers of a task that have spilled, and logs those that have changed since the last commit.
 func (a *App) noteSpills(s *slot) {
 	n := int64(0)
-	for _, o := range s.stores {
-		b, ok := o.store.(plan.Buffer)
-		was := o.spilled
-		switch o.spilled = ok && b.Spilled(); {
-		case o.spilled && !was:
+	for _, o := range s.stores.All {
+		b, ok := o.Core.(plan.Buffer)
+		was := o.Spilled
+		switch o.Spilled = ok && b.Spilled(); {
+		case o.Spilled && !was:
 			a.log.Warn("the order of a buffer has outgrown its memory and moves to the store, which is slower: a higher MemoryLimit avoids that",
-				"task", s.id, "store", o.store.Name(), "limit", a.memory.limit)
-		case was && !o.spilled:
-			a.log.Info("the order of a buffer is in memory again", "task", s.id, "store", o.store.Name())
+				"task", s.id, "store", o.Name(), "limit", a.memory.limit)
+		case was && !o.Spilled:
+			a.log.Info("the order of a buffer is in memory again", "task", s.id, "store", o.Name())
 		}
-		if o.spilled {
+		if o.Spilled {
 			n++
 		}
 	}
@@ -272,10 +267,10 @@ func (a *App) noteSpills(s *slot) {
 // misses is the sum of the [state.Misses] of a task's stores. The worker writes it at each commit.
 type misses struct{ filtered, batched, single, packed, long atomic.Int64 }
 
-func (m *misses) note(stores []*openStore) {
+func (m *misses) note(stores []*taskstore.Store) {
 	var sum state.Misses
 	for _, o := range stores {
-		n := o.store.Misses()
+		n := o.Core.Misses()
 		sum.Filtered += n.Filtered
 		sum.Batched += n.Batched
 		sum.Single += n.Single

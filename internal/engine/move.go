@@ -107,8 +107,8 @@ func (w *worker) handOver(s *slot, to *worker) bool {
 	for _, d := range s.outputs {
 		d.LeaveProducer()
 	}
-	for _, o := range s.stores {
-		o.changelog.LeaveProducer()
+	for _, o := range s.stores.All {
+		o.Changelog.LeaveProducer()
 	}
 	s.move = inTransit
 	w.mu.Lock()

@@ -146,7 +146,7 @@ func (a *App) Progress() Progress {
 		workers[s.worker()] = true
 		t := TaskProgress{
 			ID: s.id, Running: s.phase == running, Records: s.processed.Load(),
-			Restored: s.restored.Load(), ToRestore: s.toRestore.Load(), RestoreLeft: s.left(now),
+			Restored: s.stores.Progress.Restored(), ToRestore: s.stores.Progress.Total(), RestoreLeft: s.stores.Progress.Left(now),
 			StreamTime: s.streamTime.Load(), StateDirty: s.stateDirty.Load(), StateCached: s.stateCached.Load(),
 			StateDisk: s.disk.Load(), SpilledBuffers: s.spilled.Load(), Portions: s.portions.count.Load(), StateMisses: s.misses.load(),
 		}

@@ -3,8 +3,9 @@
 package engine
 
 import (
-	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/engine/taskstore"
 )
 
 // A task starts with a place in App.openings. It opens its stores, asks the brokers about them, and reads short
@@ -40,7 +41,7 @@ func (s *slot) leavePlace() {
 
 // awaitRestore waits until a task may read its changelogs. It reports whether that took so long that they may have changed.
 func (a *App) awaitRestore(s *slot) (stale bool, err error) {
-	if s.place == a.restores || s.toRestore.Load() <= shortOffsets {
+	if s.place == a.restores || s.stores.Progress.Total() <= taskstore.ShortLog {
 		return false, nil
 	}
 	select {
@@ -50,13 +51,13 @@ func (a *App) awaitRestore(s *slot) (stale bool, err error) {
 		return false, nil
 	default:
 	}
-	a.log.Debug("a task waits for other restores", "task", s.id, "records", s.toRestore.Load())
-	for _, o := range s.stores { // nobody could make room of what a standby has left in memory
-		if !o.copied {
+	a.log.Debug("a task waits for other restores", "task", s.id, "records", s.stores.Progress.Total())
+	for _, o := range s.stores.All { // nobody could make room of what a standby has left in memory
+		if !o.FromStandby {
 			continue
 		}
-		if err := o.store.Flush(); err != nil {
-			return false, fmt.Errorf("flush store %q: %w", o.store.Name(), err)
+		if err := o.Flush(); err != nil {
+			return false, err
 		}
 		a.wakeWaiting()
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/state"
 )
 
@@ -59,8 +60,8 @@ func (p *Part) ScanWatched(store string, span state.Span) (s *Scan, next int64, 
 			return
 		}
 		if s, err = p.Scan(store, span); err == nil {
-			i := slices.IndexFunc(p.slot.stores, func(o *openStore) bool { return o.store.Name() == store })
-			next = p.slot.stores[i].header.Position
+			i := slices.IndexFunc(p.slot.stores.All, func(o *taskstore.Store) bool { return o.Name() == store })
+			next = p.slot.stores.All[i].Header.Position
 		}
 	})
 	select {

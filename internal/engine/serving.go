@@ -71,7 +71,7 @@ func (a *App) Part(id assign.TaskID) (*Part, error) {
 	defer a.mu.Unlock()
 	e := &ElsewhereError{Task: id}
 	if s := a.slots[id]; s != nil {
-		e.Restoring, e.Restored, e.ToRestore, e.Left = true, s.restored.Load(), s.toRestore.Load(), s.left(time.Now())
+		e.Restoring, e.Restored, e.ToRestore, e.Left = true, s.stores.Progress.Restored(), s.stores.Progress.Total(), s.stores.Progress.Left(time.Now())
 	}
 	return nil, e
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/state"
 )
 
 // A phase is how far a slot is. It only grows, but for aborts.
@@ -34,6 +34,7 @@ type slot struct {
 	id     assign.TaskID
 	sub    *plan.Sub
 	need   []kafkaio.Partition // it does not begin without these: see topics.Set
+	stores *taskstore.Set
 	home   *worker
 	runsOn atomic.Pointer[worker] // see slot.worker
 	pinned atomic.Pointer[worker] // where a test wants it; nil: see App.placeOf
@@ -63,12 +64,8 @@ type slot struct {
 	phase phase                      // guarded by App.mu
 	given bool                       // to its worker; guarded by App.mu
 
-	processed           atomic.Int64
-	traffic             *traffic     // of all tasks of the sub-topology
-	restored, toRestore atomic.Int64 // changelog offsets
-	logs                atomic.Int64 // the sum of the next ones that its stores have, -1 until they are restored
-	restoreBegan        atomic.Int64 // ns since the Unix epoch; 0: not yet
-	restoreTold         time.Time    // of the restore's goroutine: when the log was told last
+	processed atomic.Int64
+	traffic   *traffic // of all tasks of the sub-topology
 	// What the worker tells of the task, after each slice or commit.
 	streamTime, stateDirty, stateCached atomic.Int64
 	disk                                atomic.Int64 // bytes, as of the last look
@@ -95,14 +92,12 @@ type slot struct {
 	// comes up to there is processed again.
 	ahead     map[kafkaio.Partition]int64
 	task      *task.Task
-	supplied  []supply // see supplies
-	db        state.DB
-	stores    []*openStore
-	origins   map[string]task.Origin // where its inputs stood when it was located
-	kept      map[string]keptInput   // as of the last commit that was begun
-	touched   bool                   // something was processed since the last seal
-	sealed    time.Time              // the last one
-	warned    time.Time              // that its stream time is ahead: see warnAhead
+	supplied  []supply                           // see supplies
+	origins   map[string]task.Origin             // where its inputs stood when it was located
+	kept      map[string]taskstore.InputPosition // as of the last commit that was begun
+	touched   bool                               // something was processed since the last seal
+	sealed    time.Time                          // the last one
+	warned    time.Time                          // that its stream time is ahead: see warnAhead
 	dirty     int64
 	drops     int64                 // those that dropped tells
 	asides    int64                 // those that lateTaken tells
@@ -158,19 +153,6 @@ func (s *slot) offer() {
 	}
 }
 
-// An openStore is a store of a slot with its way to the changelog.
-type openStore struct {
-	base      state.Base
-	store     state.Core
-	header    state.Header // as of the last commit
-	changelog *kafkaio.Dest
-	sentSum   uint64 // of the last record appended to a changelog without a topic id
-	flushed   time.Time
-	last      lastCommit // that was restored
-	copied    bool       // a standby has read the changelog up to header, where the base may not be yet
-	spilled   bool       // see [plan.Buffer]; as of the last commit
-}
-
 func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 	s := &slot{
 		id: id, sub: sub, feeds: sub.IsAwaited(), sorts: sub.ReadsHops() || len(sub.HopTimers()) > 0, traffic: a.dropLog.traffic[sub.Name],
@@ -179,6 +161,7 @@ func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 		sought:   make(chan struct{}),
 		closed:   make(chan struct{}),
 		home:     a.leastLoaded(),
+		stores:   taskstore.NewSet(&a.stores, id, sub),
 	}
 	known := a.topics.Load()
 	for _, topic := range known.Needed(sub) {
@@ -188,7 +171,6 @@ func (a *App) newSlot(id assign.TaskID, sub *plan.Sub) *slot {
 	}
 	s.ctx, s.cancel = context.WithCancel(a.hard)
 	s.streamTime.Store(plan.NoTime)
-	s.logs.Store(-1)
 	s.abortCtx, s.abort = context.WithCancel(a.hard)
 	s.pool = newPool(s)
 	s.runsOn.Store(s.home)

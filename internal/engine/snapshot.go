@@ -70,7 +70,7 @@ func (s *snapshots) use() SnapshotUse { return SnapshotUse{s.tasks.Load(), s.byt
 
 // Snapshot begins one. The errors are [ErrNoFiles] and [ErrStarting].
 func (a *App) Snapshot() (*Snapshot, error) {
-	if a.dir.path == "" {
+	if a.dir.Path == "" {
 		return nil, ErrNoFiles
 	}
 	if a.topics.Load() == nil {
@@ -94,11 +94,11 @@ func (a *App) storedTasks() []storedTask {
 	for _, sub := range a.plan.Subs {
 		for n := int32(0); n < known.Tasks[sub].Partitions && len(sub.Stores) > 0; n++ {
 			id := assign.TaskID{Sub: sub.Name, Partition: n}
-			all = append(all, storedTask{id, a.dir.task(a.clusterID, id)})
+			all = append(all, storedTask{id, a.stores.TaskDir(id)})
 		}
 	}
 	for _, sub := range a.plan.Globals {
-		all = append(all, storedTask{assign.TaskID{Sub: sub.Name, Partition: wholeTopic}, a.dir.global(a.clusterID, sub.Name)})
+		all = append(all, storedTask{assign.TaskID{Sub: sub.Name, Partition: wholeTopic}, a.stores.GlobalDir(sub.Name)})
 	}
 	return all
 }
@@ -138,14 +138,14 @@ func (s *Snapshot) Open(ctx context.Context, task string) (*TaskFiles, error) {
 	if err := s.removeOpen(); err != nil {
 		return nil, err
 	}
-	s.dir = filepath.Join(s.app.dir.path, s.app.dir.app+snapshotMark+rand.Text())
+	s.dir = s.app.dir.NewSnapshotPath()
 	if err := os.Mkdir(s.dir, vfs.PrivateDir); err != nil { // the backend makes the checkpoint's own folder, open to all
 		return nil, fmt.Errorf("make the folder of a checkpoint: %w", err)
 	}
 	if err := part.checkpoint(s.checkpointDir()); err != nil {
 		return nil, errors.Join(err, s.removeOpen())
 	}
-	files, err := s.app.dir.filesOf(s.checkpointDir(), all[at].folder)
+	files, err := filesOf(s.app.dir.Path, s.checkpointDir(), all[at].folder)
 	if err != nil {
 		return nil, errors.Join(err, s.removeOpen())
 	}
@@ -254,26 +254,9 @@ func (p *Part) checkpoint(dir string) error {
 	return nil
 }
 
-// snapshotMark stands in the names of folders of checkpoints. No name of an application has it.
-const snapshotMark = "~"
-
-// removeSnapshots removes the checkpoints that a killed process has left: they hold on to files that are replaced.
-func (d *dataDir) removeSnapshots() error {
-	entries, err := os.ReadDir(d.path)
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), d.app+snapshotMark) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(d.path, e.Name())))
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("remove what a snapshot has left: %w", err)
-	}
-	return nil
-}
-
 // filesOf lists the files of a checkpoint of the DB in folder.
-func (d *dataDir) filesOf(checkpoint, folder string) (*TaskFiles, error) {
-	id, err := folderID(filepath.Join(d.path, folder))
+func filesOf(root, checkpoint, folder string) (*TaskFiles, error) {
+	id, err := folderID(filepath.Join(root, folder))
 	if err != nil {
 		return nil, fmt.Errorf("identify the files of %s: %w", folder, err)
 	}

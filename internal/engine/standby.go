@@ -3,7 +3,6 @@
 package engine
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/state"
@@ -127,9 +127,8 @@ func (b *standbys) add(id assign.TaskID, warm bool) {
 		return
 	}
 	c := &standby{all: b, warm: warm, after: b.app.ended[id], done: make(chan struct{}), end: -1}
-	c.slot = &slot{id: id, sub: b.app.plan.Subs[i]}
+	c.slot = &slot{id: id, sub: b.app.plan.Subs[i], stores: taskstore.NewSet(&b.app.stores, id, b.app.plan.Subs[i])}
 	c.slot.ctx, c.slot.cancel = context.WithCancel(b.ctx)
-	c.slot.logs.Store(-1)
 	b.of[id] = c
 	b.app.wg.Go(c.run)
 }
@@ -154,16 +153,15 @@ func (b *standbys) handOver(s *slot) bool {
 	if !c.open {
 		return false
 	}
-	s.db, s.stores = c.slot.db, c.slot.stores
-	s.logs.Store(c.slot.logs.Load())
+	s.stores.Adopt(c.slot.stores)
 	b.app.log.Debug("a task goes on with the stores of its standby", "task", s.id)
 	return true
 }
 
 // position is how far the copy of a task is that this instance has, -1 if that is not known. Under App.mu.
 func (b *standbys) position(id assign.TaskID) int64 {
-	if c := b.of[id]; c != nil && c.slot.logs.Load() >= 0 {
-		return c.slot.logs.Load()
+	if c := b.of[id]; c != nil && c.slot.stores.Position() >= 0 {
+		return c.slot.stores.Position()
 	}
 	if at, ok := b.app.dormant[id]; ok {
 		return at
@@ -175,7 +173,7 @@ func (b *standbys) position(id assign.TaskID) int64 {
 func (b *standbys) progress() []StandbyProgress {
 	var all []StandbyProgress
 	for id, c := range b.of {
-		all = append(all, StandbyProgress{ID: id, WarmUp: c.warm, Position: c.slot.logs.Load(), End: c.end})
+		all = append(all, StandbyProgress{ID: id, WarmUp: c.warm, Position: c.slot.stores.Position(), End: c.end})
 	}
 	slices.SortFunc(all, func(x, y StandbyProgress) int { return compareID(x.ID, y.ID) })
 	return all
@@ -197,15 +195,15 @@ func (c *standby) run() {
 			return
 		}
 		c.open = false
-		if cerr := a.closeStores(s); cerr != nil {
+		if cerr := s.stores.Close(s.discarded); cerr != nil {
 			a.log.Debug("close the stores of a standby that has failed", "task", s.id, "err", cerr)
 		}
-		rebuild, ok := errors.AsType[*errRebuild](err)
+		rebuild, ok := errors.AsType[*taskstore.RebuildError](err)
 		if ok {
-			err = a.cfg.Stores.SetAside(a.dir.task(a.clusterID, s.id), rebuild.cause)
+			err = a.cfg.Stores.SetAside(a.stores.TaskDir(s.id), rebuild.Cause)
 		}
 		if ok && err == nil {
-			a.log.Warn("a standby is set aside and rebuilt from the changelogs", "task", s.id, "cause", rebuild.cause)
+			a.log.Warn("a standby is set aside and rebuilt from the changelogs", "task", s.id, "cause", rebuild.Cause)
 		} else if s.ctx.Err() == nil {
 			a.log.Warn("a standby can't be kept up to date", "task", s.id, "again", retryable(err), "err", err)
 		}
@@ -229,7 +227,7 @@ func (c *standby) finish() {
 			c.confirm()
 		}
 		c.open = false
-		if err := a.closeStores(s); err != nil {
+		if err := s.stores.Close(s.discarded); err != nil {
 			a.log.Warn("a standby was not closed well: what is missing is read again later", "task", s.id, "err", err)
 		}
 		a.noteDormant(s)
@@ -247,8 +245,8 @@ func (c *standby) finish() {
 // confirm writes down when the standby was up to date, which can be long after the last record. By that time the next
 // one to open the stores tells whether compaction may have removed tombstones that they lack.
 func (c *standby) confirm() {
-	for _, o := range c.slot.stores {
-		if err := o.store.Restore(nil, o.header); err != nil {
+	for _, o := range c.slot.stores.All {
+		if err := o.Core.Restore(nil, o.Header); err != nil {
 			c.all.app.log.Debug("confirm a standby", "task", c.slot.id, "err", err)
 		}
 	}
@@ -263,7 +261,7 @@ func (c *standby) follow() error {
 	a.mu.Lock()
 	say := a.log.With("task", s.id, "warm-up", c.warm)
 	a.mu.Unlock()
-	c.began, c.first, c.caught = time.Now(), s.logs.Load(), false
+	c.began, c.first, c.caught = time.Now(), s.stores.Position(), false
 	var logs []kafkaio.Partition
 	for _, l := range c.logs {
 		logs = append(logs, l.part)
@@ -296,10 +294,10 @@ func (c *standby) follow() error {
 		if s.ctx.Err() != nil {
 			return nil
 		}
-		lag := end - s.logs.Load()
+		lag := end - s.stores.Position()
 		if lag <= 0 && !c.caught {
 			c.caught = true
-			say.Info("a standby of a task has caught up", "records", s.logs.Load()-c.first, "took", time.Since(c.began))
+			say.Info("a standby of a task has caught up", "records", s.stores.Position()-c.first, "took", time.Since(c.began))
 		}
 		c.probe(lag)
 		if err := c.boundLag(time.Now()); err != nil {
@@ -321,24 +319,24 @@ func (b *standbys) interval() time.Duration {
 // openStores opens the stores from the task's folder. It leaves c.open false if the standby was ended meanwhile.
 func (c *standby) openStores() error {
 	a, s := c.all.app, c.slot
-	if err := a.openBases(s, a.dir.task(a.clusterID, s.id)); err != nil {
+	if err := s.stores.Open(); err != nil {
 		return err
 	}
-	c.logs = make([]follower, len(s.stores))
+	c.logs = make([]follower, len(s.stores.All))
 	var logs []kafkaio.Partition
-	for i, o := range s.stores {
-		c.logs[i] = follower{store: c.slot.stores[i].store, part: o.log(), epoch: state.NoEpoch}
+	for i, o := range s.stores.All {
+		c.logs[i] = follower{store: c.slot.stores.All[i].Core, part: o.Partition(), epoch: state.NoEpoch}
 		logs = append(logs, c.logs[i].part)
 	}
 	ranges, err := a.cluster.Ranges(s.ctx, logs)
 	if err == nil {
 		c.expire() // after the ranges: the front of a changelog is deleted after a commit
 	}
-	for i, o := range s.stores {
+	for i, o := range s.stores.All {
 		if err == nil {
-			err = a.findPosition(s, o, ranges[logs[i]])
+			err = s.stores.LocateStore(s.ctx, o, ranges[logs[i]], s.origins)
 		}
-		o.copied, o.flushed = true, time.Now()
+		o.FromStandby, o.Flushed = true, time.Now()
 	}
 	if s.ctx.Err() != nil {
 		return nil
@@ -346,7 +344,7 @@ func (c *standby) openStores() error {
 	if err != nil {
 		return err
 	}
-	s.noteLogs()
+	s.stores.NotePosition()
 	c.open = true
 	return nil
 }
@@ -354,19 +352,19 @@ func (c *standby) openStores() error {
 // fits checks a changelog whose leader has changed, or that ends before what was read of it: a leader that was not in
 // sync may have cut it.
 func (c *standby) fits(i int, end kafkaio.Position) error {
-	s, o, l := c.slot, c.slot.stores[i], &c.logs[i]
-	if end.Epoch == l.epoch && o.header.Position <= end.Offset {
+	s, o, l := c.slot, c.slot.stores.All[i], &c.logs[i]
+	if end.Epoch == l.epoch && o.Header.Position <= end.Offset {
 		return nil
 	}
-	cause, err := checker{c.all.app.cluster, time.Now()}.diverged(s.ctx, o.header)
+	cause, err := taskstore.NewValidator(c.all.app.cluster).Diverged(s.ctx, o.Header)
 	if s.ctx.Err() != nil {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("check the changelog of store %q: %w", o.store.Name(), err)
+		return fmt.Errorf("check the changelog of store %q: %w", o.Name(), err)
 	}
 	if cause != "" {
-		return &errRebuild{fmt.Sprintf("store %q: %s", o.store.Name(), cause)}
+		return &taskstore.RebuildError{Cause: fmt.Sprintf("store %q: %s", o.Name(), cause)}
 	}
 	l.epoch = end.Epoch
 	return nil
@@ -375,8 +373,8 @@ func (c *standby) fits(i int, end kafkaio.Position) error {
 // readUpTo brings a store up to an end of its changelog, or until the standby is ended.
 func (c *standby) readUpTo(i int, end int64) error {
 	a, s := c.all.app, c.slot
-	o := s.stores[i]
-	for o.header.Position < end && s.ctx.Err() == nil {
+	o := s.stores.All[i]
+	for o.Header.Position < end && s.ctx.Err() == nil {
 		if a.memory.budget.Full() { // tasks that run come first
 			if err := c.unload(); err != nil {
 				return err
@@ -390,7 +388,7 @@ func (c *standby) readUpTo(i int, end int64) error {
 			return err
 		}
 	}
-	o.header.AppliedAt = time.Now().UnixMilli()
+	o.Header.AppliedAt = time.Now().UnixMilli()
 	c.changes = nil
 	return nil
 }
@@ -406,9 +404,9 @@ func (c *standby) read(i int) (bool, error) {
 			return false, nil
 		}
 	}
-	o, l := s.stores[i], &c.logs[i]
+	o, l := s.stores.All[i], &c.logs[i]
 	if l.reader == nil {
-		l.reader = a.cluster.Read(l.part, o.header.ChangelogID, o.header.Position, math.MaxInt64)
+		l.reader = a.cluster.Read(l.part, o.Header.ChangelogID, o.Header.Position, math.MaxInt64)
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, readTimeout)
 	defer cancel()
@@ -421,14 +419,14 @@ func (c *standby) read(i int) (bool, error) {
 		if ctx.Err() != nil {
 			return false, nil
 		}
-		return false, fmt.Errorf("read the changelog of store %q: %w", o.store.Name(), err)
+		return false, fmt.Errorf("read the changelog of store %q: %w", o.Name(), err)
 	}
-	if c.changes, err = o.restore(c.changes, recs, next); err != nil {
+	if c.changes, err = o.Apply(c.changes, recs, next); err != nil {
 		return false, err
 	}
 	clear(c.changes) // they and the header refer to the memory of the fetch
-	o.last.inputs = bytes.Clone(o.last.inputs)
-	s.noteLogs()
+	o.ReleaseRecords()
+	s.stores.NotePosition()
 	return true, nil
 }
 

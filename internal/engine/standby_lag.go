@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/state"
 )
 
@@ -21,21 +22,21 @@ const timesTimeout = 2 * time.Second
 // boundLag makes durable what has waited long enough or has grown too large, and makes room if tasks have none.
 func (c *standby) boundLag(now time.Time) error {
 	a := c.all.app
-	due := func(o *openStore) bool {
-		n := o.store.Unflushed()
-		return n >= a.cfg.BaseLagBytes || n > 0 && now.Sub(o.flushed) >= a.cfg.BaseLagTime
+	due := func(o *taskstore.Store) bool {
+		n := o.Core.Unflushed()
+		return n >= a.cfg.BaseLagBytes || n > 0 && now.Sub(o.Flushed) >= a.cfg.BaseLagTime
 	}
-	if slices.ContainsFunc(c.slot.stores, due) {
+	if slices.ContainsFunc(c.slot.stores.All, due) {
 		c.expire()
 	}
-	for _, o := range c.slot.stores {
+	for _, o := range c.slot.stores.All {
 		if !due(o) || c.slot.ctx.Err() != nil { // a task may be waiting for the stores
 			continue
 		}
-		if err := o.store.Flush(); err != nil {
-			return fmt.Errorf("flush store %q: %w", o.store.Name(), err)
+		if err := o.Core.Flush(); err != nil {
+			return fmt.Errorf("flush store %q: %w", o.Name(), err)
 		}
-		o.flushed = now
+		o.Flushed = now
 		a.wakeWaiting()
 	}
 	if a.memory.budget.Full() {
@@ -48,7 +49,7 @@ func (c *standby) boundLag(now time.Time) error {
 func (c *standby) unload() error {
 	for i, l := range c.logs {
 		if err := l.store.Apply(); err != nil {
-			return fmt.Errorf("write store %q: %w", c.slot.stores[i].store.Name(), err)
+			return fmt.Errorf("write store %q: %w", c.slot.stores.All[i].Name(), err)
 		}
 	}
 	c.all.app.wakeWaiting()
@@ -59,7 +60,7 @@ func (c *standby) unload() error {
 // may end with a time that is never committed.
 func (c *standby) expire() {
 	s := c.slot
-	if slices.ContainsFunc(s.stores, func(o *openStore) bool { _, timed := o.store.(state.Timed); return timed }) {
+	if slices.ContainsFunc(s.stores.All, func(o *taskstore.Store) bool { _, timed := o.Core.(state.Timed); return timed }) {
 		s.origins = c.committed()
 	}
 	for i, l := range c.logs {
@@ -97,7 +98,7 @@ func (c *standby) committed() map[string]task.Origin {
 // before the standby looks again.
 func (c *standby) overtaken(i int, cause error) error {
 	a, s := c.all.app, c.slot
-	o, log := s.stores[i], c.logs[i].part
+	o, log := s.stores.All[i], c.logs[i].part
 	ranges, err := a.cluster.Ranges(s.ctx, []kafkaio.Partition{log})
 	if err == nil {
 		c.expire()
@@ -106,10 +107,10 @@ func (c *standby) overtaken(i int, cause error) error {
 	case s.ctx.Err() != nil:
 		return nil
 	case err != nil:
-		return fmt.Errorf("look for the start of the changelog of store %q: %w", o.store.Name(), err)
-	case !a.skipExpired(s, o, &o.header, ranges[log]):
-		return &errRebuild{fmt.Sprintf("store %q: %v", o.store.Name(), cause)}
+		return fmt.Errorf("look for the start of the changelog of store %q: %w", o.Name(), err)
+	case !s.stores.SkipExpired(o, &o.Header, ranges[log], s.origins):
+		return &taskstore.RebuildError{Cause: fmt.Sprintf("store %q: %v", o.Name(), cause)}
 	}
-	s.noteLogs()
+	s.stores.NotePosition()
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor/observe"
 	"github.com/millrace/millrace/state"
@@ -48,14 +49,6 @@ func (a *App) changedStore(id assign.TaskID, store string, have, want state.Head
 	}
 }
 
-// upgradedHeader returns have with the encodings of want, if those read its rows.
-func upgradedHeader(have, want state.Header) state.Header {
-	if slices.Contains(storeformat.Readable(want.Serdes), have.Serdes) {
-		have.Serdes = want.Serdes
-	}
-	return have
-}
-
 // checkForm compares a store with a form that was committed for it. RebuildStore does not undo an upgrade: the bytes
 // are known to differ.
 func (a *App) checkForm(id assign.TaskID, store state.Core, was task.Form) error {
@@ -72,24 +65,24 @@ func (a *App) checkForm(id assign.TaskID, store state.Core, was task.Form) error
 
 // checkForms compares the stores of a task with what was committed of them. It returns those that go on in another form.
 func (a *App) checkForms(s *slot, logs map[kafkaio.Partition]kafkaio.Range) (changed []state.Core, err error) {
-	for _, o := range s.stores {
+	for _, o := range s.stores.All {
 		forms, err := a.committedForms(s, o, logs)
 		if err != nil {
 			return nil, err
 		}
-		is := task.FormOf(o.store)
+		is := task.FormOf(o.Core)
 		unnoted := len(forms) == 0 && is.Upgrades > 0
 		delete(forms, is)
 		for was := range forms {
-			if err := a.checkForm(s.id, o.store, was); err != nil {
+			if err := a.checkForm(s.id, o.Core, was); err != nil {
 				return nil, err
 			}
-			if err := a.checkKeyZones(s, o, was, logs[o.log()]); err != nil {
+			if err := a.checkKeyZones(s, o, was, logs[o.Partition()]); err != nil {
 				return nil, err
 			}
 		}
 		if len(forms) > 0 || unnoted {
-			changed = append(changed, o.store)
+			changed = append(changed, o.Core)
 		}
 	}
 	if slices.ContainsFunc(changed, func(s state.Core) bool { return task.FormOf(s).Upgrades > 0 }) {
@@ -101,50 +94,38 @@ func (a *App) checkForms(s *slot, logs map[kafkaio.Partition]kafkaio.Range) (cha
 
 // committedForms returns the forms that the offsets of a task's inputs name for a store. If they name none, because
 // the store has other inputs now or the offsets were reset, the last commit in the changelog tells.
-func (a *App) committedForms(s *slot, o *openStore, logs map[kafkaio.Partition]kafkaio.Range) (map[task.Form]bool, error) {
+func (a *App) committedForms(s *slot, o *taskstore.Store, logs map[kafkaio.Partition]kafkaio.Range) (map[task.Form]bool, error) {
 	forms := map[task.Form]bool{}
 	for _, at := range s.origins {
-		if f, ok := task.CommittedForm(at.Metadata, o.store.Name()); ok {
+		if f, ok := task.CommittedForm(at.Metadata, o.Name()); ok {
 			forms[f] = true
 		}
 	}
-	log := o.log()
-	if len(forms) > 0 || o.header.Position >= logs[log].End {
+	log := o.Partition()
+	if len(forms) > 0 || o.Header.Position >= logs[log].End {
 		return forms, nil
 	}
-	record, err := kafkaio.Last(s.ctx, a.cluster, log, o.header.ChangelogID, logs[log])
+	record, err := kafkaio.Last(s.ctx, a.cluster, log, o.Header.ChangelogID, logs[log])
 	if record == nil {
 		return forms, err
 	}
-	var last lastCommit
-	last.note(record.Headers)
-	if f, ok := last.form(o.store.Name()); ok {
+	var last taskstore.LastCommit
+	last.Note(record.Headers)
+	if f, ok := last.Format(o.Name()); ok {
 		forms[f] = true
 	}
 	return forms, nil
 }
 
-// form returns the form that the commit has written a store in.
-func (l lastCommit) form(store string) (task.Form, bool) {
-	if k, ok := decodeKept(l.inputs); ok {
-		for _, in := range k.now {
-			if f, ok := task.CommittedForm(in.Metadata, store); ok {
-				return f, true
-			}
-		}
-	}
-	return task.Form{}, false
-}
-
 // checkRestored refuses rows that a later version has upgraded while it fed the store from other inputs: the offsets
 // of this task do not tell of that.
-func (a *App) checkRestored(s *slot, o *openStore, recs []plan.Raw) error {
-	var last lastCommit
-	for i := len(recs) - 1; i >= 0 && !last.whole; i-- {
-		last.note(recs[i].Headers)
+func (a *App) checkRestored(s *slot, o *taskstore.Store, recs []plan.Raw) error {
+	var last taskstore.LastCommit
+	for i := len(recs) - 1; i >= 0 && !last.Complete; i-- {
+		last.Note(recs[i].Headers)
 	}
-	if was, _ := last.form(o.store.Name()); was.Upgrades > task.FormOf(o.store).Upgrades {
-		return a.checkForm(s.id, o.store, was)
+	if was, _ := last.Format(o.Name()); was.Upgrades > task.FormOf(o.Core).Upgrades {
+		return a.checkForm(s.id, o.Core, was)
 	}
 	return nil
 }

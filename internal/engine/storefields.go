@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -116,8 +117,8 @@ var zonedTime = regexp.MustCompile(`"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?[+-]\
 
 // checkKeyZones rejects a store with rows that its keys would not find: JSON keys that were written with the zones of
 // their times, and are written in UTC from here on. It reads the changelog, once: the new form is committed afterwards.
-func (a *App) checkKeyZones(s *slot, o *openStore, was task.Form, log kafkaio.Range) error {
-	is := storeformat.Of(o.store.Kind(), o.store.Serdes())
+func (a *App) checkKeyZones(s *slot, o *taskstore.Store, was task.Form, log kafkaio.Range) error {
+	is := storeformat.Of(o.Core.Kind(), o.Core.Serdes())
 	if a.cfg.OnStoreChange == RebuildStore || !storeformat.HasKeysInUTC(is) {
 		return nil
 	}
@@ -125,7 +126,7 @@ func (a *App) checkKeyZones(s *slot, o *openStore, was task.Form, log kafkaio.Ra
 		return nil
 	}
 	zoned := map[string]bool{}
-	err := kafkaio.Each(s.ctx, a.cluster.Read(o.log(), o.header.ChangelogID, log.Start, log.End), func(r *plan.Raw) error {
+	err := kafkaio.Each(s.ctx, a.cluster.Read(o.Partition(), o.Header.ChangelogID, log.Start, log.End), func(r *plan.Raw) error {
 		if r.Value == nil {
 			delete(zoned, string(r.Key))
 		} else if zonedTime.Match(r.Key) {
@@ -137,7 +138,7 @@ func (a *App) checkKeyZones(s *slot, o *openStore, was task.Form, log kafkaio.Ra
 		return err
 	}
 	for key := range zoned {
-		return &StoreChangedError{App: a.plan.App, Store: o.store.Name(), Changelog: o.log().Topic, Task: s.id, Is: is, ZonedKey: key}
+		return &StoreChangedError{App: a.plan.App, Store: o.Name(), Changelog: o.Partition().Topic, Task: s.id, Is: is, zonedKey: key}
 	}
 	return nil
 }

@@ -2,11 +2,7 @@
 
 package engine
 
-import (
-	"io/fs"
-	"path/filepath"
-	"time"
-)
+import "time"
 
 // taken counts the tasks that have begun since the log told of them last: one line for all that come together.
 type taken struct {
@@ -26,7 +22,7 @@ func (t *taken) begins() {
 func (a *App) begun(s *slot) {
 	t := &a.taken
 	t.tasks++
-	t.restored += s.restored.Load()
+	t.restored += s.stores.Progress.Restored()
 	for _, other := range a.slots {
 		if other.phase == restoring {
 			return
@@ -41,7 +37,7 @@ const weighEvery = 30 * time.Second
 
 // weigh notes how much the states of running tasks take on disk.
 func (a *App) weigh() {
-	if a.dir.path == "" {
+	if a.dir.Path == "" {
 		return
 	}
 	a.mu.Lock()
@@ -49,21 +45,7 @@ func (a *App) weigh() {
 	a.mu.Unlock()
 	for _, s := range slots {
 		if len(s.sub.Stores) > 0 {
-			s.disk.Store(folderBytes(filepath.Join(a.dir.path, a.dir.task(a.clusterID, s.id))))
+			s.disk.Store(a.dir.Size(a.stores.TaskDir(s.id)))
 		}
 	}
-}
-
-// folderBytes sums up the files below a folder. Those that go meanwhile count as gone.
-func folderBytes(path string) (sum int64) {
-	_ = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return nil
-		}
-		if info, err := d.Info(); err == nil {
-			sum += info.Size()
-		}
-		return nil
-	})
-	return sum
 }

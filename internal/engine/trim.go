@@ -2,11 +2,7 @@
 
 package engine
 
-import (
-	"github.com/millrace/millrace/internal/engine/kafkaio"
-	"github.com/millrace/millrace/internal/engine/task"
-	"github.com/millrace/millrace/state"
-)
+import "github.com/millrace/millrace/internal/engine/kafkaio"
 
 // Rows of windows, sessions and joins expire by stream time, and nobody removes them one by one. Their
 // changelogs are deleted from the front as far as all rows there are gone. A retention by the clock would take
@@ -62,19 +58,4 @@ func (t *trimmer) note(trims []trim) map[kafkaio.Partition]int64 {
 		}
 	}
 	return before
-}
-
-// skipExpired moves a store's header to the start of its changelog if the front was deleted beyond it, and all its rows
-// have expired. A base lags by more than a short window, and to rebuild it would rebuild all stores of its task.
-func (a *App) skipExpired(s *slot, o *openStore, h *state.Header, log kafkaio.Range) bool {
-	store, ok := o.store.(interface{ Outlived(int64) (bool, error) })
-	if !ok || h.Position >= log.Start {
-		return false
-	}
-	if outlived, _ := store.Outlived(task.ObservedTime(o.store.Name(), s.origins)); !outlived { // a damaged base is rebuilt
-		return false
-	}
-	a.log.Debug("a store goes on at the start of its changelog: all its rows have expired", "task", s.id, "store", o.store.Name(), "offset", log.Start)
-	h.Position, h.LeaderEpoch, h.AppliedAt = log.Start, state.NoEpoch, 0
-	return true
 }

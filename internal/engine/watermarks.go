@@ -239,5 +239,5 @@ func (a *App) spaceFor(known *topics.Set) *order.Space {
 	}
 	share := a.memory.queueShare() / 4 // for chunks that may spill, and again for the two of each queue that do not
 	chunk := uint(min(max(share/2/queues, leastChunk), mostChunk))
-	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: a.dir.path}
+	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: a.dir.Path}
 }

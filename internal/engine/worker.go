@@ -325,13 +325,13 @@ func (w *worker) remove(s *slot) {
 func (w *worker) start(s *slot) {
 	w.add(s)
 	now := time.Now()
-	for _, st := range s.stores {
-		st.flushed = now
+	for _, st := range s.stores.All {
+		st.Flushed = now
 	}
 	if s.task.Unfinished() {
 		s.holdPositions()
 	}
-	s.noteLogs()
+	s.stores.NotePosition()
 	s.started = true
 	s.listed.Store(true)
 	w.serveSettled(s)

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package engine
+package taskstore
 
 import (
 	"context"
-	"io"
 	"sync"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
@@ -13,29 +12,29 @@ import (
 
 // An ahead reads a log one piece ahead: the next one is fetched and decoded while
 // who has the last one works on it. So two of them are in memory at a time.
-type ahead struct {
-	pieces chan piece
+type ReadAhead struct {
+	chunks chan chunk
 	stop   context.CancelFunc
 	reads  sync.WaitGroup
 }
 
 // A piece is what one call of a reader gave.
-type piece struct {
+type chunk struct {
 	recs []plan.Raw
 	next kafkaio.Position
 	err  error
 }
 
 // readAhead begins to read r. The ahead is to be closed.
-func readAhead(ctx context.Context, r kafkaio.Reader) *ahead {
+func NewReadAhead(ctx context.Context, r kafkaio.Reader) *ReadAhead {
 	ctx, stop := context.WithCancel(ctx)
-	a := &ahead{pieces: make(chan piece), stop: stop}
+	a := &ReadAhead{chunks: make(chan chunk), stop: stop}
 	a.reads.Go(func() {
 		for {
-			var p piece
+			var p chunk
 			p.recs, p.next, p.err = r.Next(ctx)
 			select {
-			case a.pieces <- p:
+			case a.chunks <- p:
 			case <-ctx.Done():
 				return
 			}
@@ -48,9 +47,9 @@ func readAhead(ctx context.Context, r kafkaio.Reader) *ahead {
 }
 
 // next is [kafkaio.Reader.Next]. After an error it is not called again.
-func (a *ahead) next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) {
+func (a *ReadAhead) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) {
 	select {
-	case p := <-a.pieces:
+	case p := <-a.chunks:
 		return p.recs, p.next, p.err
 	case <-ctx.Done():
 		return nil, kafkaio.Position{}, ctx.Err()
@@ -58,54 +57,38 @@ func (a *ahead) next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) 
 }
 
 // close ends the reading, and waits for it.
-func (a *ahead) close() {
+func (a *ReadAhead) Close() {
 	a.stop()
 	a.reads.Wait()
 }
 
 // A short log takes little but its round trips, so some are read before their turn.
-const mostEarly, shortOffsets = 8, 10_000
+const maxEarlyReads, ShortLog = 8, 10_000
 
 // aheads are the readers of logs that are applied one after the other: a task's changelogs, or the partitions of a global table.
-type aheads struct {
-	count   int
-	offsets func(i int) int64 // that are to be read
-	open    func(i int) *ahead
+type ReadAheadQueue struct {
+	Count   int
+	Offsets func(i int) int64 // that are to be read
+	Open    func(i int) *ReadAhead
 
 	opened  int
-	waiting []*ahead
+	waiting []*ReadAhead
 }
 
 // next returns the reader of the next log, which the caller closes.
-func (as *aheads) next() *ahead {
-	for len(as.waiting) == 0 || as.opened < as.count && len(as.waiting) <= mostEarly && as.offsets(as.opened) <= shortOffsets {
-		as.waiting = append(as.waiting, as.open(as.opened))
-		as.opened++
+func (q *ReadAheadQueue) Next() *ReadAhead {
+	for len(q.waiting) == 0 || q.opened < q.Count && len(q.waiting) <= maxEarlyReads && q.Offsets(q.opened) <= ShortLog {
+		q.waiting = append(q.waiting, q.Open(q.opened))
+		q.opened++
 	}
-	a := as.waiting[0]
-	as.waiting = as.waiting[1:]
+	a := q.waiting[0]
+	q.waiting = q.waiting[1:]
 	return a
 }
 
 // close ends those that next has not returned.
-func (as *aheads) close() {
-	for _, a := range as.waiting {
-		a.close()
+func (q *ReadAheadQueue) Close() {
+	for _, a := range q.waiting {
+		a.Close()
 	}
-}
-
-// A boundedReader ends with the piece that reaches an offset. An ahead then takes nothing from a reader that is used again later.
-type boundedReader struct {
-	reader kafkaio.Reader
-	next   kafkaio.Position
-	end    int64
-}
-
-// Next implements [kafkaio.Reader].
-func (b *boundedReader) Next(ctx context.Context) (recs []plan.Raw, _ kafkaio.Position, err error) {
-	if b.next.Offset >= b.end {
-		return nil, b.next, io.EOF
-	}
-	recs, b.next, err = b.reader.Next(ctx)
-	return recs, b.next, err
 }

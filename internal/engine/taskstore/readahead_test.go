@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package engine
+package taskstore
 
 import (
 	"context"
@@ -33,19 +33,19 @@ func (s *steps) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) 
 func TestAChangelogIsReadOnePieceAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &steps{n: 3, err: io.EOF}
-		a := readAhead(t.Context(), r)
-		defer a.close()
+		a := NewReadAhead(t.Context(), r)
+		defer a.Close()
 		for i := range 3 {
 			synctest.Wait()
 			if r.reads != i+1 {
 				t.Errorf("%d reads before piece %d is taken", r.reads, i)
 			}
-			recs, next, err := a.next(t.Context())
+			recs, next, err := a.Next(t.Context())
 			if err != nil || len(recs) != 1 || recs[0].Offset != int64(i+1) || next.Offset != int64(i+2) {
 				t.Errorf("piece %d is %v, %v, %v", i, recs, next, err)
 			}
 		}
-		if _, _, err := a.next(t.Context()); !errors.Is(err, io.EOF) {
+		if _, _, err := a.Next(t.Context()); !errors.Is(err, io.EOF) {
 			t.Errorf("after the last piece: %v", err)
 		}
 	})
@@ -53,38 +53,38 @@ func TestAChangelogIsReadOnePieceAhead(t *testing.T) {
 
 func TestReadingAheadEndsWithWhoReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		readAhead(t.Context(), &steps{n: 3}).close() // with a piece that nobody takes
+		NewReadAhead(t.Context(), &steps{n: 3}).Close() // with a piece that nobody takes
 
 		ctx, cancel := context.WithCancel(t.Context())
-		a := readAhead(ctx, stuck{})
+		a := NewReadAhead(ctx, stuck{})
 		cancel()
-		if _, _, err := a.next(ctx); !errors.Is(err, context.Canceled) {
+		if _, _, err := a.Next(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("the end of a read that was given up: %v", err)
 		}
-		a.close()
+		a.Close()
 	})
 }
 
 func TestOnlyShortChangelogsAreReadBeforeTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const long = mostEarly + 2
-		var all []*ahead
-		as := aheads{
-			count:   long + 3,
-			offsets: func(i int) int64 { return shortOffsets + map[int]int64{long: 1}[i] },
-			open:    func(int) *ahead { all = append(all, readAhead(t.Context(), stuck{})); return all[len(all)-1] },
+		const long = maxEarlyReads + 2
+		var all []*ReadAhead
+		q := ReadAheadQueue{
+			Count:   long + 3,
+			Offsets: func(i int) int64 { return ShortLog + map[int]int64{long: 1}[i] },
+			Open:    func(int) *ReadAhead { all = append(all, NewReadAhead(t.Context(), stuck{})); return all[len(all)-1] },
 		}
 		for i := range long + 1 {
-			want := min(i+1+mostEarly, long)
+			want := min(i+1+maxEarlyReads, long)
 			if i == long {
-				want = as.count
+				want = q.Count
 			}
-			a := as.next()
-			if a.close(); a != all[i] || len(all) != want {
+			a := q.Next()
+			if a.Close(); a != all[i] || len(all) != want {
 				t.Errorf("at the turn of changelog %d, %d are read, want %d", i, len(all), want)
 			}
 		}
-		as.close()
+		q.Close()
 		for _, a := range all {
 			a.reads.Wait()
 		}

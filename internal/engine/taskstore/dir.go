@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package engine
+package taskstore
 
 import (
 	"crypto/rand"
@@ -36,16 +36,16 @@ func inUse(dir string, err error) error {
 //	<cluster id>/<app>/<task>/   the stores of a task
 //
 // The lock makes the instance id unique. Without a folder there is neither.
-type dataDir struct {
-	path     string // "" if nothing survives the process
-	app      string
-	lock     io.Closer
-	instance string
-	early    int // starts before this one that have ended early: see starts.go
+type Dir struct {
+	Path       string // "" if nothing survives the process
+	app        string
+	lock       io.Closer
+	Instance   string
+	EarlyExits int // starts before this one that have ended early: see starts.go
 }
 
-func openDataDir(path, app string) (*dataDir, error) {
-	d := &dataDir{path: path, app: app}
+func OpenDir(path, app string) (*Dir, error) {
+	d := &Dir{Path: path, app: app}
 	if path == "" {
 		return d, nil
 	}
@@ -56,20 +56,20 @@ func openDataDir(path, app string) (*dataDir, error) {
 	if d.lock, err = (vfs.OS{}).Lock(filepath.Join(path, app+".lock")); err != nil {
 		return nil, inUse(path, err)
 	}
-	if d.instance, err = instanceID(filepath.Join(path, app+".instance"), app); err != nil {
-		return nil, errors.Join(err, d.close())
+	if d.Instance, err = instanceID(filepath.Join(path, app+".instance"), app); err != nil {
+		return nil, errors.Join(err, d.Close())
 	}
 	if err := d.removeSnapshots(); err != nil {
-		return nil, errors.Join(err, d.close())
+		return nil, errors.Join(err, d.Close())
 	}
-	d.early = d.begun()
+	d.EarlyExits = d.countStart()
 	return d, nil
 }
 
 // instanceID reads the id, or makes one: whole or not at all.
 func instanceID(file, app string) (string, error) {
 	b, err := os.ReadFile(file)
-	if id := strings.TrimSpace(string(b)); err == nil && validID(id) {
+	if id := strings.TrimSpace(string(b)); err == nil && ValidInstanceID(id) {
 		return id, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -87,7 +87,7 @@ func instanceID(file, app string) (string, error) {
 }
 
 // validID holds the rule that brokers have for instance ids: that of topics.
-func validID(id string) bool {
+func ValidInstanceID(id string) bool {
 	return id != "" && len(id) <= 249 && plainName(id)
 }
 
@@ -103,16 +103,16 @@ func plainName(s string) bool {
 
 // task is the folder of a task, relative to the data directory. The cluster's id
 // comes over the network: what is no plain name is written in hex.
-func (d *dataDir) task(cluster string, id assign.TaskID) string {
-	return filepath.Join(clusterFolder(cluster), d.app, id.String())
+func (d *Dir) Task(cluster string, id assign.TaskID) string {
+	return filepath.Join(clusterDir(cluster), d.app, id.String())
 }
 
 // tasks lists the tasks that have a folder.
-func (d *dataDir) tasks(cluster string) []assign.TaskID {
-	if d.path == "" {
+func (d *Dir) Tasks(cluster string) []assign.TaskID {
+	if d.Path == "" {
 		return nil
 	}
-	entries, err := os.ReadDir(filepath.Join(d.path, clusterFolder(cluster), d.app))
+	entries, err := os.ReadDir(filepath.Join(d.Path, clusterDir(cluster), d.app))
 	if err != nil {
 		return nil // there is none, or opening one will tell
 	}
@@ -128,11 +128,11 @@ func (d *dataDir) tasks(cluster string) []assign.TaskID {
 }
 
 // global is the folder of a global store: no task's name ends so.
-func (d *dataDir) global(cluster, topic string) string {
-	return filepath.Join(clusterFolder(cluster), d.app, topic+"-global")
+func (d *Dir) Global(cluster, topic string) string {
+	return filepath.Join(clusterDir(cluster), d.app, topic+"-global")
 }
 
-func clusterFolder(cluster string) string {
+func clusterDir(cluster string) string {
 	switch {
 	case cluster == "":
 		return "no-cluster-id"
@@ -144,20 +144,20 @@ func clusterFolder(cluster string) string {
 
 // otherClusters lists the folders of other clusters that hold state of this
 // application.
-func (d *dataDir) otherClusters(cluster string) ([]string, error) {
-	if d.path == "" {
+func (d *Dir) OtherClusters(cluster string) ([]string, error) {
+	if d.Path == "" {
 		return nil, nil
 	}
-	entries, err := os.ReadDir(d.path)
+	entries, err := os.ReadDir(d.Path)
 	if err != nil {
 		return nil, fmt.Errorf("list the data directory: %w", err)
 	}
 	var others []string
 	for _, e := range entries {
-		if !e.IsDir() || e.Name() == clusterFolder(cluster) {
+		if !e.IsDir() || e.Name() == clusterDir(cluster) {
 			continue
 		}
-		dir := filepath.Join(d.path, e.Name(), d.app)
+		dir := filepath.Join(d.Path, e.Name(), d.app)
 		if info, err := os.Stat(dir); err == nil && info.IsDir() {
 			others = append(others, dir)
 		}
@@ -172,7 +172,7 @@ func RemoveState(path, app, cluster string, dry bool) (string, error) {
 	if !plainName(app) {
 		return "", fmt.Errorf("application %q has no name of a folder", app)
 	}
-	dir := filepath.Join(path, clusterFolder(cluster), app)
+	dir := filepath.Join(path, clusterDir(cluster), app)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	} else if err != nil {
@@ -191,9 +191,44 @@ func RemoveState(path, app, cluster string, dry bool) (string, error) {
 	return dir, nil
 }
 
-func (d *dataDir) close() error {
+func (d *Dir) Close() error {
 	if d.lock == nil {
 		return nil
 	}
 	return d.lock.Close()
+}
+
+// snapshotMark stands in the names of folders of checkpoints. No name of an application has it.
+const snapshotMark = "~"
+
+// removeSnapshots removes the checkpoints that a killed process has left: they hold on to files that are replaced.
+func (d *Dir) removeSnapshots() error {
+	entries, err := os.ReadDir(d.Path)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), d.app+snapshotMark) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(d.Path, e.Name())))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove what a snapshot has left: %w", err)
+	}
+	return nil
+}
+
+// NewSnapshotPath returns an unused path for the checkpoint of a snapshot. OpenDir removes whatever a killed process
+// has left at such paths.
+func (d *Dir) NewSnapshotPath() string { return filepath.Join(d.Path, d.app+snapshotMark+rand.Text()) }
+
+// folderBytes sums up the files below a folder. Those that go meanwhile count as gone.
+func (d *Dir) Size(path string) (sum int64) {
+	_ = filepath.WalkDir(filepath.Join(d.Path, path), func(_ string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return nil
+		}
+		if info, err := e.Info(); err == nil {
+			sum += info.Size()
+		}
+		return nil
+	})
+	return sum
 }

@@ -1,32 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package engine
+package taskstore
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
-	"github.com/millrace/millrace/internal/sys/parallel"
 	"github.com/millrace/millrace/state"
 )
 
 // A checker decides whether a base can be built on.
-type checker struct {
+type Validator struct {
 	cluster kafkaio.Cluster
 	now     time.Time
 }
+
+// NewValidator returns a Validator that measures the age of stores from the present moment.
+func NewValidator(cluster kafkaio.Cluster) Validator { return Validator{cluster, time.Now()} }
 
 // misfit compares what a base says about itself with what it should be: whose data
 // it holds, and whether its place in the changelog is still one. It returns why the
 // base must be rebuilt, "" if it is good. A base that merely lags is good: a crash
 // leaves one behind.
-func (c checker) misfit(ctx context.Context, have, want state.Header, log kafkaio.Range) (string, error) {
+func (v Validator) ValidateHeader(ctx context.Context, have, want state.Header, log kafkaio.Range) (string, error) {
 	if cause := have.Differs(want); cause != "" {
 		return cause, nil
 	}
@@ -37,17 +41,17 @@ func (c checker) misfit(ctx context.Context, have, want state.Header, log kafkai
 	if have.Position == 0 {
 		return "", nil // nothing of the log is in it
 	}
-	if cause, err := c.replaced(ctx, have); cause != "" || err != nil {
+	if cause, err := v.replaced(ctx, have); cause != "" || err != nil {
 		return cause, err
 	}
-	if cause, err := c.diverged(ctx, have); cause != "" || err != nil {
+	if cause, err := v.Diverged(ctx, have); cause != "" || err != nil {
 		return cause, err
 	}
-	cause, err := c.tooOld(ctx, have)
+	cause, err := v.tooOld(ctx, have)
 	if cause == "" || err != nil {
 		return "", err
 	}
-	if lacks, err := c.lacks(ctx, have, log.End); !lacks {
+	if lacks, err := v.hasNewRecords(ctx, have, log.End); !lacks {
 		return "", err // nothing is missing: its age does not matter
 	}
 	return cause, nil
@@ -55,12 +59,12 @@ func (c checker) misfit(ctx context.Context, have, want state.Header, log kafkai
 
 // replaced finds a changelog without a topic id that was deleted and created again. If compaction has removed the
 // record that would tell, the base is rebuilt too, which is always right.
-func (c checker) replaced(ctx context.Context, have state.Header) (string, error) {
+func (v Validator) replaced(ctx context.Context, have state.Header) (string, error) {
 	last := topicidentity.Record{Offset: have.LastOffset, Sum: have.LastSum}
 	if last.IsZero() {
 		return "", nil
 	}
-	switch found, err := c.cluster.Find(ctx, kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, last.Offset); {
+	switch found, err := v.cluster.Find(ctx, kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, last.Offset); {
 	case err != nil:
 		return "", err
 	case found.Refutes(last):
@@ -72,8 +76,8 @@ func (c checker) replaced(ctx context.Context, have state.Header) (string, error
 }
 
 // lacks reports whether the changelog has records that the base has not. There may be markers of transactions alone.
-func (c checker) lacks(ctx context.Context, have state.Header, end int64) (bool, error) {
-	log := c.cluster.Read(kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.ChangelogID, have.Position, end)
+func (v Validator) hasNewRecords(ctx context.Context, have state.Header, end int64) (bool, error) {
+	log := v.cluster.Read(kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.ChangelogID, have.Position, end)
 	for {
 		recs, _, err := log.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -87,11 +91,11 @@ func (c checker) lacks(ctx context.Context, have state.Header, end int64) (bool,
 
 // diverged finds a log that was cut and has grown again with other records: the
 // epoch of the last applied record ends before it.
-func (c checker) diverged(ctx context.Context, have state.Header) (string, error) {
+func (v Validator) Diverged(ctx context.Context, have state.Header) (string, error) {
 	if have.LeaderEpoch == state.NoEpoch {
 		return "", nil
 	}
-	end, err := c.cluster.EpochEnd(ctx, kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.LeaderEpoch)
+	end, err := v.cluster.EpochEnd(ctx, kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.LeaderEpoch)
 	if err != nil {
 		return "", err
 	}
@@ -104,34 +108,30 @@ func (c checker) diverged(ctx context.Context, have state.Header) (string, error
 
 // tooOld finds a base that has missed tombstones: compaction keeps them only for
 // delete.retention.ms. Redpanda reports -1 where it keeps them for ever.
-func (c checker) tooOld(ctx context.Context, have state.Header) (string, error) {
+func (v Validator) tooOld(ctx context.Context, have state.Header) (string, error) {
 	if have.AppliedAt == 0 {
 		return "", nil
 	}
 	const key = "delete.retention.ms"
-	v, err := c.cluster.TopicConfig(ctx, have.Changelog, key)
+	value, err := v.cluster.TopicConfig(ctx, have.Changelog, key)
 	if err != nil {
 		return "", err
 	}
 	retention := int64(24 * time.Hour / time.Millisecond)
-	if ms, err := strconv.ParseInt(v, 10, 64); err == nil {
+	if ms, err := strconv.ParseInt(value, 10, 64); err == nil {
 		retention = ms
 	}
-	if age := c.now.UnixMilli() - have.AppliedAt; retention >= 0 && age > retention {
+	if age := v.now.UnixMilli() - have.AppliedAt; retention >= 0 && age > retention {
 		return fmt.Sprintf("its last change is %s old, and the changelog keeps tombstones for %s",
 			time.Duration(age)*time.Millisecond, time.Duration(retention)*time.Millisecond), nil
 	}
 	return "", nil
 }
 
-// checksAtOnce is how many logs are checked at a time: each check is a few round trips.
-const checksAtOnce = 16
-
-// checkAll runs the checks of several logs side by side. It returns their causes, and the first error.
-func checkAll[L any](ctx context.Context, logs []L, check func(context.Context, L) (cause string, err error)) ([]string, error) {
-	causes := make([]string, len(logs))
-	return causes, parallel.UntilError(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {
-		causes[i], err = check(ctx, logs[i])
-		return err
-	})
+// upgradedHeader returns have with the encodings of want, if those read its rows.
+func upgradedHeader(have, want state.Header) state.Header {
+	if slices.Contains(storeformat.Readable(want.Serdes), have.Serdes) {
+		have.Serdes = want.Serdes
+	}
+	return have
 }

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package taskstore
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sys/vfs"
+)
+
+// startsFile holds the number of starts that have ended early: four digits that are written in
+// place, as a full disk may be the cause.
+func (d *Dir) startsFile() string { return filepath.Join(d.Path, d.app+".starts") }
+
+// begun counts a start, and gives how many before it have ended early.
+func (d *Dir) countStart() int {
+	b, err := os.ReadFile(d.startsFile())
+	if err != nil {
+		b = nil
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(string(b)))
+	if err != nil || n < 0 {
+		n = 0
+	}
+	d.setStarts(n + 1)
+	return n
+}
+
+// setStarts writes the number. Where it cannot, nothing is counted.
+func (d *Dir) setStarts(n int) {
+	if d.Path == "" {
+		return
+	}
+	f, err := os.OpenFile(d.startsFile(), os.O_WRONLY|os.O_CREATE, vfs.PrivateFile)
+	if err != nil {
+		return
+	}
+	_, _ = fmt.Fprintf(f, "%04d\n", min(n, 9999))
+	_ = f.Close()
+}
+
+// ResetStarts records that this start did not end early.
+func (d *Dir) ResetStarts() { d.setStarts(0) }

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package taskstore
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
+)
+
+// A Store is an open state store and its place in its changelog.
+type Store struct {
+	Core state.Core
+	// Header is the store's header as of the last commit or restored batch.
+	Header    state.Header
+	Changelog *kafkaio.Dest
+	// SentSum is the checksum of the last record appended, if the changelog has no topic id.
+	SentSum uint64
+	// Flushed is when the store was last made durable.
+	Flushed time.Time
+	// FromStandby reports that a standby has read the changelog up to Header. The backing store may lag behind that.
+	FromStandby bool
+	// Spilled is the result of [plan.Buffer.Spilled] at the last commit.
+	Spilled bool
+
+	backing state.Base
+	last    LastCommit // among the restored records
+}
+
+// Name returns the store's name.
+func (st *Store) Name() string { return st.Core.Name() }
+
+// Partition returns the store's partition of its changelog.
+func (st *Store) Partition() kafkaio.Partition {
+	return kafkaio.Partition{Topic: st.Header.Changelog, Num: st.Header.Partition}
+}
+
+// Flush makes the store's committed writes durable.
+func (st *Store) Flush() error {
+	if err := st.Core.Flush(); err != nil {
+		return fmt.Errorf("flush store %q: %w", st.Name(), err)
+	}
+	return nil
+}
+
+// Apply writes changelog records to the store. next is the position after them. Apply uses changes as a scratch
+// buffer, and returns it for the next call.
+func (st *Store) Apply(changes []state.Change, recs []plan.Raw, next kafkaio.Position) ([]state.Change, error) {
+	changes = slices.Grow(changes[:0], len(recs))
+	for i := range recs {
+		changes = append(changes, state.Change{Key: recs[i].Key, Value: recs[i].Value, Timestamp: recs[i].Timestamp})
+		st.last.Note(recs[i].Headers)
+	}
+	st.Header.Position = next.Offset
+	if len(recs) > 0 && st.Header.ChangelogID == [16]byte{} {
+		last := kafkaio.WitnessOf(&recs[len(recs)-1])
+		st.Header.LastOffset, st.Header.LastSum = last.Offset, last.Sum
+	}
+	if next.Epoch >= 0 {
+		st.Header.LeaderEpoch = next.Epoch
+	}
+	st.Header.AppliedAt = time.Now().UnixMilli()
+	if err := st.Core.Restore(changes, st.Header); err != nil {
+		return changes, fmt.Errorf("restore store %q: %w", st.Name(), err)
+	}
+	return changes, nil
+}
+
+// ReleaseRecords copies the bytes that st retains of applied records, so that their fetch buffer can be freed.
+func (st *Store) ReleaseRecords() { st.last.encoded = bytes.Clone(st.last.encoded) }

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package taskstore
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// Brokers also delete a group's offsets when their topic is deleted. Where inputs have no topic id to tell that from a
+// loss of the offsets, a second header goes with keptHeader:
+//
+//	version byte = 1
+//	count uint16 | count * (topic | offset int64 | sum uint64)       a witness of each such input
+const (
+	witnessesHeader  = "millrace.witnesses"
+	witnessesVersion = 1
+)
+
+// AppendWitnesses appends the header for the given witnesses, by topic, unless there are none.
+func AppendWitnesses(headers []plan.Header, all map[string]topicidentity.Record) []plan.Header {
+	if len(all) == 0 {
+		return headers
+	}
+	b := binary.BigEndian.AppendUint16([]byte{witnessesVersion}, uint16(len(all)))
+	for _, topic := range slices.Sorted(maps.Keys(all)) {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(topic))), topic...)
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(all[topic].Offset)), all[topic].Sum)
+	}
+	return append(headers, plan.Header{Key: witnessesHeader, Value: b})
+}
+
+// witnessesIn returns the witnesses in the headers of a changelog record, by topic.
+func WitnessesIn(headers []plan.Header) map[string]topicidentity.Record {
+	i := slices.IndexFunc(headers, func(h plan.Header) bool { return h.Key == witnessesHeader })
+	if i < 0 {
+		return nil
+	}
+	r, all := headerReader{rest: headers[i].Value}, map[string]topicidentity.Record{}
+	if r.take(1)[0] != witnessesVersion {
+		return nil
+	}
+	for n := r.uint16(); n > 0; n-- {
+		topic, w := r.text(), topicidentity.Record{Offset: r.int64(), Sum: uint64(r.int64())}
+		if r.short {
+			return nil
+		}
+		all[topic] = w
+	}
+	return all
+}
