@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/standby"
 	"github.com/millrace/millrace/internal/engine/takeover"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
@@ -74,7 +75,7 @@ type App struct {
 	wantsRound chan struct{} // capacity 1: a task has begun to wait for watermarks
 	paused     atomic.Bool
 	stall      atomic.Pointer[Stall]
-	standbys   *standbys
+	standbys   *standby.Manager
 	registries registries
 
 	fingerprint int64 // of the stored fields: see checkLostLayout
@@ -171,7 +172,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		FlushBytes: cfg.BaseLagBytes, FlushInterval: cfg.BaseLagTime, CheckFormat: a.changedStore,
 	}
 	a.hard, a.stopHard = context.WithCancelCause(context.Background())
-	a.standbys = newStandbys(a)
+	a.standbys = a.newStandbys()
 	a.wg.Go(a.life.run)
 	go a.control(ctx)
 	return a, nil
@@ -283,7 +284,7 @@ func (a *App) control(ctx context.Context) {
 	stopUp()
 	<-watched
 	stopFetch()
-	a.standbys.stop()
+	a.standbys.Stop()
 	a.mu.Lock()
 	a.closing = true
 	a.mu.Unlock()

@@ -5,6 +5,8 @@ package engine
 import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/standby"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 )
 
 // balancing is what the group's leader is told of this instance, and what it tells.
@@ -14,7 +16,7 @@ func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
 	}, Told: func(told assign.Assignment) {
 		a.told.Store(&told)
 		signal(a.reassigned)
-		a.standbys.setWanted(told)
+		a.standbys.Assign(told)
 	}}
 }
 
@@ -39,8 +41,19 @@ func (a *App) data() assign.Data {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	d := assign.Data{ClientID: a.cfg.Link.ClientID, Address: a.cfg.Address, Queries: a.cfg.QueryAddress, Rack: a.cfg.Rack, Capacity: int32(len(a.workers)), Standbys: true, Hops: true}
+	standbys := a.standbys.Progress()
+	// position is how far the standby or the dormant state of a task is; -1: not known.
+	position := func(id assign.TaskID) int64 {
+		if p, ok := standbys[id]; ok && p.Position >= 0 {
+			return p.Position
+		}
+		if at, ok := a.dormant[id]; ok {
+			return at
+		}
+		return -1
+	}
 	for id, at := range a.dormant {
-		if a.slots[id] == nil && a.standbys.of[id] == nil {
+		if _, kept := standbys[id]; !kept && a.slots[id] == nil {
 			d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Dormant, Position: at})
 		}
 	}
@@ -48,13 +61,13 @@ func (a *App) data() assign.Data {
 		if len(s.sub.Stores) > 0 && (s.phase == restoring || s.phase == running) {
 			at := s.stores.Position()
 			if at < 0 {
-				at = a.standbys.position(s.id)
+				at = position(s.id)
 			}
 			d.Copies = append(d.Copies, assign.Copy{Task: s.id, Role: assign.Active, Position: at})
 		}
 	}
-	for id := range a.standbys.of { // of a task that is Active here, the first copy counts
-		d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Standby, Position: a.standbys.position(id)})
+	for id := range standbys { // of a task that is Active here, the first copy counts
+		d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Standby, Position: position(id)})
 	}
 	return d
 }
@@ -69,12 +82,30 @@ func (a *App) View() *assign.View {
 	return nil
 }
 
-// noteDormant notes that a task's state is left on disk.
-func (a *App) noteDormant(s *slot) {
-	if a.dir.Path == "" || s.stores.Position() < 0 || len(s.sub.Stores) == 0 {
+// noteDormant records the position of closed stores that stay on disk.
+func (a *App) noteDormant(stores *taskstore.Set) {
+	if a.dir.Path == "" || stores.Position() < 0 || len(stores.Sub.Stores) == 0 {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.dormant[s.id] = s.stores.Position()
+	a.dormant[stores.ID] = stores.Position()
+}
+
+// newStandbys returns the manager of the instance's standby replicas.
+func (a *App) newStandbys() *standby.Manager {
+	return standby.NewManager(a.hard, standby.Env{
+		Stores: &a.stores, Budget: a.memory.budget, Restores: a.restores, AcceptableLag: a.cfg.AcceptableLag,
+		Backoff: restartBackoff, Retryable: retryable,
+
+		Go:          a.wg.Go,
+		Rebalance:   func() { a.member.Rebalance() },
+		MemoryFreed: a.wakeWaiting,
+		Closed:      a.noteDormant,
+
+		Mu:           &a.mu,
+		Closing:      func() bool { return a.closing },
+		Assigned:     func(id assign.TaskID) bool { return a.slots[id] != nil },
+		StoresClosed: func(id assign.TaskID) chan struct{} { return a.ended[id] },
+	})
 }

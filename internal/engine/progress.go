@@ -137,10 +137,14 @@ func (a *App) Progress() Progress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := time.Now()
-	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Watched: a.watched.Load(), Failovers: a.failovers.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps(), Standbys: a.standbys.progress()}
+	p := Progress{State: a.life.get(), Guarantee: a.cfg.Guarantee, Commits: a.commits.Load(), CommitTime: time.Duration(a.committing.Load()), Restarts: a.restarts.Load(), Silences: a.silences.Load(), Watched: a.watched.Load(), Failovers: a.failovers.Load(), Dropped: a.dropped.Load(), Misplaced: a.keys.misplaced.Load(), Memory: a.memory.use(), Queries: a.queryUse(now), Snapshots: a.snapshots.use(), Steps: a.times.Steps()}
 	p.RegistryFailures, p.FetchRests, p.Moves = a.registries.failures.Load(), a.fetchRests.Load(), a.moves.Load()
 	p.TakeOver, p.Watermarks = a.fromJava.Progress(), a.Watermarks()
 	p.Stall = a.Stall()
+	for _, s := range a.standbys.Progress() {
+		p.Standbys = append(p.Standbys, StandbyProgress(s))
+	}
+	slices.SortFunc(p.Standbys, func(x, y StandbyProgress) int { return compareID(x.ID, y.ID) })
 	workers := map[*worker]bool{}
 	for _, s := range a.tasks() {
 		workers[s.worker()] = true
@@ -191,4 +195,21 @@ func compareID(x, y assign.TaskID) int {
 func sinceNow() func() time.Duration {
 	began := time.Now()
 	return func() time.Duration { return time.Since(began) }
+}
+
+// StandbyProgress is how far the copy of a task's state is that an instance keeps while another one runs the task.
+type StandbyProgress struct {
+	ID     assign.TaskID
+	WarmUp bool // the task moves here once the copy has caught up
+	// Position and End are offsets of the task's changelogs, summed up: what is read, and what there is. -1: not
+	// known yet.
+	Position, End int64
+}
+
+// Lag is the number of offsets that are not read yet, 0 if it is not known.
+func (p StandbyProgress) Lag() int64 {
+	if p.Position < 0 || p.End < 0 {
+		return 0
+	}
+	return max(0, p.End-p.Position)
 }

@@ -139,7 +139,7 @@ func (a *App) openStores(s *slot) error {
 func (a *App) tryOpen(s *slot) error {
 	s.ahead = map[kafkaio.Partition]int64{}
 	s.stores.Progress.Reset()
-	if !a.standbys.handOver(s) {
+	if !a.standbys.HandOver(s.stores, s.closed) {
 		if err := s.stores.Open(); err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (a *App) tryOpen(s *slot) error {
 // closeSlot closes a task's stores, when no worker has it any more.
 func (a *App) closeSlot(s *slot) {
 	defer close(s.closed)
-	a.noteDormant(s)
+	a.noteDormant(s.stores)
 	s.abort()
 	s.pool.join()
 	if s.task != nil {

@@ -240,7 +240,7 @@ func (a *App) assigned(parts []kafkaio.Partition) {
 		}
 	}
 	a.begin()
-	a.standbys.update()
+	a.standbys.Update()
 	a.mu.Unlock()
 	a.refresh()
 }

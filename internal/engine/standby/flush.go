@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package standby
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/state"
+)
+
+// The bases of a standby lag as those of a task do, and lose their expired rows as those do.
+
+// timesTimeout bounds the wait for offsets that the transaction of a task holds.
+const offsetsTimeout = 2 * time.Second
+
+// boundLag makes durable what has waited long enough or has grown too large, and makes room if tasks have none.
+func (r *replica) flushIfDue(now time.Time) error {
+	due := func(st *taskstore.Store) bool {
+		n := st.Core.Unflushed()
+		return n >= r.env.Stores.FlushBytes || n > 0 && now.Sub(st.Flushed) >= r.env.Stores.FlushInterval
+	}
+	if slices.ContainsFunc(r.stores.All, due) {
+		r.expire()
+	}
+	for _, st := range r.stores.All {
+		if !due(st) || r.ctx.Err() != nil { // a task may be waiting for the stores
+			continue
+		}
+		if err := st.Flush(); err != nil {
+			return err
+		}
+		st.Flushed = now
+		r.env.MemoryFreed()
+	}
+	if r.env.Budget.Full() {
+		return r.unload()
+	}
+	return nil
+}
+
+// unload hands the bases what the stores hold in memory.
+func (r *replica) unload() error {
+	for i, l := range r.logs {
+		if err := l.store.Apply(); err != nil {
+			return fmt.Errorf("write store %q: %w", r.stores.All[i].Name(), err)
+		}
+	}
+	r.env.MemoryFreed()
+	return nil
+}
+
+// expire tells the stores by which time their rows have expired. The changelogs do not say that: without transactions, they
+// may end with a time that is never committed.
+func (r *replica) expire() {
+	if slices.ContainsFunc(r.stores.All, func(st *taskstore.Store) bool { _, timed := st.Core.(state.Timed); return timed }) {
+		r.origins = r.fetchOrigins()
+	}
+	for i, l := range r.logs {
+		l.store.Follow(task.SettledTime(r.stores.Sub.Stores[i], r.origins))
+	}
+}
+
+// committed returns the metadata of the task's offsets, or none if the group does not answer.
+func (r *replica) fetchOrigins() map[string]task.Origin {
+	var inputs []kafkaio.Partition
+	topics := r.env.Stores.Topics()
+	for _, topic := range r.stores.Sub.Topics(topics.Matches) {
+		if r.id.Partition < topics.Topics[topic].Partitions {
+			inputs = append(inputs, kafkaio.Partition{Topic: topic, Num: r.id.Partition})
+		}
+	}
+	if len(inputs) == 0 { // the answer would have all offsets of the group
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, offsetsTimeout)
+	defer cancel()
+	offsets, err := r.cluster.Committed(ctx, inputs)
+	if err != nil && r.ctx.Err() == nil {
+		r.log.Debug("a standby keeps expired rows until the group tells its offsets", "task", r.id, "err", err)
+	}
+	origins := map[string]task.Origin{}
+	for p, at := range offsets {
+		origins[p.Topic] = task.Origin{Metadata: at.Metadata}
+	}
+	return origins
+}
+
+// overtaken handles a changelog that lacks the position of its store. In a backlog, rows expire and are deleted from it
+// before the standby looks again.
+func (r *replica) handleOutOfRange(i int, cause error) error {
+	st, log := r.stores.All[i], r.logs[i].part
+	ranges, err := r.cluster.Ranges(r.ctx, []kafkaio.Partition{log})
+	if err == nil {
+		r.expire()
+	}
+	switch {
+	case r.ctx.Err() != nil:
+		return nil
+	case err != nil:
+		return fmt.Errorf("look for the start of the changelog of store %q: %w", st.Name(), err)
+	case !r.stores.SkipExpired(st, &st.Header, ranges[log], r.origins):
+		return taskstore.Rebuild(st.Name(), cause.Error())
+	}
+	r.stores.NotePosition()
+	return nil
+}

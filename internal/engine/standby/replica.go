@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/sys/backoff"
+	"github.com/millrace/millrace/state"
+)
+
+// readTimeout bounds one fetch, because starting tasks may be waiting for its place in Env.Restores.
+const readTimeout = 30 * time.Second
+
+// A replica is the standby of one task. Its goroutine owns the stores until done is closed.
+type replica struct {
+	manager *Manager
+	env     *Env
+	cluster kafkaio.Cluster
+	log     *slog.Logger
+	id      assign.TaskID
+	stores  *taskstore.Set
+	ctx     context.Context
+	cancel  context.CancelFunc
+	after   chan struct{} // see Env.StoresClosed
+	done    chan struct{}
+
+	// Guarded by Env.Mu.
+	warmUp    bool
+	taken     bool  // the task takes over the stores
+	end       int64 // sum of the changelogs' end offsets; -1: not known yet
+	probeAt   time.Time
+	probeWait time.Duration // the last wait between two probes
+
+	// Owned by the replica's goroutine.
+	open     bool // all stores are open and match their changelogs
+	began    time.Time
+	first    int64                  // the position at began
+	caughtUp bool                   // at least once since began
+	logs     []follower             // one for each store
+	origins  map[string]task.Origin // the metadata of the task's committed offsets, as last fetched
+	changes  []state.Change         // scratch buffer
+}
+
+// A follower is how a standby reads the changelog of one store.
+type follower struct {
+	store  state.Core
+	part   kafkaio.Partition
+	reader kafkaio.Reader // used as long as all goes well: a new one looks for the leader
+	epoch  int32          // the leader epoch in which the log was last known to hold what was read
+}
+
+func (r *replica) run() {
+	defer r.finish()
+	if r.after != nil {
+		select {
+		case <-r.after:
+		case <-r.ctx.Done():
+			return
+		}
+	}
+	for try := 1; ; try++ {
+		err := r.follow()
+		if err == nil {
+			return
+		}
+		r.open = false
+		if cerr := r.stores.Close(false); cerr != nil {
+			r.log.Debug("close the stores of a standby that has failed", "task", r.id, "err", cerr)
+		}
+		rebuild, ok := errors.AsType[*taskstore.RebuildError](err)
+		if ok {
+			err = r.stores.SetAside(rebuild.Cause)
+		}
+		if ok && err == nil {
+			r.log.Warn("a standby is set aside and rebuilt from the changelogs", "task", r.id, "cause", rebuild.Cause)
+		} else if r.ctx.Err() == nil {
+			r.log.Warn("a standby can't be kept up to date", "task", r.id, "again", r.env.Retryable(err), "err", err)
+		}
+		if !r.env.Retryable(err) {
+			<-r.ctx.Done()
+		}
+		if r.env.Backoff.Wait(r.ctx, try) != nil {
+			return
+		}
+	}
+}
+
+// finish closes the stores, unless the task takes them over.
+func (r *replica) finish() {
+	r.env.Mu.Lock()
+	taken := r.taken && r.open
+	r.env.Mu.Unlock()
+	if !taken {
+		if r.open && r.caughtUp {
+			r.recordUpToDate()
+		}
+		r.open = false
+		if err := r.stores.Close(false); err != nil {
+			r.log.Warn("a standby was not closed well: what is missing is read again later", "task", r.id, "err", err)
+		}
+		r.env.Closed(r.stores)
+		r.env.MemoryFreed()
+	}
+	r.env.Mu.Lock()
+	delete(r.manager.replicas, r.id)
+	if !r.taken { // it may be wanted again by now
+		r.manager.Update()
+	}
+	r.env.Mu.Unlock()
+	close(r.done)
+}
+
+// confirm writes down when the standby was up to date, which can be long after the last record. By that time the next
+// one to open the stores tells whether compaction may have removed tombstones that they lack.
+func (r *replica) recordUpToDate() {
+	for _, st := range r.stores.All {
+		if err := st.Core.Restore(nil, st.Header); err != nil {
+			r.log.Debug("confirm a standby", "task", r.id, "err", err)
+		}
+	}
+}
+
+// follow opens the stores and reads their changelogs until the standby is ended, which is no error.
+func (r *replica) follow() error {
+	if err := r.openStores(); err != nil || !r.open {
+		return err
+	}
+	r.env.Mu.Lock()
+	log := r.log.With("task", r.id, "warm-up", r.warmUp)
+	r.env.Mu.Unlock()
+	r.began, r.first, r.caughtUp = time.Now(), r.stores.Position(), false
+	var logs []kafkaio.Partition
+	for _, l := range r.logs {
+		logs = append(logs, l.part)
+	}
+	log.Info("a standby of a task begins", "position", r.first)
+	for {
+		ends, err := r.cluster.Ends(r.ctx, logs)
+		if r.ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("look for the ends of changelogs: %w", err)
+		}
+		end := int64(0)
+		for _, at := range ends {
+			end += at.Offset
+		}
+		r.env.Mu.Lock()
+		r.end = end
+		r.env.Mu.Unlock()
+		for i := range r.logs {
+			err := r.checkLog(i, ends[logs[i]])
+			if err == nil {
+				err = r.readUpTo(i, ends[logs[i]].Offset)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if r.ctx.Err() != nil {
+			return nil
+		}
+		lag := end - r.stores.Position()
+		if lag <= 0 && !r.caughtUp {
+			r.caughtUp = true
+			log.Info("a standby of a task has caught up", "records", r.stores.Position()-r.first, "took", time.Since(r.began))
+		}
+		r.manager.probe(r, lag)
+		if err := r.flushIfDue(time.Now()); err != nil {
+			return err
+		}
+		if backoff.Sleep(r.ctx, r.manager.interval()) != nil {
+			return nil
+		}
+	}
+}
+
+// openStores opens the stores from the task's folder. It leaves c.open false if the standby was ended meanwhile.
+func (r *replica) openStores() error {
+	if err := r.stores.Open(); err != nil {
+		return err
+	}
+	r.logs = make([]follower, len(r.stores.All))
+	var logs []kafkaio.Partition
+	for i, st := range r.stores.All {
+		r.logs[i] = follower{store: r.stores.All[i].Core, part: st.Partition(), epoch: state.NoEpoch}
+		logs = append(logs, r.logs[i].part)
+	}
+	ranges, err := r.cluster.Ranges(r.ctx, logs)
+	if err == nil {
+		r.expire() // after the ranges: the front of a changelog is deleted after a commit
+	}
+	for i, st := range r.stores.All {
+		if err == nil {
+			err = r.stores.LocateStore(r.ctx, st, ranges[logs[i]], r.origins)
+		}
+		st.FromStandby, st.Flushed = true, time.Now()
+	}
+	if r.ctx.Err() != nil {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.stores.NotePosition()
+	r.open = true
+	return nil
+}
+
+// fits checks a changelog whose leader has changed, or that ends before what was read of it: a leader that was not in
+// sync may have cut it.
+func (r *replica) checkLog(i int, end kafkaio.Position) error {
+	st, l := r.stores.All[i], &r.logs[i]
+	if end.Epoch == l.epoch && st.Header.Position <= end.Offset {
+		return nil
+	}
+	cause, err := taskstore.NewValidator(r.cluster).Diverged(r.ctx, st.Header)
+	if r.ctx.Err() != nil {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("check the changelog of store %q: %w", st.Name(), err)
+	}
+	if cause != "" {
+		return taskstore.Rebuild(st.Name(), cause)
+	}
+	l.epoch = end.Epoch
+	return nil
+}
+
+// readUpTo brings a store up to an end of its changelog, or until the standby is ended.
+func (r *replica) readUpTo(i int, end int64) error {
+	st := r.stores.All[i]
+	for st.Header.Position < end && r.ctx.Err() == nil {
+		if r.env.Budget.Full() { // tasks that run come first
+			if err := r.unload(); err != nil {
+				return err
+			}
+			_ = backoff.Sleep(r.ctx, pollInterval)
+			if r.env.Budget.Full() {
+				return nil
+			}
+		}
+		if read, err := r.read(i); err != nil || !read {
+			return err
+		}
+	}
+	st.Header.AppliedAt = time.Now().UnixMilli()
+	r.changes = nil
+	return nil
+}
+
+// read fetches once from a changelog. false: nothing came in time, or the standby is ended.
+func (r *replica) read(i int) (bool, error) {
+	for _, sem := range []chan struct{}{r.manager.reads, r.env.Restores} {
+		select {
+		case sem <- struct{}{}:
+			defer func() { <-sem }()
+		case <-r.ctx.Done():
+			return false, nil
+		}
+	}
+	st, l := r.stores.All[i], &r.logs[i]
+	if l.reader == nil {
+		l.reader = r.cluster.Read(l.part, st.Header.ChangelogID, st.Header.Position, math.MaxInt64)
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, readTimeout)
+	defer cancel()
+	recs, next, err := l.reader.Next(ctx)
+	if err != nil {
+		l.reader = nil
+		if _, ok := errors.AsType[*kafkaio.OutOfRangeError](err); ok {
+			return true, r.handleOutOfRange(i, err)
+		}
+		if ctx.Err() != nil {
+			return false, nil
+		}
+		return false, fmt.Errorf("read the changelog of store %q: %w", st.Name(), err)
+	}
+	if r.changes, err = st.Apply(r.changes, recs, next); err != nil {
+		return false, err
+	}
+	clear(r.changes) // they and the header refer to the memory of the fetch
+	st.ReleaseRecords()
+	r.stores.NotePosition()
+	return true, nil
+}
