@@ -89,7 +89,7 @@ type App struct {
 	// layoutUnread says why the cluster may have a layout, with a past that writing a new one would lose.
 	layoutUnread error
 	fields       map[string][]plan.EncodingDescription // for the layout: see checkFields
-	globals      []*global
+	globals      globalTables
 	member       kafkaio.Member
 	workers      []*worker
 	// transactions is the prefix of the workers' transactional ids: see exactly.go.
@@ -151,6 +151,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		reassigned:  make(chan struct{}, 1),
 		starts:      starts{of: map[kafkaio.Partition]start{}, found: make(chan struct{})},
 	}
+	a.globals.app = a
 	var err error
 	if a.dir, err = taskstore.OpenDir(cfg.Stores.Dir(), p.App); err != nil {
 		return nil, err
@@ -316,7 +317,7 @@ func (a *App) shutDown() {
 	a.wg.Wait()
 	a.dropLog.tell(a.log, time.Now())
 	a.abandon()
-	a.closeGlobals()
+	a.globals.close()
 	a.registries.close()
 	if a.Err() == nil {
 		a.dir.ResetStarts()

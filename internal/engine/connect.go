@@ -40,7 +40,7 @@ func (a *App) connect(ctx context.Context) error {
 	}
 	a.shareOut()
 	a.memory.hops.Store(a.spaceFor(a.topics.Load()))
-	if err := a.openGlobals(ctx); err != nil {
+	if err := a.globals.open(ctx); err != nil {
 		return err
 	}
 	for n := range a.cfg.Workers {
@@ -143,9 +143,7 @@ func (a *App) join() error {
 	a.member = member
 	a.inGroup = len(known.Topics) == 0 // there is nothing to join for yet
 	a.mu.Unlock()
-	for _, g := range a.globals {
-		a.wg.Go(func() { g.run(a.hard) })
-	}
+	a.globals.start()
 	for _, w := range a.workers {
 		a.wg.Go(func() { w.run(a.hard) })
 		a.wg.Go(func() { w.runCommits(a.hard) })

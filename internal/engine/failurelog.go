@@ -55,7 +55,7 @@ func (l *failureLog) write(log *slog.Logger, now time.Time) {
 // tellFailures logs what the tasks and global tables have left untold.
 func (a *App) tellFailures(now time.Time) {
 	a.mu.Lock()
-	slots, globals := a.tasks(), a.globals
+	slots, globals := a.tasks(), a.globals.all
 	a.mu.Unlock()
 	for _, s := range slots {
 		s.failures.tell(a.log, now, false)

@@ -3,7 +3,6 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"sync/atomic"
 
@@ -15,18 +14,8 @@ import (
 
 // A gate holds back the fetched records of one input until a global table is up to date for them.
 type gate struct {
-	table   *global
+	table   *globalTable
 	cleared *atomic.Int64 // records before this offset may be processed
-}
-
-// gatesOf makes the gates for an input of a sub-topology.
-func (a *App) gatesOf(sub *plan.Sub) (gates []gate) {
-	for _, g := range a.globals {
-		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.Contains(g.sub.Stores, n.GlobalRows) }) {
-			gates = append(gates, gate{g, new(atomic.Int64)})
-		}
-	}
-	return gates
 }
 
 // gated reports whether the next batch in the queue must wait.
@@ -38,7 +27,7 @@ func (in *progress) gated() bool {
 func (in *progress) requestRounds(next int64) {
 	for _, g := range in.gates {
 		if next > g.cleared.Load() {
-			signal(g.table.wake)
+			g.table.Wake()
 		}
 	}
 }
@@ -50,23 +39,31 @@ type clearance struct {
 	upTo int64
 }
 
-// updateForJoins runs a round, and then lets tasks go on with the records that existed before it.
-func (g *global) updateForJoins(ctx context.Context) error {
-	due := g.clearances()
-	if err := g.update(ctx); err != nil {
-		return err
+// gatesOf makes the gates for an input of a sub-topology.
+func (gs *globalTables) gatesOf(sub *plan.Sub) (gates []gate) {
+	for _, g := range gs.all {
+		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.Contains(g.sub.Stores, n.GlobalRows) }) {
+			gates = append(gates, gate{g, new(atomic.Int64)})
+		}
 	}
-	for _, c := range due {
-		c.gate.cleared.Store(c.upTo)
-		c.slot.offer()
-	}
-	return nil
+	return gates
 }
 
-func (g *global) clearances() (due []clearance) {
-	g.app.mu.Lock()
-	defer g.app.mu.Unlock()
-	for _, s := range g.app.slots {
+// beginRound notes which records exist before a round of g. The function that it returns lets tasks process them.
+func (gs *globalTables) beginRound(g *globalTable) (done func()) {
+	due := gs.clearances(g)
+	return func() {
+		for _, c := range due {
+			c.gate.cleared.Store(c.upTo)
+			c.slot.offer()
+		}
+	}
+}
+
+func (gs *globalTables) clearances(g *globalTable) (due []clearance) {
+	gs.app.mu.Lock()
+	defer gs.app.mu.Unlock()
+	for _, s := range gs.app.slots {
 		for _, in := range s.inputs() {
 			for _, gate := range in.gates {
 				if known := max(in.end.Load(), in.fetched.Load()); gate.table == g && known > gate.cleared.Load() {

@@ -177,10 +177,10 @@ func (a *App) Progress() Progress {
 		p.Tasks = append(p.Tasks, t)
 	}
 	p.Workers = len(workers)
-	for _, g := range a.globals {
-		for _, in := range g.parts {
+	for _, g := range a.globals.all {
+		for _, in := range g.Progress() {
 			p.Globals = append(p.Globals, InputProgress{
-				Topic: in.Topic, Partition: in.Num, Position: in.position.Load(), Committed: -1, End: in.end.Load(),
+				Topic: in.Topic, Partition: in.Num, Position: in.Position, Committed: -1, End: in.End,
 			})
 		}
 	}

@@ -107,7 +107,7 @@ func (a *App) prepare(s *slot, before chan struct{}) error {
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmEvery.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.portionRows(),
 		Keys: a.keyRule, Space: a.memory.hops.Load(),
-		Global: a.globalStore, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: a.retrying(),
+		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: a.retrying(),
 		Policies: a.cfg.Policies, Pause: s.pause, Report: func(e *task.RecordError) { s.failures.report(a.log, e) },
 	})
 	return err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
@@ -62,14 +61,4 @@ func (s *slot) retrySchemas(now int64) {
 	for p := range s.inputs() {
 		s.fetchSchemas(p.Topic)
 	}
-}
-
-// awaitSchemas waits until the schemas of a batch are fetched.
-func (g *global) awaitSchemas(ctx context.Context, batch []plan.Raw) error {
-	for !g.sub.SchemasReady(g.sub.Name, batch) {
-		if err := backoff.Sleep(ctx, schemaRetry); err != nil {
-			return err
-		}
-	}
-	return nil
 }

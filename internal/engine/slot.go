@@ -191,7 +191,7 @@ func (a *App) newInputs(s *slot, parts []kafkaio.Partition) map[kafkaio.Partitio
 	inputs := make(map[kafkaio.Partition]*progress, len(parts))
 	limit := a.queueBytes(len(s.inputs()) + len(parts))
 	for _, p := range parts {
-		in := &progress{internal: a.topics.Load().Internal[p.Topic], gates: a.gatesOf(s.sub)}
+		in := &progress{internal: a.topics.Load().Internal[p.Topic], gates: a.globals.gatesOf(s.sub)}
 		in.position.Store(-1)
 		in.committed.Store(-1)
 		in.end.Store(-1)

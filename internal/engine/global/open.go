@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package global
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// open opens the stores. Those that do not fit are set aside, and read from the start.
+func (t *Table) open(ctx context.Context) error {
+	path := t.env.Stores.GlobalDir(t.sub.Name)
+	for try := 0; ; try++ {
+		err := t.tryOpen(ctx, path)
+		rebuild, ok := errors.AsType[*taskstore.RebuildError](err)
+		if !ok || try > 0 {
+			return err
+		}
+		if err := t.Close(); err != nil {
+			t.log.Debug("close stores that are set aside", "topic", t.sub.Name, "err", err)
+		}
+		t.log.Warn("a global table is set aside and read again from its topic", "topic", t.sub.Name, "path", path, "cause", rebuild.Cause)
+		if err := t.env.Stores.Backend.SetAside(path, rebuild.Cause); err != nil {
+			return fmt.Errorf("set state aside: %w", err)
+		}
+	}
+}
+
+func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
+	if t.db, err = t.env.Stores.OpenDB(path, t.sub); err != nil {
+		return err
+	}
+	base, err := t.db.Base("positions of the topic") // no store has a name with a space
+	if err != nil {
+		return fmt.Errorf("open the positions: %w", err)
+	}
+	t.positions = state.NewKeyValueCore("positions", state.CodecOf(serde.Int32), state.CodecOf(serde.Bytes), base, state.Options{})
+	for _, def := range t.sub.Stores {
+		if err := t.openStore(def); err != nil {
+			return err
+		}
+	}
+	if err := t.locate(ctx); err != nil {
+		return err
+	}
+	t.task, err = task.New(task.Config{
+		Sub: t.sub, Stores: t.stores, Out: deadLetterOutputs{t}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: t.env.Interceptors,
+		Policies: t.env.Policies, Pause: t.env.Pause,
+		Report: t.env.Report,
+	})
+	return err
+}
+
+func (t *Table) openStore(def *plan.Store) error {
+	base, err := t.db.Base(def.Name)
+	if err != nil {
+		return fmt.Errorf("open the base of store %q: %w", def.Name, err)
+	}
+	st := def.Open(base, t.env.Stores.Options)
+	t.stores = append(t.stores, st)
+	have, ok, err := base.Header()
+	switch {
+	case errors.Is(err, state.ErrDamaged) || errors.Is(err, state.ErrUnusable):
+		return taskstore.Rebuild(def.Name, err.Error())
+	case err != nil:
+		return fmt.Errorf("read the header of store %q: %w", def.Name, err)
+	case ok:
+		if cause := have.Differs(t.header(st)); cause != "" {
+			return taskstore.Rebuild(def.Name, cause)
+		}
+	}
+	return nil
+}
+
+// header is that of a global store: it holds all partitions, so it says nothing of
+// how far it is.
+func (t *Table) header(s state.Core) state.Header {
+	return state.Header{
+		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: t.sub.Name, Partition: -1,
+		LeaderEpoch: state.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
+	}
+}
+
+// place is what is noted of a partition, but for the position.
+func (t *Table) partitionHeader(p *partition) state.Header {
+	return state.Header{
+		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: p.Topic, Partition: p.Num, Format: state.Format,
+	}
+}
+
+// locate finds where to read each partition from, and whether what was read of it is
+// still true.
+func (t *Table) locate(ctx context.Context) error {
+	var parts []kafkaio.Partition
+	for _, p := range t.parts {
+		parts = append(parts, p.Partition)
+	}
+	ranges, err := t.cluster.Ranges(ctx, parts)
+	if err != nil {
+		return err
+	}
+	saved := map[*partition]state.Header{}
+	for _, p := range t.parts {
+		p.epoch, p.last = state.NoEpoch, topicidentity.Record{}
+		p.end.Store(ranges[p.Partition].End)
+		b, _, ok, err := state.Typed[*state.KeyValueStore[int32, []byte]](t.positions).Get(p.Num)
+		if err != nil {
+			return &taskstore.RebuildError{Cause: err.Error()}
+		}
+		if !ok {
+			p.position.Store(ranges[p.Partition].Start)
+			continue
+		}
+		have, err := state.ParseHeader(b)
+		if err != nil {
+			return &taskstore.RebuildError{Cause: err.Error()}
+		}
+		p.position.Store(have.Position)
+		p.epoch, saved[p] = have.LeaderEpoch, have
+		p.last = topicidentity.Record{Offset: have.LastOffset, Sum: have.LastSum}
+	}
+	causes, err := checkAll(ctx, t.parts, func(ctx context.Context, p *partition) (string, error) {
+		have, ok := saved[p]
+		if !ok {
+			return "", nil
+		}
+		return taskstore.NewValidator(t.cluster).ValidateHeader(ctx, have, t.partitionHeader(p), ranges[p.Partition])
+	})
+	if cause := cmp.Or(causes...); err == nil && cause != "" {
+		return &taskstore.RebuildError{Cause: cause}
+	}
+	for _, p := range t.parts {
+		if !p.last.IsZero() {
+			t.env.Witness(p.Partition, p.last)
+		}
+	}
+	return err
+}
+
+// Close closes the stores, without a checkpoint.
+func (t *Table) Close() error {
+	var errs []error
+	if t.producer != nil {
+		t.producer.Close()
+	}
+	for _, st := range t.stores {
+		errs = append(errs, st.Close())
+	}
+	if t.positions != nil {
+		errs = append(errs, t.positions.Close())
+	}
+	if t.db != nil {
+		errs = append(errs, t.db.Close())
+	}
+	t.stores, t.positions, t.db, t.task, t.producer = nil, nil, nil, nil, nil
+	return errors.Join(errs...)
+}
