@@ -6,113 +6,79 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
-	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/standby"
 	"github.com/millrace/millrace/internal/engine/takeover"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
-	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
 )
 
 // An App is a running instance of a plan. Its methods may be called concurrently.
 type App struct {
-	plan *plan.Plan
-	cfg  Config
-	log  *slog.Logger
-	dir  *taskstore.Dir
-	life *lifecycle
-
-	// Sources belongs to package query: what its handles of a store share.
+	env
+	// Sources belongs to package query, which keeps here the state that all handles of a store share.
 	Sources sync.Map
 
-	hard       context.Context // its end ends everything at once
-	stopHard   context.CancelCauseFunc
-	closeReq   chan struct{} // closed: close in good order
-	reqOnce    sync.Once
-	failed     chan struct{} // closed with the first error
-	leaving    chan struct{} // closed when the App begins to close or fails
-	done       chan struct{} // closed at the very end
-	wg         sync.WaitGroup
-	openings   chan struct{} // places of tasks that start: see restore_turn.go
-	restores   chan struct{} // of those that read long changelogs
-	firsts     *firstCommits
-	pressure   *pressure
-	memory     *memory
-	commits    atomic.Int64 // that ended well
-	committing atomic.Int64 // ns that they took
-	demanded   atomic.Int64 // commits that queries have brought on
-	watches    atomic.Int64 // of queries, open now
-	behind     atomic.Int64 // those that read a changelog by themselves
-	allForms   formsCheck
-	restarts   atomic.Int64 // of tasks after failures
-	dropped    atomic.Int64 // tasks that had to end without a commit
-	silences   atomic.Int64 // see kafkaio.MemberConfig.Silent
-	fetchRests atomic.Int64 // see kafkaio.MemberConfig.Rested
-	moves      atomic.Int64 // of tasks between workers
-	watched    atomic.Int64 // other instances that answer: see failover.go
-	failovers  atomic.Int64 // those that have died
-	snapshots  snapshots
-	throttle   throttle
-	dropLog    *dropLog
-	times      *task.StepTimes
-	keys       keyChecks
-	fromJava   takeover.Meter
-	replays    *replays
-	told       atomic.Pointer[assign.Assignment] // the last one
-	reassigned chan struct{}                     // capacity 1: told has changed
-	served     sync.Map                          // assign.TaskID: *Part
-	sharing    sharing
-	began      time.Time
-	watermarks atomic.Pointer[[]WatermarkProgress]
-	wantsRound chan struct{} // capacity 1: a task has begun to wait for watermarks
-	paused     atomic.Bool
-	stall      atomic.Pointer[Stall]
-	standbys   *standby.Manager
+	life     *lifecycle
+	stopHard context.CancelCauseFunc // ends env.hard
+	closeReq chan struct{}           // closed to request a graceful close
+	reqOnce  sync.Once
+	joined   chan struct{} // closed once member and the workers are set
+	failed   chan struct{} // closed at the first error
+	leaving  chan struct{} // closed when the App begins to close or fails
+	done     chan struct{} // closed last of all
+	wg       sync.WaitGroup
+	paused   atomic.Bool
+
+	member     kafkaio.Member                    // set under mu by the control goroutine
+	assignment atomic.Pointer[assign.Assignment] // the latest assignment
+
+	// Tasks and their state.
+	tasks    taskTable
+	starter  taskStarter
+	offsets  startOffsets
+	formats  formatChecker
+	standbys *standby.Manager
+	globals  globalTables
+
+	// Processing.
+	fetcher fetcher
+	workers workerPool
+	txns    transactions
+	memory  *memory
+	keys    keyChecks
+
+	// Topics and schemas.
+	setup      topicSetup
+	watcher    watcher
 	registries registries
+	fromJava   takeover.Meter
 
-	fingerprint int64 // of the stored fields: see checkLostLayout
+	// Background checks.
+	prober      prober
+	watermarker watermarker
+	failover    failover
+	stalls      stallDetector
 
-	// Set by the control goroutine before joined is closed.
-	cluster   kafkaio.Cluster
-	stores    taskstore.Env
-	topics    atomic.Pointer[topics.Set] // replaced by the watcher later, under mu
-	layout    *layout.Layout             // as the cluster has it, if it has one; the watcher's later
-	witnesses readWitnesses
-	// layoutUnread says why the cluster may have a layout, with a past that writing a new one would lose.
-	layoutUnread error
-	fields       map[string][]plan.EncodingDescription // for the layout: see checkFields
-	globals      globalTables
-	member       kafkaio.Member
-	workers      []*worker
-	// transactions is the prefix of the workers' transactional ids: see exactly.go.
-	transactions string
-	txnTimeout   atomic.Int64 // in ns, of the lanes that are opened next: see exactly_timeout.go
-	awake        atomic.Int64 // ns that the process has run, in coarse steps; only under exactly-once
-	joined       chan struct{}
-	unsure       chan struct{} // capacity 1: the watcher is to look at the topics now
+	// Queries and reporting.
+	parts   partRegistry
+	replays replays
+	dropLog *dropLog
+	times   *task.StepTimes
 
-	mu      sync.Mutex // a worker's mutex may be taken under it
-	slots   map[assign.TaskID]*slot
-	owners  map[kafkaio.Partition]*slot
-	dormant map[assign.TaskID]int64         // positions of states that lie on disk: see assign.Copy
-	ended   map[assign.TaskID]chan struct{} // closed when the stores of the task's last slot are
-	starts  starts
-	taken   taken
-	seeks   []*slot             // whose inputs are to be fetched from where they stand
-	poke    context.CancelFunc  // makes the fetch loop look at seeks
-	unknown []kafkaio.Partition // that the group gave before the watcher knew of them
-	inGroup bool
-	closing bool
-	away    bool
-	err     error
+	// mu guards the fields below, the task table, and the fields of other types that say so. A worker's mutex may be
+	// taken while mu is held.
+	mu          sync.Mutex
+	inGroup     bool
+	closing     bool
+	unreachable bool // no broker is reachable
+	err         error
 }
 
 // Start runs a plan and returns at once: a broker that is away is waited for. The
@@ -123,46 +89,19 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	log := cfg.Log.With("app", p.App)
-	mem := newMemory(&cfg)
-	a := &App{
-		plan: p, cfg: cfg, log: log,
-		life:     newLifecycle(cfg.Listener),
-		closeReq: make(chan struct{}),
-		failed:   make(chan struct{}),
-		leaving:  make(chan struct{}),
-		done:     make(chan struct{}),
-		joined:   make(chan struct{}),
-		unsure:   make(chan struct{}, 1),
-		openings: make(chan struct{}, mem.openings),
-		restores: make(chan struct{}, cfg.Restorers),
-		firsts:   newFirstCommits(),
-		pressure: newPressure(),
-		memory:   mem,
-		slots:    map[assign.TaskID]*slot{}, owners: map[kafkaio.Partition]*slot{}, ended: map[assign.TaskID]chan struct{}{},
-		dormant:     map[assign.TaskID]int64{},
-		dropLog:     newDropLog(p),
-		fingerprint: fieldsFingerprint(p),
-		times:       task.NewStepTimes(p, sinceNow()),
-		replays:     newReplays(),
-		began:       time.Now(),
-		wantsRound:  make(chan struct{}, 1),
-		sharing:     sharing{allowed: mayShare(p, &cfg)},
-		reassigned:  make(chan struct{}, 1),
-		starts:      starts{of: map[kafkaio.Partition]start{}, found: make(chan struct{})},
-	}
-	a.globals.app = a
+	a := newApp(p, cfg)
+	cfg, log := a.cfg, a.log // with the defaults that follow from the memory limit
 	var err error
 	if a.dir, err = taskstore.OpenDir(cfg.Stores.Dir(), p.App); err != nil {
 		return nil, err
 	}
-	a.transactions = transactions(p.App, a.instance())
+	a.txns.prefix = transactionalIDPrefix(p.App, a.Instance())
 	lc := cfg.Link
-	lc.Group, lc.OnAway, lc.Log = p.App, a.onAway, log
+	lc.Group, lc.OnAway, lc.Log = p.App, a.onReachability, log
 	lc.OnThrottle = func(d time.Duration) { a.throttle.note(log, d) }
 	lc.Transactions, lc.TransactionTimeout = cfg.Guarantee == ExactlyOnce, transactionTimeout(p, &cfg.Policies, cfg.SessionTimeout)
 	if lc.Transactions {
-		a.txnTimeout.Store(int64(lc.TransactionTimeout))
+		a.txns.timeout.Store(int64(lc.TransactionTimeout))
 		warnOfLongCalls(log, p, &cfg.Policies, lc.TransactionTimeout)
 	}
 	if a.cluster, err = cfg.Connect(lc); err != nil {
@@ -170,13 +109,57 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	}
 	a.stores = taskstore.Env{
 		Plan: p, Cluster: a.cluster, Topics: a.topics.Load, Log: log, Dir: a.dir, Backend: cfg.Stores, Options: cfg.StoreOptions,
-		FlushBytes: cfg.BaseLagBytes, FlushInterval: cfg.BaseLagTime, CheckFormat: a.changedStore,
+		FlushBytes: cfg.BaseLagBytes, FlushInterval: cfg.BaseLagTime, CheckFormat: a.formats.checkHeader,
 	}
 	a.hard, a.stopHard = context.WithCancelCause(context.Background())
 	a.standbys = a.newStandbys()
 	a.wg.Go(a.life.run)
 	go a.control(ctx)
 	return a, nil
+}
+
+// newApp wires up the parts of an App. It opens nothing.
+func newApp(p *plan.Plan, cfg Config) *App {
+	mem := newMemory(&cfg)
+	a := &App{
+		env: env{plan: p, cfg: cfg, log: cfg.Log.With("app", p.App), began: time.Now(), fingerprint: fieldsFingerprint(p)},
+
+		life:     newLifecycle(cfg.Listener),
+		closeReq: make(chan struct{}),
+		joined:   make(chan struct{}),
+		failed:   make(chan struct{}),
+		leaving:  make(chan struct{}),
+		done:     make(chan struct{}),
+		memory:   mem,
+		dropLog:  newDropLog(p),
+		times:    task.NewStepTimes(p, sinceNow()),
+	}
+	e := &a.env
+	mem.env = e
+	a.tasks = taskTable{
+		app: a, byID: map[assign.TaskID]*assignedTask{}, owners: map[kafkaio.Partition]*assignedTask{},
+		dormant: map[assign.TaskID]int64{}, ended: map[assign.TaskID]chan struct{}{},
+	}
+	a.starter = taskStarter{
+		app: a, openings: make(chan struct{}, mem.openings), restores: make(chan struct{}, cfg.Restorers),
+		firstCommits: newFirstCommits(),
+	}
+	a.offsets = startOffsets{env: e, mu: &a.mu, known: map[kafkaio.Partition]startOffset{}, changed: make(chan struct{})}
+	a.formats = formatChecker{env: e}
+	a.globals = globalTables{app: a}
+	a.fetcher = fetcher{app: a, backpressure: newBackpressure()}
+	a.workers = workerPool{app: a, sharing: sharing{allowed: mayShare(p, &cfg)}}
+	a.txns = transactions{app: a}
+	a.keys = keyChecks{env: e}
+	a.setup = topicSetup{env: e}
+	a.watcher = watcher{app: a, wake: make(chan struct{}, 1), missing: map[string]int{}}
+	a.prober = prober{app: a}
+	a.watermarker = watermarker{app: a, wantsRound: make(chan struct{}, 1)}
+	a.failover = failover{app: a, reassigned: make(chan struct{}, 1)}
+	a.stalls = stallDetector{app: a}
+	a.parts = partRegistry{app: a}
+	a.replays = replays{env: e, reading: make(chan struct{}, 1), done: map[string]bool{}}
+	return a
 }
 
 // Err is the error that the App failed with, nil if it runs or was closed.
@@ -223,7 +206,7 @@ var errClosing = errors.New("the application is closed")
 // fail ends the App with an error. The first one counts.
 func (a *App) fail(err error) {
 	if kafkaio.UnknownTopic(err) && a.hard.Err() == nil { // callers must not wait for a broker
-		a.wg.Go(func() { a.failNow(a.explain(a.hard, err)) })
+		a.wg.Go(func() { a.failNow(a.setup.explain(a.hard, err)) })
 		return
 	}
 	a.failNow(err)
@@ -259,19 +242,19 @@ func (a *App) control(ctx context.Context) {
 	}()
 	err := a.connect(up)
 	if err == nil {
-		a.log.Debug("started", "cluster", a.stores.ClusterID, "workers", len(a.workers), "instance", a.instance())
+		a.log.Debug("started", "cluster", a.stores.ClusterID, "workers", len(a.workers.all), "instance", a.Instance())
 	} else if up.Err() == nil {
 		a.fail(err)
 	}
 	fetching, stopFetch := context.WithCancel(a.hard)
 	var fetchers sync.WaitGroup
 	if a.member != nil {
-		fetchers.Go(func() { a.fetch(fetching) })
-		fetchers.Go(func() { a.probe(fetching) })
-		fetchers.Go(func() { a.watch(fetching) })
-		fetchers.Go(func() { a.trackWatermarks(fetching) })
-		fetchers.Go(func() { a.watchHosts(fetching) })
-		fetchers.Go(func() { a.watchStalls(fetching) })
+		fetchers.Go(func() { a.fetcher.run(fetching) })
+		fetchers.Go(func() { a.prober.run(fetching) })
+		fetchers.Go(func() { a.watcher.run(fetching) })
+		fetchers.Go(func() { a.watermarker.run(fetching) })
+		fetchers.Go(func() { a.failover.run(fetching) })
+		fetchers.Go(func() { a.stalls.run(fetching) })
 	}
 	select {
 	case <-a.closeReq:
@@ -289,15 +272,15 @@ func (a *App) control(ctx context.Context) {
 	a.mu.Lock()
 	a.closing = true
 	a.mu.Unlock()
-	a.refresh()
+	a.updateState()
 	fetchers.Wait()
 	a.shutDown()
 }
 
 // shutDown ends what connect has begun, in good order unless the App has failed.
 func (a *App) shutDown() {
-	a.release(a.Err() != nil)
-	a.abortTransactions()
+	a.tasks.releaseAll(a.Err() != nil)
+	a.txns.abort()
 	if a.member != nil {
 		ctx := a.hard
 		if a.Err() != nil {
@@ -310,13 +293,13 @@ func (a *App) shutDown() {
 		}
 	}
 	a.stopHard(errClosing)
-	a.closeLanes()
+	a.workers.closeProducers()
 	a.cluster.Close()
-	a.refreshEnd()
+	a.setFinalState()
 	a.life.end()
 	a.wg.Wait()
-	a.dropLog.tell(a.log, time.Now())
-	a.abandon()
+	a.dropLog.flush(a.log, time.Now())
+	a.tasks.abandon()
 	a.globals.close()
 	a.registries.close()
 	if a.Err() == nil {
@@ -328,67 +311,11 @@ func (a *App) shutDown() {
 	close(a.done)
 }
 
-// release ends all tasks, with a commit or, after a failure, without, and waits
-// until they are released and their stores closed.
-func (a *App) release(drop bool) {
-	stop := context.AfterFunc(a.hard, a.closeLanes)
-	defer stop()
-	if drop {
-		a.closeLanes()
-	}
+// onReachability follows the reach of the brokers; each change is told once.
+func (a *App) onReachability(cause error) {
 	a.mu.Lock()
-	var all []*slot
-	for _, s := range a.tasks() {
-		all = append(all, s)
-		a.end(s, drop)
-	}
-	a.mu.Unlock()
-	for _, s := range all {
-		select {
-		case <-s.closed:
-		case <-a.hard.Done():
-			return
-		case <-a.failedUnless(drop):
-			a.release(true)
-			return
-		}
-	}
-}
-
-// closeLanes makes workers go on that wait for room in their lanes.
-func (a *App) closeLanes() {
-	for _, w := range a.workers {
-		w.closeLane()
-	}
-}
-
-// failedUnless is the channel of a failure that is still to be noticed.
-func (a *App) failedUnless(noticed bool) <-chan struct{} {
-	if noticed {
-		return nil
-	}
-	return a.failed
-}
-
-// abandon closes the stores of tasks that their workers did not get to release.
-// No worker runs any more.
-func (a *App) abandon() {
-	a.mu.Lock()
-	left := a.tasks()
-	a.mu.Unlock()
-	for _, s := range left {
-		if !isClosed(s.closed) {
-			s.discarded = true
-			a.closeSlot(s)
-		}
-	}
-}
-
-// onAway follows the reach of the brokers; each change is told once.
-func (a *App) onAway(cause error) {
-	a.mu.Lock()
-	changed := a.away != (cause != nil)
-	a.away = cause != nil
+	changed := a.unreachable != (cause != nil)
+	a.unreachable = cause != nil
 	a.mu.Unlock()
 	switch {
 	case !changed:
@@ -397,36 +324,36 @@ func (a *App) onAway(cause error) {
 	default:
 		a.log.Info("the broker is back")
 	}
-	a.refresh()
+	a.updateState()
 }
 
-// refresh brings the state up to date.
-func (a *App) refresh() {
+// updateState brings the state up to date.
+func (a *App) updateState() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.life.set(a.stateNow())
+	a.life.set(a.currentState())
 }
 
-func (a *App) stateNow() State {
+func (a *App) currentState() State {
 	switch {
 	case a.closing:
 		return Closing
-	case a.away:
+	case a.unreachable:
 		return WaitingForBroker
 	case a.member == nil:
 		return Created
 	case !a.inGroup:
 		return Rebalancing
 	}
-	for _, s := range a.slots {
-		if s.phase != running {
+	for _, t := range a.tasks.byID {
+		if t.phase != running {
 			return Rebalancing
 		}
 	}
 	return Running
 }
 
-func (a *App) refreshEnd() {
+func (a *App) setFinalState() {
 	if a.Err() != nil {
 		a.log.Error("the application has failed", "err", a.Err())
 		a.life.set(Failed)

@@ -147,25 +147,25 @@ const maxRack = 249
 
 func (c Config) withDefaults() Config {
 	c.ShareWorkers = c.ShareWorkers || c.Workers == 0
-	def(&c.Workers, runtime.GOMAXPROCS(0))
-	def(&c.Restorers, min(max(2, runtime.GOMAXPROCS(0)), 8))
+	setDefault(&c.Workers, runtime.GOMAXPROCS(0))
+	setDefault(&c.Restorers, min(max(2, runtime.GOMAXPROCS(0)), 8))
 	if c.Guarantee == ExactlyOnce {
-		def(&c.CommitInterval, 100*time.Millisecond)
+		setDefault(&c.CommitInterval, 100*time.Millisecond)
 	}
-	def(&c.CommitInterval, 30*time.Second)
-	def(&c.OpenBytes, 64<<20)
-	def(&c.QueueBytes, 2<<20)
-	def(&c.MemoryLimit, DefaultMemoryLimit)
-	def(&c.BaseLagBytes, 64<<20)
-	def(&c.BaseLagTime, 30*time.Second)
-	def(&c.PurgeInterval, 30*time.Second)
-	def(&c.TopicsInterval, 10*time.Second)
-	def(&c.Replication, -1)
-	def(&c.SessionTimeout, 45*time.Second)
-	def(&c.RebalanceTimeout, time.Minute)
-	def(&c.CloseTimeout, 30*time.Second)
-	def(&c.Warmups, 2)
-	def(&c.AcceptableLag, 10_000)
+	setDefault(&c.CommitInterval, 30*time.Second)
+	setDefault(&c.OpenBytes, 64<<20)
+	setDefault(&c.QueueBytes, 2<<20)
+	setDefault(&c.MemoryLimit, DefaultMemoryLimit)
+	setDefault(&c.BaseLagBytes, 64<<20)
+	setDefault(&c.BaseLagTime, 30*time.Second)
+	setDefault(&c.PurgeInterval, 30*time.Second)
+	setDefault(&c.TopicsInterval, 10*time.Second)
+	setDefault(&c.Replication, -1)
+	setDefault(&c.SessionTimeout, 45*time.Second)
+	setDefault(&c.RebalanceTimeout, time.Minute)
+	setDefault(&c.CloseTimeout, 30*time.Second)
+	setDefault(&c.Warmups, 2)
+	setDefault(&c.AcceptableLag, 10_000)
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
@@ -192,7 +192,7 @@ func (c *Config) maxIdle() int64 {
 	return c.MaxTaskIdle.Milliseconds()
 }
 
-func def[T comparable](field *T, value T) {
+func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
 		*field = value

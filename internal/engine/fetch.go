@@ -8,26 +8,37 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// fetch moves batches from the member to the tasks' queues. It gives full queues a
+// A fetcher runs the fetch loop of an instance.
+type fetcher struct {
+	app          *App
+	backpressure *backpressure
+
+	// Guarded by App.mu.
+	seeks     []*assignedTask    // restarted tasks whose inputs must be rewound
+	interrupt context.CancelFunc // ends the current poll, so that the loop handles seeks
+}
+
+// run moves batches from the member to the tasks' queues. It gives full queues a
 // moment, then pauses their inputs: one task that is slow holds no other up.
-func (a *App) fetch(ctx context.Context) {
+func (f *fetcher) run(ctx context.Context) {
+	a := f.app
 	for {
-		if !a.pressure.ease(ctx) {
+		if !f.backpressure.wait(ctx) {
 			a.mu.Lock()
-			for _, s := range a.slots {
-				s.holdFull()
+			for _, t := range a.tasks.byID {
+				t.pauseFull()
 			}
 			a.mu.Unlock()
 		}
-		batches, err := a.poll(ctx)
+		batches, err := f.poll(ctx)
 		if ctx.Err() != nil {
 			a.member.Delivered()
 			return
 		}
 		for i := range batches {
-			a.deliver(batches[i])
+			f.deliver(batches[i])
 		}
-		a.seek()
+		f.seek()
 		a.member.Delivered()
 		if err != nil {
 			a.fail(err)
@@ -36,20 +47,21 @@ func (a *App) fetch(ctx context.Context) {
 	}
 }
 
-// holdFull pauses the inputs whose queues are full, so that the fetch loop does not wait for them.
-func (s *slot) holdFull() {
-	for _, in := range s.inputs() {
-		in.queue.hold()
+// pauseFull pauses the inputs whose queues are full, so that the fetch loop does not wait for them.
+func (t *assignedTask) pauseFull() {
+	for _, in := range t.inputs() {
+		in.queue.pauseIfFull()
 	}
 }
 
 // poll is the member's, until there is something to seek.
-func (a *App) poll(ctx context.Context) ([]kafkaio.Batch, error) {
+func (f *fetcher) poll(ctx context.Context) ([]kafkaio.Batch, error) {
+	a := f.app
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.mu.Lock()
-	a.poke = cancel
-	if len(a.seeks) > 0 {
+	f.interrupt = cancel
+	if len(f.seeks) > 0 {
 		cancel()
 	}
 	a.mu.Unlock()
@@ -60,24 +72,70 @@ func (a *App) poll(ctx context.Context) ([]kafkaio.Batch, error) {
 	return batches, err
 }
 
-func (a *App) deliver(b kafkaio.Batch) {
+func (f *fetcher) deliver(b kafkaio.Batch) {
+	a := f.app
 	a.mu.Lock()
-	s := a.owners[b.Partition]
-	stale := s != nil && s.rewinding
+	t := a.tasks.owners[b.Partition]
+	stale := t != nil && t.rewinding
 	a.mu.Unlock()
-	if s == nil || stale {
+	if t == nil || stale {
 		return
 	}
-	in := s.inputs()[b.Partition]
+	in := t.inputs()[b.Partition]
 	if in == nil {
 		return
 	}
-	a.noteWitness(in, &b) // before the worker has the batch
+	f.noteWitness(in, &b) // before the worker has the batch
 	if in.queue.push(b) {
 		in.end.Store(b.End)
 		in.fetched.Store(b.Next)
 		in.requestRounds(b.Next)
-		s.offer()
-		a.warnOfLargeBatches(b)
+		t.schedule()
+		a.memory.warnOfLargeBatches(b)
+	}
+}
+
+// rewind has the inputs of a task that comes back fetched from where it stands.
+func (f *fetcher) rewind(t *assignedTask) error {
+	f.app.mu.Lock()
+	f.seeks = append(f.seeks, t)
+	if f.interrupt != nil {
+		f.interrupt()
+	}
+	f.app.mu.Unlock()
+	select {
+	case <-t.rewound:
+		return nil
+	case <-t.ctx.Done():
+		return t.ctx.Err()
+	}
+}
+
+// seek does what rewind asks for, in the fetch loop: all that was fetched before is
+// delivered, and nobody takes partitions away.
+func (f *fetcher) seek() {
+	a := f.app
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, t := range f.seeks {
+		to := map[kafkaio.Partition]int64{}
+		for p, in := range t.inputs() {
+			if a.tasks.owners[p] == t {
+				to[p] = in.position.Load()
+			}
+		}
+		a.member.Seek(to)
+		t.rewinding = false
+		close(t.rewound)
+	}
+	f.seeks = nil
+}
+
+// noteWitness takes the witness of an input without a topic id from a fetched batch.
+func (f *fetcher) noteWitness(in *inputState, b *kafkaio.Batch) {
+	if len(b.Records) > 0 && !f.app.topics.Load().Topics[b.Partition.Topic].HasID() {
+		w := kafkaio.WitnessOf(&b.Records[0])
+		in.witness.Store(&w)
+		f.app.watcher.witnesses.note(b.Partition, w)
 	}
 }

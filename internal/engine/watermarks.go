@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/bits"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
@@ -21,19 +22,23 @@ import (
 // before the hops. So it does while results wait for time, which other instances may move.
 
 const (
-	// roundEvery is the time between two rounds, and slowRound that after stalledAfter without any change.
-	roundEvery, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
+	// roundInterval is the time between two rounds, and slowRound that after stalledAfter without any change.
+	roundInterval, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
 	// idleRound is the time between two rounds after stalledAfter if no record waits.
 	idleRound = time.Second
-	// longestRound ends the wait for a topic that a pattern has matched, and that is deleted.
-	longestRound = 10 * time.Second
-	// startsEvery is how often the starts of the partitions are read. A task commits nothing for records that were deleted.
-	startsEvery = time.Second
+	// roundTimeout ends the wait for a topic that a pattern has matched, and that is deleted.
+	roundTimeout = 10 * time.Second
+	// startsInterval is how often the starts of the partitions are read. A task commits nothing for records that were deleted.
+	startsInterval = time.Second
 )
 
 // A watermarker runs the rounds of an instance.
 type watermarker struct {
-	app     *App
+	app        *App
+	wantsRound chan struct{} // capacity 1: a task has begun to wait for watermarks
+	published  atomic.Pointer[[]WatermarkProgress]
+
+	// Owned by the goroutine of run.
 	tracker order.Tracker
 
 	known   *topics.Set
@@ -49,29 +54,28 @@ type watermarker struct {
 	changed   time.Time
 	before    map[kafkaio.Partition]order.Commit // those of the round before
 
-	failed, stalled lastTime
+	failed, stalled rateLimit
 }
 
-func (a *App) trackWatermarks(ctx context.Context) {
-	m := watermarker{app: a}
+func (m *watermarker) run(ctx context.Context) {
 	for {
 		select {
-		case <-a.wantsRound:
+		case <-m.wantsRound:
 		case <-ctx.Done():
 			return
 		}
-		for waiting := a.waitingSlots(); len(waiting) > 0; waiting = a.waitingSlots() {
-			began, every := time.Now(), roundEvery
-			if err := m.look(ctx, waiting); err != nil && ctx.Err() == nil && m.failed.due(began, toldEvery) {
-				a.log.Warn("records wait for their turn, and how far other tasks are can't be read", "err", err)
+		for waiting := m.waitingTasks(); len(waiting) > 0; waiting = m.waitingTasks() {
+			began, every := time.Now(), roundInterval
+			if err := m.runRound(ctx, waiting); err != nil && ctx.Err() == nil && m.failed.due(began, logInterval) {
+				m.app.log.Warn("records wait for their turn, and how far other tasks are can't be read", "err", err)
 			}
 			wakes := (<-chan struct{})(nil)
 			switch {
 			case time.Since(m.changed) <= stalledAfter:
-			case slices.ContainsFunc(waiting, func(s *slot) bool { return s.waits.Load() }):
+			case slices.ContainsFunc(waiting, func(t *assignedTask) bool { return t.waits.Load() }):
 				every = slowRound
 			default:
-				every, wakes = idleRound, a.wantsRound
+				every, wakes = idleRound, m.wantsRound
 			}
 			select {
 			case <-time.After(every - time.Since(began)):
@@ -80,25 +84,26 @@ func (a *App) trackWatermarks(ctx context.Context) {
 				return
 			}
 		}
-		a.watermarks.Store(nil)
+		m.published.Store(nil)
 	}
 }
 
-func (a *App) waitingSlots() (waiting []*slot) {
+func (m *watermarker) waitingTasks() (waiting []*assignedTask) {
+	a := m.app
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, s := range a.slots {
-		if s.phase == running && (s.waits.Load() || s.listens.Load()) {
-			waiting = append(waiting, s)
+	for _, t := range a.tasks.byID {
+		if t.phase == running && (t.waits.Load() || t.listens.Load()) {
+			waiting = append(waiting, t)
 		}
 	}
 	return waiting
 }
 
-// look runs a round, and gives its watermarks to tasks.
-func (m *watermarker) look(ctx context.Context, slots []*slot) error {
-	m.plan()
-	ctx, cancel := m.app.throttle.withTimeout(ctx, longestRound)
+// runRound runs a round, and gives its watermarks to tasks.
+func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error {
+	m.listPartitions()
+	ctx, cancel := m.app.throttle.withTimeout(ctx, roundTimeout)
 	defer cancel()
 	if err := m.read(ctx); err != nil {
 		return err
@@ -113,34 +118,34 @@ func (m *watermarker) look(ctx context.Context, slots []*slot) error {
 	}
 	marks, ends, reaches := m.tracker.Observe(m.hops, r), r.Ends, r.Reaches
 	m.publish(marks, time.Now())
-	for _, s := range slots {
-		s.do(func(*worker) {
-			if !s.started || s.halted() {
+	for _, t := range tasks {
+		t.do(func(*worker) {
+			if !t.started || t.halted() {
 				return
 			}
-			for p := range s.inputs() {
+			for p := range t.inputs() {
 				if at, ok := drained[p]; ok {
-					s.task.Drained(p.Topic, at)
+					t.task.Drained(p.Topic, at)
 				}
 				switch w, ok := marks[p.Topic]; {
 				case !ok:
 				case ends[p] <= starts[p].Start: // there is nothing to read first
-					s.task.Observe(p.Topic, w, 0)
+					t.task.Observe(p.Topic, w, 0)
 				default:
-					s.task.Observe(p.Topic, w, ends[p])
+					t.task.Observe(p.Topic, w, ends[p])
 				}
 			}
 			for n, reach := range reaches {
-				s.task.Reach(n, reach)
+				t.task.Reach(n, reach)
 			}
-			s.offer()
+			t.schedule()
 		})
 	}
 	return nil
 }
 
-// plan lists the partitions of the hops and of their inputs, if the topics have changed.
-func (m *watermarker) plan() {
+// listPartitions lists the partitions of the hops and of their inputs, if the topics have changed.
+func (m *watermarker) listPartitions() {
 	known := m.app.topics.Load()
 	if known == m.known {
 		return
@@ -187,7 +192,7 @@ func distinct(parts []kafkaio.Partition) []kafkaio.Partition {
 // read fills in the next round.
 func (m *watermarker) read(ctx context.Context) (err error) {
 	a, r := m.app, order.Round{Commits: make(map[kafkaio.Partition]order.Commit, len(m.inputs))}
-	if time.Since(m.startsAt) >= startsEvery {
+	if time.Since(m.startsAt) >= startsInterval {
 		if m.starts, err = a.cluster.Ranges(ctx, m.parts); err != nil {
 			return err
 		}
@@ -217,27 +222,24 @@ func (m *watermarker) read(ctx context.Context) (err error) {
 	return nil
 }
 
-// uptime is the clock of package order.
-func (a *App) uptime() int64 { return time.Since(a.began).Milliseconds() }
-
 // noteWaits publishes whether a task waits for watermarks, and asks for them.
-func (s *slot) noteWaits() {
-	waits, listens := s.task.Waits(), s.task.Listens()
-	if waited, listened := s.waits.Swap(waits), s.listens.Swap(listens); waits && !waited || listens && !listened {
-		signal(s.home.app.wantsRound)
+func (t *assignedTask) noteWaits() {
+	waits, listens := t.task.Waits(), t.task.Listens()
+	if waited, listened := t.waits.Swap(waits), t.listens.Swap(listens); waits && !waited || listens && !listened {
+		signal(t.app.watermarker.wantsRound)
 	}
 }
 
 // spaceFor returns the memory and the directory for the records that wait in the hops of an application.
-func (a *App) spaceFor(known *topics.Set) *order.Space {
+func (m *memory) spaceFor(known *topics.Set) *order.Space {
 	const leastChunk, mostChunk = 2 << 10, 64 << 10
 	queues := int64(1)
-	for _, h := range a.plan.Hops {
+	for _, h := range m.plan.Hops {
 		for _, w := range h.Writers {
 			queues += int64(known.Tasks[w.Sub].Partitions) * int64(known.Topics[h.Topic].Partitions)
 		}
 	}
-	share := a.memory.queueShare() / 4 // for chunks that may spill, and again for the two of each queue that do not
+	share := m.queueShare() / 4 // for chunks that may spill, and again for the two of each queue that do not
 	chunk := uint(min(max(share/2/queues, leastChunk), mostChunk))
-	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: a.dir.Path}
+	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: m.dir.Path}
 }

@@ -31,7 +31,7 @@ type WatermarkProgress struct {
 
 // Watermarks returns those of the hops whose writers have input left, while tasks of this instance wait for any.
 func (a *App) Watermarks() (list []WatermarkProgress) {
-	if published := a.watermarks.Load(); published != nil {
+	if published := a.watermarker.published.Load(); published != nil {
 		for _, p := range *published {
 			p.Stalled = time.Since(p.since)
 			list = append(list, p)
@@ -57,11 +57,11 @@ func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 		if i >= 0 && was[i].settled == p.settled && was[i].HeldBy == p.HeldBy && m.round.Commits[p.HeldBy].Offset == m.before[p.HeldBy].Offset {
 			p.since = was[i].since
 		}
-		if list = append(list, p); now.Sub(p.since) >= longStall && m.stalled.due(now, toldEvery) {
+		if list = append(list, p); now.Sub(p.since) >= longStall && m.stalled.due(now, logInterval) {
 			m.app.log.Warn("records wait for their turn, because an input before their repartition topic does not advance: "+
 				"its task may be restoring, paused, slow or without an instance, or a transaction in it may be open",
 				"topic", p.Topic, "held_by", p.HeldBy.String(), "for", now.Sub(p.since).Round(time.Second))
 		}
 	}
-	m.app.watermarks.Store(&list)
+	m.published.Store(&list)
 }

@@ -26,58 +26,54 @@ const burstRecords = 128
 // A worker runs its tasks, one at a time, and commits them together. What others
 // want of it comes as messages, run on its goroutine in the order of do.
 type worker struct {
-	app    *App
-	number int                           // among the workers
-	lane   kafkaio.Producer              // changes under mu, as what follows
-	txn    kafkaio.TransactionalProducer // the lane under exactly-once, else nil
-	opened chan struct{}                 // closed when the lane is replaced
-	load   int                           // slots whose home it is; guarded by App.mu
+	app       *App
+	number    int // among the workers
+	out       workerProducer
+	committer committer
+	load      int // slots whose home it is; guarded by App.mu
 
 	wake chan struct{} // capacity 1: something was added to inbox or ready
 
 	watched  atomic.Int64 // until when somebody waits for each commit, ns since the Unix epoch
 	busy     atomic.Int64 // ns of its slices
-	refusals atomic.Bool  // something follows refused records: see afterLetters
 	trimming atomic.Bool  // trim is in the inbox
 
-	mu         sync.Mutex
-	laneClosed bool // for good
-	cut        bool // lane was closed for tasks that are dropped: renew follows
-	inbox      []func()
-	ready      []*slot // whose queues have something, each once
-	spells     load.Spells
+	mu     sync.Mutex
+	inbox  []func()
+	ready  []*assignedTask // whose queues have something, each once
+	spells load.Spells
 
 	// Its own.
-	slots       []*slot
-	calling     []*slot      // of slots, those with concurrent steps
-	folding     []*slot      // those with steps that send at a commit
-	active      []*slot      // those that do not rest
-	moving      []*slot      // those that are stopping: see move.go
-	inFlight    *commit      // at most one
-	commits     chan *commit // to its committer; capacity 1, so that sending never blocks
-	lastCommit  time.Time
-	committed   time.Time        // when the last commit ended
-	took        [2]time.Duration // how long the last one and the one before took
-	demands     []*demand
-	demandedAt  time.Time // when the next commit for one of them may begin; zero: none would meet any
-	flushAt     time.Time // of the next look for stores to flush
-	flushBy     time.Time // when the portions of a flush end; zero: there are none
-	tickAt      int64     // no task is due before, ms since the Unix epoch
-	dirty       int64
-	stopped     bool
-	slice       int           // records between two looks at the clock
-	laneFull    bool          // at the last step
-	looked      time.Time     // at the load, last
-	txnTimeout  time.Duration // of the lane
-	turns       turns
-	failure     error // of tasks that are to be started again, when inFlight has ended
-	failures    int   // one after the other
-	lastFailure time.Time
+	tasks         []*assignedTask
+	calling       []*assignedTask // of slots, those with concurrent steps
+	coalescing    []*assignedTask // those with steps that send at a commit
+	active        []*assignedTask // those that do not rest
+	moving        []*assignedTask // those that are stopping: see move.go
+	inFlight      *commit         // at most one
+	lastCommit    time.Time
+	committed     time.Time        // when the last commit ended
+	took          [2]time.Duration // how long the last one and the one before took
+	demands       []*commitDemand
+	demandedAt    time.Time // when the next commit for one of them may begin; zero: none would meet any
+	flushAt       time.Time // of the next look for stores to flush
+	flushBy       time.Time // when the portions of a flush end; zero: there are none
+	tickAt        int64     // no task is due before, ms since the Unix epoch
+	dirty         int64
+	stopped       bool
+	slice         int       // records between two looks at the clock
+	producerFull  bool      // at the last step
+	loadCheckedAt time.Time // at the load, last
+	turns         turnTimer
+	failure       error // of tasks that are to be started again, when inFlight has ended
+	restartDelay  restartDelay
 }
 
 func newWorker(a *App, number int) *worker {
-	w := &worker{app: a, number: number, slice: 1, wake: make(chan struct{}, 1), commits: make(chan *commit, 1)}
-	w.openLane()
+	w := &worker{app: a, number: number, slice: 1, wake: make(chan struct{}, 1)}
+	w.out = workerProducer{app: a, number: number, mu: &w.mu}
+	w.committer = committer{worker: w, commits: make(chan *commit, 1)}
+	w.turns.awake = &a.txns.awake
+	w.out.open()
 	return w
 }
 
@@ -89,11 +85,11 @@ func (w *worker) do(fn func()) {
 	signal(w.wake)
 }
 
-// offer tells the worker that a slot's queue has something. If the slot has moved, its new worker looks by itself.
-func (w *worker) offer(s *slot) {
+// schedule tells the worker that a slot's queue has something. If the slot has moved, its new worker looks by itself.
+func (w *worker) schedule(t *assignedTask) {
 	w.mu.Lock()
-	if s.worker() == w {
-		w.ready = append(w.ready, s)
+	if t.worker() == w {
+		w.ready = append(w.ready, t)
 	}
 	w.mu.Unlock()
 	signal(w.wake)
@@ -104,14 +100,14 @@ func (w *worker) run(ctx context.Context) {
 	timer := time.NewTimer(w.app.cfg.CommitInterval)
 	defer timer.Stop()
 	var began time.Time // of the last slice; zero: there was none
-	w.beginSpell(w.lastCommit)
+	w.beginBusy(w.lastCommit)
 	for {
-		w.beginTurn()
+		w.turns.begin()
 		w.takeMessages()
 		if w.stopped || ctx.Err() != nil {
 			return
 		}
-		w.collect()
+		w.collectCalls()
 		w.moveTasks()
 		now, busy, worked := time.Now(), !began.IsZero(), false
 		if busy {
@@ -125,21 +121,21 @@ func (w *worker) run(ctx context.Context) {
 			if ticks {
 				w.tick(now)
 			}
-			worked = w.step(now)
+			worked = w.processNext(now)
 		}
 		w.commitIfDue(now, !worked)
-		w.timeTurn()
+		w.turns.check(w.out.txnTimeout)
 		if worked {
 			began = now
 			w.spreadIfBehind(now)
 			continue
 		}
-		w.rest()
+		w.deactivateIdle()
 		idle := time.Now()
-		if lane, ok := w.lane.(kafkaio.PacedProducer); ok && busy {
-			lane.Idle(idle)
+		if producer, ok := w.out.producer.(kafkaio.PacedProducer); ok && busy {
+			producer.Idle(idle)
 		}
-		w.endSpell(idle, busy)
+		w.endBusy(idle, busy)
 		timer.Reset(w.untilDue(idle))
 		select {
 		case <-w.wake:
@@ -147,7 +143,7 @@ func (w *worker) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		w.beginSpell(time.Now())
+		w.beginBusy(time.Now())
 	}
 }
 
@@ -162,35 +158,20 @@ func nextSlice(records int, took time.Duration) int {
 	return records
 }
 
-// ran notes that a task may have changed its stores.
-func (w *worker) ran(s *slot) {
-	s.touch()
-	w.noteDirty(s)
-	s.streamTime.Store(s.task.StreamTime())
-	s.task.PublishWatermarks()
-	s.noteDrops()
+// afterRun notes that a task may have changed its stores.
+func (w *worker) afterRun(t *assignedTask) {
+	t.touch()
+	w.noteDirty(t)
+	t.streamTime.Store(t.task.StreamTime())
+	t.task.PublishWatermarks()
+	t.noteDrops()
 }
 
 // noteDirty counts the memory of what a task has not committed.
-func (w *worker) noteDirty(s *slot) {
-	dirty := s.task.DirtyBytes()
-	w.dirty += dirty - s.dirty
-	s.dirty = dirty
-}
-
-// noteDrops tells what the task has dropped, and what it has given to steps for late records.
-func (s *slot) noteDrops() {
-	if n := s.task.Dropped(); n != s.drops {
-		drops := s.task.Drops()
-		s.dropped.Store(&drops)
-		s.drops = n
-		s.home.app.dropLog.note(s)
-	}
-	if n := s.task.Asides(); n != s.asides {
-		taken := s.task.LateTaken()
-		s.lateTaken.Store(&taken)
-		s.asides = n
-	}
+func (w *worker) noteDirty(t *assignedTask) {
+	dirty := t.task.DirtyBytes()
+	w.dirty += dirty - t.dirty
+	t.dirty = dirty
 }
 
 func (w *worker) takeMessages() {
@@ -204,179 +185,179 @@ func (w *worker) takeMessages() {
 	}
 }
 
-// step processes a slice of one task's records. false means that there is nothing
+// processNext processes a slice of one task's records. false means that there is nothing
 // to do, or that a commit must end or the lane must send first.
-func (w *worker) step(now time.Time) bool {
-	if w.inFlight != nil && w.dirty >= 2*w.openBytes() || w.overMemoryLimit(now) {
+func (w *worker) processNext(now time.Time) bool {
+	if w.inFlight != nil && w.dirty >= 2*w.openBytes() || w.app.memory.overLimit(now) {
 		return false
 	}
-	lane, paced := w.lane.(kafkaio.PacedProducer)
-	if w.laneFull = paced && lane.Full(w.wake); w.laneFull {
+	producer, paced := w.out.producer.(kafkaio.PacedProducer)
+	if w.producerFull = paced && producer.Full(w.wake); w.producerFull {
 		w.slice = 1 // a whole slice of large records may be many times the room that comes
 		return false
 	}
-	if now.Sub(w.looked) >= loadEvery {
-		w.looked = now
-		w.app.watchLoad()
+	if now.Sub(w.loadCheckedAt) >= loadInterval {
+		w.loadCheckedAt = now
+		w.app.workers.watchLoad()
 	}
-	s := w.next()
-	if s == nil {
+	t := w.next()
+	if t == nil {
 		return false
 	}
-	if !s.started || s.halted() {
+	if !t.started || t.halted() {
 		return true // start and resume offer it again
 	}
-	if w.process(s, now) {
-		w.requeue(s)
+	if w.process(t, now) {
+		w.requeue(t)
 		return true
 	}
-	s.listed.Store(false)
-	if w.refillable(s) { // something came between the look and the line above
-		s.offer()
+	t.queued.Store(false)
+	if t.refillable() { // something came between the look and the line above
+		t.schedule()
 	} else {
-		s.holdFull() // they may wait for another input, whose records the fetch loop has yet to poll
+		t.pauseFull() // they may wait for another input, whose records the fetch loop has yet to poll
 	}
 	return true
 }
 
 // next takes the first slot that has something to do.
-func (w *worker) next() *slot {
+func (w *worker) next() *assignedTask {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.ready) == 0 {
 		return nil
 	}
-	s := w.ready[0]
+	t := w.ready[0]
 	w.ready = slices.Delete(w.ready, 0, 1)
-	return s
+	return t
 }
 
-func (w *worker) requeue(s *slot) {
+func (w *worker) requeue(t *assignedTask) {
 	w.mu.Lock()
-	w.ready = append(w.ready, s)
+	w.ready = append(w.ready, t)
 	w.mu.Unlock()
 }
 
 // process gives the task what has come and runs a slice of it. false means that
 // there was nothing that could be processed.
-func (w *worker) process(s *slot, now time.Time) bool {
-	defer w.expect(s)
-	s.activity.inSlice.Store(true)
-	defer s.activity.inSlice.Store(false)
-	if s.task.Unfinished() {
-		w.runPortion(s, now)
+func (w *worker) process(t *assignedTask, now time.Time) bool {
+	defer w.updateTick(t)
+	t.activity.inSlice.Store(true)
+	defer t.activity.inSlice.Store(false)
+	if t.task.Unfinished() {
+		w.runChunk(t, now)
 		return true
 	}
-	w.refill(s)
-	s.task.BeginPortion()
-	n, err := w.runSlice(s, now.UnixMilli())
+	w.refill(t)
+	t.task.BeginPortion()
+	n, err := w.runSlice(t, now.UnixMilli())
 	if err != nil {
-		w.failed(err)
+		w.fail(err)
 		return true
 	}
-	if s.sorts {
-		s.noteWaits()
+	if t.needsWatermarks {
+		t.noteWaits()
 	}
-	if ended, moved := w.notePositions(s), s.task.Moved(); n == 0 && !ended && !moved { // a batch may end with records that can't be decoded
-		return s.task.Unfinished()
+	if ended, moved := t.notePositions(), t.task.Moved(); n == 0 && !ended && !moved { // a batch may end with records that can't be decoded
+		return t.task.Unfinished()
 	}
-	s.processed.Add(int64(n))
-	w.ran(s)
-	w.app.trimCaches(now)
-	s.traffic.records.Add(int64(n))
+	t.processed.Add(int64(n))
+	w.afterRun(t)
+	w.app.workers.trimCaches(now)
+	t.subRecords.records.Add(int64(n))
 	return true
 }
 
 // runSlice runs a slice of a task. Only a fast task with a backlog gets a burst: its results wait for the end of the slice.
-func (w *worker) runSlice(s *slot, now int64) (int, error) {
-	if lane, ok := w.lane.(kafkaio.BurstProducer); ok && w.slice == sliceRecords && s.pool == nil && s.pending() >= burstRecords {
-		s.burst = lane
-		lane.BeginBurst()
-		defer s.endBurst()
+func (w *worker) runSlice(t *assignedTask, now int64) (int, error) {
+	if producer, ok := w.out.producer.(kafkaio.BurstProducer); ok && w.slice == sliceRecords && t.pool == nil && t.pending() >= burstRecords {
+		t.burst = producer
+		producer.BeginBurst()
+		defer t.endBurst()
 	}
-	return s.task.Run(now, w.slice)
+	return t.task.Run(now, w.slice)
 }
 
 // openBytes is this worker's share of the bound on what is not committed.
-func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / w.app.workersInUse() }
+func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / w.app.workers.inUse() }
 
 // add makes a task one of the worker's.
-func (w *worker) add(s *slot) {
-	w.slots, w.active = append(w.slots, s), append(w.active, s)
-	if s.task.Folds() {
-		w.folding = append(w.folding, s)
+func (w *worker) add(t *assignedTask) {
+	w.tasks, w.active = append(w.tasks, t), append(w.active, t)
+	if t.task.Folds() {
+		w.coalescing = append(w.coalescing, t)
 	}
-	if s.pool != nil {
-		w.calling = append(w.calling, s)
+	if t.pool != nil {
+		w.calling = append(w.calling, t)
 	}
-	w.dirty += s.dirty
+	w.dirty += t.dirty
 }
 
 // remove is the opposite of add.
-func (w *worker) remove(s *slot) {
-	for _, list := range []*[]*slot{&w.slots, &w.calling, &w.folding, &w.active} {
-		*list = slices.DeleteFunc(*list, func(x *slot) bool { return x == s })
+func (w *worker) remove(t *assignedTask) {
+	for _, list := range []*[]*assignedTask{&w.tasks, &w.calling, &w.coalescing, &w.active} {
+		*list = slices.DeleteFunc(*list, func(x *assignedTask) bool { return x == t })
 	}
-	s.resting = false
-	w.dirty -= s.dirty
+	t.inactive = false
+	w.dirty -= t.dirty
 }
 
 // start takes a restored task over.
-func (w *worker) start(s *slot) {
-	w.add(s)
+func (w *worker) start(t *assignedTask) {
+	w.add(t)
 	now := time.Now()
-	for _, st := range s.stores.All {
+	for _, st := range t.stores.All {
 		st.Flushed = now
 	}
-	if s.task.Unfinished() {
-		s.holdPositions()
+	if t.task.Unfinished() {
+		t.holdPositions()
 	}
-	s.stores.NotePosition()
-	s.started = true
-	s.listed.Store(true)
-	w.serveSettled(s)
-	w.requeue(s)
-	w.stopMisplaced(s)
+	t.stores.NotePosition()
+	t.started = true
+	t.queued.Store(true)
+	w.serveWhenCaughtUp(t)
+	w.requeue(t)
+	w.stopMisplaced(t)
 }
 
 // end lets a task go: with a commit of what it has done, or without.
-func (w *worker) end(s *slot, drop bool) {
-	if isClosed(s.released) {
+func (w *worker) end(t *assignedTask, drop bool) {
+	if isClosed(t.released) {
 		return
 	}
 	if drop {
-		w.discard(s)
-		w.finish(s)
+		t.discard()
+		w.finish(t)
 		return
 	}
-	if s.leaving {
+	if t.leaving {
 		return
 	}
-	s.leaving = true
-	s.endWaits()
+	t.leaving = true
+	t.retryWaiting()
 	switch {
-	case w.inFlight.has(s): // finishCommit goes on
-	case !s.touched:
-		w.finish(s)
+	case w.inFlight.has(t): // finishCommit goes on
+	case !t.touched:
+		w.finish(t)
 	case w.inFlight == nil:
-		w.startCommit([]*slot{s})
+		w.startCommit([]*assignedTask{t})
 	}
 }
 
 // discard takes a task out of everything that is to come.
-func (w *worker) discard(s *slot) {
-	s.part.end()
-	s.discarded = true
-	s.touched = false
-	s.endWaits()
+func (t *assignedTask) discard() {
+	t.part.end()
+	t.discarded = true
+	t.touched = false
+	t.retryWaiting()
 }
 
 // finish gives a task's partitions back, and has its stores closed elsewhere.
-func (w *worker) finish(s *slot) {
-	w.remove(s)
-	s.part.end()
-	close(s.released)
-	w.app.wg.Go(func() { w.app.closeSlot(s) })
+func (w *worker) finish(t *assignedTask) {
+	w.remove(t)
+	t.part.end()
+	close(t.released)
+	w.app.wg.Go(t.close)
 }
 
 func isClosed(c chan struct{}) bool {

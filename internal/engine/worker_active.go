@@ -12,40 +12,40 @@ import (
 // It looks only at worker.active. The other tasks rest until something runs them.
 
 // activate ends the rest of a task.
-func (w *worker) activate(s *slot) {
-	if s.resting {
-		s.resting, w.active = false, append(w.active, s)
+func (w *worker) activate(t *assignedTask) {
+	if t.inactive {
+		t.inactive, w.active = false, append(w.active, t)
 	}
 }
 
 // touch notes that a task has something to commit.
-func (s *slot) touch() {
-	if !s.touched {
-		s.activity.uncommitted.Store(true)
+func (t *assignedTask) touch() {
+	if !t.touched {
+		t.activity.uncommitted.Store(true)
 	}
-	s.touched = true
-	s.worker().activate(s)
+	t.touched = true
+	t.worker().activate(t)
 }
 
-// rest lets the tasks rest that have nothing to commit.
-func (w *worker) rest() {
-	w.active = slices.DeleteFunc(w.active, func(s *slot) bool {
-		s.resting = !s.touched
-		return s.resting
+// deactivateIdle lets the tasks rest that have nothing to commit.
+func (w *worker) deactivateIdle() {
+	w.active = slices.DeleteFunc(w.active, func(t *assignedTask) bool {
+		t.inactive = !t.touched
+		return t.inactive
 	})
 	if invariant.Enabled {
-		for _, s := range w.slots {
-			invariant.Check(!s.resting || !s.touched, "a resting task has something to commit")
+		for _, t := range w.tasks {
+			invariant.Check(!t.inactive || !t.touched, "a resting task has something to commit")
 		}
 	}
 }
 
 // touched returns the tasks that have something to commit.
-func (w *worker) touched() []*slot {
-	var touched []*slot
-	for _, s := range w.active {
-		if s.touched {
-			touched = append(touched, s)
+func (w *worker) touched() []*assignedTask {
+	var touched []*assignedTask
+	for _, t := range w.active {
+		if t.touched {
+			touched = append(touched, t)
 		}
 	}
 	return touched

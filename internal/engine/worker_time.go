@@ -13,16 +13,16 @@ import (
 // that one may have something due. Whatever has run a task calls expect.
 
 // dueAt is when the task has a punctuation or ends its wait for an input, in ms since the Unix epoch.
-func (s *slot) dueAt() int64 {
-	if s.halted() {
+func (t *assignedTask) dueAt() int64 {
+	if t.halted() {
 		return task.Never
 	}
-	return min(s.task.NextWall(), s.task.NextRun())
+	return min(t.task.NextWall(), t.task.NextRun())
 }
 
-func (w *worker) expect(slots ...*slot) {
-	for _, s := range slots {
-		w.tickAt = min(w.tickAt, s.dueAt())
+func (w *worker) updateTick(tasks ...*assignedTask) {
+	for _, t := range tasks {
+		w.tickAt = min(w.tickAt, t.dueAt())
 	}
 }
 
@@ -38,11 +38,11 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 		if !w.flushBy.IsZero() {
 			d = min(d, w.flushAt.Sub(now))
 		}
-		if at, ok := w.mayCommitAt(); ok {
+		if at, ok := w.idleCommitAt(); ok {
 			d = min(d, at.Sub(now))
 		}
 	}
-	if w.app.paused.Load() || w.laneFull {
+	if w.app.paused.Load() || w.producerFull {
 		return max(d, 0)
 	}
 	if w.tickAt != task.Never {
@@ -54,8 +54,8 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 // tick tells the tasks the time, if one may have something due.
 func (w *worker) tick(now time.Time) {
 	if invariant.Enabled {
-		for _, s := range w.slots {
-			invariant.Check(w.tickAt <= 0 || w.tickAt <= s.dueAt(), "a task is due before its worker's next tick")
+		for _, t := range w.tasks {
+			invariant.Check(w.tickAt <= 0 || w.tickAt <= t.dueAt(), "a task is due before its worker's next tick")
 		}
 	}
 	ms := now.UnixMilli()
@@ -63,28 +63,28 @@ func (w *worker) tick(now time.Time) {
 		return
 	}
 	next := task.Never
-	for _, s := range w.slots {
-		if s.halted() {
+	for _, t := range w.tasks {
+		if t.halted() {
 			continue
 		}
-		if s.task.NextRun() <= ms {
-			s.retrySchemas(ms)
-			s.offer()
+		if t.task.NextRun() <= ms {
+			t.retrySchemas(ms)
+			t.schedule()
 		}
-		if s.task.NextWall() <= ms {
-			if _, err := s.task.Punctuate(ms); err != nil {
-				w.failed(err)
+		if t.task.NextWall() <= ms {
+			if _, err := t.task.Punctuate(ms); err != nil {
+				w.fail(err)
 				return
 			}
-			if w.ran(s); s.task.Unfinished() {
-				s.offer()
+			if w.afterRun(t); t.task.Unfinished() {
+				t.schedule()
 			}
 			if w.spreadIfBehind(time.Now()) { // the other tasks punctuate at home
 				w.tickAt = 0
 				return
 			}
 		}
-		next = min(next, s.dueAt())
+		next = min(next, t.dueAt())
 	}
 	w.tickAt = next
 }

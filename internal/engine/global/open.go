@@ -51,7 +51,7 @@ func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
 			return err
 		}
 	}
-	if err := t.locate(ctx); err != nil {
+	if err := t.loadPositions(ctx); err != nil {
 		return err
 	}
 	t.task, err = task.New(task.Config{
@@ -99,9 +99,9 @@ func (t *Table) partitionHeader(p *partition) state.Header {
 	}
 }
 
-// locate finds where to read each partition from, and whether what was read of it is
+// loadPositions finds where to read each partition from, and whether what was read of it is
 // still true.
-func (t *Table) locate(ctx context.Context) error {
+func (t *Table) loadPositions(ctx context.Context) error {
 	var parts []kafkaio.Partition
 	for _, p := range t.parts {
 		parts = append(parts, p.Partition)

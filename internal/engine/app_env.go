@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// An env holds what all parts of an App share. A part that needs nothing else has no reference to the App.
+type env struct {
+	plan *plan.Plan
+	cfg  Config
+	log  *slog.Logger
+	// hard ends when everything must stop at once, without a commit.
+	hard    context.Context
+	cluster kafkaio.Cluster
+	dir     *taskstore.Dir
+	stores  taskstore.Env
+	// topics is nil until the topics are set up. After that the watcher replaces it, under App.mu.
+	topics      atomic.Pointer[topics.Set]
+	fingerprint int64 // of the fields of the stored types: see topicSetup.checkLostLayout
+	began       time.Time
+	throttle    throttle
+	stats       stats
+}
+
+// stats holds the counters that [App.Progress] reports.
+type stats struct {
+	commits         atomic.Int64 // successful ones
+	commitTime      atomic.Int64 // their total duration, in ns
+	demandedCommits atomic.Int64 // commits triggered by queries
+	restarts        atomic.Int64 // of tasks, after failures
+	dropped         atomic.Int64 // tasks that ended without a commit
+	moves           atomic.Int64 // of tasks between workers
+	silences        atomic.Int64 // see kafkaio.MemberConfig.Silent
+	fetchRests      atomic.Int64 // see kafkaio.MemberConfig.Rested
+	watchedHosts    atomic.Int64 // other instances that failover currently monitors
+	failovers       atomic.Int64 // monitored instances that have died
+	watches         atomic.Int64 // open watches of queries
+	watchesBehind   atomic.Int64 // open watches that read a changelog themselves
+	snapshotTasks   atomic.Int64 // tasks copied by snapshots
+	snapshotBytes   atomic.Int64
+}
+
+// uptime is the clock of package order.
+func (e *env) uptime() int64 { return time.Since(e.began).Milliseconds() }
+
+// countTasks counts the tasks of some sub-topologies, on all instances.
+func (e *env) countTasks(some func(*plan.Sub) bool) int {
+	tasks := 0
+	for _, s := range e.plan.Subs {
+		n, known := int32(0), e.topics.Load()
+		for _, topic := range s.Topics(known.Matches) {
+			n = max(n, known.Topics[topic].Partitions)
+		}
+		if some(s) {
+			tasks += int(n)
+		}
+	}
+	return tasks
+}
+
+// maxRecord is how large a record may be in a topic.
+func (e *env) maxRecord(topic string) int {
+	if n, ok := e.topics.Load().Limits.Bytes[topic]; ok {
+		return n
+	}
+	if n := e.cfg.Link.MaxRecordBytes; n > 0 {
+		return int(n)
+	}
+	return kafkaio.DefaultMaxRecordBytes
+}
+
+// output is the way to a destination by the lane that is in use, for records that the topic
+// takes.
+func (e *env) output(producer func() kafkaio.Producer, d *kafkaio.Dest) plan.Output {
+	limit := e.maxRecord(d.Topic)
+	return d.InBursts(limit, func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		if n := len(key) + len(value); n > limit/2 || len(headers) > 0 { // else it fits
+			if n := kafkaio.RecordBytes(key, value, headers); n > limit {
+				return fmt.Errorf("%w: up to %d bytes, and topic %q takes %d", plan.ErrTooLarge, n, d.Topic, limit)
+			}
+		}
+		return producer().Append(d, key, value, timestamp, headers)
+	})
+}

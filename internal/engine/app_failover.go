@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+)
+
+// An instance with standbys watches the instances that run those tasks. If the process of one dies, it removes that
+// member from the group, so that the tasks need not wait for the session to end.
+//
+// A wrong verdict would take tasks from a process that still trusts its session. So this needs exactly-once, where the
+// group refuses the commits of a member that it has removed.
+
+// addressesToWatch returns the query addresses of the instances that run a task of which this one keeps a standby.
+func addressesToWatch(told *assign.Assignment) []string {
+	var addrs []string
+	for _, h := range told.View.Hosts {
+		if h.Queries != "" && slices.ContainsFunc(h.Active, func(id assign.TaskID) bool { return slices.Contains(told.Standby, id) }) {
+			addrs = append(addrs, h.Queries)
+		}
+	}
+	return addrs
+}
+
+// A failover detects the death of the instances whose tasks have standbys here.
+type failover struct {
+	app        *App
+	reassigned chan struct{} // capacity 1: there is a new assignment
+}
+
+// run keeps a goroutine for each address to watch, until ctx ends.
+func (f *failover) run(ctx context.Context) {
+	a := f.app
+	if a.cfg.Guarantee != ExactlyOnce || a.cfg.Peers.HTTP == nil {
+		return
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	stops := map[string]context.CancelFunc{}
+	for {
+		select {
+		case <-f.reassigned:
+		case <-ctx.Done():
+			return
+		}
+		wanted := addressesToWatch(a.assignment.Load())
+		for addr, stop := range stops {
+			if !slices.Contains(wanted, addr) {
+				stop()
+				delete(stops, addr)
+			}
+		}
+		for _, addr := range wanted {
+			if stops[addr] == nil {
+				watching, stop := context.WithCancel(ctx)
+				stops[addr] = stop
+				wg.Go(func() { f.watchHost(watching, addr) })
+			}
+		}
+	}
+}
+
+// watchHost removes each process that dies at addr from the group. The removal names its member id, so it cannot hit a
+// process that has taken the place of the dead one meanwhile.
+func (f *failover) watchHost(ctx context.Context, addr string) {
+	a := f.app
+	for {
+		member := a.cfg.Peers.AwaitRunning(ctx, addr)
+		if member == "" {
+			return
+		}
+		a.stats.watchedHosts.Add(1)
+		member = a.cfg.Peers.AwaitEnd(ctx, addr, member)
+		a.stats.watchedHosts.Add(-1)
+		if member == "" {
+			continue
+		}
+		a.log.Warn("the process of another instance has died: it is removed from the group", "member", member, "address", addr)
+		a.stats.failovers.Add(1)
+		if err := a.member.Evict(ctx, member); err != nil && ctx.Err() == nil {
+			a.log.Warn("a dead instance was not removed from the group: its tasks wait for its session to end", "member", member, "err", err)
+		}
+	}
+}
+
+// MemberID is the id that the group has given this process, "" before it has joined.
+func (a *App) MemberID() string {
+	if !isClosed(a.joined) {
+		return ""
+	}
+	return a.member.ID()
+}
+
+// Closing is closed when the App begins to close, or fails.
+func (a *App) Closing() <-chan struct{} { return a.leaving }

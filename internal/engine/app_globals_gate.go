@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A record must meet the rows of a global table that were written before it. So it waits for a round of the table's updater
+// that begins after the record is known to exist. One round clears an input up to its end, so a backlog waits only once.
+
+// A gate holds back the fetched records of one input until a global table is up to date for them.
+type gate struct {
+	table   *globalTable
+	cleared *atomic.Int64 // records before this offset may be processed
+}
+
+// isGated reports whether the next batch in the queue must wait.
+func (in *inputState) isGated() bool {
+	return slices.ContainsFunc(in.gates, func(g gate) bool { return in.queue.firstEnd() > g.cleared.Load() })
+}
+
+// requestRounds wakes the updaters that records before an offset wait for.
+func (in *inputState) requestRounds(next int64) {
+	for _, g := range in.gates {
+		if next > g.cleared.Load() {
+			g.table.Wake()
+		}
+	}
+}
+
+// A clearance is what a round allows once it has ended.
+type clearance struct {
+	task *assignedTask
+	gate gate
+	upTo int64
+}
+
+// gatesOf makes the gates for an input of a sub-topology.
+func (gs *globalTables) gatesOf(sub *plan.Sub) (gates []gate) {
+	for _, g := range gs.all {
+		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.Contains(g.sub.Stores, n.GlobalRows) }) {
+			gates = append(gates, gate{g, new(atomic.Int64)})
+		}
+	}
+	return gates
+}
+
+// beginRound notes which records exist before a round of g. The function that it returns lets tasks process them.
+func (gs *globalTables) beginRound(g *globalTable) (done func()) {
+	due := gs.clearances(g)
+	return func() {
+		for _, c := range due {
+			c.gate.cleared.Store(c.upTo)
+			c.task.schedule()
+		}
+	}
+}
+
+func (gs *globalTables) clearances(g *globalTable) (due []clearance) {
+	gs.app.mu.Lock()
+	defer gs.app.mu.Unlock()
+	for _, t := range gs.app.tasks.byID {
+		for _, in := range t.inputs() {
+			for _, gate := range in.gates {
+				if known := max(in.end.Load(), in.fetched.Load()); gate.table == g && known > gate.cleared.Load() {
+					due = append(due, clearance{t, gate, known})
+				}
+			}
+		}
+	}
+	return due
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/standby"
+)
+
+// balancing is what the group's leader is told of this instance, and what it tells.
+func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
+	return kafkaio.Balancing{Subs: subs, Data: a.memberData, Gone: a.txns.fence, Config: assign.Config{
+		Replicas: a.cfg.Standbys, Warmups: max(a.cfg.Warmups, 0), AcceptableLag: a.cfg.AcceptableLag,
+	}, Told: func(told assign.Assignment) {
+		a.assignment.Store(&told)
+		signal(a.failover.reassigned)
+		a.standbys.Assign(told)
+	}}
+}
+
+// Instance returns the id by which the group recognizes this instance after a restart, or "" if it has none.
+func (a *App) Instance() string { return cmp.Or(a.cfg.Instance, a.dir.Instance) }
+
+// Is reports whether a host of the view has the id of this instance.
+func (a *App) Is(h assign.Host) bool { return h.Instance == a.Instance() }
+
+// memberData is what the instance says of itself when it joins: where it answers queries, and
+// how far the states are that it has. A task whose owner has gone goes to who has the
+// best copy of its state.
+func (a *App) memberData() assign.Data {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	d := assign.Data{ClientID: a.cfg.Link.ClientID, Address: a.cfg.Address, Queries: a.cfg.QueryAddress, Rack: a.cfg.Rack, Capacity: int32(len(a.workers.all)), Standbys: true, Hops: true}
+	standbys := a.standbys.Progress()
+	// position is how far the standby or the dormant state of a task is; -1: not known.
+	position := func(id assign.TaskID) int64 {
+		if p, ok := standbys[id]; ok && p.Position >= 0 {
+			return p.Position
+		}
+		if at, ok := a.tasks.dormant[id]; ok {
+			return at
+		}
+		return -1
+	}
+	for id, at := range a.tasks.dormant {
+		if _, headers := standbys[id]; !headers && a.tasks.byID[id] == nil {
+			d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Dormant, Position: at})
+		}
+	}
+	for _, t := range a.tasks.sorted() {
+		if len(t.sub.Stores) > 0 && (t.phase == restoring || t.phase == running) {
+			at := t.stores.Position()
+			if at < 0 {
+				at = position(t.id)
+			}
+			d.Copies = append(d.Copies, assign.Copy{Task: t.id, Role: assign.Active, Position: at})
+		}
+	}
+	for id := range standbys { // of a task that is Active here, the first copy counts
+		d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Standby, Position: position(id)})
+	}
+	return d
+}
+
+// View says where each task of the application runs, as the group's leader told it
+// last: instances that have neither a fixed id nor an address are left out.
+// It is not changed any more; nil before the first assignment.
+func (a *App) View() *assign.View {
+	if told := a.assignment.Load(); told != nil {
+		return &told.View
+	}
+	return nil
+}
+
+// newStandbys returns the manager of the instance's standby replicas.
+func (a *App) newStandbys() *standby.Manager {
+	return standby.NewManager(a.hard, standby.Env{
+		Stores: &a.stores, Budget: a.memory.budget, Restores: a.starter.restores, AcceptableLag: a.cfg.AcceptableLag,
+		Backoff: restartBackoff, Retryable: retryable,
+
+		Go:          a.wg.Go,
+		Rebalance:   func() { a.member.Rebalance() },
+		MemoryFreed: a.workers.wakeWaiting,
+		Closed:      a.tasks.noteDormant,
+
+		Mu:           &a.mu,
+		Closing:      func() bool { return a.closing },
+		Assigned:     func(id assign.TaskID) bool { return a.tasks.byID[id] != nil },
+		StoresClosed: func(id assign.TaskID) chan struct{} { return a.tasks.ended[id] },
+	})
+}

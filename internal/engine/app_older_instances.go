@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// ErrOlderInstances says that instances of a release without hops run the application. If one of them took over the reader of
+// a hop, it would process records again.
+var ErrOlderInstances = errors.New("instances of an older release of Millrace are running, which do not keep the order of event time behind repartition topics")
+
+// awaitOlderInstances returns once the group has no such member. One that was killed leaves it when its session ends.
+func (a *App) awaitOlderInstances(ctx context.Context) error {
+	const margin = 10 * time.Second
+	for began, told := time.Now(), false; len(a.plan.Hops) > 0; told = true {
+		members, err := a.cluster.Members(ctx)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(members, func(m assign.Member) bool { return !m.Data.Hops && (m.Instance == "" || m.Instance != a.Instance()) })
+		switch {
+		case i < 0:
+			return nil
+		case time.Since(began) > a.cfg.SessionTimeout+margin:
+			return fmt.Errorf("%w, such as member %q: stop all of them, then start the new ones", ErrOlderInstances, members[i].ID)
+		case !told:
+			a.log.Warn("waiting for the instances of an older release to stop: this topology can't run beside them", "member", members[i].ID)
+		}
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// Schemas are fetched before a batch is processed. While a registry is unavailable, only the tasks that need it wait;
+// they are committed and released as usual. If a schema is missing in the middle of a record, as that of a stored row
+// may be, the worker's tasks restart from their last commit.
+
+// schemaRetry is the time between two tries at a registry that is unavailable.
+const schemaRetry = 500 * time.Millisecond
+
+// registries is the App's use of schema registries.
+type registries struct {
+	detach   []func() // one per registry; set before the workers start
+	failures atomic.Int64
+}
+
+// prepareSchemas checks and registers the schemas of the plan. It waits for a registry that is unavailable. The end
+// of ctx also cancels later requests.
+func (a *App) prepareSchemas(ctx context.Context) error {
+	for _, r := range a.plan.Schemas.Registries() {
+		detach, err := r.Attach(&schemabinding.User{Context: ctx, Log: a.log, Failures: &a.registries.failures})
+		if err != nil {
+			return err
+		}
+		a.registries.detach = append(a.registries.detach, detach)
+	}
+	return a.plan.Schemas.Prepare(ctx, func() error { return backoff.Sleep(ctx, schemaRetry) })
+}
+
+func (r *registries) close() {
+	for _, detach := range r.detach {
+		detach()
+	}
+}
+
+// fetchSchemas holds the task if the schemas of a topic's offered records can't be fetched.
+func (t *assignedTask) fetchSchemas(topic string) {
+	a := t.app
+	if len(a.registries.detach) > 0 && t.task.Held() == 0 && !t.sub.SchemasReady(cmp.Or(a.topics.Load().Backlogs[topic], topic), t.task.Offered(topic)) {
+		t.task.Hold(time.Now().Add(schemaRetry).UnixMilli())
+	}
+}
+
+// retrySchemas tries again for a task that is held, if that is due.
+func (t *assignedTask) retrySchemas(now int64) {
+	if until := t.task.Held(); until == 0 || now < until {
+		return
+	}
+	t.task.Hold(0)
+	for p := range t.inputs() {
+		t.fetchSchemas(p.Topic)
+	}
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// A worker commits only between the turns of its loop, and one record can make a turn last: it may close millions of
+// windows. If the cluster aborts the transaction meanwhile, the tasks start again and come to the same record. So the
+// transactions of the instance get more time from then on.
+
+const (
+	// recordTime is how long a record may take without its transaction being lost, beside the waits between its tries.
+	// Readers of the results wait as long for an instance that dies and does not come back.
+	recordTime = 30 * time.Second
+	// maxTransactionTimeout is what brokers allow by default (transaction.max.timeout.ms).
+	maxTransactionTimeout = 15 * time.Minute
+)
+
+// transactionTimeout is how long transactions may last at first: no longer than the group waits for an instance, so that none
+// outlives the membership in which it began.
+func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Duration) time.Duration {
+	return min(recordTime+maxRetryTime(p, policies), session)
+}
+
+// maxRetryTime is how long a record may wait for its tries or its calls, as far as a transaction can allow for that.
+func maxRetryTime(p *plan.Plan, policies *plan.Policies) time.Duration {
+	const most = maxTransactionTimeout - recordTime
+	longest := int64(0)
+	note := func(policy *plan.Policy) { longest = max(longest, task.LongestWait(policy, most.Milliseconds())) }
+	for i := range policies {
+		note(&policies[i])
+	}
+	for _, sub := range p.Subs {
+		for _, n := range sub.Nodes {
+			note(n.Policy)
+			longest = max(longest, min(maxCallTime(n, policies), most).Milliseconds())
+		}
+	}
+	return time.Duration(longest) * time.Millisecond
+}
+
+// timeoutGrowth is the factor by which the time-out grows. A turn is long from that part of the time-out on: sealing and
+// sending what it has done may take several times as long.
+const timeoutGrowth = 4
+
+// countAwake advances App.awake, which stands still while the process is stopped: such a pause is no reason for longer
+// transactions.
+func (tx *transactions) countAwake(ctx context.Context) {
+	step := max(time.Duration(tx.timeout.Load())/(4*timeoutGrowth), time.Millisecond)
+	for backoff.Sleep(ctx, step) == nil {
+		tx.awake.Add(int64(step))
+	}
+}
+
+// A turnTimer times the turns of a worker's loop by the clock transactions.awake.
+type turnTimer struct {
+	awake     *atomic.Int64
+	began     time.Duration // the current turn
+	long      time.Duration // the duration of the last long turn
+	longEnded time.Duration
+}
+
+func (t *turnTimer) now() time.Duration { return time.Duration(t.awake.Load()) }
+
+func (t *turnTimer) begin() { t.began = t.now() }
+
+// check records the current turn if it has become long for the given transaction timeout.
+func (t *turnTimer) check(timeout time.Duration) {
+	now := t.now()
+	if took := now - t.began; took > timeout/timeoutGrowth {
+		t.long, t.longEnded = took, now
+	}
+}
+
+// lengthenTransactions is called when the cluster has ended the worker's transaction. If a long turn was the cause, it gives
+// the next lanes more time.
+func (w *worker) lengthenTransactions() {
+	w.turns.check(w.out.txnTimeout)
+	now, last := w.turns.now(), w.turns
+	if w.turns = (turnTimer{awake: last.awake, began: now}); last.long == 0 || now-last.longEnded > w.out.txnTimeout {
+		return
+	}
+	next := min(timeoutGrowth*w.out.txnTimeout, maxTransactionTimeout)
+	w.app.mu.Lock()
+	w.app.txns.timeout.Store(max(w.app.txns.timeout.Load(), int64(next)))
+	w.app.mu.Unlock()
+	w.app.log.Warn("a transaction was aborted after a long record or punctuation, such as one that closes many windows; more partitions shorten that",
+		"took", last.long, "timeout", w.out.txnTimeout, "next_timeout", next)
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// commitHeaders makes the header that goes with a commit of a task, and remembers its positions for the next.
+func (t *assignedTask) commitHeaders(frozen *task.Sealed) []plan.Header {
+	if len(frozen.Layers) == 0 {
+		return nil
+	}
+	k := taskstore.CommitHeader{Number: frozen.Number, Previous: t.positions, Inputs: map[string]taskstore.InputPosition{}}
+	for _, l := range frozen.Layers {
+		k.Stores = append(k.Stores, task.HashName(l.Store.Name()))
+	}
+	topics := t.app.topics.Load().Topics
+	for topic, at := range frozen.Next {
+		k.Inputs[topic] = taskstore.InputPosition{TopicID: topics[topic].ID, Position: kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: frozen.Metadata[topic]}}
+	}
+	t.positions = k.Inputs
+	return taskstore.AppendWitnesses([]plan.Header{k.RecordHeader()}, t.witnesses())
+}
+
+// witnesses returns the witnesses of the inputs that have one, by topic.
+func (t *assignedTask) witnesses() map[string]topicidentity.Record {
+	all := map[string]topicidentity.Record{}
+	for p, in := range t.inputs() {
+		if w := in.witness.Load(); w != nil {
+			all[p.Topic] = *w
+		}
+	}
+	return all
+}

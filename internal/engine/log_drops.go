@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A few late records are normal. They are many from both on:
+const (
+	manyLate  = 100  // in number
+	lateShare = 1000 // one in so many of the records that were processed
+)
+
+// isMany reports whether so many late records, of all, are no normal few: also ten if they are a tenth of all.
+func isMany(late, of int64) bool {
+	return late >= manyLate && late >= of/lateShare || late >= manyLate/10 && late >= of/10
+}
+
+// A dropLog tells the log of records that steps drop by their own rules, each step at most
+// once in warnEvery. Workers note them after a slice that had any, and the prober tells.
+type dropLog struct {
+	counts    map[string]*recordCount // by sub-topology
+	mu        sync.Mutex
+	operators map[task.Drop]*pendingDrops
+}
+
+// A recordCount is how many records the tasks of a sub-topology have processed in this instance.
+type recordCount struct {
+	records  atomic.Int64
+	lastSeen int64 // records, when the prober has looked last; guarded by dropLog.mu
+}
+
+func newDropLog(p *plan.Plan) *dropLog {
+	l := &dropLog{counts: map[string]*recordCount{}, operators: map[task.Drop]*pendingDrops{}}
+	for _, sub := range p.Subs {
+		l.counts[sub.Name] = &recordCount{}
+	}
+	return l
+}
+
+// pendingDrops are those of all tasks of this instance since the log was told last.
+type pendingDrops struct {
+	records  int64
+	lateness task.Lateness
+	since    time.Time // the first of them
+	count    *recordCount
+	before   int64 // records of traffic, at the last look before the first of them
+	logged   time.Time
+}
+
+// note takes over what a task has dropped since the last call. Failures that a policy went on
+// without have lines of their own: see failureLog.
+func (l *dropLog) note(t *assignedTask) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t.task.NewDrops(func(d task.Drop, records int64, late *task.Lateness) {
+		if d.Failed() {
+			return
+		}
+		u := l.operators[d]
+		if u == nil {
+			u = &pendingDrops{count: t.subRecords}
+			l.operators[d] = u
+		}
+		if u.records == 0 {
+			u.since, u.before = time.Now(), u.count.lastSeen
+		}
+		u.records += records
+		u.lateness.Merge(late)
+	})
+}
+
+// nullKey is the reason of steps that need a key.
+const nullKey = "null key"
+
+// flush logs what is due.
+func (l *dropLog) flush(log *slog.Logger, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for d, u := range l.operators {
+		if u.records == 0 || now.Sub(u.logged) < warnInterval {
+			continue
+		}
+		of := u.count.records.Load() - u.before
+		switch {
+		case d.Reason == nullKey && u.records >= of:
+			log.Warn("all records are dropped, since they have no key: send keys, or declare the topic with topic.NoKey and give them one by GroupBy",
+				"step", d.Node, "dropped", u.records)
+		case d.Reason != task.Late:
+			log.Info("records are dropped by the rules of a step", "step", d.Node, "reason", d.Reason, "dropped", u.records, "of", of)
+		case isMany(u.records, of):
+			log.Warn("windows drop many late records, which Late can keep. Possible causes: disorder at the producer (a longer Grace takes the records), "+
+				"a producer that lags behind another (see MaxTaskIdle), or a record that is dated ahead (see MaxAhead)",
+				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
+		case now.Sub(u.since) < warnInterval:
+			continue // they may become many
+		default:
+			u.records, u.lateness = 0, task.Lateness{}
+			continue
+		}
+		*u = pendingDrops{count: u.count, logged: now}
+	}
+	for _, t := range l.counts {
+		t.lastSeen = t.records.Load()
+	}
+}

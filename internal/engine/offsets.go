@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// ErrNotCommitted says that a source is to begin where its group has committed, and the
+// group has not, or the log does not have that offset any more.
+var ErrNotCommitted = errors.New("the group has no committed offset that the log has, and the source is not to begin without one")
+
+// ErrInputDeleted says that records of a source topic were deleted before the application had read them.
+var ErrInputDeleted = errors.New("records were deleted before they were read")
+
+// A startOffset is where an input is read from when this instance gets it.
+type startOffset struct {
+	kafkaio.Position
+	end       int64
+	committed bool  // in the group
+	err       error // it has none
+}
+
+// startOffsets decides where each assigned partition is read from. The group member's goroutine finds the offsets, and
+// starting tasks wait for them.
+type startOffsets struct {
+	*env
+	mu      *sync.Mutex // App.mu
+	known   map[kafkaio.Partition]startOffset
+	changed chan struct{} // closed and replaced when known has grown
+}
+
+// beginAt implements kafkaio.MemberConfig.Begin.
+func (so *startOffsets) beginAt(ctx context.Context, parts []kafkaio.Partition) map[kafkaio.Partition]kafkaio.Position {
+	found, err := so.find(ctx, parts)
+	if ctx.Err() != nil {
+		return nil
+	}
+	at := map[kafkaio.Partition]kafkaio.Position{}
+	for _, p := range parts {
+		s := found[p]
+		if err != nil {
+			s.err = err
+			found[p] = s
+		}
+		if s.err == nil {
+			at[p] = s.Position
+		}
+	}
+	so.mu.Lock()
+	defer so.mu.Unlock()
+	maps.Copy(so.known, found)
+	close(so.changed)
+	so.changed = make(chan struct{})
+	return at
+}
+
+// await returns the starts of partitions when all are known.
+func (so *startOffsets) await(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]startOffset, error) {
+	long := time.NewTicker(time.Minute)
+	defer long.Stop()
+	for {
+		of := map[kafkaio.Partition]startOffset{}
+		so.mu.Lock()
+		more := so.changed
+		for _, p := range parts {
+			if s, ok := so.known[p]; ok {
+				of[p] = s
+			}
+		}
+		so.mu.Unlock()
+		if len(of) == len(parts) {
+			return of, nil
+		}
+		select {
+		case <-more:
+		case <-long.C:
+			so.log.Warn("a task still waits for its committed offsets: a transaction that hangs may hold them, which 'millrace txns find-hanging' shows", "partitions", parts)
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// find finds where inputs begin: where the group has committed, else where the stores of
+// their tasks stand, else where their sources say.
+func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]startOffset, error) {
+	found := make(map[kafkaio.Partition]startOffset, len(parts))
+	if len(parts) == 0 {
+		return found, nil
+	}
+	committed, err := so.cluster.Committed(ctx, parts)
+	if err != nil {
+		return found, err
+	}
+	ranges, err := so.cluster.Ranges(ctx, parts)
+	if err != nil {
+		return found, err
+	}
+	headers, lost, err := so.recoverLost(ctx, parts, committed)
+	if err != nil {
+		return found, err
+	}
+	for _, p := range parts {
+		s := startOffset{end: ranges[p].End}
+		if s.end > 0 { // else it had no offset to lose: timers have written the state
+			s.err = lost[p]
+		}
+		at, ok := committed[p]
+		s.committed = ok
+		if !ok {
+			at, ok = headers[p]
+		}
+		switch {
+		case s.err != nil:
+		case ok:
+			s.Position, s.err = so.resumePosition(ctx, p, at, ranges[p])
+		default:
+			s.Position, s.err = so.resetPosition(ctx, p, ranges[p])
+		}
+		if ctx.Err() != nil {
+			return found, context.Cause(ctx)
+		}
+		found[p] = s
+	}
+	return found, nil
+}
+
+// resetPosition is where an input begins of which nothing was read: where its source says.
+func (so *startOffsets) resetPosition(ctx context.Context, p kafkaio.Partition, have kafkaio.Range) (kafkaio.Position, error) {
+	at := kafkaio.Position{Offset: have.Start, Epoch: -1}
+	switch r := so.topics.Load().Resets[p.Topic]; r.From {
+	case plan.ResetStart:
+	case plan.ResetEnd:
+		at.Offset = have.End
+	case plan.ResetNever:
+		return at, fmt.Errorf("%s: %w", p, ErrNotCommitted)
+	case plan.ResetAgo:
+		since, err := so.cluster.Since(ctx, p, time.Now().UnixMilli()-r.AgoMs)
+		if err != nil {
+			return at, err
+		}
+		if at.Offset = since.Offset; at.Offset < 0 {
+			at.Offset = have.End
+		}
+	}
+	return at, nil
+}
+
+// outOfRange implements kafkaio.MemberConfig.Gone.
+func (so *startOffsets) outOfRange(ctx context.Context, p kafkaio.Partition, at kafkaio.Position) (kafkaio.Position, error) {
+	ranges, err := so.cluster.Ranges(ctx, []kafkaio.Partition{p})
+	if err != nil {
+		return at, err
+	}
+	return so.resumePosition(ctx, p, at, ranges[p])
+}
+
+// resumePosition returns where an input goes on that stands at an offset. If that was deleted, the App ends, or under
+// Config.SkipDeletedInput its source says, as for a first start. If the log ends before it, records were lost that were read already, and
+// what comes next stands at the end that the log had then.
+func (so *startOffsets) resumePosition(ctx context.Context, p kafkaio.Partition, at kafkaio.Position, have kafkaio.Range) (kafkaio.Position, error) {
+	if have.Start <= at.Offset && at.Offset <= have.End {
+		return at, nil
+	}
+	if so.topics.Load().Resets[p.Topic].From == plan.ResetNever {
+		return at, fmt.Errorf("%s: offset %d is not in the log, which has %d to %d: %w", p, at.Offset, have.Start, have.End, ErrNotCommitted)
+	}
+	if at.Offset < have.Start {
+		if !so.cfg.SkipDeletedInput {
+			return at, fmt.Errorf("%s: %w: offsets %d to %d, by the topic's retention or by hand. The results would lack them. "+
+				"To go on without them, start once with --skip-deleted-input (Config.SkipDeletedInput); a longer retention.ms prevents this",
+				p, ErrInputDeleted, at.Offset, have.Start-1)
+		}
+		to, err := so.resetPosition(ctx, p, have)
+		if err != nil {
+			return at, err
+		}
+		so.log.Warn("records were deleted before they were read: the source goes on as if it began",
+			"topic", p.Topic, "partition", p.Num, "was", at.Offset, "offset", to.Offset, "lost", to.Offset-at.Offset)
+		to.Metadata = at.Metadata
+		return to, nil
+	}
+	to := kafkaio.Position{Offset: have.End, Epoch: -1, Metadata: at.Metadata}
+	if at.Epoch >= 0 {
+		end, err := so.cluster.EpochEnd(ctx, p, at.Epoch)
+		if err != nil {
+			return at, err
+		}
+		if end.Offset >= have.Start && end.Offset < to.Offset {
+			to.Offset, to.Epoch = end.Offset, end.Epoch
+		}
+	}
+	so.log.Warn("the log of a partition ends before what was read of it, as after a loss or when it was restored from a copy: the source goes on at its end",
+		"topic", p.Topic, "partition", p.Num, "was", at.Offset, "offset", to.Offset, "lost", at.Offset-to.Offset)
+	return to, nil
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// ErrOffsetsLost says that an application has state and no committed offsets, and that it is not
+// known where the state stands.
+var ErrOffsetsLost = errors.New("the group's committed offsets are lost: its stores have state, and what was counted would be counted again")
+
+// recoverLost finds where inputs without a committed offset stand by what the changelogs of their
+// tasks say. Inputs in neither answer are new. lost are those of which it is not known.
+func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partition, committed map[kafkaio.Partition]kafkaio.Position) (
+	found map[kafkaio.Partition]kafkaio.Position, lost map[kafkaio.Partition]error, err error,
+) {
+	found, lost = map[kafkaio.Partition]kafkaio.Position{}, map[kafkaio.Partition]error{}
+	asked := map[assign.TaskID][]kafkaio.Partition{}
+	known, topics := map[assign.TaskID]bool{}, so.topics.Load()
+	for _, p := range parts {
+		sub := topics.Subs[p.Topic]
+		if sub == nil || len(sub.Stores) == 0 {
+			continue
+		}
+		id := assign.TaskID{Sub: sub.Name, Partition: p.Num}
+		if _, ok := committed[p]; ok {
+			known[id] = true
+		} else {
+			asked[id] = append(asked[id], p)
+		}
+	}
+	if len(asked) == 0 {
+		return found, lost, nil
+	}
+	var logs []kafkaio.Partition
+	for id, ins := range asked {
+		for _, st := range topics.Subs[ins[0].Topic].Stores {
+			logs = append(logs, kafkaio.Partition{Topic: so.plan.Changelog(st.Name), Num: id.Partition})
+		}
+	}
+	ranges, err := so.cluster.Ranges(ctx, logs)
+	if err != nil {
+		return nil, nil, err
+	}
+	for id, ins := range asked {
+		at, state, err := so.lastCommitted(ctx, topics.Subs[ins[0].Topic], id.Partition, ranges)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, p := range ins {
+			in, ok := at[p.Topic]
+			if ok {
+				if ok, err = so.sameInput(ctx, p, in); err != nil {
+					return nil, nil, err
+				}
+			}
+			switch {
+			case ok:
+				found[p] = in.Position
+			case state && at == nil && !known[id]:
+				lost[p] = fmt.Errorf("%s: %w: begin anew (millrace app reset %s), or say where it goes on (millrace offsets reset %s)",
+					p, ErrOffsetsLost, so.plan.App, so.plan.App)
+			}
+		}
+	}
+	if len(found) > 0 {
+		so.log.Warn("committed offsets of the group are lost: inputs go on where the stores of their tasks stand", "partitions", len(found))
+	}
+	return found, lost, nil
+}
+
+// lastCommitted gives a task's inputs as of the last commit that all its changelogs have, nil if none tells.
+// state says that there are records.
+func (so *startOffsets) lastCommitted(ctx context.Context, sub *plan.Sub, num int32, ranges map[kafkaio.Partition]kafkaio.Range) (at map[string]taskstore.InputPosition, state bool, err error) {
+	var last *taskstore.CommitHeader
+	var witnesses map[string]topicidentity.Record
+	numbers := map[uint64]int64{}
+	for _, st := range sub.Stores {
+		log, hash := kafkaio.Partition{Topic: so.plan.Changelog(st.Name), Num: num}, task.HashName(st.Name)
+		numbers[hash] = 0
+		r, err := kafkaio.Last(ctx, so.cluster, log, so.topics.Load().Topics[log.Topic].ID, ranges[log])
+		if err != nil {
+			return nil, false, err
+		}
+		if r == nil {
+			continue
+		}
+		state = true
+		if k, ok := taskstore.CommitHeaderIn(r.Headers); ok {
+			numbers[hash] = k.Number
+			if last == nil || k.Number > last.Number {
+				last, witnesses = k, taskstore.WitnessesIn(r.Headers)
+			}
+		}
+	}
+	if last == nil {
+		return nil, state, nil
+	}
+	at = last.Inputs
+	for _, hash := range last.Stores {
+		if n, ok := numbers[hash]; ok && n != last.Number { // the process ended in the middle of the commit
+			at = last.Previous
+		}
+	}
+	for topic, in := range at {
+		in.Witness = witnesses[topic]
+		at[topic] = in
+	}
+	return at, state, nil
+}
+
+// sameInput reports whether a kept position is of the topic that has the input's name now.
+func (so *startOffsets) sameInput(ctx context.Context, p kafkaio.Partition, in taskstore.InputPosition) (bool, error) {
+	if in.Witness.IsZero() {
+		return in.TopicID == so.topics.Load().Topics[p.Topic].ID, nil
+	}
+	found, err := so.cluster.Find(ctx, p, in.Witness.Offset)
+	return err == nil && !found.Refutes(in.Witness), err
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/state"
+)
+
+// A Scan reads rows of a task for a query, all of one commit. A reader may be slow, and the task's stores cannot
+// close before their scans: so a task that ends takes the scan away from its reader. A Scan belongs to one
+// goroutine.
+type Scan struct {
+	part  *Part
+	began time.Time
+
+	mu      sync.Mutex
+	rows    state.RawRows
+	aborted bool
+
+	place, value []byte // copies: the row's own memory goes with the scan
+	timestamp    int64
+}
+
+// Scan begins to read the rows of a span. It must be closed unless it is read to its end.
+func (p *Part) Scan(store string, span state.Span) (*Scan, error) {
+	view, err := p.View(store)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := view.Scan(span)
+	if err != nil {
+		return nil, err
+	}
+	s := &Scan{part: p, began: time.Now(), rows: rows, place: []byte{}, value: []byte{}} // an empty key is not nil
+	p.mu.Lock()
+	p.scans[s] = struct{}{}
+	p.mu.Unlock()
+	if err := p.Check(); err != nil { // it may have ended before it knew of the scan
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// ScanWatched is Scan for one that goes on with the store's changelog: next is the offset at which the changes begin
+// that the scan does not have.
+func (p *Part) ScanWatched(store string, span state.Span) (s *Scan, next int64, err error) {
+	if p.task == nil {
+		return nil, 0, errors.New("a global table can't be watched: read its topic")
+	}
+	begun := make(chan struct{})
+	p.task.do(func(*worker) { // no commit comes between
+		defer close(begun)
+		if err = p.Check(); err != nil {
+			return
+		}
+		if s, err = p.Scan(store, span); err == nil {
+			i := slices.IndexFunc(p.task.stores.All, func(st *taskstore.Store) bool { return st.Name() == store })
+			next = p.task.stores.All[i].Header.Position
+		}
+	})
+	select {
+	case <-begun:
+		return s, next, err
+	case <-p.app.done:
+		return nil, 0, &ElsewhereError{Task: p.id}
+	}
+}
+
+// Next moves to the next row. It returns false at the end or after an error, which Err returns.
+func (s *Scan) Next() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.aborted || !s.rows.Next() {
+		s.forget()
+		return false
+	}
+	s.place, s.value, s.timestamp = append(s.place[:0], s.rows.Place()...), append(s.value[:0], s.rows.Value()...), s.rows.Timestamp()
+	return true
+}
+
+// Place returns the row's place, valid until Next.
+func (s *Scan) Place() []byte { return s.place }
+
+// Value returns the encoded value, valid until Next.
+func (s *Scan) Value() []byte { return s.value }
+
+// Timestamp returns that of the value, ms since the Unix epoch.
+func (s *Scan) Timestamp() int64 { return s.timestamp }
+
+// Err returns what ended the scan early, if anything did: an [*ElsewhereError] if the task has ended.
+func (s *Scan) Err() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.aborted {
+		return &ElsewhereError{Task: s.part.id}
+	}
+	return s.rows.Err()
+}
+
+// Close frees what the scan holds. A second call does nothing.
+func (s *Scan) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forget()
+	return s.rows.Close()
+}
+
+func (s *Scan) forget() {
+	s.part.mu.Lock()
+	defer s.part.mu.Unlock()
+	delete(s.part.scans, s)
+}
+
+// abort ends the scan, since its task does.
+func (s *Scan) abort() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.aborted = true
+	_ = s.rows.Close() // the reader is told that the task has ended
+}

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// A phase is how far a slot is. It only grows, but for aborts.
+type phase int
+
+const (
+	waiting   phase = iota // for the rest of its partitions
+	restoring              // its stores are opened and brought up to date
+	running                // its worker has it
+	ending                 // told to release or to drop it
+)
+
+// An assignedTask is one run of a task on this instance, from the assignment of its first partition until its stores
+// are closed. A task that restarts gets a new assignedTask.
+//
+// The embedded structs group the fields by who may touch them.
+type assignedTask struct {
+	// Constant, or safe for concurrent use.
+	app             *App
+	id              assign.TaskID
+	sub             *plan.Sub
+	required        []kafkaio.Partition // it cannot start without these: see topics.Set
+	feedsWatermarks bool                // watermarks wait for its commits
+	needsWatermarks bool                // it needs watermarks
+	subRecords      *recordCount        // shared by all tasks of the sub-topology
+	home            *worker
+	runsOn          atomic.Pointer[worker] // see assignedTask.worker
+	pinned          atomic.Pointer[worker] // set by tests: see workerPool.placeOf
+	queued          atomic.Bool            // the worker knows that the task has work
+	// ins holds the inputs once the task starts. The map is replaced when inputs are added.
+	ins atomic.Pointer[map[kafkaio.Partition]*inputState]
+
+	// ctx covers opening and restoring. Once a worker has the task, a message to the worker ends it.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// abortCtx ends when the task must end without a commit. It interrupts calls and the waits between retries.
+	abortCtx context.Context
+	abort    context.CancelFunc
+	released chan struct{} // closed when nothing more will be committed for the task
+	closed   chan struct{} // closed after the stores
+
+	// stores belongs to the starting goroutine, then to the worker, and last to the goroutine that closes the task.
+	stores *taskstore.Set
+	pool   *callPool // nil without concurrent operators
+
+	taskAssignment
+	taskStartup
+	taskStats
+	taskWork
+}
+
+// taskAssignment is the part of an assignedTask that App.mu guards.
+type taskAssignment struct {
+	partitions map[kafkaio.Partition]bool // the assigned partitions
+	late       []kafkaio.Partition        // those assigned after the start that are not inputs yet
+	phase      phase
+	handedOver bool // it was handed to its worker
+	rewinding  bool // fetched batches are dropped until the inputs are rewound
+}
+
+// taskStartup is the part of an assignedTask that is set at its creation and then used to start it.
+type taskStartup struct {
+	delay     time.Duration          // the wait before the restore, after a failure
+	failedOn  *worker                // the worker whose failed transaction must end before the restore, or nil
+	rewind    bool                   // the task restarts, so its inputs must be fetched again
+	rewound   chan struct{}          // closed when they are rewound
+	semaphore chan struct{}          // the semaphore that it holds: see task_start_limits.go
+	origins   map[string]task.Origin // the committed offsets at the start, by topic
+}
+
+// taskStats is the part of an assignedTask that its worker publishes to other goroutines after a slice or a commit.
+type taskStats struct {
+	processed                           atomic.Int64
+	streamTime, stateDirty, stateCached atomic.Int64
+	disk                                atomic.Int64 // bytes; written by prober.measureDisk
+	spilled                             atomic.Int64 // number of stores
+	waits, listens                      atomic.Bool  // for watermarks
+	chunks                              chunkRun
+	misses                              missCounts
+	dropped                             atomic.Pointer[map[task.Drop]int64]
+	lateTaken                           atomic.Pointer[map[string]int64]
+	failures                            failureLog
+	activity                            activity
+}
+
+// taskWork is the part of an assignedTask that belongs to its worker, once the starting goroutine has handed it over.
+type taskWork struct {
+	task      *task.Task
+	inputList []taskInput // see workerInputs
+	outputs   []*kafkaio.Dest
+	burst     kafkaio.BurstProducer // set while the current slice has a burst open
+	part      *Part                 // for queries
+
+	started   bool
+	inactive  bool // it is in worker.tasks but not in worker.active
+	touched   bool // it has processed something since the last freeze
+	discarded bool // it ends without a commit
+	leaving   bool // it ends with a commit
+	move      moveState
+	deferred  []func(*worker) // messages that arrived during a move
+	waiting   []func(*worker) // see betweenRecords
+
+	// reprocessTo holds the input offsets that the restored stores reflect, where the group has committed less. The records up
+	// to these offsets are processed again.
+	reprocessTo map[kafkaio.Partition]int64
+	positions   map[string]taskstore.InputPosition // as of the last commit that began
+	frozenAt    time.Time                          // the last freeze
+	dirty       int64                              // bytes of uncommitted state
+	replayed    map[string]bool                    // dead letters replayed in this run
+
+	// With concurrent operators: see commit_calls.go.
+	freezeBegan time.Time // when the last commit began to wait for calls
+	workUntil   time.Time // with a backlog, commits are postponed until then
+
+	warned    time.Time // see warnAhead
+	dropCount int64     // the count that taskStats.dropped reflects
+	lateCount int64     // the count that taskStats.lateTaken reflects
+}
+
+// inputState is how far one input is. Offsets are next ones.
+type inputState struct {
+	position  atomic.Int64                         // processed; -1: not known yet
+	committed atomic.Int64                         // -1: none
+	end       atomic.Int64                         // of what can be read, as of the last fetch; -1: not known yet
+	fetched   atomic.Int64                         // -1: not known yet
+	witness   atomic.Pointer[topicidentity.Record] // nil if the topic has an id
+	internal  bool
+	queue     *queue
+	gates     []gate        // one for each global table that the task joins
+	current   kafkaio.Batch // that the task has, without Records if none; the worker's
+	// The records before seenEnd were on the broker at the time seenAt, of App.uptime. The worker's.
+	seenEnd, seenAt int64
+}
+
+// closeQueues drops what was fetched and not processed, and takes no more.
+func (t *assignedTask) closeQueues() {
+	for _, in := range t.inputs() {
+		in.queue.close()
+	}
+}
+
+// sleep waits before a record is tried again. A task that is dropped ends it.
+func (t *assignedTask) sleep(ms int64) error {
+	t.endBurst()
+	return backoff.Sleep(t.abortCtx, time.Duration(ms)*time.Millisecond)
+}
+
+// endBurst lets the lane send the results so far.
+func (t *assignedTask) endBurst() {
+	if t.burst != nil {
+		t.burst.EndBurst()
+		t.burst = nil
+	}
+}
+
+// schedule tells the worker that there is something to do, unless it knows.
+func (t *assignedTask) schedule() {
+	if t.queued.CompareAndSwap(false, true) {
+		t.worker().schedule(t)
+	}
+}
+
+// inputs are the partitions that the task reads. The map is not changed.
+func (t *assignedTask) inputs() map[kafkaio.Partition]*inputState {
+	if ins := t.ins.Load(); ins != nil {
+		return *ins
+	}
+	return nil
+}
+
+// newInputs makes inputs of partitions, of which nothing is known yet.
+func (t *assignedTask) newInputs(parts []kafkaio.Partition) map[kafkaio.Partition]*inputState {
+	a := t.app
+	inputs := make(map[kafkaio.Partition]*inputState, len(parts))
+	limit := a.memory.queueBytes(len(t.inputs()) + len(parts))
+	for _, p := range parts {
+		in := &inputState{internal: a.topics.Load().Internal[p.Topic], gates: a.globals.gatesOf(t.sub)}
+		in.position.Store(-1)
+		in.committed.Store(-1)
+		in.end.Store(-1)
+		in.fetched.Store(-1)
+		in.queue = &queue{backpressure: a.fetcher.backpressure, memory: a.memory, member: a.member, input: p, limit: limit}
+		inputs[p] = in
+	}
+	return inputs
+}
+
+// matches are the topics of patterns among the task's inputs.
+func (t *assignedTask) matches() plan.Matches {
+	m := plan.Matches{}
+	for _, n := range t.sub.Sources {
+		if n.Pattern == nil || m[n.Pattern.Expr] != nil {
+			continue
+		}
+		for p, in := range t.inputs() {
+			if n.Pattern.Matches(p.Topic) && !in.internal {
+				m[n.Pattern.Expr] = append(m[n.Pattern.Expr], p.Topic)
+			}
+		}
+	}
+	return m
+}
+
+// hasRequired tells whether a task has what it cannot begin without. Under App.mu.
+func (t *assignedTask) hasRequired() bool {
+	for _, p := range t.required {
+		if !t.partitions[p] {
+			return false
+		}
+	}
+	return len(t.partitions) > 0
+}
+
+// partitionList gives the partitions that a slot has. Under App.mu.
+func (t *assignedTask) partitionList() []kafkaio.Partition {
+	var parts []kafkaio.Partition
+	for p := range t.partitions {
+		parts = append(parts, p)
+	}
+	return parts
+}
+
+// close closes a task's stores, when no worker has it any more.
+func (t *assignedTask) close() {
+	a := t.app
+	defer close(t.closed)
+	a.tasks.noteDormant(t.stores)
+	t.abort()
+	t.pool.join()
+	if t.task != nil {
+		t.task.Close()
+	}
+	t.failures.flush(a.log, time.Now(), true)
+	err := t.stores.Close(t.discarded)
+	a.workers.wakeWaiting()
+	if err != nil {
+		a.log.Warn("the task's state was not closed well: what is missing is restored later", "task", t.id, "err", err)
+	}
+}

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A taskInput is an input as the worker sees it, which passes all inputs of a task several times for each slice.
+type taskInput struct {
+	*inputState
+	part  kafkaio.Partition
+	input task.Input
+}
+
+// taskInputs returns those of all inputs of a task that its worker has.
+func (t *assignedTask) taskInputs() []taskInput {
+	if ins := t.inputs(); len(t.inputList) != len(ins) { // inputs are only added
+		t.inputList = make([]taskInput, 0, len(ins))
+		for p, in := range ins {
+			t.inputList = append(t.inputList, taskInput{in, p, t.task.Input(p.Topic)})
+		}
+	}
+	return t.inputList
+}
+
+// notePositions notes how far a task has come, and releases the batches that it has ended. It reports whether there was one.
+func (t *assignedTask) notePositions() (ended bool) {
+	for _, in := range t.taskInputs() {
+		if b := in.current; b.Records != nil && in.input.Pending() == 0 {
+			ended = true
+			in.queue.done(b.Bytes)
+			in.current = kafkaio.Batch{}
+			if at := in.input.Read(); b.Next > at {
+				t.task.Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch})
+			}
+			if t.pool == nil { // else records that wait for calls point into the batch
+				t.app.member.Recycle(b.Records)
+			}
+			if !t.task.KeepsBytes(in.part.Topic) {
+				b.Loan.Return()
+			}
+		}
+		if at := in.input.Position(); at >= 0 && at != in.position.Load() && !t.task.Unfinished() {
+			in.position.Store(at)
+		}
+	}
+	return ended
+}
+
+// refill gives the task the next batch of each input that it has nothing of.
+func (w *worker) refill(t *assignedTask) {
+	for _, in := range t.taskInputs() {
+		if !in.input.Wants() {
+			continue
+		}
+		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
+		if in.isGated() {
+			t.task.Behind(in.part.Topic, true)
+			continue
+		}
+		b, err := in.queue.take()
+		if err != nil {
+			w.app.fail(err)
+			return
+		}
+		if b.Records == nil {
+			t.task.Behind(in.part.Topic, behind)
+			continue
+		}
+		in.current = b
+		if err := t.task.Offer(in.part.Topic, b.Records); err != nil {
+			w.fail(err)
+			return
+		}
+		if t.needsWatermarks {
+			t.task.Seen(in.part.Topic, in.firstSeen(b.Records, w.app.uptime()))
+		}
+		if in.input.BorrowsHeaders() { // the next piece is decoded when this one is processed
+			b.More.LendHeaders()
+		}
+		t.task.Foresee(in.part.Topic, in.queue)
+		t.fetchSchemas(in.part.Topic)
+	}
+}
+
+func (t *assignedTask) refillable() bool {
+	for _, in := range t.taskInputs() {
+		if !in.input.Wants() {
+			continue
+		}
+		if empty, _ := in.queue.empty(); !empty && !in.isGated() {
+			return true
+		}
+	}
+	return false
+}
+
+// pending returns the number of records that the task was offered and has not processed.
+func (t *assignedTask) pending() (n int) {
+	for _, in := range t.taskInputs() {
+		n += in.input.Pending() + in.input.Buffered()
+	}
+	return n
+}
+
+// behind reports whether there is more for a task than it was offered.
+func (t *assignedTask) behind() bool {
+	for _, in := range t.inputs() {
+		if empty, _ := in.queue.empty(); !empty || in.fetched.Load() < in.end.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// firstSeen returns when records were first known to be on the broker. A fetch tells of all records up to the partition's end.
+func (in *inputState) firstSeen(records []plan.Raw, now int64) int64 {
+	if next := records[len(records)-1].Offset + 1; next > in.seenEnd {
+		in.seenEnd, in.seenAt = max(next, in.end.Load()), now
+	}
+	return in.seenAt
+}

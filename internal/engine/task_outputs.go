@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// taskOutputs are the ways out of a task that runs on a worker: through the lane that
+// its worker has when a record is sent.
+type taskOutputs struct {
+	app  *App
+	task *assignedTask
+}
+
+var _ task.SinkOutputs = taskOutputs{}
+
+// Output implements [Outputs].
+func (o taskOutputs) Output(topic string) plan.Output {
+	return o.OutputOf(task.Way{Topic: topic, Partition: kafkaio.AnyPartition})
+}
+
+// Partitions implements [SinkOutputs].
+func (o taskOutputs) Partitions(topic string) int32 {
+	return o.app.topics.Load().Topics[topic].Partitions
+}
+
+// OutputOf implements [SinkOutputs].
+func (o taskOutputs) OutputOf(to task.Way) plan.Output {
+	d := kafkaio.NewDest(to.Topic, to.Partition)
+	o.task.outputs = append(o.task.outputs, d)
+	d.KeySuffix = o.app.topics.Load().KeySuffix(to.Topic, to.KeySuffix)
+	if to.Refused != nil {
+		d.Refused = func(r kafkaio.Refused) error {
+			then, err := to.Refused(task.Refused{Partition: r.Partition, Record: r.Record, TooNew: r.TooNew(), Err: r.Err})
+			if err == nil {
+				o.task.worker().afterRejection(o.task, then)
+			}
+			return err
+		}
+	}
+	return o.app.output(func() kafkaio.Producer { return o.task.worker().out.producer }, d)
+}
+
+// afterRejection has the worker go on without a record that a broker has refused: counted, and
+// perhaps with a dead letter, which the commit of the record that it comes from waits for.
+func (w *worker) afterRejection(t *assignedTask, then func() error) {
+	w.committer.rejected.Store(true)
+	w.do(func() {
+		if t.discarded {
+			return
+		}
+		var err error
+		w.amend(func() { err = then() })
+		if err != nil {
+			w.fail(err)
+			return
+		}
+		t.touch()
+		t.noteDrops()
+	})
+}

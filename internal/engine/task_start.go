@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/backoff"
+	"github.com/millrace/millrace/state"
+)
+
+// A taskStarter takes tasks from their assignment to their worker, each on a goroutine of its own.
+type taskStarter struct {
+	app *App
+	// openings and restores are semaphores: see task_start_limits.go.
+	openings, restores chan struct{}
+	firstCommits       *firstCommits
+}
+
+// start makes a task ready and gives it to its worker: it waits until the stores
+// of the last holder of the task are closed, opens them, restores them, and lets
+// the inputs flow.
+func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
+	a := ts.app
+	err := ts.prepare(t, before)
+	if err == nil && t.rewind {
+		err = a.fetcher.rewind(t)
+	}
+	err = a.setup.explain(t.ctx, err)
+	a.mu.Lock()
+	stopped := t.phase == ending
+	if err == nil && !stopped {
+		t.phase, t.handedOver = running, true
+		a.tasks.logStarted(t)
+		t.do(func(w *worker) { w.start(t) })
+		a.member.Resume(slices.Collect(maps.Keys(t.inputs()))...)
+		a.tasks.advance() // what came for it meanwhile
+		a.life.set(a.currentState())
+		a.mu.Unlock()
+		a.workers.wakeWaiting()
+		return
+	}
+	a.mu.Unlock()
+	fails := err != nil && !stopped && a.hard.Err() == nil
+	if fails && a.cfg.OnFailure == RestartTasks && retryable(err) {
+		ts.prepareAgain(t, err)
+		fails = false
+	}
+	a.mu.Lock()
+	t.phase = ending
+	a.mu.Unlock()
+	close(t.released)
+	t.close()
+	if fails {
+		a.fail(fmt.Errorf("task %s: %w", t.id, err))
+	}
+}
+
+// prepareAgain has a task that could not be made ready tried again, after a wait that doubles.
+func (ts *taskStarter) prepareAgain(t *assignedTask, err error) {
+	a := ts.app
+	delay := restartBackoff.After(t.delay)
+	a.stats.restarts.Add(1)
+	a.log.Error("a task could not be made ready, and is tried again", "task", t.id, "after", delay, "err", err)
+	a.tasks.replace(t, delay)
+}
+
+func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
+	a := ts.app
+	if before != nil {
+		select {
+		case <-before:
+		case <-t.ctx.Done():
+			return t.ctx.Err()
+		}
+	}
+	if t.delay > 0 {
+		if err := backoff.Sleep(t.ctx, t.delay); err != nil {
+			return err
+		}
+	}
+	if err := t.acquire(ts.openings); err != nil {
+		return err
+	}
+	defer t.releaseSemaphore()
+	if t.failedOn != nil {
+		if err := t.failedOn.awaitTransaction(t.ctx); err != nil {
+			return err
+		}
+	}
+	err := t.worker().awaitTransaction(t.ctx)
+	if err != nil {
+		return err
+	}
+	if t.origins, err = ts.locate(t.ctx, t, t.inputs()); err != nil {
+		return err
+	}
+	t.positions = map[string]taskstore.InputPosition{}
+	for topic, at := range t.origins {
+		t.positions[topic] = taskstore.InputPosition{TopicID: a.topics.Load().Topics[topic].ID, Position: kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: at.Metadata}}
+	}
+	if err := ts.findWitnesses(t); err != nil {
+		return err
+	}
+	if err := ts.openStores(t); err != nil {
+		return err
+	}
+	t.task, err = task.New(task.Config{
+		App: a.plan.App, Sub: t.sub, Partition: t.id.Partition, Matches: t.matches(), Stores: t.stores.Cores(), Out: taskOutputs{a, t},
+		Backlogs: ts.backlogsOf(t), Start: t.origins, Now: time.Now().UnixMilli(), Pool: t.pool, Retention: ts.retentions(t.ctx),
+		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
+		ConfirmEvery: confirmationMaxAge.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.workers.chunkRows(),
+		Keys: a.keys.rule, Space: a.memory.ordering.Load(),
+		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: ts.retrying(),
+		Policies: a.cfg.Policies, Pause: t.sleep, Report: func(e *task.RecordError) { t.failures.report(a.log, e) },
+	})
+	return err
+}
+
+// openStores opens the bases of a task and brings them up to the end of their
+// changelogs. Bases that do not fit are set aside, the whole folder of the task,
+// and built again from the start.
+func (ts *taskStarter) openStores(t *assignedTask) error {
+	a := ts.app
+	if len(t.sub.Stores) == 0 {
+		return nil
+	}
+	for try := 0; ; try++ {
+		err := ts.tryOpen(t)
+		rebuild, ok := errors.AsType[*taskstore.RebuildError](err)
+		if !ok || try > 0 {
+			return err
+		}
+		if err := t.stores.Close(t.discarded); err != nil {
+			a.log.Debug("close stores that are set aside", "task", t.id, "err", err)
+		}
+		a.log.Warn("the task's state is set aside and rebuilt from its changelogs", "task", t.id, "path", a.stores.TaskDir(t.id), "cause", rebuild.Cause)
+		if err := t.stores.SetAside(rebuild.Cause); err != nil {
+			return fmt.Errorf("set state aside: %w", err)
+		}
+	}
+}
+
+func (ts *taskStarter) tryOpen(t *assignedTask) error {
+	a := ts.app
+	t.reprocessTo = map[kafkaio.Partition]int64{}
+	t.stores.Progress.Reset()
+	if !a.standbys.HandOver(t.stores, t.closed) {
+		if err := t.stores.Open(); err != nil {
+			return err
+		}
+	}
+	ranges, err := t.stores.Locate(t.ctx, t.origins)
+	if err != nil {
+		return err
+	}
+	stale, err := ts.awaitRestore(t)
+	if err == nil && stale {
+		ranges, err = t.stores.Locate(t.ctx, t.origins)
+	}
+	if err != nil {
+		return err
+	}
+	changed, err := a.formats.checkTask(t, ranges)
+	if err != nil {
+		return err
+	}
+	opts := taskstore.RestoreOptions{
+		Check: func(st *taskstore.Store, recs []plan.Raw) error { return a.formats.checkRestored(t, st, recs) },
+		Done:  t.noteLastCommit,
+	}
+	if t.semaphore == ts.openings {
+		opts.ReadBytes = a.memory.openingRead
+	}
+	if err := t.stores.Restore(t.ctx, ranges, opts); err != nil {
+		return err
+	}
+	return ts.commitFormats(t, changed)
+}
+
+// locate waits until it is known where inputs of a task begin, and returns the origins of those
+// that have a committed offset. One that comes back goes on where it has committed since.
+//
+// The inputs of a task with stores have an offset committed before anything of them is processed.
+// So where a changelog has records, and the group has no offsets, they were lost: the task is not new.
+// So have inputs whose start depends on the moment: after a crash they would begin later, and skip records.
+func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[kafkaio.Partition]*inputState) (map[string]task.Origin, error) {
+	a := ts.app
+	parts := slices.Collect(maps.Keys(inputs))
+	found, err := a.offsets.await(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	if t.rewind {
+		now, err := a.offsets.find(ctx, parts)
+		if err != nil {
+			return nil, err
+		}
+		for p, at := range now {
+			if at.committed {
+				found[p] = at
+			}
+		}
+	}
+	origins, fresh := map[string]task.Origin{}, map[kafkaio.Partition]kafkaio.Position{}
+	for p, at := range found {
+		if at.err != nil {
+			return nil, at.err
+		}
+		in := inputs[p]
+		in.position.Store(at.Offset)
+		in.fetched.Store(at.Offset)
+		in.end.Store(at.end)
+		if !at.committed && (len(t.sub.Stores) > 0 || a.topics.Load().Resets[p.Topic].From != plan.ResetStart) {
+			if at.Metadata == "" {
+				at.Metadata = task.NewMetadata()
+			}
+			fresh[p], at.committed = at.Position, true
+		}
+		if at.committed {
+			in.committed.Store(at.Offset)
+			origins[p.Topic] = task.Origin{Position: task.Position{Offset: at.Offset, Epoch: at.Epoch}, Metadata: at.Metadata}
+		}
+	}
+	if len(fresh) > 0 {
+		err = ts.firstCommits.commit(ctx, a.member, fresh)
+	}
+	return origins, err
+}
+
+// findWitnesses gives a witness to each input without a topic id that was read before: it may stay idle in this run.
+func (ts *taskStarter) findWitnesses(t *assignedTask) error {
+	a := ts.app
+	for p, in := range t.inputs() {
+		at := t.origins[p.Topic].Offset
+		if at <= 0 || in.internal || a.topics.Load().Topics[p.Topic].HasID() {
+			continue
+		}
+		found, err := a.cluster.Find(t.ctx, p, at-1)
+		if err != nil {
+			return err
+		}
+		if found.Status == topicidentity.Present {
+			in.witness.Store(&found.Record)
+			a.watcher.witnesses.note(p, found.Record)
+		}
+	}
+	return nil
+}
+
+// backlogsOf returns the backlogs among the inputs of a task, each with its topic.
+func (ts *taskStarter) backlogsOf(t *assignedTask) map[string]string {
+	backlogs := map[string]string{}
+	for p, in := range t.inputs() {
+		input, ok := ts.app.topics.Load().Backlogs[p.Topic]
+		if !ok {
+			continue
+		}
+		backlogs[p.Topic] = input
+		if n := in.end.Load() - in.position.Load(); n > 0 {
+			ts.app.log.Info("a task first reads the records that were unread at a rescale", "task", t.id, "topic", input, "records", n)
+		}
+	}
+	return backlogs
+}
+
+// commitFormats commits the new forms of stores before the task writes to them, and whether or not records come. After
+// any crash an older program then finds that it can't read the changelogs.
+func (ts *taskStarter) commitFormats(t *assignedTask, changed []state.Core) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	offsets := map[kafkaio.Partition]kafkaio.Position{}
+	for topic, at := range t.origins {
+		offsets[kafkaio.Partition{Topic: topic, Num: t.id.Partition}] = kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: task.WithForms(at.Metadata, changed)}
+	}
+	if err := ts.app.member.Commit(t.ctx, offsets); err != nil {
+		return fmt.Errorf("commit the forms of stores: %w", err)
+	}
+	for _, store := range changed {
+		ts.app.log.Info("a store goes on in a new form", "task", t.id, "store", store.Name(), "encodings", store.Serdes())
+	}
+	return nil
+}
+
+// retentions returns the Retention of a task's Config. Only a call that may wait asks the cluster.
+func (ts *taskStarter) retentions(ctx context.Context) task.RetentionOf {
+	a := ts.app
+	if a.cfg.WriteExpiredResults {
+		return nil
+	}
+	return func(topic string, wait bool) (task.Retention, bool, error) {
+		if r, ok := a.topics.Load().Limits.Ages[topic]; ok || !wait {
+			return r, ok, nil
+		}
+		r, err := topics.RetentionOf(ctx, a.cluster, topic, a.log)
+		return r, err == nil, err
+	}
+}

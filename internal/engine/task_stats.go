@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
+)
+
+// noteDrops tells what the task has dropped, and what it has given to steps for late records.
+func (t *assignedTask) noteDrops() {
+	if n := t.task.Dropped(); n != t.dropCount {
+		drops := t.task.Drops()
+		t.dropped.Store(&drops)
+		t.dropCount = n
+		t.app.dropLog.note(t)
+	}
+	if n := t.task.Asides(); n != t.lateCount {
+		taken := t.task.LateTaken()
+		t.lateTaken.Store(&taken)
+		t.lateCount = n
+	}
+}
+
+// noteStateBytes publishes the memory of a task's stores.
+func (t *assignedTask) noteStateBytes() {
+	dirty, cached := t.task.StateBytes()
+	t.stateDirty.Store(dirty)
+	t.stateCached.Store(cached)
+}
+
+// noteSpills counts the buffers of a task that have spilled, and logs those that have changed since the last commit.
+func (t *assignedTask) noteSpills() {
+	n := int64(0)
+	for _, st := range t.stores.All {
+		b, ok := st.Core.(plan.Buffer)
+		was := st.Spilled
+		switch st.Spilled = ok && b.Spilled(); {
+		case st.Spilled && !was:
+			t.app.log.Warn("the order of a buffer has outgrown its memory and moves to the store, which is slower: a higher MemoryLimit avoids that",
+				"task", t.id, "store", st.Name(), "limit", t.app.memory.limit)
+		case was && !st.Spilled:
+			t.app.log.Info("the order of a buffer is in memory again", "task", t.id, "store", st.Name())
+		}
+		if st.Spilled {
+			n++
+		}
+	}
+	t.spilled.Store(n)
+}
+
+// missCounts is the sum of the [state.Misses] of a task's stores. The worker writes it at each commit.
+type missCounts struct{ filtered, batched, single, packed, long atomic.Int64 }
+
+func (m *missCounts) note(stores []*taskstore.Store) {
+	var sum state.Misses
+	for _, st := range stores {
+		n := st.Core.Misses()
+		sum.Filtered += n.Filtered
+		sum.Batched += n.Batched
+		sum.Single += n.Single
+		sum.Packed += n.Packed
+		sum.Long += n.Long
+	}
+	m.filtered.Store(sum.Filtered)
+	m.batched.Store(sum.Batched)
+	m.single.Store(sum.Single)
+	m.packed.Store(sum.Packed)
+	m.long.Store(sum.Long)
+}
+
+func (m *missCounts) load() state.Misses {
+	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load(), Packed: m.packed.Load(), Long: m.long.Load()}
+}
+
+const (
+	farAhead     = time.Hour        // of the clock: more than producers' clocks differ
+	warnInterval = 10 * time.Minute // for each task
+)
+
+// warnFutureTime tells of a task whose stream time is far ahead of the clock: its windows drop as late
+// what comes until then.
+func (t *assignedTask) warnFutureTime(now time.Time) {
+	at := t.task.StreamTime()
+	if at == plan.NoTime || at-now.UnixMilli() < farAhead.Milliseconds() || now.Sub(t.warned) < warnInterval {
+		return
+	}
+	t.warned = now
+	t.app.log.Warn("stream time is far ahead of the clock, as a record had such a time: what comes before it is late for windows; Config.MaxAhead bounds it",
+		"task", t.id, "stream_time", time.UnixMilli(at).UTC(), "records", t.processed.Load())
+}

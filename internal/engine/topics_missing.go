@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/sys/backoff"
+)
+
+// A broker that has just started may not have heard of all topics yet.
+const (
+	missingTries     = 5
+	missingRetryWait = time.Second
+)
+
+// missingTopic returns an error if a topic that the application has made for itself is gone.
+func (su *topicSetup) missingTopic(ctx context.Context) error {
+	known := su.topics.Load()
+	var names []string
+	for _, in := range su.plan.Internals(known.Matches) {
+		if _, ok := known.Topics[in.Name]; ok {
+			names = append(names, in.Name)
+		}
+	}
+	var gone string
+	for try := range missingTries {
+		if try > 0 {
+			if err := backoff.Sleep(ctx, missingRetryWait); err != nil {
+				return nil //nolint:nilerr // nothing is known
+			}
+		}
+		found, err := su.cluster.Topics(ctx, names...)
+		if err != nil {
+			return nil //nolint:nilerr // nothing is known
+		}
+		i := slices.IndexFunc(names, func(name string) bool { _, ok := found[name]; return !ok })
+		if i < 0 {
+			return nil
+		}
+		gone = names[i]
+	}
+	return fmt.Errorf("topic %q, which the application made for itself, is gone. If the broker's data was restored from an older copy, start the application again: "+
+		"it makes the topic anew. If the topic was deleted, reset the application (millrace app reset %s) to count from the start of its inputs: %w",
+		gone, su.plan.App, ErrTopicDeleted)
+}
+
+// explain replaces an error about an unknown topic by one that says which topic is gone.
+func (su *topicSetup) explain(ctx context.Context, err error) error {
+	if !kafkaio.UnknownTopic(err) || su.topics.Load() == nil {
+		return err
+	}
+	if gone := su.missingTopic(ctx); gone != nil {
+		return gone
+	}
+	return err
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A topicSetup creates and checks the application's topics, and keeps its layout: the description of the application
+// in the cluster, which a rescale and later versions read. The control goroutine owns the fields until the instance
+// has joined the group, and the watcher after that.
+type topicSetup struct {
+	*env
+	layout *layout.Layout // as stored in the cluster; nil if there is none
+	// layoutUnread is the error from reading the layout. One may exist, and overwriting it would lose its history.
+	layoutUnread error
+	fields       map[string][]plan.EncodingDescription // for the next layout: see checkFields
+}
+
+// run makes and checks the application's topics.
+func (su *topicSetup) run(ctx context.Context) error {
+	if su.cfg.Provide != nil {
+		if err := su.cfg.Provide(ctx, su.cluster); err != nil {
+			return err
+		}
+	}
+	all, was, err := su.checkRescale(ctx)
+	if err != nil {
+		return err
+	}
+	s, err := topics.SetUp(ctx, su.cluster, su.plan, su.cfg.Replication)
+	if err != nil {
+		return err
+	}
+	if err := topics.AwaitOutputs(ctx, su.cluster, su.plan, su.cfg.Policies, su.log); err != nil {
+		return err
+	}
+	su.logFindings(s.Findings)
+	warnRetractions(su.log, su.plan, su.cfg.Guarantee)
+	su.logLeftovers(all, s.Matches)
+	known := topics.NewSet(su.plan, s, nil)
+	known.Limits = topics.LimitsOf(ctx, su.cluster, su.plan, su.cfg.Policies, su.log)
+	if err := topics.Fatal(known.Limits.HiddenOutputs()); err != nil && !su.cfg.WriteExpiredResults {
+		return err
+	}
+	known.AddBacklogs(su.plan.App, all)
+	if err := su.keepPartitioning(ctx, known); err != nil {
+		return err
+	}
+	su.topics.Store(known)
+	su.layout = was
+	return su.publishLayout(ctx, len(su.fields) > 0)
+}
+
+// keepPartitioning has windowed keys go on to the partitions that have their rows, where the plan would move them.
+// It fails if they would then miss their partners.
+func (su *topicSetup) keepPartitioning(ctx context.Context, known *topics.Set) error {
+	for _, other := range su.plan.OtherPlacings() {
+		stores, err := layout.Placed(ctx, su.cluster, su.plan, other, known.Topics)
+		if err != nil {
+			return err
+		}
+		if len(stores) == 0 {
+			continue
+		}
+		if other.Misses {
+			return fmt.Errorf("a join by windowed keys would miss rows: stores %q were filled by the hash of key and window, and the other side is partitioned by the key alone. "+
+				"Give these stores and the repartition topics %q new names, or reset the application", stores, slices.Sorted(maps.Keys(other.Suffixes)))
+		}
+		known.Keep(other)
+	}
+	return nil
+}
+
+// logFindings logs what an operator should know of the topics.
+func (su *topicSetup) logFindings(findings []topics.Finding) {
+	for _, f := range findings {
+		if f.Pattern {
+			su.log.Info("a pattern "+f.Problem, "pattern", f.Topic)
+			continue
+		}
+		su.log.Warn("a topic is not as it should be", "topic", f.Topic, "problem", f.Problem)
+	}
+}
+
+// logLeftovers logs them once, at the start.
+func (su *topicSetup) logLeftovers(all map[string]kafkaio.Topic, m plan.Matches) {
+	if left := topics.Leftovers(all, su.plan, m); len(left) > 0 {
+		su.log.Info("topics look like internal ones of this application and belong to nothing in its topology: of steps that were removed or renamed, or of another application", "topics", left)
+	}
+}

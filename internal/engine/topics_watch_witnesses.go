@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/topics"
+	"github.com/millrace/millrace/internal/kafka/topicidentity"
+)
+
+// findTimeout ends the wait for a partition, whose topic may have been deleted since it was listed.
+const findTimeout = 10 * time.Second
+
+// readWitnesses are witnesses of the partitions without a topic id that an instance reads. The watcher checks them
+// in place of the ids. The zero value is empty.
+type readWitnesses struct {
+	mu sync.Mutex
+	of map[kafkaio.Partition]witnessPair
+}
+
+// A witnessPair is the witness to check, and the one that follows it once it has held.
+type witnessPair struct{ old, latest topicidentity.Record }
+
+func (r *readWitnesses) note(p kafkaio.Partition, w topicidentity.Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.of == nil {
+		r.of = map[kafkaio.Partition]witnessPair{}
+	}
+	pair, known := r.of[p]
+	if pair.latest = w; !known {
+		pair.old = w
+	}
+	r.of[p] = pair
+}
+
+// check fails if a topic that is read was replaced. It looks only at partitions that had new records.
+func (r *readWitnesses) check(ctx context.Context, c kafkaio.Cluster, known *topics.Set, found map[string]kafkaio.Topic) error {
+	r.mu.Lock()
+	maps.DeleteFunc(r.of, func(p kafkaio.Partition, _ witnessPair) bool { return !known.Reads(p.Topic) }) // a pattern may match it anew
+	all := maps.Clone(r.of)
+	r.mu.Unlock()
+	for p, pair := range all {
+		if pair.old == pair.latest || p.Num >= found[p.Topic].Partitions || known.Internal[p.Topic] {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, findTimeout)
+		finding, err := c.Find(limited, p, pair.old.Offset)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if finding.Refutes(pair.old) {
+			return errRecreated(p.Topic)
+		}
+		r.mu.Lock()
+		r.of[p] = witnessPair{old: pair.latest, latest: r.of[p].latest}
+		r.mu.Unlock()
+	}
+	return nil
+}
+
+func errRecreated(topic string) error {
+	return fmt.Errorf("topic %q was deleted and created again: what the application has read and stored belongs to the old one; start the application anew, or reset it: %w", topic, ErrTopicDeleted)
+}

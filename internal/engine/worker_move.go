@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import "slices"
+
+// A running task can move to another worker, with its stores, queues and counters. It stops, is committed, and is handed
+// over. So nothing of it is left in the lane or the transaction of its old worker. App.placeOf says where it belongs.
+
+// A moveState is how far a slot is on its way to another worker.
+type moveState int
+
+const (
+	staying   moveState = iota
+	stopping            // it takes no records and no messages until its commit has ended
+	inTransit           // its new worker has yet to take it
+)
+
+// worker returns the one that has the slot. That changes under App.mu and the old worker's mutex, and only while the slot is running.
+func (t *assignedTask) worker() *worker { return t.runsOn.Load() }
+
+// do has fn run on the goroutine of the slot's worker, between moves.
+func (t *assignedTask) do(fn func(*worker)) {
+	w := t.worker()
+	w.do(func() {
+		switch {
+		case t.worker() != w:
+			t.do(fn)
+		case t.move != staying:
+			t.deferred = append(t.deferred, fn)
+		default:
+			fn(w)
+		}
+	})
+}
+
+// halted reports whether a task takes neither records nor punctuations.
+func (t *assignedTask) halted() bool { return t.leaving || t.discarded || t.move != staying }
+
+// stopMisplaced begins to move the tasks that belong to other workers.
+func (w *worker) stopMisplaced(tasks ...*assignedTask) {
+	for _, t := range tasks {
+		if !t.halted() && w.app.workers.placeOf(t) != w {
+			t.move, w.moving = stopping, append(w.moving, t)
+			t.touch() // it may have sent a dead letter, and nothing else
+		}
+	}
+}
+
+// moveTasks has the stopped tasks committed, and hands over those that are.
+func (w *worker) moveTasks() {
+	if len(w.moving) == 0 {
+		return
+	}
+	var uncommitted []*assignedTask
+	w.moving = slices.DeleteFunc(w.moving, func(t *assignedTask) bool {
+		switch to := w.app.workers.placeOf(t); {
+		case t.leaving || t.discarded || to == w:
+			w.resume(t)
+			return true
+		case t.touched:
+			uncommitted = append(uncommitted, t)
+			return false
+		default:
+			return !w.inFlight.has(t) && w.handOver(t, to)
+		}
+	})
+	if len(uncommitted) > 0 && w.inFlight == nil {
+		w.startCommit(uncommitted)
+	}
+}
+
+// handOver gives a committed task to another worker. It returns false for one that is about to end here.
+func (w *worker) handOver(t *assignedTask, to *worker) bool {
+	a := w.app
+	a.mu.Lock() // a message that ends the slot is sent under it, and so comes after adopt
+	defer a.mu.Unlock()
+	if t.phase != running || a.tasks.byID[t.id] != t {
+		return false
+	}
+	w.remove(t)
+	var demands []*commitDemand
+	w.demands = slices.DeleteFunc(w.demands, func(d *commitDemand) bool {
+		if d.task == t {
+			demands = append(demands, d)
+		}
+		return d.task == t
+	})
+	for _, d := range t.outputs {
+		d.LeaveProducer()
+	}
+	for _, st := range t.stores.All {
+		st.Changelog.LeaveProducer()
+	}
+	t.move = inTransit
+	w.mu.Lock()
+	w.ready = slices.DeleteFunc(w.ready, func(x *assignedTask) bool { return x == t })
+	t.runsOn.Store(to)
+	w.mu.Unlock()
+	watched := w.watched.Load()
+	to.do(func() { to.adopt(t, demands, watched) })
+	return true
+}
+
+// adopt takes a task from another worker, with the queries that wait for it.
+func (w *worker) adopt(t *assignedTask, demands []*commitDemand, watched int64) {
+	w.add(t)
+	w.demands = append(w.demands, demands...)
+	w.watched.Store(max(watched, w.watched.Load()))
+	if w.out.txn != nil { // no task may have started since the lane was replaced. A failure comes as a message
+		w.app.wg.Go(func() { _ = w.awaitTransaction(w.app.hard) })
+	}
+	w.app.stats.moves.Add(1)
+	w.resume(t)
+	w.stopMisplaced(t)
+}
+
+// resume lets a task go on after a move, or in place of one.
+func (w *worker) resume(t *assignedTask) {
+	t.move = staying
+	for _, fn := range t.deferred {
+		t.do(fn)
+	}
+	if t.deferred = nil; t.halted() {
+		return
+	}
+	w.updateTick(t)
+	t.queued.Store(true)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !slices.Contains(w.ready, t) {
+		w.ready = append(w.ready, t)
+	}
+	signal(w.wake)
+}
