@@ -81,9 +81,9 @@ type App struct {
 	err         error
 }
 
-// Start runs a plan and returns at once: a broker that is away is waited for. The
-// end of ctx closes the App as Close does, within Config.CloseTimeout. The errors
-// are those of the configuration and of the data directory, [ErrInUse] among them.
+// Start runs a plan and returns at once. If no broker is reachable, the App waits for one. When ctx ends, the App
+// closes as with Close, within Config.CloseTimeout. Start itself fails only because of the configuration or the data
+// directory, for example with [ErrInUse].
 func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
@@ -162,24 +162,22 @@ func newApp(p *plan.Plan, cfg Config) *App {
 	return a
 }
 
-// Err is the error that the App failed with, nil if it runs or was closed.
+// Err returns the error that the App failed with, or nil if it is running or was closed.
 func (a *App) Err() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.err
 }
 
-// Done is closed when the App is closed or failed and holds nothing any more.
+// Done returns a channel that is closed once the App has closed or failed and has released all its resources.
 func (a *App) Done() <-chan struct{} { return a.done }
 
-// State is what the App is doing.
+// State returns the App's current state.
 func (a *App) State() State { return a.life.get() }
 
-// Close commits what is processed, releases the tasks, leaves the group unless
-// Config.Stay is set, and waits for the end. When ctx ends before, the rest is
-// dropped: it is processed again by who takes the tasks over; the error is then
-// that of ctx. The error of an App that has failed is that of Err. A second call
-// waits as well.
+// Close commits the processed records, releases the tasks, leaves the group unless Config.Stay is set, and waits for
+// the App to end. If ctx ends first, Close drops the uncommitted work, which the tasks' next owner repeats, and returns
+// the error of ctx. If the App has failed, Close returns Err. A second call waits as well.
 func (a *App) Close(ctx context.Context) error {
 	a.reqOnce.Do(func() { close(a.closeReq) })
 	select {
@@ -203,16 +201,16 @@ var ErrInUse = taskstore.ErrInUse
 
 var errClosing = errors.New("the application is closed")
 
-// fail ends the App with an error. The first one counts.
+// fail ends the App with an error. Only the first error is kept.
 func (a *App) fail(err error) {
-	if kafkaio.UnknownTopic(err) && a.hard.Err() == nil { // callers must not wait for a broker
+	if kafkaio.UnknownTopic(err) && a.hard.Err() == nil { // explain contacts a broker, and the caller must not wait for that
 		a.wg.Go(func() { a.failNow(a.setup.explain(a.hard, err)) })
 		return
 	}
 	a.failNow(err)
 }
 
-// Fail ends the App with the failure of something that runs beside it.
+// Fail ends the App because a component that runs alongside it has failed.
 func (a *App) Fail(err error) { a.failNow(err) }
 
 func (a *App) failNow(err error) {
@@ -225,11 +223,11 @@ func (a *App) failNow(err error) {
 	close(a.failed)
 }
 
-// control is the life of the App, from the first connection to the last release.
+// control runs the App's lifecycle, from the first connection to the release of the last resource.
 func (a *App) control(ctx context.Context) {
 	up, stopUp := context.WithCancel(a.hard)
 	watched := make(chan struct{})
-	go func() { // ends the connecting when the App is closed during it
+	go func() { // cancels connect if the App is closed meanwhile
 		defer close(watched)
 		select {
 		case <-a.closeReq:
@@ -277,7 +275,7 @@ func (a *App) control(ctx context.Context) {
 	a.shutDown()
 }
 
-// shutDown ends what connect has begun, in good order unless the App has failed.
+// shutDown undoes connect, gracefully unless the App has failed.
 func (a *App) shutDown() {
 	a.tasks.releaseAll(a.Err() != nil)
 	a.txns.abort()
@@ -311,7 +309,7 @@ func (a *App) shutDown() {
 	close(a.done)
 }
 
-// onReachability follows the reach of the brokers; each change is told once.
+// onReachability records whether any broker is reachable (cause is nil), and logs each change.
 func (a *App) onReachability(cause error) {
 	a.mu.Lock()
 	changed := a.unreachable != (cause != nil)
@@ -327,7 +325,7 @@ func (a *App) onReachability(cause error) {
 	a.updateState()
 }
 
-// updateState brings the state up to date.
+// updateState recomputes the State.
 func (a *App) updateState() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

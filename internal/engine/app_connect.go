@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// connect finds the cluster, sets the topics up and joins the group.
+// connect identifies the cluster, sets up the topics, loads the global tables and joins the group.
 func (a *App) connect(ctx context.Context) error {
 	var err error
 	if a.stores.ClusterID, err = a.cluster.ID(ctx); err != nil {
@@ -65,7 +65,7 @@ func (a *App) join() error {
 	}
 	a.mu.Lock()
 	a.member = member
-	a.inGroup = len(known.Topics) == 0 // there is nothing to join for yet
+	a.inGroup = len(known.Topics) == 0 // without topics there is no assignment to wait for
 	a.mu.Unlock()
 	a.globals.start()
 	for _, w := range a.workers.all {

@@ -9,17 +9,17 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// An instance that crashes and is started again keeps its place in the group (static
-// membership): no other one takes its tasks, which stand still for as long as that goes on. So
-// starts are counted that end early, one after the other, and after some the instance gives way.
+// With static membership, an instance in a crash loop keeps its place in the group. No other instance takes its tasks,
+// so they make no progress. The data directory therefore counts consecutive early exits, and after a few of them the
+// instance yields its tasks.
 const (
-	earlyExit     = 15 * time.Second // a process that lives longer works
-	maxEarlyExits = 4                // that are put up with
+	earlyExit     = 15 * time.Second // a process that lives longer counts as healthy
+	maxEarlyExits = 4                // before the instance yields
 )
 
 var startBackoff = backoff.Exponential{First: 15 * time.Second, Max: 2 * time.Minute}
 
-// yieldIfCrashLooping leaves the tasks to other instances for a while if this one has ended early too often.
+// yieldIfCrashLooping leaves the tasks to other instances for a while if this one has exited early too often.
 func (a *App) yieldIfCrashLooping(ctx context.Context) error {
 	if a.dir.EarlyExits < maxEarlyExits || a.Instance() == "" {
 		return nil

@@ -51,10 +51,10 @@ type stats struct {
 	snapshotBytes   atomic.Int64
 }
 
-// uptime is the clock of package order.
+// uptime returns the ms since Start. It is the clock of package order.
 func (e *env) uptime() int64 { return time.Since(e.began).Milliseconds() }
 
-// countTasks counts the tasks of some sub-topologies, on all instances.
+// countTasks returns the number of tasks, across all instances, of the sub-topologies that match.
 func (e *env) countTasks(some func(*plan.Sub) bool) int {
 	tasks := 0
 	for _, s := range e.plan.Subs {
@@ -69,7 +69,7 @@ func (e *env) countTasks(some func(*plan.Sub) bool) int {
 	return tasks
 }
 
-// maxRecord is how large a record may be in a topic.
+// maxRecord returns the size of the largest record that a topic accepts, in bytes.
 func (e *env) maxRecord(topic string) int {
 	if n, ok := e.topics.Load().Limits.Bytes[topic]; ok {
 		return n
@@ -80,12 +80,12 @@ func (e *env) maxRecord(topic string) int {
 	return kafkaio.DefaultMaxRecordBytes
 }
 
-// output is the way to a destination by the lane that is in use, for records that the topic
-// takes.
+// output returns an output that writes to d through the current producer. It rejects records that are too large for the
+// topic.
 func (e *env) output(producer func() kafkaio.Producer, d *kafkaio.Dest) plan.Output {
 	limit := e.maxRecord(d.Topic)
 	return d.InBursts(limit, func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		if n := len(key) + len(value); n > limit/2 || len(headers) > 0 { // else it fits
+		if n := len(key) + len(value); n > limit/2 || len(headers) > 0 { // otherwise it certainly fits
 			if n := kafkaio.RecordBytes(key, value, headers); n > limit {
 				return fmt.Errorf("%w: up to %d bytes, and topic %q takes %d", plan.ErrTooLarge, n, d.Topic, limit)
 			}

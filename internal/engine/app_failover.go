@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// An instance with standbys watches the instances that run those tasks. If the process of one dies, it removes that
-// member from the group, so that the tasks need not wait for the session to end.
+// An instance monitors the instances that run the tasks of its standbys. If the process of one dies, the monitoring
+// instance removes it from the group, so that its tasks move without waiting for the session timeout.
 //
-// A wrong verdict would take tasks from a process that still trusts its session. So this needs exactly-once, where the
-// group refuses the commits of a member that it has removed.
+// A false alarm would take tasks from a process that still trusts its session. Failover therefore requires
+// exactly-once, where the group rejects the commits of a removed member.
 
-// addressesToWatch returns the query addresses of the instances that run a task of which this one keeps a standby.
+// addressesToWatch returns the query addresses of the instances that run a task with a standby here.
 func addressesToWatch(told *assign.Assignment) []string {
 	var addrs []string
 	for _, h := range told.View.Hosts {
@@ -65,8 +65,8 @@ func (f *failover) run(ctx context.Context) {
 	}
 }
 
-// watchHost removes each process that dies at addr from the group. The removal names its member id, so it cannot hit a
-// process that has taken the place of the dead one meanwhile.
+// watchHost removes each process that dies at addr from the group. The removal uses the member id, so it cannot hit a
+// new process at the same address.
 func (f *failover) watchHost(ctx context.Context, addr string) {
 	a := f.app
 	for {
@@ -88,7 +88,7 @@ func (f *failover) watchHost(ctx context.Context, addr string) {
 	}
 }
 
-// MemberID is the id that the group has given this process, "" before it has joined.
+// MemberID returns this process's member id in the group, or "" before it has joined.
 func (a *App) MemberID() string {
 	if !isClosed(a.joined) {
 		return ""
@@ -96,5 +96,5 @@ func (a *App) MemberID() string {
 	return a.member.ID()
 }
 
-// Closing is closed when the App begins to close, or fails.
+// Closing returns a channel that is closed when the App begins to close or fails.
 func (a *App) Closing() <-chan struct{} { return a.leaving }

@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A record must meet the rows of a global table that were written before it. So it waits for a round of the table's updater
-// that begins after the record is known to exist. One round clears an input up to its end, so a backlog waits only once.
+// A join must see all rows of a global table that were written before the joined record. So the record waits for a
+// round of the table that began after the record was known to exist. One round clears an input up to its end offset, so
+// a backlog waits only once.
 
 // A gate holds back the fetched records of one input until a global table is up to date for them.
 type gate struct {
@@ -23,7 +24,7 @@ func (in *inputState) isGated() bool {
 	return slices.ContainsFunc(in.gates, func(g gate) bool { return in.queue.firstEnd() > g.cleared.Load() })
 }
 
-// requestRounds wakes the updaters that records before an offset wait for.
+// requestRounds wakes the global tables that the records before offset next wait for.
 func (in *inputState) requestRounds(next int64) {
 	for _, g := range in.gates {
 		if next > g.cleared.Load() {
@@ -32,14 +33,14 @@ func (in *inputState) requestRounds(next int64) {
 	}
 }
 
-// A clearance is what a round allows once it has ended.
+// A clearance is the offset up to which a gate opens when the current round ends.
 type clearance struct {
 	task *assignedTask
 	gate gate
 	upTo int64
 }
 
-// gatesOf makes the gates for an input of a sub-topology.
+// gatesOf returns new gates for an input of sub: one for each global table that sub joins.
 func (gs *globalTables) gatesOf(sub *plan.Sub) (gates []gate) {
 	for _, g := range gs.all {
 		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.Contains(g.sub.Stores, n.GlobalRows) }) {

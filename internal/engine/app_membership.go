@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/standby"
 )
 
-// balancing is what the group's leader is told of this instance, and what it tells.
+// balancing returns the hooks by which this instance takes part in task assignment.
 func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
 	return kafkaio.Balancing{Subs: subs, Data: a.memberData, Gone: a.txns.fence, Config: assign.Config{
 		Replicas: a.cfg.Standbys, Warmups: max(a.cfg.Warmups, 0), AcceptableLag: a.cfg.AcceptableLag,
@@ -24,12 +24,11 @@ func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
 // Instance returns the id by which the group recognizes this instance after a restart, or "" if it has none.
 func (a *App) Instance() string { return cmp.Or(a.cfg.Instance, a.dir.Instance) }
 
-// Is reports whether a host of the view has the id of this instance.
+// Is reports whether a host in the View has this instance's id.
 func (a *App) Is(h assign.Host) bool { return h.Instance == a.Instance() }
 
-// memberData is what the instance says of itself when it joins: where it answers queries, and
-// how far the states are that it has. A task whose owner has gone goes to who has the
-// best copy of its state.
+// memberData returns the data that the instance sends when it joins: its addresses, and the positions of its copies of
+// task state. The leader gives an orphaned task to the instance with the most recent copy.
 func (a *App) memberData() assign.Data {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -59,15 +58,14 @@ func (a *App) memberData() assign.Data {
 			d.Copies = append(d.Copies, assign.Copy{Task: t.id, Role: assign.Active, Position: at})
 		}
 	}
-	for id := range standbys { // of a task that is Active here, the first copy counts
+	for id := range standbys { // if the task is also listed as Active, that first entry counts
 		d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Standby, Position: position(id)})
 	}
 	return d
 }
 
-// View says where each task of the application runs, as the group's leader told it
-// last: instances that have neither a fixed id nor an address are left out.
-// It is not changed any more; nil before the first assignment.
+// View returns where each task runs according to the last assignment, or nil before the first. It omits instances that
+// have neither a fixed id nor an address. The result is immutable.
 func (a *App) View() *assign.View {
 	if told := a.assignment.Load(); told != nil {
 		return &told.View

@@ -12,14 +12,17 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// DefaultMemoryLimit is the Config.MemoryLimit of who sets none, in bytes.
+// DefaultMemoryLimit is the default Config.MemoryLimit, in bytes.
 const DefaultMemoryLimit = 512 << 20
 
-// The limit is shared out: three quarters are the stores' budget (half of it for layers
-// and caches, half for the backend), an eighth is for what is fetched and not processed,
-// a sixteenth for what is on its way to the brokers, a sixteenth for what one fetch
-// brings. Tasks that are restored have no queues yet: what they read, two pieces each, has
-// that share.
+// The memory limit is divided as follows:
+//
+//	3/4   the stores' budget: half for write buffers and caches, half for the backend
+//	1/8   the queues of fetched, unprocessed records
+//	1/16  records in flight to the brokers
+//	1/16  the result of one fetch
+//
+// Restoring tasks have no queues yet, so their reads (two chunks each) use the queues' share.
 const (
 	minQueueBytes    = 32 << 10
 	minInFlightBytes = 256 << 10
@@ -27,9 +30,9 @@ const (
 	minReadBytes     = 256 << 10
 )
 
-// FetchBytes is how much may be fetched at once for a memory limit, of all partitions and
-// of one, in bytes: as it comes, compressed perhaps. Where it grows too much when it is
-// decoded, less is fetched: see kafkaio.MemberConfig.FetchMemory.
+// FetchBytes returns the fetch size limits for a memory limit: for all partitions together, and for one. They count
+// bytes on the wire, which may be compressed. If batches grow too much when decoded, less is fetched: see
+// kafkaio.MemberConfig.FetchMemory.
 func FetchBytes(limit int64) (all, partition int32) {
 	if limit == 0 {
 		limit = DefaultMemoryLimit
@@ -38,36 +41,35 @@ func FetchBytes(limit int64) (all, partition int32) {
 	return all, int32(min(max(limit/512, 64<<10), 1<<20))
 }
 
-// inFlightBytes is the part of a memory limit for records on their way to the brokers, in
-// bytes.
+// inFlightBytes returns the share of a memory limit for records in flight to the brokers.
 func inFlightBytes(limit int64) int64 {
 	return min(max(limit/16, minInFlightBytes), maxInFlightBytes)
 }
 
-// memory holds the tasks of an App within its limit: they commit early when layers
-// take much of it, and stop taking records when they take all. What is committed
-// makes room, so a broker that is away stops them sooner or later.
+// memory keeps an App within its memory limit. Tasks commit early when write buffers take much of the budget, and stop
+// processing when they take all of it. Only commits free that memory, so tasks eventually stop while the brokers are
+// unreachable.
 type memory struct {
 	*env
 	limit  int64
-	own    bool // the budget is the App's own
+	own    bool // the App created the budget itself
 	budget *state.Budget
 
-	openings    int   // tasks that are opened at a time
-	openingRead int64 // a piece that one of them reads
+	openings    int   // how many tasks may open their stores at a time
+	openingRead int64 // the size of one changelog read of such a task
 
 	ordering atomic.Pointer[order.Space] // part of the queues' share; nil until the topics are known
 
-	queued  atomic.Int64 // bytes fetched and not processed
-	waited  atomic.Bool  // a worker waits for room
-	stops   atomic.Int64 // how often one had to
-	fullLog rateLimit    // when the log was told of it
+	queued  atomic.Int64 // bytes fetched and not yet processed
+	waited  atomic.Bool  // a worker is waiting for memory
+	stops   atomic.Int64 // how often a worker had to wait
+	fullLog rateLimit    // for the warning that the budget is full
 
-	overrunLog rateLimit // when the log was told that the queues hold too much
-	trimmed    rateLimit // when the workers were asked to trim their stores
+	overrunLog rateLimit // for the warning that the queues hold too much
+	trimmed    rateLimit // for requests to trim the stores' caches
 }
 
-// newMemory makes the budget.
+// newMemory divides the memory limit, and sets the fields of cfg that depend on it.
 func newMemory(cfg *Config) *memory {
 	m := &memory{limit: cfg.MemoryLimit, budget: cfg.StoreOptions.Budget}
 	setDefault(&cfg.Link.MaxInFlight, inFlightBytes(m.limit))
@@ -83,16 +85,16 @@ func newMemory(cfg *Config) *memory {
 	return m
 }
 
-// configureBackend gives the backend its parts of the budget, once it is known how many tasks
-// there are, all of which may come here.
+// configureBackend gives the backend its share of the budget. It needs the total number of tasks, since all of them may
+// be assigned here.
 func (m *memory) configureBackend() {
 	if b, ok := m.cfg.Stores.(state.Budgeted); ok && m.own {
 		b.UseBudget(m.budget, max(1, m.countTasks(func(s *plan.Sub) bool { return len(s.Stores) > 0 })))
 	}
 }
 
-// full tells whether processing must stop. Who is told so is woken when there may be
-// room: what it waits for is noted before the last look.
+// full reports whether processing must stop. If so, workerPool.wakeWaiting wakes the worker later. waited is set before
+// the second check, so that the wake-up cannot be missed.
 func (m *memory) full() bool {
 	if !m.budget.Full() {
 		return false
@@ -107,29 +109,31 @@ func (m *memory) full() bool {
 	return true
 }
 
-// logInterval is the time between two lines of the log about memory that is full.
+// logInterval is the minimum time between repetitions of a warning about memory or watermarks.
 const logInterval = time.Minute
 
-// A rateLimit is when one of several goroutines has done something last, in ns since the Unix epoch.
+// A rateLimit lets several goroutines do something at most once per interval. at is the last time, in ns since the Unix
+// epoch.
 type rateLimit struct{ at atomic.Int64 }
 
-// due reports whether the caller is to do it again at now.
+// due reports whether the caller may act now, and if so records that it does.
 func (l *rateLimit) due(now time.Time, every time.Duration) bool {
 	last := l.at.Load()
 	since := now.UnixNano() - last
-	return (since >= int64(every) || since < -int64(every)) && l.at.CompareAndSwap(last, now.UnixNano()) // a clock may be set back
+	return (since >= int64(every) || since < -int64(every)) && l.at.CompareAndSwap(last, now.UnixNano()) // the clock may be set back
 }
 
-// queueShare is the part of the limit for what is fetched and not processed.
+// queueShare returns the share of the limit for fetched, unprocessed records.
 func (m *memory) queueShare() int64 { return m.limit / 8 }
 
-// queueCapacity is what all queues together have left of their share. A quarter of it is for the batch that each fetch brings anyway.
+// queueCapacity returns how many more bytes all queues together may take. It reserves a quarter of their share for the
+// one batch that every fetch returns regardless of limits.
 func (m *memory) queueCapacity() int64 {
 	waiting, _ := m.orderingBytes()
 	return m.queueShare()/4*3 - m.queued.Load() - min(waiting, m.queueShare()/2)
 }
 
-// orderingBytes returns the bytes of the records that wait for their turn.
+// orderingBytes returns the size of the records that are buffered to restore event-time order.
 func (m *memory) orderingBytes() (memory, disk int64) {
 	if space := m.ordering.Load(); space != nil {
 		return space.Used()
@@ -137,7 +141,8 @@ func (m *memory) orderingBytes() (memory, disk int64) {
 	return 0, 0
 }
 
-// warnOfLargeBatches is called when b has been queued. Each input needs a whole batch to go on, so no limit bounds their sum.
+// warnOfLargeBatches is called after b was queued. Each input needs a whole batch to make progress, so no limit bounds
+// the sum of these batches.
 func (m *memory) warnOfLargeBatches(b kafkaio.Batch) {
 	if queued := m.queued.Load(); queued > m.limit/2 && m.overrunLog.due(time.Now(), logInterval) {
 		m.log.Warn("fetched records take more than half of the memory limit, since each partition's batch is decompressed whole: have producers write smaller batches, or allow for the memory",
@@ -145,20 +150,19 @@ func (m *memory) warnOfLargeBatches(b kafkaio.Batch) {
 	}
 }
 
-// queueBytes is how much may be fetched and not processed of each of a task's inputs before it is held. Up to
-// sharingInputs share what the configuration says. All stay within half of the task's share of the limit if all
-// tasks were here. The other half is for the last fetch.
+// queueBytes returns the size at which the queue of one input is full, for a task with that many inputs. Up to
+// sharingInputs inputs share Config.QueueBytes. Together they stay within half of the share that the task would have if
+// all tasks ran here. The other half is for the last fetch.
 func (m *memory) queueBytes(inputs int) int64 {
 	tasks := m.countTasks(func(*plan.Sub) bool { return true })
 	share := m.queueShare() / int64(max(tasks, 1))
 	return min(m.cfg.QueueBytes/int64(min(inputs, sharingInputs)), max(share, minQueueBytes)/2/int64(inputs))
 }
 
-// With more than sharingInputs, each would get too little for a round trip to the broker.
+// sharingInputs caps the division of Config.QueueBytes: smaller queues would run dry during a round trip to the broker.
 const sharingInputs = 4
 
-// partitionMemory is what one fetch may bring of a partition: as much as the queue of
-// any input takes.
+// partitionMemory returns how much one fetch may return for a partition: the size of the smallest queue.
 func (m *memory) partitionMemory() int64 {
 	most := 1
 	for _, s := range m.plan.Subs {
@@ -167,14 +171,14 @@ func (m *memory) partitionMemory() int64 {
 	return m.queueBytes(most)
 }
 
-// shouldCommitEarly tells whether the stores of all tasks together ask for a commit, and this
-// worker's have a part in it.
+// shouldCommitEarly reports whether the memory budget needs a commit, and this worker's stores hold a significant part
+// of the uncommitted state.
 func (w *worker) shouldCommitEarly() bool {
 	b := w.app.memory.budget
 	return b.CommitSoon() && w.dirty >= b.Layers()/8/w.app.workers.inUse()
 }
 
-// overLimit tells whether the worker must wait for room.
+// overLimit reports whether a worker must wait for memory, and logs that.
 func (m *memory) overLimit(now time.Time) bool {
 	if !m.full() {
 		return false
@@ -187,16 +191,17 @@ func (m *memory) overLimit(now time.Time) bool {
 	return true
 }
 
-// MemoryUse is what an App takes of its memory limit, in bytes.
+// MemoryUse is an App's use of its memory limit, in bytes.
 type MemoryUse struct {
 	Limit       int64
-	Uncommitted int64 // of stores: not committed yet, or not in the base
-	Lagging     int64 // the part of Uncommitted that is committed and waits for the bases
-	Cached      int64 // of stores: kept to answer reads
-	Queued      int64 // fetched and not processed
-	// WaitingOnDisk is the records of repartition topics that wait for their turn in files. It does not count against Limit.
+	Uncommitted int64 // store writes that are uncommitted, or not yet in the backing store
+	Lagging     int64 // the part of Uncommitted that is committed but not yet in the backing store
+	Cached      int64 // the stores' read caches
+	Queued      int64 // records fetched and not yet processed
+	// WaitingOnDisk is the size of repartitioned records that are spilled to files until their turn in event-time
+	// order. It does not count against Limit.
 	WaitingOnDisk int64
-	// Stops counts how often processing had to wait for a commit to make room.
+	// Stops counts how often processing had to wait for a commit to free memory.
 	Stops int64
 }
 

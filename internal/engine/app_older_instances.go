@@ -13,11 +13,12 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrOlderInstances says that instances of a release without hops run the application. If one of them took over the reader of
-// a hop, it would process records again.
+// ErrOlderInstances reports that the group has instances of a release without ordered repartition topics. If one of
+// them took over a task that reads such a topic, it would process records twice.
 var ErrOlderInstances = errors.New("instances of an older release of Millrace are running, which do not keep the order of event time behind repartition topics")
 
-// awaitOlderInstances returns once the group has no such member. One that was killed leaves it when its session ends.
+// awaitOlderInstances waits until the group has no member of such a release. A killed member leaves when its session
+// expires.
 func (a *App) awaitOlderInstances(ctx context.Context) error {
 	const margin = 10 * time.Second
 	for began, told := time.Now(), false; len(a.plan.Hops) > 0; told = true {

@@ -2,16 +2,16 @@
 
 package engine
 
-// Pause has the tasks of this instance process nothing until [App.Resume]: neither records
-// nor timers. They stay assigned, are restored and committed, and fetch until their queues
-// are full. What a worker is at, 512 records at most, is still processed.
+// Pause stops this instance's tasks from processing records and timers until [App.Resume]. The tasks stay assigned, are
+// still restored and committed, and fetch until their queues are full. Each worker finishes its current slice of at
+// most 512 records.
 func (a *App) Pause() {
 	if !a.paused.Swap(true) {
 		a.log.Info("paused: nothing is processed until it is resumed")
 	}
 }
 
-// Resume ends a [App.Pause].
+// Resume undoes [App.Pause].
 func (a *App) Resume() {
 	if !a.paused.Swap(false) {
 		return

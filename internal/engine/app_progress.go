@@ -13,98 +13,96 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Progress is how far an instance is, at one moment.
+// Progress is a snapshot of an instance's progress.
 type Progress struct {
 	State State
-	// Guarantee is that of the configuration.
+	// Guarantee is the configured processing guarantee.
 	Guarantee Guarantee
-	Records   int64 // processed by the tasks that are assigned now
-	Commits   int64 // of all workers, that ended well
-	// CommitTime is how long these have taken all together, from sealing the stores until
-	// the offsets are committed; tasks go on meanwhile.
+	Records   int64 // processed by the currently assigned tasks
+	Commits   int64 // successful commits of all workers
+	// CommitTime is the total duration of those commits, from freezing the stores until the offsets are committed.
+	// Tasks keep processing meanwhile.
 	CommitTime time.Duration
 	// Restarts counts the restarts of tasks after failures.
 	Restarts int64
-	// Silences counts how often nothing could be written because the group had not answered
-	// for a session, and so may have given the tasks to others: after a pause of the process,
-	// or while the brokers were away.
+	// Silences counts how often writing stopped because the group coordinator had not responded for a session timeout,
+	// and so may have reassigned the tasks. That happens after the process was suspended, or while the brokers are
+	// unreachable.
 	Silences int64
-	// FetchRests counts the pauses between fetches of a steady flow. Each lasts up to the linger, and 10 ms at most.
+	// FetchRests counts the pauses between fetches under a steady load. Each lasts up to the linger time, and at most
+	// 10 ms.
 	FetchRests int64
-	// Moves counts how often a task has gone to another worker of this instance: for a light load, or after it.
+	// Moves counts the moves of tasks between this instance's workers, as the load becomes light or rises again.
 	Moves int64
-	// Workers is the number of workers that have tasks now.
+	// Workers is the number of workers that currently have tasks.
 	Workers int
-	// Watched is the number of other instances whose death this one would notice before their sessions end, since it
-	// keeps standbys of their tasks and reaches them. Failovers counts the deaths that it has noticed.
+	// Watched is the number of other instances whose death this one would detect before their session timeout, because
+	// it keeps standbys of their tasks and can reach them. Failovers counts the deaths that it has detected.
 	Watched, Failovers int64
-	// RegistryFailures counts the requests that a schema registry did not answer.
+	// RegistryFailures counts the requests to a schema registry that got no response.
 	RegistryFailures int64
-	// Dropped counts the tasks that had to end without a commit, as they were given to others.
+	// Dropped counts the tasks that ended without a commit because they were reassigned.
 	Dropped int64
-	// Misplaced counts the sources that have had a record in another partition than that of its key.
+	// Misplaced counts the sources that have read a record from a partition that does not match its key.
 	Misplaced int64
-	// Stall is set while tasks have input and commit nothing.
+	// Stall is set while tasks have input but do not commit.
 	Stall     *Stall
 	Memory    MemoryUse
 	Queries   QueryUse
 	Snapshots SnapshotUse
 	Tasks     []TaskProgress
-	// Standbys are the copies of other instances' tasks that this one keeps up to date.
+	// Standbys lists the standby replicas that this instance keeps of other instances' tasks.
 	Standbys []StandbyProgress
-	// Steps estimate how long records have taken in each step on this instance.
+	// Steps estimates the time that each operator has taken on this instance.
 	Steps []task.StepTime
-	// Globals are the partitions of global tables' topics; they commit nothing.
+	// Globals lists the partitions of the global tables' topics. They have no committed offsets.
 	Globals []InputProgress
-	// Watermarks are those of the repartition topics whose order of event time is restored, while records here wait for them.
+	// Watermarks lists the watermarks of ordered repartition topics, while records on this instance wait for them.
 	Watermarks []WatermarkProgress
-	// TakeOver is that of an application of Kafka Streams.
+	// TakeOver is the progress of a migration from Kafka Streams.
 	TakeOver takeover.Progress
 }
 
-// TaskProgress is how far a task is.
+// TaskProgress is the progress of one task.
 type TaskProgress struct {
 	ID      assign.TaskID
 	Running bool
 	Records int64 // processed since it was assigned
 	Inputs  []InputProgress
-	// Changelog offsets read, and to be read, by the restore at its start.
+	// Restored and ToRestore are the changelog offsets that the task's restore has read, and must read in total.
 	Restored, ToRestore int64
-	// RestoreLeft is an estimate of how long the restore will still take; 0: it is over,
-	// or there is nothing to estimate it from.
+	// RestoreLeft estimates the remaining time of the restore. It is 0 if the restore is over or has read nothing yet.
 	RestoreLeft time.Duration
-	// StreamTime is the highest time of the records seen, in ms since the Unix epoch,
-	// NoTime before the first one.
+	// StreamTime is the highest record timestamp seen, in ms since the Unix epoch, or NoTime before the first record.
 	StreamTime int64
-	// Watermarks has the event time that each step has reached which closes windows or holds results back, in ms since the
-	// Unix epoch. In a partition without records it moves only when results fall due.
+	// Watermarks holds the event time of each operator that closes windows or holds results back, in ms since the Unix
+	// epoch. In a partition without records it advances only when results fall due.
 	Watermarks map[string]int64
-	// Dropped is the number of records that were dropped, by step and reason. It is
-	// not changed any more.
+	// Dropped counts the dropped records, by operator and reason. The map is immutable.
 	Dropped map[task.Drop]int64
-	// LateTaken is the number of records that came too late for the windows of a step and that
-	// Late gave to other steps, by step. It is not changed any more.
+	// LateTaken counts, by operator, the records that were too late for its windows and that Late passed to other
+	// operators. The map is immutable.
 	LateTaken map[string]int64
-	// Retries has the figures of the steps whose policy is RetryLater, by step.
+	// Retries holds the counts of each operator whose policy is RetryLater.
 	Retries map[string]task.RetryCounts
-	// StateDirty and StateCached are the memory, in bytes, of what the stores have
-	// not committed and of what they keep to answer reads, as of the last commit.
+	// StateDirty and StateCached are the bytes of the stores' uncommitted writes and of their read caches, as of the
+	// last commit.
 	StateDirty, StateCached int64
-	// StateDisk is what the stores take on disk, in bytes, as of a look every 30 s; 0 for
-	// stores in memory.
+	// StateDisk is the stores' size on disk in bytes, measured every 30 s. It is 0 for in-memory stores.
 	StateDisk int64
-	// SpilledBuffers is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory, as of the last commit.
+	// SpilledBuffers is the number of Suppress and EmitEvery buffers whose emit order no longer fits in memory, as of
+	// the last commit.
 	SpilledBuffers int64
-	// Portions is above 0 while the task's records wait for many rows that are due at once. It counts the portions of them
-	// that were sent on.
+	// Portions is above 0 while the task emits many rows that fell due at once, and its input waits. It counts the
+	// chunks emitted so far.
 	Portions int64
-	// StateMisses counts the lookups of keys that the stores did not have in memory, as of the last commit.
+	// StateMisses counts the lookups of keys that were not in memory, as of the last commit.
 	StateMisses state.Misses
-	// Calls has an element for each step of a running task that calls its function on other goroutines.
+	// Calls has an element for each concurrent operator of a running task.
 	Calls []task.CallUse
 }
 
-// InputProgress is how far an input of a task is. Offsets are next ones.
+// InputProgress is the progress of one input partition. Each offset is that of the next record.
 type InputProgress struct {
 	Topic     string
 	Partition int32
@@ -113,7 +111,7 @@ type InputProgress struct {
 	End       int64 // high watermark as of the last fetch; -1: not known yet
 }
 
-// Lag is the number of offsets not processed yet, 0 if it is not known.
+// Lag returns the number of unprocessed offsets, or 0 if it is not known.
 func (p InputProgress) Lag() int64 {
 	if p.Position < 0 || p.End < 0 {
 		return 0
@@ -121,7 +119,7 @@ func (p InputProgress) Lag() int64 {
 	return max(0, p.End-p.Position)
 }
 
-// Lag is the sum over all inputs.
+// Lag returns the total lag of all inputs.
 func (p Progress) Lag() int64 {
 	var lag int64
 	for _, t := range p.Tasks {
@@ -132,7 +130,7 @@ func (p Progress) Lag() int64 {
 	return lag
 }
 
-// Progress gives a snapshot, tasks in order of their ids.
+// Progress returns a snapshot of the instance's progress, with tasks sorted by id.
 func (a *App) Progress() Progress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -215,22 +213,22 @@ func compareID(x, y assign.TaskID) int {
 	return cmp.Or(cmp.Compare(x.Sub, y.Sub), cmp.Compare(x.Partition, y.Partition))
 }
 
-// sinceNow returns a clock that begins now.
+// sinceNow returns a clock that starts at zero now.
 func sinceNow() func() time.Duration {
 	began := time.Now()
 	return func() time.Duration { return time.Since(began) }
 }
 
-// StandbyProgress is how far the copy of a task's state is that an instance keeps while another one runs the task.
+// StandbyProgress is the progress of a standby replica: a copy of the state of a task that another instance runs.
 type StandbyProgress struct {
 	ID     assign.TaskID
-	WarmUp bool // the task moves here once the copy has caught up
-	// Position and End are offsets of the task's changelogs, summed up: what is read, and what there is. -1: not
-	// known yet.
+	WarmUp bool // the task moves here once the replica has caught up
+	// Position and End are the next offsets and the end offsets of the task's changelogs, each summed. -1: not known
+	// yet.
 	Position, End int64
 }
 
-// Lag is the number of offsets that are not read yet, 0 if it is not known.
+// Lag returns the number of unread offsets, or 0 if it is not known.
 func (p StandbyProgress) Lag() int64 {
 	if p.Position < 0 || p.End < 0 {
 		return 0

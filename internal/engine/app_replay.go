@@ -18,23 +18,23 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A dead letter is replayed once, however often that is asked for: the transaction that holds what follows from it also has a
-// record in a topic of the application's, whose key is the place of the letter.
+// A dead letter is replayed at most once, however often a replay is requested. The transaction with its results also
+// writes a marker to the application's replay topic, keyed by the dead letter's topic, partition and offset.
 
 var (
-	// ErrReplayed says that a dead letter was replayed before.
+	// ErrReplayed reports that a dead letter was already replayed.
 	ErrReplayed = errors.New("the dead letter was replayed already")
-	// ErrNoReplay says that a dead letter can't be replayed, and why.
+	// ErrNoReplay reports that a dead letter cannot be replayed. The wrapping error has the reason.
 	ErrNoReplay = task.ErrNoReplay
-	// errReplayFails restarts the tasks of a worker, and does not end the application.
+	// errReplayFails restarts the worker's tasks instead of ending the application.
 	errReplayFails = errors.New("the dead letter has failed again")
 )
 
-// replays are the dead letters that were replayed, as far as the topic was read.
+// replays is the set of replayed dead letters, as far as the replay topic has been read.
 type replays struct {
 	*env
-	reading chan struct{} // capacity 1: holds one while the topic is read
-	topic   kafkaio.Topic // without partitions: it is not known to exist
+	reading chan struct{} // a semaphore of 1, held while reading the topic; guards topic and next
+	topic   kafkaio.Topic // has no partitions until the topic is known to exist
 	next    int64
 
 	mu   sync.Mutex
@@ -47,8 +47,8 @@ func (r *replays) has(letter string) bool {
 	return r.done[letter]
 }
 
-// Replay processes a dead letter again, in the step that has failed, and returns once that is committed. The errors are
-// [ErrReplayed], [ErrNoReplay], and an [*ElsewhereError] if another instance has the task.
+// Replay processes a dead letter again, starting at the operator that failed, and returns once the result is committed.
+// It can fail with [ErrReplayed], with [ErrNoReplay], or with an [*ElsewhereError] if another instance has the task.
 func (a *App) Replay(ctx context.Context, at kafkaio.Partition, offset int64) error {
 	if a.cfg.Guarantee != ExactlyOnce {
 		return fmt.Errorf("%w: it needs the guarantee exactly-once, or one that is asked for twice could happen twice", ErrNoReplay)
@@ -72,7 +72,7 @@ func (a *App) Replay(ctx context.Context, at kafkaio.Partition, offset int64) er
 	t.betweenRecords(func(w *worker) { result <- w.replay(t, letter, name) })
 	select {
 	case err = <-result:
-	case <-a.done: // a worker that stops leaves its last messages unread
+	case <-a.done: // a stopping worker does not run its last messages
 		err = &ElsewhereError{Task: t.id}
 	case <-ctx.Done():
 		err = context.Cause(ctx)
@@ -83,8 +83,8 @@ func (a *App) Replay(ctx context.Context, at kafkaio.Partition, offset int64) er
 	return a.replays.await(ctx, t, name)
 }
 
-// betweenRecords has the worker run fn when the task may take a record, or is gone: not after the hooks of a commit have run,
-// and not between portions.
+// betweenRecords runs fn on the worker when the task can take a record, or has ended. That excludes the time between a
+// commit's hooks and its freeze, and between the chunks of an unfinished task.
 func (t *assignedTask) betweenRecords(fn func(*worker)) {
 	t.do(func(w *worker) {
 		if t.started && !t.leaving && !t.discarded && (t.task.Sealing() || t.task.Unfinished()) {
@@ -95,7 +95,7 @@ func (t *assignedTask) betweenRecords(fn func(*worker)) {
 	})
 }
 
-// retryWaiting gives the functions of betweenRecords another turn.
+// retryWaiting submits the functions that betweenRecords has deferred again.
 func (t *assignedTask) retryWaiting() {
 	for _, fn := range t.waiting {
 		t.betweenRecords(fn)
@@ -103,7 +103,7 @@ func (t *assignedTask) retryWaiting() {
 	t.waiting = nil
 }
 
-// readLetter reads a dead letter.
+// readLetter reads the dead letter at an offset.
 func (r *replays) readLetter(ctx context.Context, at kafkaio.Partition, offset int64) (task.Letter, error) {
 	found, err := r.cluster.Topics(ctx, at.Topic)
 	if err != nil {
@@ -135,7 +135,8 @@ func (r *replays) readLetter(ctx context.Context, at kafkaio.Partition, offset i
 	return l, nil
 }
 
-// taskOf is the task that a letter came from. One that was refused by the broker says only which step wrote it.
+// taskOf returns the task that a dead letter came from. For a record that the broker rejected, only the writing
+// operator is known, so partition 0 of its sub-topology is used.
 func (r *replays) taskOf(l task.Letter) assign.TaskID {
 	if sub := r.topics.Load().Subs[l.From.Topic]; sub != nil && l.Record.Offset >= 0 {
 		return assign.TaskID{Sub: sub.Name, Partition: l.From.Num}
@@ -153,7 +154,7 @@ func (r *replays) taskOf(l task.Letter) assign.TaskID {
 	return assign.TaskID{Sub: l.From.Topic, Partition: l.From.Num}
 }
 
-// replay has a task process a letter, as part of the worker's transaction.
+// replay processes a dead letter in a task, as part of the worker's transaction.
 func (w *worker) replay(t *assignedTask, l task.Letter, name string) error {
 	switch {
 	case !t.started || t.leaving || t.discarded:
@@ -181,7 +182,7 @@ func (w *worker) replay(t *assignedTask, l task.Letter, name string) error {
 	return nil
 }
 
-// replayPoll is the time between two looks for a replay's commit.
+// replayPoll is the time between two checks for a replay's commit.
 const replayPoll = 20 * time.Millisecond
 
 // await waits until a replay is committed.
@@ -202,7 +203,7 @@ func (r *replays) await(ctx context.Context, t *assignedTask, name string) error
 	}
 }
 
-// catchUp brings the list of replays up to date: with all that were committed before the call, by whoever had the task.
+// catchUp reads the replay topic up to the last marker that any instance committed before the call.
 func (r *replays) catchUp(ctx context.Context) error {
 	p := kafkaio.Partition{Topic: r.plan.Replays()}
 	select {

@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Schemas are fetched before a batch is processed. While a registry is unavailable, only the tasks that need it wait;
-// they are committed and released as usual. If a schema is missing in the middle of a record, as that of a stored row
-// may be, the worker's tasks restart from their last commit.
+// Schemas are fetched before a batch is processed. While a registry is unavailable, only the tasks that need it wait,
+// and they are committed and released as usual. If a schema turns out to be missing in the middle of a record, for
+// example that of a stored row, the worker's tasks restart from their last commit.
 
-// schemaRetry is the time between two tries at a registry that is unavailable.
+// schemaRetry is the time between two requests to a registry that is unavailable.
 const schemaRetry = 500 * time.Millisecond
 
-// registries is the App's use of schema registries.
+// registries tracks the schema registries that the App uses.
 type registries struct {
 	detach   []func() // one per registry; set before the workers start
 	failures atomic.Int64
@@ -44,7 +44,8 @@ func (r *registries) close() {
 	}
 }
 
-// fetchSchemas holds the task if the schemas of a topic's offered records can't be fetched.
+// fetchSchemas fetches the schemas of the records offered from a topic. If that fails, it suspends the task for
+// schemaRetry.
 func (t *assignedTask) fetchSchemas(topic string) {
 	a := t.app
 	if len(a.registries.detach) > 0 && t.task.Held() == 0 && !t.sub.SchemasReady(cmp.Or(a.topics.Load().Backlogs[topic], topic), t.task.Offered(topic)) {
@@ -52,7 +53,7 @@ func (t *assignedTask) fetchSchemas(topic string) {
 	}
 }
 
-// retrySchemas tries again for a task that is held, if that is due.
+// retrySchemas repeats fetchSchemas for a suspended task once its wait is over.
 func (t *assignedTask) retrySchemas(now int64) {
 	if until := t.task.Held(); until == 0 || now < until {
 		return

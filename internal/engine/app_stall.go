@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// stallAfter is how long a commit may be overdue: more than the failure of a broker costs.
+	// stallAfter is how long a commit may be overdue. It exceeds the delay that a broker failure causes.
 	stallAfter         = 15 * time.Second
-	stallCheckInterval = 2 * time.Second // between two looks at the tasks
-	stallLogInterval   = time.Minute     // between two warnings
+	stallCheckInterval = 2 * time.Second
+	stallLogInterval   = time.Minute
 )
 
-// A Stall is a time in which tasks have input and commit nothing.
+// A Stall is a period in which tasks have input but do not commit.
 type Stall struct {
-	Tasks int           // how many
-	Task  assign.TaskID // the one with the most telling cause
-	Since time.Time     // of that task
+	Tasks int           // the number of stalled tasks
+	Task  assign.TaskID // the task with the highest Cause
+	Since time.Time     // when that task stalled
 	Cause StallCause
 }
 
-// String describes the stall in a line.
+// String describes the stall in one line.
 func (s *Stall) String() string {
 	return fmt.Sprintf("task %s has input and has committed nothing for %s: %s", s.Task, time.Since(s.Since).Round(time.Second), s.Cause)
 }
 
-// A StallCause is what a stalled task waits for. A higher one may be the reason for lower ones in other tasks.
+// A StallCause is the reason why a task is stalled. A higher cause in one task may explain lower ones in others.
 type StallCause int
 
 // The causes of a stall.
@@ -41,7 +41,7 @@ const (
 	StalledInCommit
 )
 
-// String names the cause in words.
+// String describes the cause.
 func (c StallCause) String() string {
 	return [...]string{
 		StalledByOthers: "it waits for its calls, or for another task of its worker",
@@ -50,26 +50,26 @@ func (c StallCause) String() string {
 	}[c]
 }
 
-// activity is what a worker reports of a task, so that a stall shows even if the worker is stuck.
+// activity is published by a task's worker, so that a stall can be detected even if the worker is stuck.
 type activity struct {
-	inSlice     atomic.Bool // it is processing records
-	uncommitted atomic.Bool // it has done something that is not committed
+	inSlice     atomic.Bool // the task is processing records
+	uncommitted atomic.Bool // the task has uncommitted work
 	committing  atomic.Bool
 	commits     atomic.Int64
 
-	// Owned by watchStalls.
-	seen  int64     // commits
-	since time.Time // of the first look that found work after that commit; zero: there was none
+	// Owned by the stallDetector.
+	seen  int64     // the last value of commits
+	since time.Time // the first check that found work after that commit; zero: none did
 }
 
-// committed notes the end of a commit. more says that the task has gone on meanwhile.
+// committed records the end of a commit. more reports whether the task has new uncommitted work.
 func (v *activity) committed(more bool) {
 	v.committing.Store(false)
 	v.uncommitted.Store(more)
 	v.commits.Add(1)
 }
 
-// check returns for how long the task has had work without a commit, and what it waits for.
+// check returns how long the task has had work without a commit, and why.
 func (v *activity) check(now time.Time) (time.Duration, StallCause) {
 	commits, inSlice := v.commits.Load(), v.inSlice.Load()
 	if !inSlice && !v.uncommitted.Load() {
@@ -95,11 +95,11 @@ type stallDetector struct {
 	current atomic.Pointer[Stall]
 }
 
-// Stall returns the present stall, or nil.
+// Stall returns the current stall, or nil.
 func (a *App) Stall() *Stall { return a.stalls.current.Load() }
 
-// run keeps App.stall up to date, and logs it. The retries and calls that the program allows are no stall, and
-// neither is a quota.
+// run keeps current up to date and logs stalls. Retries and calls within their configured limits do not count as a
+// stall, nor does throttling by a quota.
 func (d *stallDetector) run(ctx context.Context) {
 	a := d.app
 	defer d.current.Store(nil)

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// A State is what an App is doing.
+// A State is a stage in the lifecycle of an App.
 //
 //	Created -> Rebalancing <-> Running -> Closing -> Closed
 //	              ^               |           \
@@ -19,14 +19,14 @@ type State int32
 const (
 	Created          State = iota // not connected yet
 	WaitingForBroker              // no broker can be reached
-	Rebalancing                   // joining the group, or restoring tasks: others may run
+	Rebalancing                   // joining the group or restoring tasks; other tasks may be running
 	Running                       // all tasks of this instance run
 	Closing                       // committing, releasing, leaving
-	Closed                        // closed, as asked
+	Closed                        // closed on request
 	Failed                        // closed by an error: see App.Err
 )
 
-// String names the state in words.
+// String returns the state's name.
 func (s State) String() string {
 	names := [...]string{"created", "waiting for the broker", "rebalancing", "running", "closing", "closed", "failed"}
 	if s < 0 || int(s) >= len(names) {
@@ -35,15 +35,14 @@ func (s State) String() string {
 	return names[s]
 }
 
-// lifecycle holds the state and tells the listener of its changes, in order, on a
-// goroutine of the App's.
+// lifecycle holds the State and passes its changes to the listener, in order, on the goroutine of run.
 type lifecycle struct {
 	listener func(State)
 
 	mu      sync.Mutex
 	state   State
 	pending []State       // not yet handed to the listener
-	wake    chan struct{} // capacity 1: something was added to told, or over
+	wake    chan struct{} // capacity 1: pending or ended has changed
 	ended   bool
 }
 
@@ -67,7 +66,7 @@ func (l *lifecycle) set(s State) {
 	signal(l.wake)
 }
 
-// end lets run return once everything is told.
+// end makes run return once the listener has received all changes.
 func (l *lifecycle) end() {
 	l.mu.Lock()
 	l.ended = true
@@ -92,7 +91,7 @@ func (l *lifecycle) run() {
 	}
 }
 
-// signal wakes who waits on a channel of capacity 1, now or at its next look.
+// signal wakes the receiver of a channel of capacity 1, now or at its next receive. It never blocks.
 func signal(wake chan struct{}) {
 	select {
 	case wake <- struct{}{}:

@@ -8,10 +8,11 @@ import (
 	"github.com/millrace/millrace/internal/engine/takeover"
 )
 
-// takeOver returns when nothing of the application belongs to Kafka Streams.
+// takeOver migrates the application from Kafka Streams, if that ran it before, and returns when the migration is
+// complete.
 func (a *App) takeOver(ctx context.Context) error {
 	c, ok := a.cluster.(takeover.Cluster)
-	if !ok { // a cluster in memory has no other clients
+	if !ok { // an in-memory cluster has no other clients
 		return nil
 	}
 	return takeover.Run(ctx, takeover.Config{

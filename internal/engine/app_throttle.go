@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// throttleMemory is for how long after a throttle time the application counts as throttled.
+// throttleMemory is how long the application still counts as throttled after a broker's throttle time has passed.
 const throttleMemory = 30 * time.Second
 
-// throttle knows whether a quota of the cluster slows the application down.
+// throttle tracks whether a quota of the cluster is slowing the application down.
 type throttle struct {
 	until atomic.Int64 // ns since the Unix epoch
 }
@@ -28,8 +28,8 @@ func (t *throttle) note(log *slog.Logger, d time.Duration) {
 
 func (t *throttle) active() bool { return time.Now().UnixNano() < t.until.Load() }
 
-// withTimeout is like [context.WithTimeout], but while the application is throttled the context goes on, for
-// some minutes at most.
+// withTimeout is like [context.WithTimeout], but extends the timeout while the application is throttled, by up to five
+// minutes.
 func (t *throttle) withTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	latest := time.Now().Add(5 * time.Minute)

@@ -13,16 +13,16 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A commit is what a worker's tasks have done since the last one, on its way.
+// A commit is the work of a worker's tasks since their previous commit, while it is in flight.
 type commit struct {
 	producer kafkaio.Producer
-	txn      kafkaio.TransactionalProducer // lane under exactly-once, else nil
+	txn      kafkaio.TransactionalProducer // producer under exactly-once, else nil
 	parts    []commitPart
 	offsets  map[kafkaio.Partition]kafkaio.Position
 	logs     []kafkaio.Partition // changelog partitions that were appended to
-	trims    []trimInfo          // of those whose rows expire
+	trims    []trimInfo          // for the changelogs whose rows expire
 	began    time.Time
-	acked    chan error // capacity 1: the answer of the barrier
+	acked    chan error // capacity 1: the result of the producer's barrier
 	epochs   map[kafkaio.Partition]kafkaio.Position
 }
 
@@ -31,13 +31,13 @@ type commitPart struct {
 	frozen *task.Sealed
 }
 
-// has tells whether the commit covers a slot. A nil commit covers none.
+// has reports whether the commit covers a task. A nil commit covers none.
 func (c *commit) has(t *assignedTask) bool {
 	return c != nil && slices.ContainsFunc(c.parts, func(p commitPart) bool { return p.task == t })
 }
 
-// commitIfDue starts a commit when the interval is over or too much is open, or of the tasks that queries or watermarks wait for.
-// idle says that there is nothing else to do.
+// commitIfDue commits all tasks if the commit interval is over or too much state is uncommitted. Otherwise it commits
+// the tasks that queries or watermarks wait for. idle reports that the worker has nothing else to do.
 func (w *worker) commitIfDue(now time.Time, idle bool) {
 	w.commitCalling()
 	demanded := w.dueByDemand(now)
@@ -67,9 +67,10 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	}
 }
 
-// startCommit seals tasks, appends their changelogs, and hands the rest to the
-// committer: processing goes on in new layers. A transaction has the records of all tasks of the worker, so it
-// takes all that have done something. Tasks that wait for calls are committed later: see calls.go.
+// startCommit freezes the tasks' write buffers, appends them to the changelogs, and leaves the rest to the committer.
+// Processing continues in new write buffers. A transaction holds the records of all tasks of the worker, so under
+// exactly-once the commit covers every task with work. Tasks that wait for calls are committed later: see
+// commit_calls.go.
 func (w *worker) startCommit(tasks []*assignedTask) {
 	if w.out.txn != nil {
 		tasks = w.touched()
@@ -135,12 +136,12 @@ func (w *worker) freeze(c *commit, t *assignedTask) error {
 	return nil
 }
 
-// finishCommit hands the layers of a commit to the bases, and lets those tasks go
-// that waited for it.
+// finishCommit applies a completed commit to the backing stores, and releases the tasks that were waiting for it to
+// leave.
 func (w *worker) finishCommit(c *commit, err error) {
 	w.inFlight = nil
 	defer w.app.workers.wakeWaiting()
-	if c.producer != w.out.producer { // its tasks were dropped: see renew
+	if c.producer != w.out.producer { // its tasks were dropped: see worker.renew
 		return
 	}
 	if w.failure != nil {
@@ -177,7 +178,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	t := p.task
 	err := t.task.Commit(p.frozen, func(core state.Core) state.Header {
 		st := t.stores.Of(core)
-		if last := st.Changelog.Last(); last >= 0 { // less than before where the log was cut
+		if last := st.Changelog.Last(); last >= 0 { // lower than before if the log was truncated
 			st.Header.Position = last + 1
 			if st.SentSum != 0 {
 				st.Header.LastOffset, st.Header.LastSum = last, st.SentSum

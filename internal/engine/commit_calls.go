@@ -11,20 +11,21 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A task with concurrent steps commits only when it holds no record, so offsets, stores and results always agree.
-// When a commit is due, the task stops taking records, and the worker serves other tasks until the calls have ended.
-// Under exactly-once all tasks of the worker commit together, after the last call.
+// A concurrent operator runs a user function on other goroutines; each run is a "call". A task with such operators
+// commits only when no call is in flight, so that offsets, stores and results always agree. When a commit is due, the
+// task stops taking records, and the worker serves other tasks until the calls have returned. Under exactly-once all
+// tasks of the worker commit together, after the last call.
 
 const (
-	// Goroutines fall idle while a commit waits for the last calls. So a task with a backlog then works for
-	// workAfterWait times as long before its next commit, but at most for longestWork.
+	// Goroutines sit idle while a commit waits for the last calls. To limit that loss, a task with a backlog then works
+	// workAfterWait times as long as it waited before it commits again, up to maxWorkTime.
 	workAfterWait = 10
 	maxWorkTime   = 10 * time.Second
-	// longWait is a wait for calls that the log is told of.
+	// longWait is the wait for calls from which a warning is logged.
 	longWait = 10 * time.Second
 )
 
-// collectCalls sends on the results of calls that have ended.
+// collectCalls forwards the results of calls that have returned.
 func (w *worker) collectCalls() {
 	for _, t := range w.calling {
 		if t.discarded || !t.task.Busy() {
@@ -43,7 +44,7 @@ func (w *worker) collectCalls() {
 	}
 }
 
-// commitCalling goes on with commits that wait for calls, and starts those that tasks ask for.
+// commitCalling continues the commits that wait for calls, and starts the commits that tasks request.
 func (w *worker) commitCalling() {
 	var due []*assignedTask
 	for _, t := range w.calling {
@@ -56,7 +57,8 @@ func (w *worker) commitCalling() {
 	}
 }
 
-// withoutCalls returns the slots that can be sealed now. The others take no more records, unless their commit is put off.
+// withoutCalls returns the tasks that can be frozen now. The others stop taking records, unless their commit is
+// postponed.
 func (w *worker) withoutCalls(tasks []*assignedTask, now time.Time) ([]*assignedTask, error) {
 	underPressure := w.dirty >= w.openBytes() || w.shouldCommitEarly()
 	urgent := func(t *assignedTask) bool {
@@ -99,7 +101,7 @@ func (t *assignedTask) beginFreeze(now time.Time) error {
 	return t.task.BeginSeal()
 }
 
-// resumeCalls lets a task go on that was sealed.
+// resumeCalls lets a task take records again after its freeze.
 func (t *assignedTask) resumeCalls(now time.Time) {
 	waited := now.Sub(t.freezeBegan)
 	if waited >= longWait {
@@ -110,7 +112,8 @@ func (t *assignedTask) resumeCalls(now time.Time) {
 	t.retryWaiting()
 }
 
-// maxCallTime is how long the tries of one record may take in n, with the waits between them; 0 without a time-out.
+// maxCallTime returns how long all attempts for one record may take in n, including the waits between them. It returns
+// 0 if n has no timeout.
 func maxCallTime(n *plan.Node, policies *plan.Policies) time.Duration {
 	if n.Calls == nil || n.Calls.Timeout == 0 {
 		return 0
@@ -123,7 +126,7 @@ func maxCallTime(n *plan.Node, policies *plan.Policies) time.Duration {
 	return time.Duration(tries) + time.Duration(task.LongestWait(p, maxTransactionTimeout.Milliseconds()))*time.Millisecond
 }
 
-// warnOfLongCalls names the steps in which one record can outlast a transaction.
+// warnOfLongCalls warns of operators in which one record can outlast a transaction.
 func warnOfLongCalls(log *slog.Logger, p *plan.Plan, policies *plan.Policies, transaction time.Duration) {
 	for _, sub := range p.Subs {
 		for _, n := range sub.Nodes {

@@ -18,7 +18,7 @@ type committer struct {
 	rejected atomic.Bool  // a broker has rejected records: see awaitDeadLetters
 }
 
-// run waits for what the broker has to say to a worker's commits.
+// run completes the worker's commits, one at a time, and purges records between them.
 func (cm *committer) run(ctx context.Context) {
 	w := cm.worker
 	purge := newPurger(w.app)
@@ -45,7 +45,7 @@ func (cm *committer) run(ctx context.Context) {
 	}
 }
 
-// awaitAcksAndCommit waits until all is acknowledged, then commits the offsets.
+// awaitAcksAndCommit waits until all records of c are acknowledged, then commits the offsets.
 func (cm *committer) awaitAcksAndCommit(ctx context.Context, c *commit) error {
 	a := cm.worker.app
 	for again := true; again; again = cm.awaitDeadLetters(c) {
@@ -59,9 +59,9 @@ func (cm *committer) awaitAcksAndCommit(ctx context.Context, c *commit) error {
 		}
 	}
 	if len(c.logs) > 0 {
-		// The epoch that goes into a base's header must not be older than that of the
-		// last record, or a restart of the broker would look like a lost log: the
-		// leader says in which one it is now. Without an answer none is noted.
+		// The leader epoch in a store's header must not be older than that of the last changelog record, or a broker
+		// restart would look like a truncated log. So ask the leader for its current epoch. If that fails, the header
+		// gets no epoch.
 		ends, err := a.cluster.Ends(ctx, c.logs)
 		if err != nil && ctx.Err() == nil {
 			a.log.Debug("leader epochs of changelogs are not known", "err", err)
@@ -78,8 +78,8 @@ func (cm *committer) awaitAcksAndCommit(ctx context.Context, c *commit) error {
 	return c.txn.Commit(ctx, a.member, live)
 }
 
-// awaitDeadLetters has acked answered once more, if records of a commit were refused: when what was
-// written in their place is acknowledged as well.
+// awaitDeadLetters reports whether the broker has rejected records of c. If so, it arranges for c.acked to fire again
+// once the dead letters that replace them are acknowledged.
 func (cm *committer) awaitDeadLetters(c *commit) bool {
 	if !cm.rejected.Swap(false) {
 		return false
@@ -89,8 +89,8 @@ func (cm *committer) awaitDeadLetters(c *commit) bool {
 	return true
 }
 
-// live are the offsets of tasks that were not dropped meanwhile: another instance may
-// have gone on with those, and the partitions may be back since.
+// live returns the offsets of the tasks that were not dropped meanwhile. Another instance may have advanced a dropped
+// task, and its partitions may since have come back to this one.
 func (c *commit) live() map[kafkaio.Partition]kafkaio.Position {
 	live := maps.Clone(c.offsets)
 	for _, p := range c.parts {

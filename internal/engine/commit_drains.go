@@ -9,15 +9,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Without a transaction, the parts of a commit reach the brokers in any order. If a store that drains (plan.Store.Drains) noted
-// a record as gone before its results had arrived, a crash would lose the record. So the changelog of such a store is appended
-// only when all before it is acknowledged. The worker waits for that, once per commit in which the store has changed.
+// A draining store (plan.Store.Drains) buffers records and deletes each one when it emits the result. Without a
+// transaction, the parts of a commit reach the brokers in any order. If the deletion arrived before the result, a crash
+// would lose the record. So the changelog of such a store is appended only after all earlier records are acknowledged.
+// The worker waits for that once per commit in which the store has changed.
 
 func (t *assignedTask) drains(l task.SealedLayer) bool {
 	return slices.ContainsFunc(t.sub.Stores, func(def *plan.Store) bool { return def.Drains && def.Name == l.Store.Name() })
 }
 
-// drainsLast returns the layers with those that drain at the end, against the order of the graph: one may drain into a later one.
+// drainsLast moves the write buffers of draining stores to the end, in reverse topology order, because one such store
+// may drain into a later one.
 func (t *assignedTask) drainsLast(layers []task.SealedLayer) []task.SealedLayer {
 	ordered := slices.DeleteFunc(slices.Clone(layers), t.drains)
 	for _, l := range slices.Backward(layers) {

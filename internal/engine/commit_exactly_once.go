@@ -20,26 +20,26 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Under exactly-once a worker commits in transactions: what its tasks have sent, their changelogs and their offsets become
-// visible together or not at all. The worker goes on with the next transaction while one ends, but the lane sends
-// nothing of it before the one is committed. If that fails, all tasks of the worker start again from the last
-// commit, since the records in hand have read what was not committed.
+// Under exactly-once a worker commits in transactions: its tasks' results, changelogs and offsets become visible
+// together or not at all. The worker starts the next transaction while one is committing, but the producer sends
+// nothing of it until that commit has succeeded. If the commit fails, all tasks of the worker restart from the last
+// commit, because their newer work has read uncommitted state.
 //
-// An instance that the group has given up can commit nothing: the group refuses offsets of members and generations that it
-// does not have any more.
+// An instance that was removed from the group can commit nothing: the coordinator rejects offsets from unknown members
+// and old generations.
 
-// Guarantee says how often a record that is read can change state and results.
+// Guarantee is a processing guarantee: how often an input record can affect state and results.
 type Guarantee int
 
 // The guarantees.
 const (
-	// ExactlyOnce has each record change state and results once, whatever dies.
+	// ExactlyOnce lets each record affect state and results once, even if an instance or a broker crashes.
 	ExactlyOnce Guarantee = iota
-	// AtLeastOnce processes again what came after the last commit when a process dies: state and results may have it twice.
+	// AtLeastOnce reprocesses the records after the last commit when a process crashes, so they may count twice.
 	AtLeastOnce
 )
 
-// String names the guarantee as flags do.
+// String returns the guarantee's name as flags spell it.
 func (g Guarantee) String() string {
 	if g == ExactlyOnce {
 		return "exactly-once"
@@ -47,7 +47,8 @@ func (g Guarantee) String() string {
 	return "at-least-once"
 }
 
-// withoutTransactions adds the alternative to an error that rules exactly-once out. Nothing falls back by itself.
+// withoutTransactions adds a hint about at-least-once to an error that rules out exactly-once. There is no automatic
+// fallback.
 func withoutTransactions(err error) error {
 	if !errors.Is(err, kafkaio.ErrNoTransactions) {
 		return err
@@ -64,8 +65,9 @@ type transactions struct {
 	awake   atomic.Int64 // ns that the process has run, in coarse steps: see countAwake
 }
 
-// transactions is the prefix of the transactional ids of an instance: the number of a worker follows. It is the same after
-// a restart, which ends what the process before has left open. Names have no slash, so that no two instances share one.
+// transactionalIDPrefix returns the prefix of an instance's transactional ids, to which each worker appends its number.
+// It survives a restart, so a new process aborts the open transactions of the old one. Application and instance names
+// have no slash, so no two instances share a prefix.
 func transactionalIDPrefix(app, instance string) string {
 	if instance == "" {
 		instance = rand.Text()
@@ -73,7 +75,8 @@ func transactionalIDPrefix(app, instance string) string {
 	return app + "/" + instance + "/"
 }
 
-// warnRetractions tells of steps that need exactly-once more than others, if the application lacks it.
+// warnRetractions warns of operators that retract earlier values, which a crash under at-least-once can leave wrong for
+// good.
 func warnRetractions(log *slog.Logger, p *plan.Plan, guarantee Guarantee) {
 	for _, s := range p.Subs {
 		for _, n := range s.Nodes {
@@ -84,8 +87,8 @@ func warnRetractions(log *slog.Logger, p *plan.Plan, guarantee Guarantee) {
 	}
 }
 
-// begin ends what is open under the ids of this instance, before it joins the group: offsets in an open transaction
-// can't be read.
+// begin ends any open transactions under this instance's ids. It runs before the instance joins the group, because
+// offsets in an open transaction cannot be read.
 func (tx *transactions) begin(ctx context.Context) error {
 	a := tx.app
 	if a.cfg.Guarantee != ExactlyOnce {
@@ -100,7 +103,7 @@ func (tx *transactions) begin(ctx context.Context) error {
 	for i, w := range a.workers.all {
 		wg.Go(func() { errs[i] = w.out.txn.Begin(ctx) })
 	}
-	wg.Go(func() { // the process before may have had more workers
+	wg.Go(func() { // the previous process may have had more workers
 		if err := a.cluster.Fence(ctx, tx.prefix, len(a.workers.all)); err != nil && ctx.Err() == nil {
 			a.log.Debug("transactions of an earlier process are left to time out", "err", err)
 		}
@@ -109,12 +112,12 @@ func (tx *transactions) begin(ctx context.Context) error {
 	return withoutTransactions(kafkaio.ExplainBegin(cmp.Or(context.Cause(ctx), cmp.Or(errs...)), a.plan.App+"/"))
 }
 
-// coordinatorWait is how long a start waits for a transaction coordinator before it looks for the cause. The brokers of
-// a new cluster may still be starting.
+// coordinatorWait is how long a start waits for a transaction coordinator before it looks for a cause. The brokers of a
+// new cluster may still be starting.
 const coordinatorWait = 10 * time.Second
 
-// explainWait returns the reason why the cluster can have no transaction coordinator, or nil when ctx ends. Without such a
-// reason the coordinator is slow or unreachable, and is waited for like any broker.
+// explainWait returns an error if the cluster cannot have a transaction coordinator, or nil when ctx ends. A
+// coordinator that is only slow or unreachable is waited for like any broker.
 func (tx *transactions) explainWait(ctx context.Context) error {
 	for backoff.Sleep(ctx, coordinatorWait) == nil {
 		if err := tx.app.cluster.CheckTransactionLog(ctx, tx.prefix+"0"); errors.Is(err, kafkaio.ErrNoTransactions) {
@@ -124,8 +127,8 @@ func (tx *transactions) explainWait(ctx context.Context) error {
 	return nil
 }
 
-// fence ends what instances that are gone have left open: till then their tasks can't be taken over, and nobody reads
-// further in the topics that they wrote to. The group's leader does so.
+// fence aborts the open transactions of instances that have left the group. Until then their tasks cannot be taken
+// over, and consumers of their output topics are blocked. It is called on the group leader.
 func (tx *transactions) fence(instances []string) {
 	a := tx.app
 	a.mu.Lock()
@@ -142,7 +145,7 @@ func (tx *transactions) fence(instances []string) {
 	}
 }
 
-// awaitTransaction returns when nothing that earlier lanes of the worker have sent can be committed any more.
+// awaitTransaction waits until no record of the worker's earlier producers can be committed any more.
 func (w *worker) awaitTransaction(ctx context.Context) error {
 	if w.app.cfg.Guarantee != ExactlyOnce {
 		return nil
@@ -170,8 +173,8 @@ func (w *worker) awaitTransaction(ctx context.Context) error {
 	}
 }
 
-// amend runs fn, which answers to a record that the broker has refused. What it appends belongs to the transaction that
-// has the record: the one that ends, if there is one.
+// amend runs fn, which handles a record that the broker has rejected. Records that fn appends join the transaction of
+// the rejected record, which is the committing one if a commit is in flight.
 func (w *worker) amend(fn func()) {
 	if w.out.txn != nil && w.inFlight != nil {
 		w.out.txn.Amend(fn)
@@ -180,12 +183,12 @@ func (w *worker) amend(fn func()) {
 	fn()
 }
 
-// idleCommitFactor is how many times as long as a commit takes a worker that is idle waits before the next one. Of the last two the
-// quicker one counts: a disk may be slow for once.
+// An idle worker waits idleCommitFactor times the duration of a commit before its next one. The faster of the last two
+// commits counts, so that one slow disk write has no effect.
 const idleCommitFactor = 4
 
-// idleCommitAt returns when a worker that has nothing else to do commits before the interval is over: others wait for its
-// results. ok is false if nothing is gained by that, if calls run, or if steps fold what comes between two commits.
+// idleCommitAt returns when an idle worker commits ahead of the interval, so that consumers see its results sooner. ok
+// is false if that would gain nothing, if calls are in flight, or if operators coalesce updates between commits.
 func (w *worker) idleCommitAt() (at time.Time, ok bool) {
 	if w.out.txn == nil || len(w.coalescing) > 0 || slices.ContainsFunc(w.calling, func(t *assignedTask) bool { return t.task.Busy() }) {
 		return at, false
@@ -194,10 +197,10 @@ func (w *worker) idleCommitAt() (at time.Time, ok bool) {
 	return w.committed.Add(idleCommitFactor * min(w.took[0], w.took[1])), ok
 }
 
-// abortWait bounds the time that an application that has failed takes to end its transactions.
+// abortWait bounds the time that a failed application spends on aborting its transactions.
 const abortWait = time.Second
 
-// abort ends what closed lanes have left open, so that nobody waits for it to time out.
+// abort aborts the transactions that closed producers have left open, so that nobody waits for them to time out.
 func (tx *transactions) abort() {
 	a := tx.app
 	if a.cfg.Guarantee != ExactlyOnce || len(a.workers.all) == 0 || a.Err() == nil && a.hard.Err() == nil || errors.Is(a.Err(), kafkaio.ErrFenced) {

@@ -12,25 +12,25 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A worker commits only between the turns of its loop, and one record can make a turn last: it may close millions of
-// windows. If the cluster aborts the transaction meanwhile, the tasks start again and come to the same record. So the
-// transactions of the instance get more time from then on.
+// A worker commits only between the turns of its loop, and one record can make a turn very long, for example by closing
+// millions of windows. If the transaction times out meanwhile, the tasks restart and reach the same record again. So
+// from then on the instance uses a longer transaction timeout.
 
 const (
-	// recordTime is how long a record may take without its transaction being lost, beside the waits between its tries.
-	// Readers of the results wait as long for an instance that dies and does not come back.
+	// recordTime is how long one record may take, apart from retry waits, before its transaction times out. It is also
+	// how long consumers of the results are blocked by an instance that dies and does not return.
 	recordTime = 30 * time.Second
-	// maxTransactionTimeout is what brokers allow by default (transaction.max.timeout.ms).
+	// maxTransactionTimeout is the brokers' default transaction.max.timeout.ms.
 	maxTransactionTimeout = 15 * time.Minute
 )
 
-// transactionTimeout is how long transactions may last at first: no longer than the group waits for an instance, so that none
-// outlives the membership in which it began.
+// transactionTimeout returns the initial transaction timeout. It is at most the session timeout, so that no transaction
+// outlives the group membership in which it began.
 func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Duration) time.Duration {
 	return min(recordTime+maxRetryTime(p, policies), session)
 }
 
-// maxRetryTime is how long a record may wait for its tries or its calls, as far as a transaction can allow for that.
+// maxRetryTime returns the longest time that a record may spend in retries or calls, capped to fit in a transaction.
 func maxRetryTime(p *plan.Plan, policies *plan.Policies) time.Duration {
 	const most = maxTransactionTimeout - recordTime
 	longest := int64(0)
@@ -47,12 +47,12 @@ func maxRetryTime(p *plan.Plan, policies *plan.Policies) time.Duration {
 	return time.Duration(longest) * time.Millisecond
 }
 
-// timeoutGrowth is the factor by which the time-out grows. A turn is long from that part of the time-out on: sealing and
-// sending what it has done may take several times as long.
+// timeoutGrowth is the factor by which the timeout grows. A turn counts as long from 1/timeoutGrowth of the timeout on,
+// because freezing and sending its results may take several times as long again.
 const timeoutGrowth = 4
 
-// countAwake advances App.awake, which stands still while the process is stopped: such a pause is no reason for longer
-// transactions.
+// countAwake advances awake, a clock that stands still while the process is suspended. A suspension is no reason for a
+// longer timeout.
 func (tx *transactions) countAwake(ctx context.Context) {
 	step := max(time.Duration(tx.timeout.Load())/(4*timeoutGrowth), time.Millisecond)
 	for backoff.Sleep(ctx, step) == nil {
@@ -80,8 +80,8 @@ func (t *turnTimer) check(timeout time.Duration) {
 	}
 }
 
-// lengthenTransactions is called when the cluster has ended the worker's transaction. If a long turn was the cause, it gives
-// the next lanes more time.
+// lengthenTransactions is called when the cluster has aborted the worker's transaction. If a long turn was the cause,
+// it raises the timeout for the producers that are opened from then on.
 func (w *worker) lengthenTransactions() {
 	w.turns.check(w.out.txnTimeout)
 	now, last := w.turns.now(), w.turns

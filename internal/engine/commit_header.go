@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// commitHeaders makes the header that goes with a commit of a task, and remembers its positions for the next.
+// commitHeaders returns the headers for the last changelog record of each store in a commit, and remembers the input
+// positions for the next commit. See [taskstore.CommitHeader].
 func (t *assignedTask) commitHeaders(frozen *task.Sealed) []plan.Header {
 	if len(frozen.Layers) == 0 {
 		return nil

@@ -11,15 +11,15 @@ import (
 	"github.com/millrace/millrace/internal/engine/topics"
 )
 
-// A purger deletes what was read of repartition topics, and what has expired in changelogs, now and then.
+// A purger periodically deletes the consumed records of repartition topics and the expired records of changelogs.
 type purger struct {
 	app     *App
 	last    time.Time
-	due     *time.Timer // fires when what has waited since the last commit may be deleted
+	due     *time.Timer // fires when a postponed deletion is due
 	before  map[kafkaio.Partition]int64
 	trimmer trimmer
-	checked map[string]bool // changelogs: whether records can be deleted
-	logged  bool            // that the broker does not do it
+	checked map[string]bool // by changelog: whether its records can be deleted
+	logged  bool            // a failure was logged
 }
 
 func newPurger(a *App) *purger {
@@ -29,7 +29,7 @@ func newPurger(a *App) *purger {
 	}
 }
 
-// note takes a commit that ended well, before the next one begins.
+// note records a successful commit. It must be called before the next commit begins.
 func (p *purger) note(c *commit) {
 	for part, pos := range c.offsets {
 		if p.app.topics.Load().Internal[part.Topic] {
@@ -56,7 +56,7 @@ func (p *purger) run(ctx context.Context) {
 	clear(p.before)
 }
 
-// deletable tells whether records of a topic can be deleted now, and has it so for changelogs.
+// deletable reports whether records of a topic can be deleted now. It reconfigures a changelog to allow that.
 func (p *purger) deletable(ctx context.Context, topic string) bool {
 	if p.app.topics.Load().Internal[topic] {
 		return true
@@ -67,7 +67,7 @@ func (p *purger) deletable(ctx context.Context, topic string) bool {
 	changed, err := topics.LetTrim(ctx, p.app.cluster, topic)
 	p.logFailure(ctx, err)
 	p.checked[topic] = err == nil
-	return err == nil && !changed // else the next time
+	return err == nil && !changed // after a change, wait for the next run
 }
 
 func (p *purger) logFailure(ctx context.Context, err error) {

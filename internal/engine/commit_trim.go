@@ -4,37 +4,38 @@ package engine
 
 import "github.com/millrace/millrace/internal/engine/kafkaio"
 
-// Rows of windows, sessions and joins expire by stream time, and nobody removes them one by one. Their
-// changelogs are deleted from the front as far as all rows there are gone. A retention by the clock would take
-// open windows of old records along, so the topics have none.
+// Rows of windows, sessions and joins expire by stream time, without tombstones. Instead, the front of their changelog
+// is deleted as far as all its rows have expired. These topics have no wall-clock retention, which would delete open
+// windows of old records too.
 
-// A trimInfo says of a changelog what a commit knows of its rows.
+// A trimInfo is the range of row times in a changelog, as of a commit.
 type trimInfo struct {
 	log    kafkaio.Partition
 	dest   *kafkaio.Dest
-	newest int64 // no row that was ever written is later
-	gone   int64 // all rows up to this time are gone
+	newest int64 // the latest time of any row ever written
+	gone   int64 // all rows up to this time have expired
 }
 
-// A trimmer finds how far changelogs can be deleted. It belongs to a committer.
+// A trimmer computes how far changelogs can be deleted. It belongs to a committer.
 type trimmer struct {
 	logs map[kafkaio.Partition]*trimmedLog
 }
 
-// A trimmedLog is one changelog, for as long as its task has it.
+// A trimmedLog is the trimmer's state for one changelog, during one run of its task.
 type trimmedLog struct {
 	dest  *kafkaio.Dest
 	marks []trimMark // ascending
 }
 
-// All rows before offset end are of time newest or earlier.
+// A trimMark records that no row before offset end is later than newest.
 type trimMark struct{ end, newest int64 }
 
-// maxTrimMarks bounds what is remembered of a changelog.
+// maxTrimMarks bounds the marks kept for a changelog.
 const maxTrimMarks = 64
 
-// note takes a commit that was acknowledged, before the next one begins, and returns the offsets before which
-// all rows are gone, once its offsets are committed. The last record stays: it tells where the inputs stand.
+// note records an acknowledged commit, and must be called before the next one begins. It returns the offsets before
+// which all rows have expired once the commit's input offsets are committed. The last record always stays, because it
+// has the commit header.
 func (t *trimmer) note(trims []trimInfo) map[kafkaio.Partition]int64 {
 	before := map[kafkaio.Partition]int64{}
 	for _, c := range trims {
@@ -44,7 +45,7 @@ func (t *trimmer) note(trims []trimInfo) map[kafkaio.Partition]int64 {
 			t.logs[c.log] = l
 		}
 		l.marks = append(l.marks, trimMark{c.dest.Last(), c.newest})
-		if len(l.marks) > maxTrimMarks { // each second one tells enough
+		if len(l.marks) > maxTrimMarks { // keep every second mark
 			for i := range maxTrimMarks / 2 {
 				l.marks[i] = l.marks[2*i+1]
 			}

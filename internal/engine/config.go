@@ -22,127 +22,126 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Config is what a run of a plan needs to know. The zero value of a field means
-// the default in its comment.
+// Config configures an App. A zero field selects its default.
 type Config struct {
-	// Link says how to reach the brokers. Group, OnAway and Log are set by the App.
+	// Link configures the connection to the brokers. The App sets Group, OnAway and Log.
 	Link kafkaio.Config
-	// Connect opens the link. kafkaio.Open; tests give a cluster in memory.
+	// Connect opens that connection. Tests supply an in-memory cluster. Default: kafkaio.Open.
 	Connect func(kafkaio.Config) (kafkaio.Cluster, error)
 
-	// Stores is where state lies. state.Memory(). The App closes what it opens
-	// there, not the backend.
+	// Stores is the backend of the state stores. The App closes the stores that it opens, but not the backend. Default:
+	// state.Memory().
 	Stores       state.Backend
 	StoreOptions state.Options
 
-	Workers   int // goroutines that run tasks. GOMAXPROCS
-	Restorers int // tasks that read long changelogs at a time. GOMAXPROCS, from 2 to 8
-	// ShareWorkers lets tasks share few workers under a light load: see sharing.go. It is set where Workers is not.
+	Workers   int // goroutines that run tasks. Default: GOMAXPROCS
+	Restorers int // tasks that read long changelogs at a time. Default: GOMAXPROCS, from 2 to 8
+	// ShareWorkers packs tasks onto few workers under a light load: see worker_sharing.go. It is implied if Workers is
+	// 0.
 	ShareWorkers bool
 
-	Guarantee      Guarantee     // ExactlyOnce
-	CommitInterval time.Duration // 100ms, under at-least-once 30s
-	OpenBytes      int64         // uncommitted state that brings a commit on, all stores together. 64 MiB
-	QueueBytes     int64         // fetched and not processed, for each task of up to four inputs, before these are paused. 2 MiB
-	// MemoryLimit is the memory, in bytes, that stores, their backend, queues and what is
-	// under way to and from the brokers may take all together. A StoreOptions.Budget is
-	// used as it is, for the stores' part. DefaultMemoryLimit.
+	Guarantee      Guarantee     // Default: ExactlyOnce
+	CommitInterval time.Duration // Default: 100ms; 30s under at-least-once
+	OpenBytes      int64         // uncommitted state of all stores that triggers a commit. Default: 64 MiB
+	QueueBytes     int64         // unprocessed input of a task (per four inputs) that pauses fetching. Default: 2 MiB
+	// MemoryLimit bounds the total bytes of stores, their backend, queues, and records in flight to and from the
+	// brokers. If StoreOptions.Budget is set, it replaces the stores' share. Default: DefaultMemoryLimit.
 	MemoryLimit   int64
-	BaseLagBytes  int64         // committed bytes of a store that are not durable before a flush. 64 MiB
-	BaseLagTime   time.Duration // their age before a flush. 30s
-	PurgeInterval time.Duration // between deletions of what was read of repartition topics. 30s
-	// TopicsInterval is the time between two looks for source topics that are new, have
-	// grown or are gone. 10s
+	BaseLagBytes  int64         // committed bytes of a store, not yet durable, that trigger a flush. Default: 64 MiB
+	BaseLagTime   time.Duration // their age that triggers a flush. Default: 30s
+	PurgeInterval time.Duration // between deletions of consumed records in repartition topics. Default: 30s
+	// TopicsInterval is the time between two checks for source topics that are new, have grown or were deleted.
+	// Default: 10s.
 	TopicsInterval time.Duration
 
-	Replication      int16         // of internal topics. -1: the broker's default
-	SessionTimeout   time.Duration // 45s
-	RebalanceTimeout time.Duration // 60s
-	Instance         string        // id of this instance in the group, which a restart keeps. That of the data directory
-	Stay             bool          // remain a member of the group on Close, for a restart within the session
-	Address          string        // host:port of the program's own, told to all instances. "": none
-	QueryAddress     string        // host:port at which package query is answered, likewise
-	CloseTimeout     time.Duration // the bound of the close that the end of Start's context brings. 30s
+	Replication      int16         // of internal topics. Default: -1, the broker's default
+	SessionTimeout   time.Duration // Default: 45s
+	RebalanceTimeout time.Duration // Default: 60s
+	Instance         string        // static member id in the group. Default: the id kept in the data directory
+	Stay             bool          // stay in the group on Close, for a restart within the session timeout
+	Address          string        // the program's own host:port, published to all instances. Default: none
+	QueryAddress     string        // the host:port that serves package query, also published. Default: none
+	CloseTimeout     time.Duration // bounds the close that follows the end of Start's context. Default: 30s
 
-	// Peers asks other instances at their QueryAddress whether they run. Without, only the end of a session tells.
+	// Peers checks at their QueryAddress whether other instances are alive. Default: only the session timeout detects a
+	// dead instance.
 	Peers peer.Client
-	// Provide creates the source topics that something beside the application fills. It is called before topics are checked. Nil: none.
+	// Provide creates source topics that a component alongside the application fills. It is called before the topics
+	// are checked. Default: none.
 	Provide func(context.Context, kafkaio.Cluster) error
 
-	// How the leader of the group deals out copies of state: see assign.Config.
-	Standbys      int    // of each stateful task, at other instances
-	Warmups       int    // tasks that are copied at a time before they move. 2; NoWarmups
-	AcceptableLag int64  // records that a copy may be behind for its task to move there. 10000
-	Rack          string // where the instance stands: copies of its tasks go to other racks first. "": not said
+	// How the group leader places standby replicas: see assign.Config.
+	Standbys      int    // replicas of each stateful task on other instances. Default: 0
+	Warmups       int    // tasks that are copied at a time before they move, or NoWarmups. Default: 2
+	AcceptableLag int64  // records by which a replica may lag when its task moves there. Default: 10000
+	Rack          string // the instance's rack; standbys of its tasks prefer other racks. Default: none
 
-	// MaxTaskIdle is how long a task waits for data of an input that has none, so that
-	// the records of its inputs come in the order of time: 0 waits only for data that
-	// the broker is known to have, NoTaskIdle for nothing.
+	// MaxTaskIdle is how long a task waits for an empty input, in order to process its inputs in timestamp order. 0
+	// waits only for records that the broker is known to have. NoTaskIdle never waits.
 	MaxTaskIdle time.Duration
-	// SourceIdleness is for how long all inputs of a task must be known to have
-	// nothing new for its stream time to go on. 0: it never does without a record.
+	// SourceIdleness is how long all inputs of a task must be known to be idle before its stream time advances without
+	// records. Default: it never does.
 	SourceIdleness time.Duration
 
-	// MaxAhead is how far ahead of the clock the time of a record may be. One that is further
-	// meets the policy for records that cannot be decoded. 0: any time is taken.
+	// MaxAhead is how far a record's timestamp may be ahead of the wall clock. A record beyond that is handled by the
+	// policy for decoding errors. Default: no limit.
 	MaxAhead time.Duration
 
-	// SkipDeletedInput goes on where input was deleted before it was read, instead of failing with ErrInputDeleted.
+	// SkipDeletedInput skips input that was deleted before it was read, instead of failing with ErrInputDeleted.
 	SkipDeletedInput bool
 	// WriteExpiredResults writes results that are older than their topic's retention, instead of failing with task.ErrExpiredResult.
 	WriteExpiredResults bool
 
-	// EmitInterval is the shortest time between two looks of an operator for results
-	// that are due by stream time: of windows on close, of joins. 0: at each record.
+	// EmitInterval is the minimum time between two checks of an operator for results that are due by stream time, such
+	// as closed windows and join results. Default: at each record.
 	EmitInterval time.Duration
 
-	// Trace is told of each record that a task takes. Nil: of none.
+	// Trace is called for each record that a task processes. Default: none.
 	Trace task.Trace
 	// Interceptors may change the records that tasks read and write.
 	Interceptors []task.Interceptor
 
-	// Policies are those for records that fail, where a node has none of its own.
+	// Policies handle failed records in operators that have no policy of their own.
 	Policies plan.Policies
 
-	// Rescalable has the application keep its layout in the cluster, where a rescale looks for it.
+	// Rescalable makes the application store its layout in the cluster, where a rescale reads it.
 	Rescalable bool
 
-	// OnStoreChange says what happens at a store whose kind or encodings are others than
-	// it was written with. RefuseStore.
+	// OnStoreChange handles a store whose kind or encodings differ from those it was written with. Default:
+	// RefuseStore.
 	OnStoreChange OnStoreChange
 
 	// TakeOverWithout is takeover.Config.Without.
 	TakeOverWithout []string
 
-	// OnFailure says what a failure that no policy gets over ends. StopApp.
+	// OnFailure handles a failure that no policy has handled. Default: StopApp.
 	OnFailure OnFailure
 
 	// Listener is called with every change of state, in order, on a goroutine of
 	// its own.
 	Listener func(State)
-	Log      *slog.Logger // slog.Default()
+	Log      *slog.Logger // Default: slog.Default()
 }
 
-// OnFailure is what a failure ends that no policy gets over.
+// OnFailure is the reaction to a failure that no policy has handled.
 type OnFailure int
 
-// What a failure ends.
+// The reactions to a failure.
 const (
 	// StopApp ends the App with the error.
 	StopApp OnFailure = iota
-	// RestartTasks ends the tasks of the worker that has failed, and starts them again
-	// from the last commit, after a wait that doubles from 1 s up to 30 s as long as
-	// failures follow each other.
+	// RestartTasks restarts the tasks of the failed worker from the last commit. The wait before a restart doubles with
+	// each consecutive failure, from 1 s up to 30 s.
 	RestartTasks
 )
 
-// NoTaskIdle is the MaxTaskIdle of tasks that wait for no input.
+// NoTaskIdle is the MaxTaskIdle that never waits for an input.
 const NoTaskIdle time.Duration = -1
 
-// NoWarmups is the Warmups of tasks that move at once and are restored at their new place.
+// NoWarmups is the Warmups that moves tasks at once, and restores them on their new instance.
 const NoWarmups = -1
 
-// maxRack bounds the name of a rack, which all instances are told.
+// maxRack bounds the length of a rack's name, which is sent to all instances.
 const maxRack = 249
 
 func (c Config) withDefaults() Config {
@@ -184,7 +183,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// maxIdle is MaxTaskIdle in ms.
+// maxIdle returns MaxTaskIdle in ms.
 func (c *Config) maxIdle() int64 {
 	if c.MaxTaskIdle < 0 {
 		return -1
@@ -199,7 +198,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// check returns all that is wrong, after withDefaults.
+// check returns all errors in a Config that has its defaults.
 func (c *Config) check() error {
 	errs := []error{c.Policies.Check(), task.CheckInterceptors(c.Interceptors)}
 	positive := func(name string, v int64) {
@@ -250,7 +249,7 @@ func (c *Config) check() error {
 	return errors.Join(errs...)
 }
 
-// checkAddress holds an address that others are told to be one that they can dial.
+// checkAddress checks that other instances could dial addr.
 func checkAddress(addr string) error {
 	if addr == "" {
 		return nil

@@ -18,8 +18,8 @@ type fetcher struct {
 	interrupt context.CancelFunc // ends the current poll, so that the loop handles seeks
 }
 
-// run moves batches from the member to the tasks' queues. It gives full queues a
-// moment, then pauses their inputs: one task that is slow holds no other up.
+// run moves batches from the group member to the tasks' queues. It waits briefly for full queues and then pauses their
+// inputs, so that one slow task does not hold up the others.
 func (f *fetcher) run(ctx context.Context) {
 	a := f.app
 	for {
@@ -54,7 +54,7 @@ func (t *assignedTask) pauseFull() {
 	}
 }
 
-// poll is the member's, until there is something to seek.
+// poll polls the group member. It returns early when a seek is requested.
 func (f *fetcher) poll(ctx context.Context) ([]kafkaio.Batch, error) {
 	a := f.app
 	ctx, cancel := context.WithCancel(ctx)
@@ -95,7 +95,7 @@ func (f *fetcher) deliver(b kafkaio.Batch) {
 	}
 }
 
-// rewind has the inputs of a task that comes back fetched from where it stands.
+// rewind makes the fetch loop seek the inputs of a restarted task to the task's positions, and waits for that.
 func (f *fetcher) rewind(t *assignedTask) error {
 	f.app.mu.Lock()
 	f.seeks = append(f.seeks, t)
@@ -111,8 +111,8 @@ func (f *fetcher) rewind(t *assignedTask) error {
 	}
 }
 
-// seek does what rewind asks for, in the fetch loop: all that was fetched before is
-// delivered, and nobody takes partitions away.
+// seek performs the seeks that rewind has requested. At this point of the fetch loop, all earlier batches are delivered
+// and no partition can be revoked.
 func (f *fetcher) seek() {
 	a := f.app
 	a.mu.Lock()
@@ -131,7 +131,7 @@ func (f *fetcher) seek() {
 	f.seeks = nil
 }
 
-// noteWitness takes the witness of an input without a topic id from a fetched batch.
+// noteWitness records a witness from a fetched batch if its topic has no id: see readWitnesses.
 func (f *fetcher) noteWitness(in *inputState, b *kafkaio.Batch) {
 	if len(b.Records) > 0 && !f.app.topics.Load().Topics[b.Partition.Topic].HasID() {
 		w := kafkaio.WitnessOf(&b.Records[0])

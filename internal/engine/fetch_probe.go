@@ -12,21 +12,21 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 )
 
-// probeInterval is the time between two looks at inputs that bring nothing.
+// probeInterval is the time between two checks of idle inputs.
 const probeInterval = time.Second
 
-// confirmationMaxAge is how old the last confirmation of an input's end may be for the
-// time since to count as idle: a look may be missed, not two.
+// confirmationMaxAge is how long a confirmation of an input's end offset lets the input count as idle. It tolerates one
+// missed check, but not two.
 const confirmationMaxAge = 2*probeInterval + probeInterval/2
 
-// A prober asks the brokers about inputs that bring nothing, so that a task does not
-// wait for records that are not there, and knows an idle input from a broker that is
-// away. Fetches alone do not tell: one that brings no record is not seen, and the
-// markers of transactions and what compaction has left out look like records that
-// are missing.
+// A prober requests the end offsets of inputs that deliver no records. With that, a task does not wait for records that
+// do not exist, and can distinguish an idle input from an unreachable broker. Fetches cannot do this: empty responses
+// are not delivered, and transaction markers and compacted offsets look like outstanding records.
+//
+// The prober's goroutine also flushes rate-limited logs and measures disk use.
 type prober struct {
 	app  *App
-	seen map[kafkaio.Partition]int64 // where inputs stood at the last look
+	seen map[kafkaio.Partition]int64 // the fetch position of each input at the last check
 }
 
 func (p *prober) run(ctx context.Context) {
@@ -49,7 +49,8 @@ func (p *prober) run(ctx context.Context) {
 	}
 }
 
-// A idleInput input is one that brings nothing, and its task cares, or it looks as if there were more.
+// An idleInput is an input that delivers no records, although it appears to lag or its task depends on knowing that it
+// is idle. at is its fetch position.
 type idleInput struct {
 	task *assignedTask
 	part kafkaio.Partition
@@ -57,7 +58,7 @@ type idleInput struct {
 	at   int64
 }
 
-// check asks for the ends of inputs that stand where they stood at the last look.
+// check requests the end offsets of the inputs that have not advanced since the last check, and informs their tasks.
 func (p *prober) check(ctx context.Context) {
 	asked := p.idleInputs()
 	if len(asked) == 0 {
@@ -89,7 +90,7 @@ func (p *prober) check(ctx context.Context) {
 	}
 }
 
-// idleInputs lists the inputs to ask for, and notes where all of them stand.
+// idleInputs returns the inputs to check, and updates seen.
 func (p *prober) idleInputs() []idleInput {
 	a := p.app
 	a.mu.Lock()
@@ -118,11 +119,11 @@ func (p *prober) idleInputs() []idleInput {
 	return asked
 }
 
-// isGap tells whether there is no record between where an input stands and the end.
+// isGap reports whether there are no records between an input's position and end. If so, the task skips the gap.
 func (p *prober) isGap(ctx context.Context, q idleInput, end int64) bool {
-	const markers = 16 // more offsets than that are likely to have records
+	const markers = 16 // a longer range probably has records
 	if end-q.at > markers && p.app.throttle.active() {
-		return false // the input waits for a quota, which a second read of its records would use up
+		return false // the input is throttled, and reading its records twice would use up the quota
 	}
 	r := p.app.cluster.Read(q.part, p.app.topics.Load().Topics[q.part.Topic].ID, q.at, end)
 	for {
@@ -139,8 +140,8 @@ func (p *prober) isGap(ctx context.Context, q idleInput, end int64) bool {
 	}
 }
 
-// skipGap has a task go on behind offsets that bring no records, and commit that: else it would lag for ever.
-// One that has records left before them is asked again at a later look.
+// skipGap advances a task past offsets without records, so that it commits them and its lag reaches zero. If the task
+// still has earlier records to process, a later check tries again.
 func (t *assignedTask) skipGap(p kafkaio.Partition, from int64, to task.Position) (moved bool) {
 	in := t.inputs()[p]
 	if in.fetched.Load() != from || !t.task.Pass(p.Topic, from, to) {
@@ -152,7 +153,7 @@ func (t *assignedTask) skipGap(p kafkaio.Partition, from int64, to task.Position
 	return true
 }
 
-// notify gives the task's worker an answer, and has it look at the task again.
+// notify runs result on the task's worker, and schedules the task.
 func (p *prober) notify(q idleInput, result func() (moved bool, err error)) {
 	t := q.task
 	t.do(func(w *worker) {
@@ -171,7 +172,7 @@ func (p *prober) notify(q idleInput, result func() (moved bool, err error)) {
 	})
 }
 
-// flushFailureLogs logs what the tasks and global tables have left untold.
+// flushFailureLogs logs the pending failures of tasks and global tables.
 func (p *prober) flushFailureLogs(now time.Time) {
 	a := p.app
 	a.mu.Lock()
@@ -185,10 +186,10 @@ func (p *prober) flushFailureLogs(now time.Time) {
 	}
 }
 
-// diskUsageInterval is the time between two looks at how much state is on disk.
+// diskUsageInterval is the time between two calls of measureDisk.
 const diskUsageInterval = 30 * time.Second
 
-// measureDisk notes how much the states of running tasks take on disk.
+// measureDisk records the size on disk of each task's state.
 func (p *prober) measureDisk() {
 	a := p.app
 	if a.dir.Path == "" {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// A queue holds what was fetched of an input and not yet given to its task.
+// A queue holds the fetched batches of one input until its task takes them.
 type queue struct {
 	backpressure *backpressure
 	memory       *memory
@@ -22,12 +22,12 @@ type queue struct {
 	mu      sync.Mutex
 	batches []kafkaio.Batch
 	bytes   int64
-	full    bool // bytes have reached the limit: counted in pressure
+	full    bool // bytes has reached limit, and backpressure counts this queue
 	paused  bool
 	closed  bool
 }
 
-// pauser is what a queue does to its inputs: the group member.
+// A pauser is the part of the group member that a queue uses.
 type pauser interface {
 	Pause(parts ...kafkaio.Partition)
 	Resume(parts ...kafkaio.Partition)
@@ -45,8 +45,9 @@ func (q *queue) push(b kafkaio.Batch) bool {
 	return true
 }
 
-// take gives the next decoded records, none if the queue is empty. A batch stays in the queue until its last piece is
-// taken, and only that one has its Next and Bytes. Each has a share of its Loan. The records of More come with later calls.
+// take returns the next chunk of decoded records, or none if the queue is empty. A batch stays queued until its last
+// chunk is taken, and only that chunk carries the batch's Next and Bytes. Each chunk holds a share of the fetch buffer.
+// Later calls return the records of More.
 func (q *queue) take() (kafkaio.Batch, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -56,7 +57,7 @@ func (q *queue) take() (kafkaio.Batch, error) {
 		if head.Records = nil; records == nil {
 			var err error
 			if records, err = head.More.Next(); err != nil {
-				q.drop() // nothing may be processed behind the gap
+				q.drop() // no record after the gap may be processed
 				return kafkaio.Batch{}, fmt.Errorf("fetch %s: %w", q.input, err)
 			}
 		}
@@ -73,7 +74,7 @@ func (q *queue) take() (kafkaio.Batch, error) {
 	return kafkaio.Batch{}, nil
 }
 
-// firstEnd returns the offset behind the first batch, 0 if there is none.
+// firstEnd returns the offset after the first batch, or 0 if the queue is empty.
 func (q *queue) firstEnd() int64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -83,7 +84,7 @@ func (q *queue) firstEnd() int64 {
 	return q.batches[0].Next
 }
 
-// Keys yields the keys of the records that take will give. Only the goroutine that takes may call it.
+// Keys yields the keys of the records that take will return. Only the goroutine that calls take may call it.
 func (q *queue) Keys(yield func(key []byte) bool) {
 	q.mu.Lock()
 	batches := q.batches // only take changes its elements
@@ -100,9 +101,8 @@ func (q *queue) Keys(yield func(key []byte) bool) {
 	}
 }
 
-// done says that a batch of n bytes is processed. Pause and Resume are called
-// under the lock, in the order of what they answer to: they only take the
-// client's short lock.
+// done releases n bytes after a batch is processed. The queue calls Pause and Resume under its lock, which keeps them
+// in order. That is safe because they take only a short-lived lock of the client.
 func (q *queue) done(n int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -125,18 +125,18 @@ func (q *queue) pauseIfFull() {
 		return
 	}
 	q.paused = true
-	q.setFull(false) // it keeps nobody waiting now
+	q.setFull(false) // the fetch loop need not wait for a paused queue
 	q.member.Pause(q.input)
 }
 
-// empty tells whether nothing is in it, and whether its input is paused.
+// empty reports whether the queue is empty, and whether its input is paused.
 func (q *queue) empty() (empty, paused bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.batches) == 0, q.paused
 }
 
-// close drops what is in it and takes no more.
+// close drops the queued batches and rejects further ones.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -167,17 +167,16 @@ func (q *queue) setFull(full bool) {
 	}
 }
 
-// backpressureWait is how long the fetch loop waits for full queues before it pauses their
-// inputs and goes on with the others.
+// backpressureWait is how long the fetch loop waits for full queues before it pauses their inputs.
 const backpressureWait = 50 * time.Millisecond
 
-// backpressure is how many queues are full. While any is, the fetch loop polls no
-// more for a moment: whatever is behind in all its tasks is best slowed down so,
-// since the client throws away what it has fetched of an input that is paused.
+// backpressure counts the full queues. While there are any, the fetch loop briefly stops polling. If all tasks are
+// behind, that is cheaper than pausing inputs, because the client discards the records it has prefetched for a paused
+// partition.
 type backpressure struct {
 	mu   sync.Mutex
 	full int
-	wake chan struct{} // capacity 1: full went down to none
+	wake chan struct{} // capacity 1: full has dropped to zero
 }
 
 func newBackpressure() *backpressure { return &backpressure{wake: make(chan struct{}, 1)} }
@@ -202,7 +201,7 @@ func (p *backpressure) any() bool {
 	return p.full > 0
 }
 
-// wait waits until no queue is full. false: some still are.
+// wait waits until no queue is full. It reports false if some are still full after backpressureWait.
 func (p *backpressure) wait(ctx context.Context) bool {
 	if !p.any() {
 		return true

@@ -12,29 +12,30 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A few late records are normal. They are many from both on:
+// A few late records are normal. They are worth a warning when they reach both of these limits.
 const (
-	manyLate  = 100  // in number
-	lateShare = 1000 // one in so many of the records that were processed
+	manyLate  = 100  // an absolute number
+	lateShare = 1000 // one in this many processed records
 )
 
-// isMany reports whether so many late records, of all, are no normal few: also ten if they are a tenth of all.
+// isMany reports whether late records out of a total deserve a warning. Ten are enough if they are a tenth of the
+// total.
 func isMany(late, of int64) bool {
 	return late >= manyLate && late >= of/lateShare || late >= manyLate/10 && late >= of/10
 }
 
-// A dropLog tells the log of records that steps drop by their own rules, each step at most
-// once in warnEvery. Workers note them after a slice that had any, and the prober tells.
+// A dropLog logs the records that operators drop by their own rules, at most once per warnInterval for each operator
+// and reason. Workers record the drops after each slice, and the prober's goroutine logs them.
 type dropLog struct {
 	counts    map[string]*recordCount // by sub-topology
 	mu        sync.Mutex
 	operators map[task.Drop]*pendingDrops
 }
 
-// A recordCount is how many records the tasks of a sub-topology have processed in this instance.
+// A recordCount counts the records that the tasks of a sub-topology have processed on this instance.
 type recordCount struct {
 	records  atomic.Int64
-	lastSeen int64 // records, when the prober has looked last; guarded by dropLog.mu
+	lastSeen int64 // records at the last flush; guarded by dropLog.mu
 }
 
 func newDropLog(p *plan.Plan) *dropLog {
@@ -45,18 +46,17 @@ func newDropLog(p *plan.Plan) *dropLog {
 	return l
 }
 
-// pendingDrops are those of all tasks of this instance since the log was told last.
+// pendingDrops holds the unlogged drops of one operator and reason, from all tasks of this instance.
 type pendingDrops struct {
 	records  int64
 	lateness task.Lateness
-	since    time.Time // the first of them
+	since    time.Time // the time of the first one
 	count    *recordCount
-	before   int64 // records of traffic, at the last look before the first of them
+	before   int64 // count at the last flush before that
 	logged   time.Time
 }
 
-// note takes over what a task has dropped since the last call. Failures that a policy went on
-// without have lines of their own: see failureLog.
+// note collects a task's drops since the last call. Records skipped by an error policy go to the failureLog instead.
 func (l *dropLog) note(t *assignedTask) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,10 +77,10 @@ func (l *dropLog) note(t *assignedTask) {
 	})
 }
 
-// nullKey is the reason of steps that need a key.
+// nullKey is the drop reason of operators that need a key.
 const nullKey = "null key"
 
-// flush logs what is due.
+// flush logs the drops that are due.
 func (l *dropLog) flush(log *slog.Logger, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,7 +100,7 @@ func (l *dropLog) flush(log *slog.Logger, now time.Time) {
 				"a producer that lags behind another (see MaxTaskIdle), or a record that is dated ahead (see MaxAhead)",
 				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
 		case now.Sub(u.since) < warnInterval:
-			continue // they may become many
+			continue // they may yet become many
 		default:
 			u.records, u.lateness = 0, task.Lateness{}
 			continue

@@ -10,20 +10,19 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 )
 
-// failureLogInterval is the time between two lines of the log about records of one task that
-// a policy went on without.
+// failureLogInterval is the minimum time between two lines of a failureLog.
 const failureLogInterval = time.Second
 
-// A failureLog tells the log of records that policies went on without. Those that come within
-// reportEvery share a line, which names the last of them.
+// A failureLog logs the failed records of one task that an error policy has skipped. Failures within failureLogInterval
+// share one line, which names the last of them.
 type failureLog struct {
 	mu     sync.Mutex
 	logged time.Time
-	last   *task.RecordError // that is untold; nil: none is
-	more   int               // untold ones before it
+	last   *task.RecordError // the latest unlogged failure, or nil
+	more   int               // the number of unlogged failures before it
 }
 
-// report takes a record, which the next tell logs if this does not.
+// report logs a failure, or keeps it for the next flush if a line was written recently.
 func (l *failureLog) report(log *slog.Logger, e *task.RecordError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,7 +35,7 @@ func (l *failureLog) report(log *slog.Logger, e *task.RecordError) {
 	}
 }
 
-// flush logs what is untold, if it is time for that, or at the end.
+// flush logs the unlogged failures if the interval has passed, or if end is set.
 func (l *failureLog) flush(log *slog.Logger, now time.Time, end bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,19 +14,19 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// ErrNotCommitted says that a source is to begin where its group has committed, and the
-// group has not, or the log does not have that offset any more.
+// ErrNotCommitted reports that a source must start at a committed offset, but the group has none, or the log no longer
+// has that offset.
 var ErrNotCommitted = errors.New("the group has no committed offset that the log has, and the source is not to begin without one")
 
-// ErrInputDeleted says that records of a source topic were deleted before the application had read them.
+// ErrInputDeleted reports that records of a source topic were deleted before the application had read them.
 var ErrInputDeleted = errors.New("records were deleted before they were read")
 
-// A startOffset is where an input is read from when this instance gets it.
+// A startOffset is where a newly assigned partition is read from.
 type startOffset struct {
 	kafkaio.Position
 	end       int64
-	committed bool  // in the group
-	err       error // it has none
+	committed bool  // the group has committed this position
+	err       error // why there is no position
 }
 
 // startOffsets decides where each assigned partition is read from. The group member's goroutine finds the offsets, and
@@ -63,7 +63,7 @@ func (so *startOffsets) beginAt(ctx context.Context, parts []kafkaio.Partition) 
 	return at
 }
 
-// await returns the starts of partitions when all are known.
+// await waits until the start offsets of all parts are known, and returns them.
 func (so *startOffsets) await(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]startOffset, error) {
 	long := time.NewTicker(time.Minute)
 	defer long.Stop()
@@ -90,8 +90,8 @@ func (so *startOffsets) await(ctx context.Context, parts []kafkaio.Partition) (m
 	}
 }
 
-// find finds where inputs begin: where the group has committed, else where the stores of
-// their tasks stand, else where their sources say.
+// find determines start offsets. It prefers the group's committed offset, then the position recorded in the task's
+// changelogs, and last the source's reset policy.
 func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]startOffset, error) {
 	found := make(map[kafkaio.Partition]startOffset, len(parts))
 	if len(parts) == 0 {
@@ -111,7 +111,7 @@ func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (ma
 	}
 	for _, p := range parts {
 		s := startOffset{end: ranges[p].End}
-		if s.end > 0 { // else it had no offset to lose: timers have written the state
+		if s.end > 0 { // an empty log had no offset to lose: timers wrote the state
 			s.err = lost[p]
 		}
 		at, ok := committed[p]
@@ -134,7 +134,7 @@ func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (ma
 	return found, nil
 }
 
-// resetPosition is where an input begins of which nothing was read: where its source says.
+// resetPosition returns the start offset that the source's reset policy selects.
 func (so *startOffsets) resetPosition(ctx context.Context, p kafkaio.Partition, have kafkaio.Range) (kafkaio.Position, error) {
 	at := kafkaio.Position{Offset: have.Start, Epoch: -1}
 	switch r := so.topics.Load().Resets[p.Topic]; r.From {
@@ -164,9 +164,11 @@ func (so *startOffsets) outOfRange(ctx context.Context, p kafkaio.Partition, at 
 	return so.resumePosition(ctx, p, at, ranges[p])
 }
 
-// resumePosition returns where an input goes on that stands at an offset. If that was deleted, the App ends, or under
-// Config.SkipDeletedInput its source says, as for a first start. If the log ends before it, records were lost that were read already, and
-// what comes next stands at the end that the log had then.
+// resumePosition checks a position against the log's range, and returns where to resume.
+//
+// If the position was deleted, it fails, or with Config.SkipDeletedInput applies the reset policy. If the log ends
+// before the position, the broker has lost records that were already read. Reading then resumes where the log was
+// truncated, because new records start there.
 func (so *startOffsets) resumePosition(ctx context.Context, p kafkaio.Partition, at kafkaio.Position, have kafkaio.Range) (kafkaio.Position, error) {
 	if have.Start <= at.Offset && at.Offset <= have.End {
 		return at, nil

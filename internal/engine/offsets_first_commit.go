@@ -10,28 +10,28 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// firstCommits lets new tasks share the commits of their first offsets. A member sends one commit at a time, so each task
-// would cost a round trip.
+// firstCommits batches the commits of new tasks' first offsets. A member sends one commit at a time, so each task would
+// otherwise cost a round trip.
 type firstCommits struct {
-	sending chan struct{} // holds one while a commit is under way
+	sending chan struct{} // a semaphore of 1, held while a commit is in flight
 
 	mu      sync.Mutex
 	waiting map[*firstCommit]bool
 }
 
-// A firstCommit is the part of one task.
+// A firstCommit is one task's share of a batch.
 type firstCommit struct {
 	ctx     context.Context
 	offsets map[kafkaio.Partition]kafkaio.Position
-	done    bool // written and read with the turn
+	done    bool // guarded by firstCommits.sending
 }
 
 func newFirstCommits() *firstCommits {
 	return &firstCommits{sending: make(chan struct{}, 1), waiting: map[*firstCommit]bool{}}
 }
 
-// commit returns when offsets are committed. If a shared commit fails, the task that has sent it repeats its own
-// part, so that no task gets the error of another.
+// commit returns once offsets are committed. If a batch fails, each task retries its own offsets, so that no task gets
+// another's error.
 func (f *firstCommits) commit(ctx context.Context, member kafkaio.Member, offsets map[kafkaio.Partition]kafkaio.Position) error {
 	own := &firstCommit{ctx: ctx, offsets: offsets}
 	f.mu.Lock()
@@ -41,7 +41,7 @@ func (f *firstCommits) commit(ctx context.Context, member kafkaio.Member, offset
 	case f.sending <- struct{}{}:
 		defer func() { <-f.sending }()
 	case <-ctx.Done():
-		return context.Cause(ctx) // the next one with the turn drops it
+		return context.Cause(ctx) // the next sender removes own from waiting
 	}
 	if own.done {
 		return nil
@@ -53,7 +53,7 @@ func (f *firstCommits) commit(ctx context.Context, member kafkaio.Member, offset
 	return member.Commit(ctx, offsets)
 }
 
-// take returns own and the parts that wait, but for those of tasks that have ended.
+// take returns own and all waiting commits, except those of tasks that have ended.
 func (f *firstCommits) take(own *firstCommit) []*firstCommit {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +67,8 @@ func (f *firstCommits) take(own *firstCommit) []*firstCommit {
 	return all
 }
 
-// commitTogether gives up when one of the tasks ends: its next owner may commit later offsets.
+// commitTogether sends one commit for all. It gives up if any of the tasks ends, because that task's next owner may
+// commit later offsets.
 func commitTogether(ctx context.Context, member kafkaio.Member, all []*firstCommit) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -15,12 +15,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// ErrOffsetsLost says that an application has state and no committed offsets, and that it is not
-// known where the state stands.
+// ErrOffsetsLost reports that an application has state but no committed offsets, and that its changelogs do not record
+// which input the state reflects.
 var ErrOffsetsLost = errors.New("the group's committed offsets are lost: its stores have state, and what was counted would be counted again")
 
-// recoverLost finds where inputs without a committed offset stand by what the changelogs of their
-// tasks say. Inputs in neither answer are new. lost are those of which it is not known.
+// recoverLost recovers the positions of inputs without a committed offset from the commit headers in their tasks'
+// changelogs. lost holds the inputs of tasks that have state but no such header. Inputs in neither result are new.
 func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partition, committed map[kafkaio.Partition]kafkaio.Position) (
 	found map[kafkaio.Partition]kafkaio.Position, lost map[kafkaio.Partition]error, err error,
 ) {
@@ -79,8 +79,8 @@ func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partiti
 	return found, lost, nil
 }
 
-// lastCommitted gives a task's inputs as of the last commit that all its changelogs have, nil if none tells.
-// state says that there are records.
+// lastCommitted returns a task's input positions as of the last commit that reached all its changelogs, or nil if they
+// have no commit header. state reports whether any changelog has records.
 func (so *startOffsets) lastCommitted(ctx context.Context, sub *plan.Sub, num int32, ranges map[kafkaio.Partition]kafkaio.Range) (at map[string]taskstore.InputPosition, state bool, err error) {
 	var last *taskstore.CommitHeader
 	var witnesses map[string]topicidentity.Record
@@ -108,7 +108,7 @@ func (so *startOffsets) lastCommitted(ctx context.Context, sub *plan.Sub, num in
 	}
 	at = last.Inputs
 	for _, hash := range last.Stores {
-		if n, ok := numbers[hash]; ok && n != last.Number { // the process ended in the middle of the commit
+		if n, ok := numbers[hash]; ok && n != last.Number { // the process crashed in the middle of that commit
 			at = last.Previous
 		}
 	}
@@ -119,7 +119,8 @@ func (so *startOffsets) lastCommitted(ctx context.Context, sub *plan.Sub, num in
 	return at, state, nil
 }
 
-// sameInput reports whether a kept position is of the topic that has the input's name now.
+// sameInput reports whether a recovered position belongs to the current topic of that name, rather than to a deleted
+// one.
 func (so *startOffsets) sameInput(ctx context.Context, p kafkaio.Partition, in taskstore.InputPosition) (bool, error) {
 	if in.Witness.IsZero() {
 		return in.TopicID == so.topics.Load().Topics[p.Topic].ID, nil

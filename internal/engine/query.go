@@ -19,25 +19,51 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// ErrStarting says that an application does not know its topics yet.
+// ErrStarting reports that the application does not know its topics yet.
 var ErrStarting error = &ElsewhereError{Starting: true}
 
-// ElsewhereError is declared in package observe, where programs can look it up.
-type ElsewhereError = observe.UnavailableError
+// An ElsewhereError reports that this instance cannot serve queries for a task at the moment.
+type ElsewhereError struct {
+	Task assign.TaskID
+	// Starting means that the instance does not know its topics and tasks yet. Task is not set.
+	Starting bool
+	// Restoring means that the instance will serve the task once its stores are restored. It has read Restored of
+	// ToRestore changelog records. Left estimates the remaining time, or is 0 without an estimate.
+	Restoring bool
+	// Unsure means that the group coordinator has not responded for a session timeout, and may have reassigned the
+	// task.
+	Unsure              bool
+	Restored, ToRestore int64
+	Left                time.Duration
+}
 
-// A Part is what this instance has of the stores of one task, or all of the stores of a global table.
+func (e *ElsewhereError) Error() string {
+	switch {
+	case e.Starting:
+		return "the application is starting"
+	case e.Unsure:
+		return fmt.Sprintf("task %s may be elsewhere: the group has not answered this instance for a session", e.Task)
+	case !e.Restoring:
+		return fmt.Sprintf("task %s is not here", e.Task)
+	case e.Left > 0:
+		return fmt.Sprintf("task %s is being restored: %d of %d records, about %s left", e.Task, e.Restored, e.ToRestore, e.Left.Round(time.Second))
+	}
+	return fmt.Sprintf("task %s is being restored: %d of %d records", e.Task, e.Restored, e.ToRestore)
+}
+
+// A Part gives queries access to the stores of one task on this instance, or to those of a global table.
 type Part struct {
 	app    *App
 	id     assign.TaskID
-	task   *assignedTask // nil: of a global table
+	task   *assignedTask // nil for a global table
 	stores []state.Core
 	ended  atomic.Bool
 
 	mu    sync.Mutex
-	scans map[*Scan]struct{} // that are open
+	scans map[*Scan]struct{} // the open ones
 }
 
-// wholeTopic is the partition under which a global table is served, which every instance has whole.
+// wholeTopic is the partition number in the TaskID of a global table, which holds all partitions.
 const wholeTopic = -1
 
 // A partRegistry holds the Parts that queries can read at the moment.
@@ -46,14 +72,14 @@ type partRegistry struct {
 	byID sync.Map // assign.TaskID to *Part
 }
 
-// serve lets queries read the stores of a task, or of a global table if s is nil, until end.
+// serve opens the stores of a task to queries until Part.end. t is nil for a global table.
 func (r *partRegistry) serve(id assign.TaskID, t *assignedTask, stores []state.Core) *Part {
 	p := &Part{app: r.app, id: id, task: t, stores: stores, scans: map[*Scan]struct{}{}}
 	r.byID.Store(id, p)
 	return p
 }
 
-// end ends the reading. A nil Part was never served.
+// end closes the Part to queries and aborts its scans. A nil Part, which was never served, is allowed.
 func (p *Part) end() {
 	if p == nil {
 		return
@@ -68,7 +94,7 @@ func (p *Part) end() {
 	}
 }
 
-// Part gives the stores of a task. The error is an [*ElsewhereError].
+// Part returns the stores of a task. The error is an [*ElsewhereError].
 func (a *App) Part(id assign.TaskID) (*Part, error) {
 	if p, ok := a.parts.byID.Load(id); ok {
 		return p.(*Part), nil
@@ -82,16 +108,16 @@ func (a *App) Part(id assign.TaskID) (*Part, error) {
 	return nil, e
 }
 
-// Partition is that of the task.
+// Partition returns the task's partition.
 func (p *Part) Partition() int32 { return p.id.Partition }
 
-// Global gives the stores of a global table's topic.
+// Global returns the stores of the global table of a topic.
 func (a *App) Global(topic string) (*Part, error) {
 	return a.Part(assign.TaskID{Sub: topic, Partition: wholeTopic})
 }
 
-// Check returns an error if another instance may have the task by now. What was read before a call that gives
-// none is right: nobody else can have changed it.
+// Check returns an error if another instance may own the task by now. If it returns nil, everything read before the
+// call is valid, because no other instance can have changed it.
 func (p *Part) Check() error {
 	if p.ended.Load() {
 		return &ElsewhereError{Task: p.id}
@@ -105,7 +131,7 @@ func (p *Part) Check() error {
 // Ended reports whether the task has left this instance.
 func (p *Part) Ended() bool { return p.ended.Load() }
 
-// View gives what is committed in one of the stores.
+// View returns the committed contents of one of the stores.
 func (p *Part) View(store string) (state.RawView, error) {
 	for _, s := range p.stores {
 		if r, ok := s.(state.Readable); ok && s.Name() == store {
@@ -115,19 +141,19 @@ func (p *Part) View(store string) (state.RawView, error) {
 	return state.RawView{}, fmt.Errorf("task %s has no store %q that can be asked", p.id, store)
 }
 
-// QueryUse is what queries keep open on an instance, and how often they had something committed.
+// QueryUse describes the load that queries put on an instance.
 type QueryUse struct {
-	Scans   int           // open now
-	Oldest  time.Duration // since when the first of these is open
-	Commits int64         // brought on by queries, before their time
-	// Watches are open now. Of these, WatchesBehind read a changelog by themselves.
+	Scans   int           // currently open
+	Oldest  time.Duration // the age of the oldest open scan
+	Commits int64         // early commits that queries have triggered
+	// Watches is the number of open watches. WatchesBehind of them have fallen behind and read a changelog themselves.
 	Watches, WatchesBehind int64
 }
 
-// CountWatch counts a watch until end is called.
+// CountWatch counts a watch as open until end is called.
 func (a *App) CountWatch() (end func()) { return countOpen(&a.stats.watches) }
 
-// CountWatchBehind counts a watch that reads a changelog by itself, until end is called.
+// CountWatchBehind counts a watch as reading a changelog itself until end is called.
 func (a *App) CountWatchBehind() (end func()) { return countOpen(&a.stats.watchesBehind) }
 
 func countOpen(n *atomic.Int64) (end func()) {
@@ -151,16 +177,16 @@ func (r *partRegistry) use(now time.Time) QueryUse {
 	return u
 }
 
-// Plan is what the application runs.
+// Plan returns the plan that the App runs.
 func (a *App) Plan() *plan.Plan { return a.plan }
 
-// StepTime estimates how many records a step has taken on this instance, and how long.
+// StepTime estimates how many records an operator has processed on this instance, and how long that took.
 func (a *App) StepTime(n *plan.Node) task.StepTime { return a.times.Of(n) }
 
-// DeadLetters lists the topics of dead letters.
+// DeadLetters returns the dead letter topics.
 func (a *App) DeadLetters() []string { return a.plan.DeadLetters(a.cfg.Policies) }
 
-// Partitions is how many a topic has, as this instance knows it. The error is [ErrStarting].
+// Partitions returns a topic's number of partitions, as this instance knows it. The error is [ErrStarting].
 func (a *App) Partitions(topic string) (int32, error) {
 	known := a.topics.Load()
 	if known == nil {
@@ -169,7 +195,7 @@ func (a *App) Partitions(topic string) (int32, error) {
 	return known.Topics[topic].Partitions, nil
 }
 
-// Tasks are those of a sub-topology. The error is [ErrStarting].
+// Tasks returns the tasks of a sub-topology. The error is [ErrStarting].
 func (a *App) Tasks(sub *plan.Sub) (topics.Tasks, error) {
 	known := a.topics.Load()
 	if known == nil {
@@ -178,5 +204,5 @@ func (a *App) Tasks(sub *plan.Sub) (topics.Tasks, error) {
 	return known.Tasks[sub], nil
 }
 
-// PartitionFor is where a key lies among n partitions.
+// PartitionFor returns the partition of a key among n partitions.
 func PartitionFor(key []byte, n int32) int32 { return kafkaio.PartitionFor(key, n) }

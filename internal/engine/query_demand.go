@@ -12,20 +12,19 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// demandInterval is the least time between two commits of a task that queries or watermarks bring on.
+// demandInterval is the minimum time between a task's commit and the next one that a query or a watermark triggers.
 const demandInterval = 100 * time.Millisecond
 
-// A commitDemand waits until a task has committed its inputs up to some offsets, and brings the commit on. It
-// belongs to the task's worker.
+// A commitDemand asks a task to commit its inputs up to given offsets soon. It belongs to the task's worker.
 type commitDemand struct {
 	task *assignedTask
 	upTo map[kafkaio.Partition]int64
-	met  chan struct{} // closed when it is, and when the task ends
-	then func()        // called when it is; nil: nothing
+	met  chan struct{} // closed when the demand is met or the task ends
+	then func()        // called when the demand is met; may be nil
 }
 
-// AwaitCommitted waits until a task of this instance has committed its inputs up to offsets, and has it commit
-// soon. The error is an [*ElsewhereError], or that of ctx.
+// AwaitCommitted makes a task of this instance commit soon, and waits until it has committed its inputs up to the given
+// offsets. The error is an [*ElsewhereError], or that of ctx.
 func (a *App) AwaitCommitted(ctx context.Context, id assign.TaskID, upTo map[kafkaio.Partition]int64) error {
 	p, err := a.Part(id)
 	if err == nil && p.task == nil { // a global table commits nothing
@@ -48,8 +47,7 @@ func (a *App) AwaitCommitted(ctx context.Context, id assign.TaskID, upTo map[kaf
 	return p.Check()
 }
 
-// Committed returns the offset up to which the task has committed an input, or -1. Queries see all that the records
-// before it have done.
+// Committed returns the task's committed offset of an input, or -1. Queries see all effects of the records before it.
 func (p *Part) Committed(input kafkaio.Partition) int64 {
 	if p.task != nil {
 		if in := p.task.inputs()[input]; in != nil {
@@ -59,20 +57,20 @@ func (p *Part) Committed(input kafkaio.Partition) int64 {
 	return -1
 }
 
-// Ends gives the ends of partitions: all that was committed before the call lies before them.
+// Ends returns end offsets that lie after every record that was committed before the call.
 func (a *App) Ends(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]kafkaio.Position, error) {
 	if a.cfg.Guarantee != ExactlyOnce {
 		return a.cluster.Ends(ctx, parts)
 	}
-	// The last stable offset may lie before a committed transaction: Apache Kafka writes the markers after
-	// it has answered the commit, and an older transaction may be open.
+	// The last stable offset may lie before a committed transaction: Apache Kafka writes the markers after it has
+	// acknowledged the commit, and an older transaction may still be open.
 	return a.cluster.Settled(ctx, parts, nil)
 }
 
-// watchTime is for how long the changes of a task are watched after each call of Watch.
+// watchTime is how long a call of Watch stays in effect.
 const watchTime = 10 * time.Second
 
-// Watch has tasks of this instance commit soon what they do, for a while: somebody follows their changes.
+// Watch makes tasks of this instance commit promptly for the next 10 s, because a client follows their changes.
 func (a *App) Watch(tasks []assign.TaskID) {
 	until := time.Now().Add(watchTime).UnixNano()
 	for _, id := range tasks {
@@ -86,12 +84,12 @@ func (a *App) Watch(tasks []assign.TaskID) {
 
 func (w *worker) isWatched(now time.Time) bool { return now.UnixNano() < w.watched.Load() }
 
-// dueByDemand ends the demands that are met. It returns the tasks that somebody waits for, and whose last commit was long
-// enough ago.
+// dueByDemand completes the demands that are met. It returns the tasks whose commit a query or a watermark waits for,
+// and whose last commit was at least demandInterval ago.
 func (w *worker) dueByDemand(now time.Time) []*assignedTask {
 	w.demandedAt = time.Time{}
 	watched := w.isWatched(now)
-	feeds := len(w.app.plan.Hops) > 0 && w.out.txn == nil // without transactions, the interval is too long for watermarks
+	feeds := len(w.app.plan.Hops) > 0 && w.out.txn == nil // the commit interval of at-least-once is too long for watermarks
 	if !watched && !feeds && len(w.demands) == 0 {
 		return nil
 	}
@@ -118,7 +116,7 @@ func (w *worker) dueByDemand(now time.Time) []*assignedTask {
 	return due
 }
 
-// end tells those that wait.
+// end releases the demand's waiters.
 func (d *commitDemand) end() {
 	if d.then != nil && !d.task.discarded && !isClosed(d.task.released) {
 		d.then()
@@ -126,11 +124,11 @@ func (d *commitDemand) end() {
 	close(d.met)
 }
 
-// describe says what a demand waits for.
+// describe explains why the demand is not met.
 func (d *commitDemand) describe() string {
 	inputs := d.task.inputs()
 	for p, offset := range d.upTo {
-		if in := inputs[p]; in != nil && in.position.Load() < offset { // else it has just come to the task
+		if in := inputs[p]; in != nil && in.position.Load() < offset { // otherwise the task has just reached the offset
 			return fmt.Sprintf("task %s has processed %s up to offset %d, and not yet %d", d.task.id, p, in.position.Load()-1, offset-1)
 		}
 	}
@@ -141,7 +139,7 @@ func (d *commitDemand) isProcessed() bool {
 	return d.isMet(func(in *inputState) int64 { return in.position.Load() })
 }
 
-// isMet reports whether the inputs are as far as they are to be, by what at says of one.
+// isMet reports whether all inputs have reached their offsets, as measured by at.
 func (d *commitDemand) isMet(at func(*inputState) int64) bool {
 	inputs := d.task.inputs()
 	for p, offset := range d.upTo {
@@ -152,8 +150,8 @@ func (d *commitDemand) isMet(at func(*inputState) int64) bool {
 	return true
 }
 
-// isCommitted reports whether a demand is met. A task that has done nothing since its last commit stands where
-// it was committed.
+// isCommitted reports whether the demand is met. For a task without work since its last commit, the processed position
+// counts as committed.
 func (d *commitDemand) isCommitted(inFlight *commit) bool {
 	if !d.task.touched && !inFlight.has(d.task) {
 		return d.isProcessed()

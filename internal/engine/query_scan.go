@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A Scan reads rows of a task for a query, all of one commit. A reader may be slow, and the task's stores cannot
-// close before their scans: so a task that ends takes the scan away from its reader. A Scan belongs to one
-// goroutine.
+// A Scan reads a task's rows for a query, all as of one commit. Stores cannot close while a scan is open, and a reader
+// may be slow, so an ending task aborts its scans. A Scan belongs to one goroutine.
 type Scan struct {
 	part  *Part
 	began time.Time
@@ -23,11 +22,11 @@ type Scan struct {
 	rows    state.RawRows
 	aborted bool
 
-	place, value []byte // copies: the row's own memory goes with the scan
+	place, value []byte // copies, because an abort frees the row's memory
 	timestamp    int64
 }
 
-// Scan begins to read the rows of a span. It must be closed unless it is read to its end.
+// Scan starts reading the rows of a span. The caller must close the Scan unless it reads to the end.
 func (p *Part) Scan(store string, span state.Span) (*Scan, error) {
 	view, err := p.View(store)
 	if err != nil {
@@ -41,20 +40,20 @@ func (p *Part) Scan(store string, span state.Span) (*Scan, error) {
 	p.mu.Lock()
 	p.scans[s] = struct{}{}
 	p.mu.Unlock()
-	if err := p.Check(); err != nil { // it may have ended before it knew of the scan
+	if err := p.Check(); err != nil { // the task may have ended before the scan was registered
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// ScanWatched is Scan for one that goes on with the store's changelog: next is the offset at which the changes begin
-// that the scan does not have.
+// ScanWatched is Scan for a caller that then follows the store's changelog. next is the offset of the first change that
+// the scan does not include.
 func (p *Part) ScanWatched(store string, span state.Span) (s *Scan, next int64, err error) {
 	if p.task == nil {
 		return nil, 0, errors.New("a global table can't be watched: read its topic")
 	}
 	begun := make(chan struct{})
-	p.task.do(func(*worker) { // no commit comes between
+	p.task.do(func(*worker) { // on the worker, so that no commit comes between scan and offset
 		defer close(begun)
 		if err = p.Check(); err != nil {
 			return
@@ -84,16 +83,16 @@ func (s *Scan) Next() bool {
 	return true
 }
 
-// Place returns the row's place, valid until Next.
+// Place returns the row's sort key in the store. It is valid until Next.
 func (s *Scan) Place() []byte { return s.place }
 
 // Value returns the encoded value, valid until Next.
 func (s *Scan) Value() []byte { return s.value }
 
-// Timestamp returns that of the value, ms since the Unix epoch.
+// Timestamp returns the value's timestamp, in ms since the Unix epoch.
 func (s *Scan) Timestamp() int64 { return s.timestamp }
 
-// Err returns what ended the scan early, if anything did: an [*ElsewhereError] if the task has ended.
+// Err returns the error that ended the scan early, if any. It is an [*ElsewhereError] if the task has ended.
 func (s *Scan) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +102,7 @@ func (s *Scan) Err() error {
 	return s.rows.Err()
 }
 
-// Close frees what the scan holds. A second call does nothing.
+// Close releases the scan's resources. A second call does nothing.
 func (s *Scan) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,10 +116,10 @@ func (s *Scan) forget() {
 	delete(s.part.scans, s)
 }
 
-// abort ends the scan, since its task does.
+// abort ends the scan because its task is ending.
 func (s *Scan) abort() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.aborted = true
-	_ = s.rows.Close() // the reader is told that the task has ended
+	_ = s.rows.Close() // the reader gets an ElsewhereError instead
 }

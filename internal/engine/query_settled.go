@@ -4,19 +4,19 @@ package engine
 
 import "github.com/millrace/millrace/internal/engine/taskstore"
 
-// A process that dies between writing its changelogs and committing the offsets leaves rows there that were never
-// committed. Whoever restores them processes the same records again, so that rows can be older for a moment than
-// they were. Queries see them when the task has come as far again.
+// Under at-least-once, a process that crashes between writing its changelogs and committing its offsets leaves
+// uncommitted rows in the changelogs. The next owner restores them and processes the same records again, so a row can
+// briefly go back to an older value. To hide that, queries see the stores only once the task has caught up.
 
-// noteLastCommit notes how far the inputs have to come: where the last commit was. If that was cut off, the process may
-// have read all that there was.
+// noteLastCommit records how far the inputs must be processed again: up to the last commit in a changelog. If that
+// commit is incomplete, the crashed process may have read the inputs to their ends.
 func (t *assignedTask) noteLastCommit(last taskstore.LastCommit) {
 	k, ok := last.Header()
-	if !ok { // nothing was restored, or a version wrote it that did not say
+	if !ok { // nothing was restored, or an old version wrote no commit headers
 		return
 	}
 	for p, in := range t.inputs() {
-		at := in.end.Load() // what was lost of the log does not come again
+		at := in.end.Load() // records that the log has lost do not come again
 		if last.Complete {
 			at = min(at, k.Inputs[p.Topic].Offset)
 		}
@@ -26,7 +26,7 @@ func (t *assignedTask) noteLastCommit(last taskstore.LastCommit) {
 	}
 }
 
-// serveWhenCaughtUp serves a task's stores as soon as no row can become older again.
+// serveWhenCaughtUp opens a task's stores to queries as soon as no row can go back to an older value.
 func (w *worker) serveWhenCaughtUp(t *assignedTask) {
 	serve := func() { t.part = w.app.parts.serve(t.id, t, t.stores.Cores()) }
 	if len(t.reprocessTo) == 0 {

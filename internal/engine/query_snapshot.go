@@ -22,31 +22,32 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// ErrNoFiles says that the stores of an application are in memory, and so have no files.
+// ErrNoFiles reports that the application's stores are in memory, and so have no files.
 var ErrNoFiles = errors.New("the stores of this application are in memory: there are no files to copy")
 
-// ErrNoTask says that an application has no task of a name, or none with stores.
+// ErrNoTask reports that the application has no task of that name, or that the task has no stores.
 var ErrNoTask = errors.New("no such task with stores")
 
-// A Snapshot lets somebody copy the files of this instance's stores while its tasks run, one task at a time. Each task
-// is a checkpoint of its DB, in a folder of its own beside the applications' state:
+// A Snapshot lets a client copy the files of this instance's stores while the tasks run, one task at a time. For each
+// task it creates a checkpoint of the database, in a directory next to the applications' state:
 //
 //	<root>/<app>~<random>/   the files of the open checkpoint, mostly hard links
 //
-// Files are read there, so a slow reader holds up nobody. It must be closed. Safe for concurrent use.
+// The client reads the checkpoint, so a slow client holds up no task. A Snapshot must be closed. It is safe for
+// concurrent use.
 type Snapshot struct {
 	app   *App
 	began time.Time
-	tasks atomic.Int64 // that were opened
-	bytes atomic.Int64 // of files that were read
+	tasks atomic.Int64 // opened so far
+	bytes atomic.Int64 // sent so far
 
 	mu     sync.Mutex
 	open   *TaskFiles
-	dir    string // of open
+	dir    string // the directory of open
 	closed bool
 }
 
-// TaskFiles are the files of a task's stores, as of one moment.
+// TaskFiles lists the files of a task's stores at one point in time.
 type TaskFiles struct {
 	Folder string      `json:"folder"` // relative to the root of the backend, with slashes
 	Files  []StateFile `json:"files"`
@@ -56,14 +57,14 @@ type TaskFiles struct {
 type StateFile struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	// ID is that of the content: a file with the same name and ID is the same. Files that change have none.
+	// ID identifies the content: files with the same name and ID are equal. Mutable files have no ID.
 	ID string `json:"id,omitzero"`
 }
 
-// SnapshotUse is what was copied from an instance: tasks, and bytes of their files.
+// SnapshotUse counts the tasks and the bytes that snapshots have copied from an instance.
 type SnapshotUse struct{ Tasks, Bytes int64 }
 
-// Snapshot begins one. The errors are [ErrNoFiles] and [ErrStarting].
+// Snapshot starts a snapshot. It can fail with [ErrNoFiles] and [ErrStarting].
 func (a *App) Snapshot() (*Snapshot, error) {
 	if a.dir.Path == "" {
 		return nil, ErrNoFiles
@@ -99,7 +100,7 @@ func (s *Snapshot) storedTasks() []storedTask {
 	return all
 }
 
-// Tasks names the tasks of the application that have stores, and those of them that can be copied from this instance now.
+// Tasks returns the names of all tasks with stores, and of those that can be copied from this instance now.
 func (s *Snapshot) Tasks() (all, here []string) {
 	all, here = []string{}, []string{}
 	for _, t := range s.storedTasks() {
@@ -111,8 +112,8 @@ func (s *Snapshot) Tasks() (all, here []string) {
 	return all, here
 }
 
-// Open makes a checkpoint of a task, with all that is committed, in place of the one before. The error is [ErrNoTask],
-// an [*ElsewhereError], or one of the disk.
+// Open creates a checkpoint of a task's committed state, which replaces the previous checkpoint. The error is
+// [ErrNoTask], an [*ElsewhereError], or a disk error.
 func (s *Snapshot) Open(ctx context.Context, task string) (*TaskFiles, error) {
 	all := s.storedTasks()
 	at := slices.IndexFunc(all, func(t storedTask) bool { return t.name() == task })
@@ -135,7 +136,7 @@ func (s *Snapshot) Open(ctx context.Context, task string) (*TaskFiles, error) {
 		return nil, err
 	}
 	s.dir = s.app.dir.NewSnapshotPath()
-	if err := os.Mkdir(s.dir, vfs.PrivateDir); err != nil { // the backend makes the checkpoint's own folder, open to all
+	if err := os.Mkdir(s.dir, vfs.PrivateDir); err != nil { // private, because the backend creates its subdirectory readable by all
 		return nil, fmt.Errorf("make the folder of a checkpoint: %w", err)
 	}
 	if err := part.checkpoint(s.checkpointDir()); err != nil {
@@ -151,8 +152,8 @@ func (s *Snapshot) Open(ctx context.Context, task string) (*TaskFiles, error) {
 	return files, nil
 }
 
-// File opens a file of the task that was opened last. It can be read after that is closed. The error is
-// [fs.ErrNotExist] for every name that is not in its list.
+// File opens a file of the current checkpoint, and returns it with its size. It stays readable after the checkpoint is
+// removed. The error is [fs.ErrNotExist] for any name that Open did not list.
 func (s *Snapshot) File(name string) (*os.File, int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +169,7 @@ func (s *Snapshot) File(name string) (*os.File, int64, error) {
 	return nil, 0, fmt.Errorf("file %q: %w", name, fs.ErrNotExist)
 }
 
-// Sent notes that bytes of files were read.
+// Sent records that n bytes of files were sent.
 func (s *Snapshot) Sent(n int64) {
 	s.bytes.Add(n)
 	s.app.stats.snapshotBytes.Add(n)
@@ -204,9 +205,10 @@ func (s *Snapshot) removeOpen() error {
 	return nil
 }
 
-// applyCommitted has the task's worker hand what is committed to the bases. It waits for no disk: the checkpoint does.
+// applyCommitted makes the task's worker write its committed state to the backing stores. It does not sync: the
+// checkpoint does.
 func (p *Part) applyCommitted(ctx context.Context) error {
-	if p.task == nil { // the base of a global table is written by its own goroutine, and may lag
+	if p.task == nil { // a global table's own goroutine writes its backing stores, which may lag
 		return nil
 	}
 	done := make(chan error, 1)
@@ -235,7 +237,7 @@ func (p *Part) applyCommitted(ctx context.Context) error {
 	}
 }
 
-// checkpoint copies the DB of the part's stores to the folder dir, which must not exist.
+// checkpoint copies the database of the Part's stores to the directory dir, which must not exist.
 func (p *Part) checkpoint(dir string) error {
 	if len(p.stores) == 0 {
 		return fmt.Errorf("task %s: %w", p.id, errors.ErrUnsupported)
@@ -250,7 +252,7 @@ func (p *Part) checkpoint(dir string) error {
 	return nil
 }
 
-// filesOf lists the files of a checkpoint of the DB in folder.
+// filesOf lists the files in a checkpoint of the database at root/dir.
 func filesOf(root, checkpoint, dir string) (*TaskFiles, error) {
 	id, err := dirID(filepath.Join(root, dir))
 	if err != nil {
@@ -278,16 +280,16 @@ func filesOf(root, checkpoint, dir string) (*TaskFiles, error) {
 	return t, nil
 }
 
-// dirID is the id of a DB's folder, which it gets with the first snapshot. A DB never gives two tables the same name,
-// but another DB of the same task does: of another instance, or one that was rebuilt. The time of a table tells apart
-// those of a folder that was copied with its id.
+// dirID returns the id of a database's directory, and creates it at the first snapshot. One database never reuses the
+// name of an SST file, but another database of the same task does: on another instance, or after a rebuild. If a
+// directory was copied along with its id, the files' modification times tell them apart.
 func dirID(dir string) (string, error) {
 	file := filepath.Join(dir, "ID")
 	if b, err := os.ReadFile(file); err == nil && len(strings.TrimSpace(string(b))) == len(rand.Text()) {
 		return strings.TrimSpace(string(b)), nil
 	}
 	id := rand.Text()
-	tmp := file + "." + id // two snapshots may be at it
+	tmp := file + "." + id // two snapshots may get here at once
 	if err := os.WriteFile(tmp, []byte(id+"\n"), vfs.PrivateFile); err != nil {
 		return "", errors.Join(err, os.Remove(tmp))
 	}

@@ -19,11 +19,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// These checks find changes of a store that its form does not show.
+// These checks find changes to a store's types that its format fingerprint does not reveal.
 
-// checkFields compares the fields of the stored types with those in the layout, and sets a.fields to what the next
-// layout says of them. An encoding stays in the layout for as long as its changelog exists: a version of the program that
-// has another one, or lacks the store, may never write a row.
+// checkFields compares the fields of the stored types with those in the layout, and sets su.fields for the next layout.
+// An encoding stays in the layout as long as its changelog exists, because a version of the program with another
+// encoding, or without the store, may never write a row.
 func (su *topicSetup) checkFields(ctx context.Context, was *layout.Layout, topics map[string]kafkaio.Topic) error {
 	if was == nil && su.layoutUnread == nil && su.cfg.Rescalable && su.cfg.OnStoreChange != RebuildStore {
 		if err := su.checkLostLayout(ctx, topics); err != nil {
@@ -82,7 +82,8 @@ func (su *topicSetup) checkUnreadFields(ctx context.Context, topics map[string]k
 	return nil
 }
 
-// hasUnread reports whether a topic has records after the committed offsets. Offsets alone would count transaction markers.
+// hasUnread reports whether a topic has records after the committed offsets. Comparing offsets alone would count
+// transaction markers.
 func (su *topicSetup) hasUnread(ctx context.Context, name string, topic kafkaio.Topic) (bool, error) {
 	parts := make([]kafkaio.Partition, topic.Partitions)
 	for i := range parts {
@@ -115,8 +116,9 @@ func (su *topicSetup) hasUnread(ctx context.Context, name string, topic kafkaio.
 // zonedTime matches a time in JSON that is not in UTC.
 var zonedTime = regexp.MustCompile(`"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?[+-]\d\d:\d\d"`)
 
-// checkKeyZones rejects a store with rows that its keys would not find: JSON keys that were written with the zones of
-// their times, and are written in UTC from here on. It reads the changelog, once: the new form is committed afterwards.
+// checkKeyZones rejects a store with rows that lookups would miss: its JSON keys were written with time zones, and the
+// program writes them in UTC. The check reads the whole changelog, but only once, because the new format is committed
+// afterwards.
 func (fc *formatChecker) checkKeyZones(t *assignedTask, st *taskstore.Store, was task.Form, log kafkaio.Range) error {
 	is := storeformat.Of(st.Core.Kind(), st.Core.Serdes())
 	if fc.cfg.OnStoreChange == RebuildStore || !storeformat.HasKeysInUTC(is) {

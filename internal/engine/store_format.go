@@ -19,22 +19,50 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// OnStoreChange says what happens at a store whose kind, encodings or fields are not those that
-// it was written with.
+// OnStoreChange is the reaction to a store whose kind, encodings or fields differ from those it was written with.
 type OnStoreChange int
 
-// What happens at a store that has changed.
+// The reactions to a changed store.
 const (
-	// RefuseStore ends the application with a [*StoreChangedError] before it reads or
-	// writes any of it.
+	// RefuseStore ends the application with a [*StoreChangedError] before it reads or writes the store.
 	RefuseStore OnStoreChange = iota
-	// RebuildStore reads the changelog as if it had been written in the new form: for
-	// encodings that have changed in name only, and to give up fields.
+	// RebuildStore reads the changelog as if it had been written in the new format. Use it when an encoding has only
+	// been renamed, or to drop fields.
 	RebuildStore
 )
 
-// StoreChangedError is declared in package observe, where programs can look it up.
-type StoreChangedError = observe.StoreChangedError
+// A StoreChangedError reports that a store in the topology does not match the data that was written for it.
+type StoreChangedError struct {
+	App, Store, Changelog string
+	Task                  assign.TaskID
+	Was, Is               string // kind and encodings; Was is "" if unknown
+
+	later    bool     // the store has had upgrades that the program lacks
+	fields   []string // the changes to its types, if the encodings are the same
+	zonedKey string   // a stored key that lookups would miss
+}
+
+// Error names the store, the cause and the remedies.
+func (e *StoreChangedError) Error() string {
+	if e.fields != nil {
+		return fmt.Sprintf("store %q would not read its rows whole: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, which begins it empty; or, if what the rows lose is not needed, start once with OnStoreChange = RebuildStore",
+			e.Store, strings.Join(e.fields, "; "))
+	}
+	if e.zonedKey != "" {
+		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; else give the store another name, which begins it empty, or reset the application (millrace app reset %s)",
+			e.Store, e.Task, e.zonedKey, e.App)
+	}
+	was := "in another form"
+	if e.Was != "" {
+		was = "as " + e.Was
+	}
+	if e.later {
+		return fmt.Sprintf("store %q was upgraded by a later version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade), or give the store another name, which begins it empty",
+			e.Store, e.Task, was, e.Is)
+	}
+	return fmt.Sprintf("store %q was written %s and is %s now, and so is its changelog %s (task %s): if the values have another type, add a serde.Upgrade and keep the earlier ones as they are; else give the store another name, which begins it empty, or reset the application (millrace app reset %s; the bundled broker is started for that by millrace broker --data <data>/broker), or, if the bytes are the same, start it once with OnStoreChange = RebuildStore",
+		e.Store, was, e.Is, e.Changelog, e.Task, e.App)
+}
 
 // A formatChecker stops a program from opening stores that were written with other kinds or encodings.
 type formatChecker struct {
@@ -43,8 +71,8 @@ type formatChecker struct {
 	allErr  error
 }
 
-// checkHeader compares a base with the store that is to be opened on it, both of the
-// same changelog. Nil: it may be used, or other differences have it rebuilt.
+// checkHeader implements taskstore.Env.CheckFormat. It also returns nil if the backing store belongs to another
+// changelog, because that causes a rebuild anyway.
 func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want state.Header) error {
 	same := have.Cluster == want.Cluster && have.ChangelogID == want.ChangelogID && have.Changelog == want.Changelog
 	was, is := storeformat.Of(have.Kind, have.Serdes), storeformat.Of(want.Kind, want.Serdes)
@@ -56,8 +84,8 @@ func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want 
 	}
 }
 
-// checkFormat compares a store with a form that was committed for it. RebuildStore does not undo an upgrade: the bytes
-// are known to differ.
+// checkFormat compares a store with a format that was committed for it. RebuildStore cannot undo an upgrade, because
+// the bytes are known to differ.
 func (fc *formatChecker) checkFormat(id assign.TaskID, store state.Core, was task.Form) error {
 	is := storeformat.Of(store.Kind(), store.Serdes())
 	later := was.Upgrades > task.FormOf(store).Upgrades
@@ -70,7 +98,8 @@ func (fc *formatChecker) checkFormat(id assign.TaskID, store state.Core, was tas
 	return &StoreChangedError{App: fc.plan.App, Store: store.Name(), Changelog: fc.plan.Changelog(store.Name()), Task: id, Is: is, later: later}
 }
 
-// checkTask compares the stores of a task with what was committed of them. It returns those that go on in another form.
+// checkTask compares the stores of a task with their committed formats. It returns the stores whose format changes
+// compatibly.
 func (fc *formatChecker) checkTask(t *assignedTask, logs map[kafkaio.Partition]kafkaio.Range) (changed []state.Core, err error) {
 	for _, st := range t.stores.All {
 		formats, err := fc.committedFormats(t, st, logs)
@@ -99,8 +128,8 @@ func (fc *formatChecker) checkTask(t *assignedTask, logs map[kafkaio.Partition]k
 	return changed, err
 }
 
-// committedFormats returns the forms that the offsets of a task's inputs name for a store. If they name none, because
-// the store has other inputs now or the offsets were reset, the last commit in the changelog tells.
+// committedFormats returns the formats that the task's committed offsets record for a store. They record none if the
+// store's inputs have changed or the offsets were reset; then the last commit in the changelog is used.
 func (fc *formatChecker) committedFormats(t *assignedTask, st *taskstore.Store, logs map[kafkaio.Partition]kafkaio.Range) (map[task.Form]bool, error) {
 	formats := map[task.Form]bool{}
 	for _, at := range t.origins {
@@ -124,8 +153,8 @@ func (fc *formatChecker) committedFormats(t *assignedTask, st *taskstore.Store, 
 	return formats, nil
 }
 
-// checkRestored refuses rows that a later version has upgraded while it fed the store from other inputs: the offsets
-// of this task do not tell of that.
+// checkRestored rejects rows that a later version has upgraded while the store had other inputs. This task's offsets do
+// not record such an upgrade.
 func (fc *formatChecker) checkRestored(t *assignedTask, st *taskstore.Store, recs []plan.Raw) error {
 	var last taskstore.LastCommit
 	for i := len(recs) - 1; i >= 0 && !last.Complete; i-- {
@@ -137,11 +166,11 @@ func (fc *formatChecker) checkRestored(t *assignedTask, st *taskstore.Store, rec
 	return nil
 }
 
-// checkAllTimeout bounds the wait for offsets that the transactions of other instances hold.
+// checkAllTimeout bounds the wait for committed offsets, which open transactions of other instances can block.
 const checkAllTimeout = 5 * time.Second
 
-// checkAllTasks checks the stores of all tasks before the first one is upgraded. Otherwise one store could refuse the
-// new version after another one has shut out the old.
+// checkAllTasks checks the stores of all tasks before the first one is upgraded. Otherwise one store could reject the
+// new version after another has already locked out the old one.
 func (fc *formatChecker) checkAllTasks() error {
 	topics := fc.topics.Load()
 	var parts []kafkaio.Partition

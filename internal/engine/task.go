@@ -16,14 +16,14 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A phase is how far a slot is. It only grows, but for aborts.
+// A phase is a stage in the life of an assignedTask. It only advances, and can skip to ending.
 type phase int
 
 const (
 	waiting   phase = iota // for the rest of its partitions
-	restoring              // its stores are opened and brought up to date
-	running                // its worker has it
-	ending                 // told to release or to drop it
+	restoring              // its stores are being opened and restored
+	running                // its worker runs it
+	ending                 // it is being released or dropped
 )
 
 // An assignedTask is one run of a task on this instance, from the assignment of its first partition until its stores
@@ -37,7 +37,7 @@ type assignedTask struct {
 	sub             *plan.Sub
 	required        []kafkaio.Partition // it cannot start without these: see topics.Set
 	feedsWatermarks bool                // watermarks wait for its commits
-	needsWatermarks bool                // it needs watermarks
+	needsWatermarks bool                // it reads an ordered repartition topic, or has timers that depend on one
 	subRecords      *recordCount        // shared by all tasks of the sub-topology
 	home            *worker
 	runsOn          atomic.Pointer[worker] // see assignedTask.worker
@@ -102,7 +102,7 @@ type taskStats struct {
 // taskWork is the part of an assignedTask that belongs to its worker, once the starting goroutine has handed it over.
 type taskWork struct {
 	task      *task.Task
-	inputList []taskInput // see workerInputs
+	inputList []taskInput // see taskInputs
 	outputs   []*kafkaio.Dest
 	burst     kafkaio.BurstProducer // set while the current slice has a burst open
 	part      *Part                 // for queries
@@ -116,8 +116,8 @@ type taskWork struct {
 	deferred  []func(*worker) // messages that arrived during a move
 	waiting   []func(*worker) // see betweenRecords
 
-	// reprocessTo holds the input offsets that the restored stores reflect, where the group has committed less. The records up
-	// to these offsets are processed again.
+	// reprocessTo holds the input offsets that the restored stores reflect, where the group has committed less. The
+	// records up to these offsets are processed again.
 	reprocessTo map[kafkaio.Partition]int64
 	positions   map[string]taskstore.InputPosition // as of the last commit that began
 	frozenAt    time.Time                          // the last freeze
@@ -128,40 +128,40 @@ type taskWork struct {
 	freezeBegan time.Time // when the last commit began to wait for calls
 	workUntil   time.Time // with a backlog, commits are postponed until then
 
-	warned    time.Time // see warnAhead
+	warned    time.Time // see warnFutureTime
 	dropCount int64     // the count that taskStats.dropped reflects
 	lateCount int64     // the count that taskStats.lateTaken reflects
 }
 
-// inputState is how far one input is. Offsets are next ones.
+// An inputState is the state of one input partition of a task. Each offset is that of the next record.
 type inputState struct {
 	position  atomic.Int64                         // processed; -1: not known yet
 	committed atomic.Int64                         // -1: none
-	end       atomic.Int64                         // of what can be read, as of the last fetch; -1: not known yet
+	end       atomic.Int64                         // the readable end, as of the last fetch; -1: not known yet
 	fetched   atomic.Int64                         // -1: not known yet
-	witness   atomic.Pointer[topicidentity.Record] // nil if the topic has an id
+	witness   atomic.Pointer[topicidentity.Record] // nil if the topic has an id: see readWitnesses
 	internal  bool
 	queue     *queue
 	gates     []gate        // one for each global table that the task joins
-	current   kafkaio.Batch // that the task has, without Records if none; the worker's
-	// The records before seenEnd were on the broker at the time seenAt, of App.uptime. The worker's.
+	current   kafkaio.Batch // the batch being processed, if it has Records; owned by the worker
+	// The records before offset seenEnd were on the broker at seenAt, by env.uptime. Owned by the worker.
 	seenEnd, seenAt int64
 }
 
-// closeQueues drops what was fetched and not processed, and takes no more.
+// closeQueues drops the fetched, unprocessed records and rejects further ones.
 func (t *assignedTask) closeQueues() {
 	for _, in := range t.inputs() {
 		in.queue.close()
 	}
 }
 
-// sleep waits before a record is tried again. A task that is dropped ends it.
+// sleep waits before a record is retried. It returns early if the task is dropped.
 func (t *assignedTask) sleep(ms int64) error {
 	t.endBurst()
 	return backoff.Sleep(t.abortCtx, time.Duration(ms)*time.Millisecond)
 }
 
-// endBurst lets the lane send the results so far.
+// endBurst lets the producer send the results so far.
 func (t *assignedTask) endBurst() {
 	if t.burst != nil {
 		t.burst.EndBurst()
@@ -169,14 +169,14 @@ func (t *assignedTask) endBurst() {
 	}
 }
 
-// schedule tells the worker that there is something to do, unless it knows.
+// schedule adds the task to its worker's ready list, unless it is already there.
 func (t *assignedTask) schedule() {
 	if t.queued.CompareAndSwap(false, true) {
 		t.worker().schedule(t)
 	}
 }
 
-// inputs are the partitions that the task reads. The map is not changed.
+// inputs returns the partitions that the task reads. The map is immutable.
 func (t *assignedTask) inputs() map[kafkaio.Partition]*inputState {
 	if ins := t.ins.Load(); ins != nil {
 		return *ins
@@ -184,7 +184,7 @@ func (t *assignedTask) inputs() map[kafkaio.Partition]*inputState {
 	return nil
 }
 
-// newInputs makes inputs of partitions, of which nothing is known yet.
+// newInputs returns new inputs for parts, with unknown offsets.
 func (t *assignedTask) newInputs(parts []kafkaio.Partition) map[kafkaio.Partition]*inputState {
 	a := t.app
 	inputs := make(map[kafkaio.Partition]*inputState, len(parts))
@@ -201,7 +201,7 @@ func (t *assignedTask) newInputs(parts []kafkaio.Partition) map[kafkaio.Partitio
 	return inputs
 }
 
-// matches are the topics of patterns among the task's inputs.
+// matches returns the task's input topics that match each source pattern.
 func (t *assignedTask) matches() plan.Matches {
 	m := plan.Matches{}
 	for _, n := range t.sub.Sources {
@@ -217,7 +217,7 @@ func (t *assignedTask) matches() plan.Matches {
 	return m
 }
 
-// hasRequired tells whether a task has what it cannot begin without. Under App.mu.
+// hasRequired reports whether the task has all partitions that it needs to start. The caller holds App.mu.
 func (t *assignedTask) hasRequired() bool {
 	for _, p := range t.required {
 		if !t.partitions[p] {
@@ -227,7 +227,7 @@ func (t *assignedTask) hasRequired() bool {
 	return len(t.partitions) > 0
 }
 
-// partitionList gives the partitions that a slot has. Under App.mu.
+// partitionList returns the task's assigned partitions. The caller holds App.mu.
 func (t *assignedTask) partitionList() []kafkaio.Partition {
 	var parts []kafkaio.Partition
 	for p := range t.partitions {
@@ -236,7 +236,7 @@ func (t *assignedTask) partitionList() []kafkaio.Partition {
 	return parts
 }
 
-// close closes a task's stores, when no worker has it any more.
+// close closes the task and its stores, once no worker has it.
 func (t *assignedTask) close() {
 	a := t.app
 	defer close(t.closed)

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 )
 
-// addInputs gives inputs to a task that runs: those of a topic that is new, or has got the
-// task's partition. The task goes on meanwhile.
+// addInputs adds inputs to a running task: partitions of a topic that is new or has grown. The task keeps running
+// meanwhile.
 func (ts *taskStarter) addInputs(t *assignedTask, ins map[kafkaio.Partition]*inputState) {
 	origins, err := ts.locate(t.ctx, t, ins)
 	if err != nil {
@@ -23,7 +23,7 @@ func (ts *taskStarter) addInputs(t *assignedTask, ins map[kafkaio.Partition]*inp
 	t.do(func(w *worker) { w.addInputs(t, ins, origins) })
 }
 
-// addInputs takes inputs over. A slot that ends has them in its place's next one.
+// addInputs is the worker's half of taskStarter.addInputs. An ending task ignores the inputs; its next run gets them.
 func (w *worker) addInputs(t *assignedTask, ins map[kafkaio.Partition]*inputState, origins map[string]task.Origin) {
 	if t.leaving || t.discarded || !t.started {
 		return

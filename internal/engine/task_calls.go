@@ -10,22 +10,23 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A callPool is the [task.Pool] of a slot. Its goroutines start on demand and end with the slot's abortCtx.
+// A callPool is the [task.Pool] of a task: it runs the calls of concurrent operators. Its goroutines start on demand
+// and end with the task's abortCtx.
 type callPool struct {
 	task   *assignedTask
 	groups map[*plan.Node]*callGroup
-	done   chan *task.Job // has room for all jobs
+	done   chan *task.Job // has capacity for all jobs
 	next   *task.Job      // taken from done by Wait
 	wg     sync.WaitGroup
 }
 
-// A callGroup is the goroutines of one step.
+// A callGroup is the goroutines of one operator.
 type callGroup struct {
-	todo             chan *task.Job // has room for all jobs of the step
+	todo             chan *task.Job // has capacity for all jobs of the operator
 	jobs, goroutines int
 }
 
-// newCallPool returns nil for a task without concurrent steps.
+// newCallPool returns nil for a task without concurrent operators.
 func newCallPool(t *assignedTask) *callPool {
 	crews, jobs := map[*plan.Node]*callGroup{}, 0
 	for _, n := range t.sub.Concurrent() {
@@ -57,7 +58,7 @@ func (p *callPool) work(todo <-chan *task.Job) {
 		case j := <-todo:
 			began := time.Now()
 			j.Run(t.abortCtx, t.sleep)
-			if t.abortCtx.Err() != nil { // a cancelled call has not failed: no policy must see it
+			if t.abortCtx.Err() != nil { // a cancelled call has not failed, so no error policy may see it
 				return
 			}
 			j.Took = time.Since(began)
@@ -93,7 +94,7 @@ func (p *callPool) Wait() error {
 	}
 }
 
-// join waits until the calls of a slot that was aborted have returned.
+// join waits until the calls of an aborted task have returned. A nil pool has none.
 func (p *callPool) join() {
 	if p == nil {
 		return

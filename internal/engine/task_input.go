@@ -8,14 +8,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A taskInput is an input as the worker sees it, which passes all inputs of a task several times for each slice.
+// A taskInput bundles the handles of one input. The worker visits all inputs of a task several times per slice, so it
+// keeps them in a list instead of looking them up.
 type taskInput struct {
 	*inputState
 	part  kafkaio.Partition
 	input task.Input
 }
 
-// taskInputs returns those of all inputs of a task that its worker has.
+// taskInputs returns all inputs of the task. Only its worker may call it.
 func (t *assignedTask) taskInputs() []taskInput {
 	if ins := t.inputs(); len(t.inputList) != len(ins) { // inputs are only added
 		t.inputList = make([]taskInput, 0, len(ins))
@@ -26,7 +27,8 @@ func (t *assignedTask) taskInputs() []taskInput {
 	return t.inputList
 }
 
-// notePositions notes how far a task has come, and releases the batches that it has ended. It reports whether there was one.
+// notePositions publishes the task's input positions, and releases the batches that it has finished. It reports whether
+// there was such a batch.
 func (t *assignedTask) notePositions() (ended bool) {
 	for _, in := range t.taskInputs() {
 		if b := in.current; b.Records != nil && in.input.Pending() == 0 {
@@ -36,7 +38,7 @@ func (t *assignedTask) notePositions() (ended bool) {
 			if at := in.input.Read(); b.Next > at {
 				t.task.Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch})
 			}
-			if t.pool == nil { // else records that wait for calls point into the batch
+			if t.pool == nil { // otherwise records that wait for calls still point into the batch
 				t.app.member.Recycle(b.Records)
 			}
 			if !t.task.KeepsBytes(in.part.Topic) {
@@ -50,13 +52,13 @@ func (t *assignedTask) notePositions() (ended bool) {
 	return ended
 }
 
-// refill gives the task the next batch of each input that it has nothing of.
+// refill offers the task the next batch of each input that it has used up.
 func (w *worker) refill(t *assignedTask) {
 	for _, in := range t.taskInputs() {
 		if !in.input.Wants() {
 			continue
 		}
-		behind := in.fetched.Load() < in.end.Load() // before the queue: a batch counts as fetched once it is there
+		behind := in.fetched.Load() < in.end.Load() // read before the queue, because fetched advances after the push
 		if in.isGated() {
 			t.task.Behind(in.part.Topic, true)
 			continue
@@ -78,7 +80,7 @@ func (w *worker) refill(t *assignedTask) {
 		if t.needsWatermarks {
 			t.task.Seen(in.part.Topic, in.firstSeen(b.Records, w.app.uptime()))
 		}
-		if in.input.BorrowsHeaders() { // the next piece is decoded when this one is processed
+		if in.input.BorrowsHeaders() { // the next chunk is decoded only after this one is processed
 			b.More.LendHeaders()
 		}
 		t.task.Foresee(in.part.Topic, in.queue)
@@ -106,7 +108,7 @@ func (t *assignedTask) pending() (n int) {
 	return n
 }
 
-// behind reports whether there is more for a task than it was offered.
+// behind reports whether the queues or the brokers have more records than the task was offered.
 func (t *assignedTask) behind() bool {
 	for _, in := range t.inputs() {
 		if empty, _ := in.queue.empty(); !empty || in.fetched.Load() < in.end.Load() {
@@ -116,7 +118,8 @@ func (t *assignedTask) behind() bool {
 	return false
 }
 
-// firstSeen returns when records were first known to be on the broker. A fetch tells of all records up to the partition's end.
+// firstSeen returns when the records were first known to be on the broker. A fetch reveals all records up to the
+// partition's end offset.
 func (in *inputState) firstSeen(records []plan.Raw, now int64) int64 {
 	if next := records[len(records)-1].Offset + 1; next > in.seenEnd {
 		in.seenEnd, in.seenAt = max(next, in.end.Load()), now

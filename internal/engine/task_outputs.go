@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// taskOutputs are the ways out of a task that runs on a worker: through the lane that
-// its worker has when a record is sent.
+// taskOutputs are the outputs of a running task. Each record goes through the producer that the task's worker has at
+// that moment.
 type taskOutputs struct {
 	app  *App
 	task *assignedTask
@@ -17,17 +17,17 @@ type taskOutputs struct {
 
 var _ task.SinkOutputs = taskOutputs{}
 
-// Output implements [Outputs].
+// Output implements [task.Outputs].
 func (o taskOutputs) Output(topic string) plan.Output {
 	return o.OutputOf(task.Way{Topic: topic, Partition: kafkaio.AnyPartition})
 }
 
-// Partitions implements [SinkOutputs].
+// Partitions implements [task.SinkOutputs].
 func (o taskOutputs) Partitions(topic string) int32 {
 	return o.app.topics.Load().Topics[topic].Partitions
 }
 
-// OutputOf implements [SinkOutputs].
+// OutputOf implements [task.SinkOutputs].
 func (o taskOutputs) OutputOf(to task.Way) plan.Output {
 	d := kafkaio.NewDest(to.Topic, to.Partition)
 	o.task.outputs = append(o.task.outputs, d)
@@ -44,8 +44,8 @@ func (o taskOutputs) OutputOf(to task.Way) plan.Output {
 	return o.app.output(func() kafkaio.Producer { return o.task.worker().out.producer }, d)
 }
 
-// afterRejection has the worker go on without a record that a broker has refused: counted, and
-// perhaps with a dead letter, which the commit of the record that it comes from waits for.
+// afterRejection skips a record that a broker has rejected. It runs then on the worker, which counts the record and may
+// write a dead letter. The commit of the input record waits for that dead letter.
 func (w *worker) afterRejection(t *assignedTask, then func() error) {
 	w.committer.rejected.Store(true)
 	w.do(func() {

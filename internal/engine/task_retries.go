@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// retrySlice is how long a worker retries records before it turns to new ones and to commits. It is well below
-	// sliceTime, in which it counts.
+	// retrySlice is how long a worker retries records before it returns to new records and commits. It counts toward
+	// sliceTime, and so is well below that.
 	retrySlice = sliceTime / 4
-	// rowOverhead is the room for the key of a waiting record's row, and for the framing of its record and batch.
+	// rowOverhead is reserved in the row of a record that waits for a retry: for its key, and for record and batch
+	// framing.
 	rowOverhead = 128
 )
 
-// retrying returns what the steps of one task need to retry later. They log a line in warnEvery at most.
+// retrying returns the hooks for one task's RetryLater policies. They log at most one line per warnInterval.
 func (ts *taskStarter) retrying() task.Retrying {
 	a := ts.app
 	var told time.Time

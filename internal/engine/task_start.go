@@ -28,9 +28,8 @@ type taskStarter struct {
 	firstCommits       *firstCommits
 }
 
-// start makes a task ready and gives it to its worker: it waits until the stores
-// of the last holder of the task are closed, opens them, restores them, and lets
-// the inputs flow.
+// start prepares a task and hands it to its worker. It waits for before, which the task's previous run closes after its
+// stores. Then it opens and restores the stores, and resumes fetching the inputs.
 func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
 	a := ts.app
 	err := ts.prepare(t, before)
@@ -45,7 +44,7 @@ func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
 		a.tasks.logStarted(t)
 		t.do(func(w *worker) { w.start(t) })
 		a.member.Resume(slices.Collect(maps.Keys(t.inputs()))...)
-		a.tasks.advance() // what came for it meanwhile
+		a.tasks.advance() // for partitions that were assigned meanwhile
 		a.life.set(a.currentState())
 		a.mu.Unlock()
 		a.workers.wakeWaiting()
@@ -67,7 +66,7 @@ func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
 	}
 }
 
-// prepareAgain has a task that could not be made ready tried again, after a wait that doubles.
+// prepareAgain replaces a task that could not be prepared. The wait doubles with each attempt.
 func (ts *taskStarter) prepareAgain(t *assignedTask, err error) {
 	a := ts.app
 	delay := restartBackoff.After(t.delay)
@@ -128,9 +127,8 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 	return err
 }
 
-// openStores opens the bases of a task and brings them up to the end of their
-// changelogs. Bases that do not fit are set aside, the whole folder of the task,
-// and built again from the start.
+// openStores opens the stores of a task and restores them to the ends of their changelogs. If any store does not match
+// its changelog, the task's whole directory is set aside and rebuilt.
 func (ts *taskStarter) openStores(t *assignedTask) error {
 	a := ts.app
 	if len(t.sub.Stores) == 0 {
@@ -189,12 +187,12 @@ func (ts *taskStarter) tryOpen(t *assignedTask) error {
 	return ts.commitFormats(t, changed)
 }
 
-// locate waits until it is known where inputs of a task begin, and returns the origins of those
-// that have a committed offset. One that comes back goes on where it has committed since.
+// locate waits for the start offsets of a task's inputs, and returns the origins of those with a committed offset. A
+// restarted task reads its committed offsets again.
 //
-// The inputs of a task with stores have an offset committed before anything of them is processed.
-// So where a changelog has records, and the group has no offsets, they were lost: the task is not new.
-// So have inputs whose start depends on the moment: after a crash they would begin later, and skip records.
+// Two kinds of input get an offset committed before any record is processed. One is the inputs of a task with stores: a
+// changelog with records but no committed offsets then proves that the offsets were lost. The other is inputs whose
+// start offset depends on the current time, which after a crash would start later and skip records.
 func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[kafkaio.Partition]*inputState) (map[string]task.Origin, error) {
 	a := ts.app
 	parts := slices.Collect(maps.Keys(inputs))
@@ -239,7 +237,8 @@ func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[k
 	return origins, err
 }
 
-// findWitnesses gives a witness to each input without a topic id that was read before: it may stay idle in this run.
+// findWitnesses reads a witness for each input that has no topic id and was read before, because the input may deliver
+// no record in this run. See readWitnesses.
 func (ts *taskStarter) findWitnesses(t *assignedTask) error {
 	a := ts.app
 	for p, in := range t.inputs() {
@@ -259,7 +258,7 @@ func (ts *taskStarter) findWitnesses(t *assignedTask) error {
 	return nil
 }
 
-// backlogsOf returns the backlogs among the inputs of a task, each with its topic.
+// backlogsOf returns the task's inputs that hold records left unread at a rescale, each with its original topic.
 func (ts *taskStarter) backlogsOf(t *assignedTask) map[string]string {
 	backlogs := map[string]string{}
 	for p, in := range t.inputs() {
@@ -275,8 +274,8 @@ func (ts *taskStarter) backlogsOf(t *assignedTask) map[string]string {
 	return backlogs
 }
 
-// commitFormats commits the new forms of stores before the task writes to them, and whether or not records come. After
-// any crash an older program then finds that it can't read the changelogs.
+// commitFormats commits the new formats of stores before the task writes to them, even if no records arrive. After any
+// crash, an older program then detects that it cannot read the changelogs.
 func (ts *taskStarter) commitFormats(t *assignedTask, changed []state.Core) error {
 	if len(changed) == 0 {
 		return nil
@@ -294,7 +293,7 @@ func (ts *taskStarter) commitFormats(t *assignedTask, changed []state.Core) erro
 	return nil
 }
 
-// retentions returns the Retention of a task's Config. Only a call that may wait asks the cluster.
+// retentions returns the function for task.Config.Retention. It contacts the cluster only when called with wait.
 func (ts *taskStarter) retentions(ctx context.Context) task.RetentionOf {
 	a := ts.app
 	if a.cfg.WriteExpiredResults {

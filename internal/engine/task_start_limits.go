@@ -8,19 +8,20 @@ import (
 	"github.com/millrace/millrace/internal/engine/taskstore"
 )
 
-// A task starts with a place in App.openings. It opens its stores, asks the brokers about them, and reads short
-// changelogs in small pieces. That takes little but round trips, so many tasks do it at a time. For long changelogs it
-// exchanges that place for one of the few in App.restores, and so holds up no task that has little to read.
+// A starting task first acquires the semaphore taskStarter.openings. With that it opens its stores, checks them against
+// the brokers, and reads short changelogs in small chunks. This work is mostly round trips, so many tasks do it at
+// once. For long changelogs the task switches to the smaller semaphore taskStarter.restores, and so does not hold up
+// tasks with little to read.
 
 const (
-	// maxOpenings tasks are opened at a time, but only one for each shortRead of the memory for reading changelogs.
+	// Up to maxOpenings tasks open at once, but only one per shortReadBytes of the memory for reading changelogs.
 	maxOpenings    = 16
 	shortReadBytes = 2 << 20
-	// staleAfter is the wait for a place after which a task asks for its changelogs' offsets again.
+	// A task that has waited staleAfter for the semaphore requests its changelogs' offsets again.
 	staleAfter = 10 * time.Second
 )
 
-// acquire gives up the task's place, and waits for one in room.
+// acquire releases the semaphore that the task holds, and waits for sem.
 func (t *assignedTask) acquire(sem chan struct{}) error {
 	t.releaseSemaphore()
 	select {
@@ -39,7 +40,8 @@ func (t *assignedTask) releaseSemaphore() {
 	}
 }
 
-// awaitRestore waits until a task may read its changelogs. It reports whether that took so long that they may have changed.
+// awaitRestore waits until a task may read its changelogs. stale reports that the wait was so long that they may have
+// changed.
 func (ts *taskStarter) awaitRestore(t *assignedTask) (stale bool, err error) {
 	if t.semaphore == ts.restores || t.stores.Progress.Total() <= taskstore.ShortLog {
 		return false, nil
@@ -52,7 +54,7 @@ func (ts *taskStarter) awaitRestore(t *assignedTask) (stale bool, err error) {
 	default:
 	}
 	ts.app.log.Debug("a task waits for other restores", "task", t.id, "records", t.stores.Progress.Total())
-	for _, st := range t.stores.All { // nobody could make room of what a standby has left in memory
+	for _, st := range t.stores.All { // nothing else would free the memory that a standby's stores hold during the wait
 		if !st.FromStandby {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// noteDrops tells what the task has dropped, and what it has given to steps for late records.
+// noteDrops publishes the task's counts of dropped records, and of late records passed to other operators.
 func (t *assignedTask) noteDrops() {
 	if n := t.task.Dropped(); n != t.dropCount {
 		drops := t.task.Drops()
@@ -33,7 +33,7 @@ func (t *assignedTask) noteStateBytes() {
 	t.stateCached.Store(cached)
 }
 
-// noteSpills counts the buffers of a task that have spilled, and logs those that have changed since the last commit.
+// noteSpills counts the task's buffers that have spilled to disk, and logs each change since the last commit.
 func (t *assignedTask) noteSpills() {
 	n := int64(0)
 	for _, st := range t.stores.All {
@@ -78,12 +78,12 @@ func (m *missCounts) load() state.Misses {
 }
 
 const (
-	farAhead     = time.Hour        // of the clock: more than producers' clocks differ
-	warnInterval = 10 * time.Minute // for each task
+	farAhead     = time.Hour        // more than producers' clocks plausibly differ
+	warnInterval = 10 * time.Minute // between repeated warnings of one task or operator
 )
 
-// warnFutureTime tells of a task whose stream time is far ahead of the clock: its windows drop as late
-// what comes until then.
+// warnFutureTime warns if the task's stream time is far ahead of the wall clock. Until the clock catches up, its
+// windows drop all records as late.
 func (t *assignedTask) warnFutureTime(now time.Time) {
 	at := t.task.StreamTime()
 	if at == plan.NoTime || at-now.UnixMilli() < farAhead.Milliseconds() || now.Sub(t.warned) < warnInterval {

@@ -29,7 +29,7 @@ type taskTable struct {
 	started startLog
 }
 
-// sorted lists the slots in order of their ids. Under App.mu.
+// sorted returns the tasks in order of their ids. The caller holds App.mu.
 func (tt *taskTable) sorted() []*assignedTask {
 	return slices.SortedFunc(maps.Values(tt.byID), func(x, y *assignedTask) int { return compareID(x.id, y.id) })
 }
@@ -65,7 +65,7 @@ func (tt *taskTable) newTask(id assign.TaskID, sub *plan.Sub) *assignedTask {
 // assigned implements kafkaio.MemberConfig.Assigned.
 func (tt *taskTable) assigned(parts []kafkaio.Partition) {
 	a := tt.app
-	<-a.joined // the member is known from here on
+	<-a.joined // App.member is set from here on
 	a.mu.Lock()
 	a.inGroup = true
 	known := a.topics.Load()
@@ -74,7 +74,7 @@ func (tt *taskTable) assigned(parts []kafkaio.Partition) {
 		case a.closing:
 		case known.Has(p):
 			tt.attach(p, 0, false)
-		default: // the leader has seen the topic grow first: the watcher says whether it may
+		default: // the leader saw the topic grow first; the watcher decides whether that is allowed
 			tt.unknown = append(tt.unknown, p)
 			a.watcher.checkNow()
 		}
@@ -85,9 +85,9 @@ func (tt *taskTable) assigned(parts []kafkaio.Partition) {
 	a.updateState()
 }
 
-// attach gives a partition to its task, which begin lets go on. One that comes back,
-// perhaps after a delay, has its inputs fetched again from where it stands: what was
-// fetched for its last slot is gone. Under App.mu.
+// attach adds a partition to its task, creating the task if needed; advance then starts it. back marks a restart, which
+// begins after delay and fetches its inputs again, because the batches of the previous run are gone. The caller holds
+// App.mu.
 func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, back bool) {
 	sub := tt.app.topics.Load().Subs[p.Topic]
 	if sub == nil {
@@ -107,10 +107,9 @@ func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, back bool)
 	}
 }
 
-// advance has tasks go on that have got what they waited for: new ones begin when they
-// have the partitions that they need, with what else they have by then, and those that
-// run take up what has come since. It is called when all partitions of one assignment are
-// attached. Under App.mu.
+// advance starts the waiting tasks that have their required partitions, with all partitions that they have by then. It
+// also gives running tasks the partitions attached since their start. It is called once all partitions of an assignment
+// are attached. The caller holds App.mu.
 func (tt *taskTable) advance() {
 	a := tt.app
 	if a.closing {
@@ -133,8 +132,8 @@ func (tt *taskTable) advance() {
 	}
 }
 
-// detach takes partitions away and returns the tasks that lose any. What such a
-// task keeps waits in a new slot. Under App.mu.
+// detach removes partitions, and returns the tasks that lose any. If such a task keeps other partitions, they are
+// attached to a new run of it. The caller holds App.mu.
 func (tt *taskTable) detach(parts []kafkaio.Partition) []*assignedTask {
 	var gone []*assignedTask
 	tt.unknown = slices.DeleteFunc(tt.unknown, func(p kafkaio.Partition) bool { return slices.Contains(parts, p) })
@@ -161,8 +160,8 @@ func (tt *taskTable) detach(parts []kafkaio.Partition) []*assignedTask {
 	return gone
 }
 
-// forget makes room for another slot of the same task, which will wait until the
-// stores of this one are closed. Under App.mu.
+// forget removes a task from the table. Its next run will wait until the stores of this one are closed. The caller
+// holds App.mu.
 func (tt *taskTable) forget(t *assignedTask) {
 	if tt.byID[t.id] != t {
 		return
@@ -172,8 +171,7 @@ func (tt *taskTable) forget(t *assignedTask) {
 	t.home.load--
 }
 
-// revoked implements kafkaio.MemberConfig.Revoked: it returns when the tasks are
-// committed and released.
+// revoked implements kafkaio.MemberConfig.Revoked. It returns when the tasks are committed and released.
 func (tt *taskTable) revoked(parts []kafkaio.Partition) {
 	a := tt.app
 	a.mu.Lock()
@@ -219,7 +217,7 @@ func (tt *taskTable) lost(parts []kafkaio.Partition) {
 	a.watcher.checkNow() // the broker may have lost topics as well
 }
 
-// end starts the end of a slot, with a commit or without. Under App.mu.
+// end begins to end a task: with a commit, or with drop without one. The caller holds App.mu.
 func (tt *taskTable) end(t *assignedTask, drop bool) {
 	was := t.phase
 	t.phase = ending
@@ -233,7 +231,7 @@ func (tt *taskTable) end(t *assignedTask, drop bool) {
 		t.abort()
 		close(t.released)
 		close(t.closed)
-	case restoring: // startTask sees it
+	case restoring: // taskStarter.start sees the new phase
 	case running, ending:
 		if t.handedOver {
 			w := t.worker()
@@ -242,7 +240,7 @@ func (tt *taskTable) end(t *assignedTask, drop bool) {
 	}
 }
 
-// findDormant notes the tasks whose state lies on disk.
+// findDormant records the tasks whose state is on disk.
 func (tt *taskTable) findDormant() error {
 	a := tt.app
 	others, err := a.dir.OtherClusters(a.stores.ClusterID)
@@ -254,7 +252,7 @@ func (tt *taskTable) findDormant() error {
 			"path", dir, "cluster", a.stores.ClusterID)
 	}
 	for _, id := range a.dir.Tasks(a.stores.ClusterID) {
-		tt.dormant[id] = -1 // how far it is shows when it is opened
+		tt.dormant[id] = -1 // the position is unknown until the stores are opened
 	}
 	return nil
 }
@@ -270,21 +268,22 @@ func (tt *taskTable) noteDormant(stores *taskstore.Set) {
 	tt.dormant[stores.ID] = stores.Position()
 }
 
-// startLog counts the tasks that have begun since the log told of them last: one line for all that come together.
+// A startLog counts the tasks that have started since the last log line, so that tasks that start together share one
+// line.
 type startLog struct {
 	tasks    int
 	restored int64 // changelog records
 	since    time.Time
 }
 
-// noteStarting notes that a task is being made ready. Under App.mu.
+// noteStarting records that a task is being prepared. The caller holds App.mu.
 func (l *startLog) noteStarting() {
 	if l.since.IsZero() {
 		l.since = time.Now()
 	}
 }
 
-// logStarted notes that a task runs, and logs it when no other is being made ready. Under App.mu.
+// logStarted counts a started task, and logs the total once no other task is being prepared. The caller holds App.mu.
 func (tt *taskTable) logStarted(t *assignedTask) {
 	l := &tt.started
 	l.tasks++

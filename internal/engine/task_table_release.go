@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// replace puts a new slot in place of one that has failed, unless that is ending anyway.
+// replace starts a new run of a failed task after delay, unless the task is ending anyway.
 func (tt *taskTable) replace(t *assignedTask, delay time.Duration) {
 	a := tt.app
 	a.mu.Lock()
@@ -37,10 +37,9 @@ func (tt *taskTable) replace(t *assignedTask, delay time.Duration) {
 	tt.advance()
 }
 
-// dropAll ends tasks without a commit and waits until they are. Their records that wait in the
-// lanes of their workers go with them: another instance may be further by now, and old rows
-// would overwrite its state. Tasks of these workers that stay are started again from the last
-// commit, as a lane mixes the records of all its tasks.
+// dropAll ends tasks without a commit and waits until they are released. It also discards their records that are still
+// buffered in producers: another instance may be further along, and old rows would overwrite its state. A producer
+// mixes the records of all its worker's tasks, so the remaining tasks of these workers restart from the last commit.
 func (tt *taskTable) dropAll(gone []*assignedTask) {
 	a := tt.app
 	a.mu.Lock()
@@ -52,7 +51,7 @@ func (tt *taskTable) dropAll(gone []*assignedTask) {
 	}
 	a.mu.Unlock()
 	for _, w := range workers {
-		w.out.cutOff() // the worker may wait for room in it
+		w.out.cutOff() // the worker may be blocked on the full producer
 	}
 	a.mu.Lock()
 	for _, t := range gone {
@@ -72,7 +71,7 @@ func (tt *taskTable) dropAll(gone []*assignedTask) {
 	}
 }
 
-// uncommitted is how many records tasks have processed that are not committed.
+// uncommitted returns how many records the tasks have processed but not committed.
 func uncommitted(tasks []*assignedTask) int64 {
 	n := int64(0)
 	for _, t := range tasks {
@@ -85,8 +84,7 @@ func uncommitted(tasks []*assignedTask) int64 {
 	return n
 }
 
-// releaseAll ends all tasks, with a commit or, after a failure, without, and waits
-// until they are released and their stores closed.
+// releaseAll ends all tasks, with a commit or with drop without one, and waits until their stores are closed.
 func (tt *taskTable) releaseAll(drop bool) {
 	a := tt.app
 	stop := context.AfterFunc(a.hard, a.workers.closeProducers)
@@ -113,7 +111,7 @@ func (tt *taskTable) releaseAll(drop bool) {
 	}
 }
 
-// failedUnless is the channel of a failure that is still to be noticed.
+// failedUnless returns App.failed, or nil if the failure was already noticed.
 func (tt *taskTable) failedUnless(noticed bool) <-chan struct{} {
 	if noticed {
 		return nil
@@ -121,8 +119,7 @@ func (tt *taskTable) failedUnless(noticed bool) <-chan struct{} {
 	return tt.app.failed
 }
 
-// abandon closes the stores of tasks that their workers did not get to release.
-// No worker runs any more.
+// abandon closes the stores of tasks that their workers did not release. All workers have stopped.
 func (tt *taskTable) abandon() {
 	tt.app.mu.Lock()
 	left := tt.sorted()

@@ -16,29 +16,30 @@ import (
 	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
-// Records with equal keys meet only if all their producers use the same partitioner. Tasks check each key, and rule out the
-// partitioners that it does not fit. Before a key rules one out, the instance asks the cluster, so that the result does not
-// depend on the partitions that it has or on a stray record that comes first: what other tasks have committed counts, and then
-// the majority of the unread keys. That happens a few times in the life of an application.
+// Records with equal keys reach the same task only if all their producers use the same partitioner. Tasks check each
+// key, and rule out the partitioners that would have put it in another partition. Before a key rules one out, the
+// instance consults the cluster: first the verdicts that other tasks have committed, then a majority vote of unread
+// keys. So the result depends neither on the instance's partitions nor on a stray first record. This happens only a few
+// times in the life of an application.
 
 const (
-	// The sample of a topic is so many unread offsets of so many partitions.
+	// The sample of a topic is this many unread offsets from each of this many partitions.
 	sampledOffsets, sampledPartitions = 200, 16
-	// sampleTimeout bounds how long a worker waits for the cluster. After that the key in hand decides.
+	// sampleTimeout bounds a worker's wait for the cluster. After that, the current key decides.
 	sampleTimeout = 3 * time.Second
 )
 
-// keyChecks is what the tasks of an instance share of the checks of their keys.
+// keyChecks holds the state of the partitioner checks that the tasks of an instance share.
 type keyChecks struct {
 	*env
-	groups    map[*plan.Node]*keyedGroup // by checked source; not changed once tasks run
+	groups    map[*plan.Node]*keyedGroup // by checked source; immutable once tasks run
 	misplaced atomic.Int64               // sources with misplaced records
 }
 
-// A keyedGroup is a group with the schemes that no task of this instance has ruled out.
+// A keyedGroup is a group of co-partitioned sources, with the partitioners that no task of this instance has ruled out.
 type keyedGroup struct {
 	*plan.KeyedGroup
-	set       chan partitioning.Set // taken out while it is decided on
+	set       chan partitioning.Set // holds the set; receiving it acts as a lock
 	misplaced map[*plan.Node]*atomic.Bool
 }
 
@@ -48,7 +49,7 @@ func (k *keyChecks) findGroups() {
 		g := &keyedGroup{planned, make(chan partitioning.Set, 1), map[*plan.Node]*atomic.Bool{}}
 		g.set <- g.Allowed
 		for _, n := range g.Checked {
-			if n.OwnKey != nil { // else its keys have no type
+			if n.OwnKey != nil { // otherwise its keys have no type
 				k.groups[n], g.misplaced[n] = g, new(atomic.Bool)
 			}
 		}
@@ -101,7 +102,8 @@ type samplePartition struct {
 	from   int64
 }
 
-// askCluster narrows set by what tasks have committed, and then by a vote of unread keys. With an error it returns how far it came.
+// askCluster narrows set by the verdicts that tasks have committed, and then by a vote of unread keys. On an error it
+// returns the set as narrowed so far.
 func (k *keyChecks) askCluster(ctx context.Context, g *keyedGroup, set, fits partitioning.Set) (partitioning.Set, error) {
 	known := k.topics.Load()
 	var parts []kafkaio.Partition
@@ -129,7 +131,7 @@ func (k *keyChecks) askCluster(ctx context.Context, g *keyedGroup, set, fits par
 	for _, p := range parts {
 		at, begun := committed[p]
 		from, source := max(at.Offset, ranges[p].Start), sources[p.Topic]
-		// Records that are never read may be from before a change of the producers, or of the number of partitions.
+		// Skip records that will never be read: they may predate a change of producers or of the partition count.
 		if from < ranges[p].End && (begun || source.Reset.From == plan.ResetStart) && count[p.Topic] < sampledPartitions {
 			count[p.Topic]++
 			unread = append(unread, samplePartition{p, source, from})
@@ -143,7 +145,7 @@ func (k *keyChecks) askCluster(ctx context.Context, g *keyedGroup, set, fits par
 	return set.Vote(slices.Concat(samples...)), err
 }
 
-// sampleKeys returns which schemes of set fit each of the first keys of a partition.
+// sampleKeys returns, for each of the first keys of a partition, which partitioners of set would put it there.
 func (k *keyChecks) sampleKeys(ctx context.Context, p samplePartition, end int64, set partitioning.Set) (samples []partitioning.Sample, _ error) {
 	topic, seen := k.topics.Load().Topics[p.Topic], map[string]bool{}
 	at := partitioning.Position{Partition: p.Num, Partitions: topic.Partitions, Window: p.source.KeySuffix}

@@ -14,11 +14,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// layoutTimeout bounds how long a start waits for the topic of the layout, unless it must record fields there.
+// layoutTimeout bounds a start's wait for the layout topic, unless the start must record fields there.
 const layoutTimeout = 5 * time.Second
 
-// checkRescale fails if a rescale is not finished, producers have not followed it, or stored types have lost fields. It
-// returns the topics of the cluster, and the layout that is there, if any.
+// checkRescale fails if a rescale is unfinished, if producers have not adapted to one, or if stored types have lost
+// fields. It returns all topics of the cluster, and the stored layout, if any.
 func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topic, *layout.Layout, error) {
 	app := su.plan.App
 	all, err := su.cluster.AllTopics(ctx)
@@ -53,8 +53,8 @@ func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topi
 	return all, was, su.checkFields(ctx, was, all)
 }
 
-// publishLayout describes the application in the cluster, unless it is described so already. An application without internal topics
-// leaves nothing there. A failure is logged, unless the layout is required.
+// publishLayout writes the application's layout to the cluster if it has changed. An application without internal
+// topics writes none. Unless required is set, a failure is only logged.
 func (su *topicSetup) publishLayout(ctx context.Context, required bool) error {
 	was, known := su.layout, su.topics.Load()
 	now := layout.Of(su.plan, known)

@@ -16,8 +16,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Without a layout, a start has no fields to compare. That is normal after an old release or Kafka Streams, but not after
-// the topic was deleted. Every commit therefore has a fingerprint of the fields, which those others never wrote.
+// Without a layout, a start has no fields to compare with. That is normal after an old release or Kafka Streams, but
+// not after the layout topic was deleted. To tell these cases apart, every commit carries a fingerprint of the fields,
+// which those programs never wrote.
 
 // storedFields returns the encodings with known fields, by changelog and repartition topic. Each repartition topic has an entry.
 func storedFields(p *plan.Plan) map[string][]plan.EncodingDescription {
@@ -35,7 +36,7 @@ func fieldsFingerprint(p *plan.Plan) int64 {
 	if len(all) == 0 {
 		return 0
 	}
-	text, _ := json.Marshal(all) // of plain values
+	text, _ := json.Marshal(all) // plain values cannot fail
 	return storeformat.Hash(string(text))
 }
 
@@ -58,8 +59,8 @@ func (su *topicSetup) checkLostLayout(ctx context.Context, topics map[string]kaf
 		"or, if no field that is needed was dropped, renamed or retyped, start once with OnStoreChange = RebuildStore", plan.LayoutTopic(su.plan.App))
 }
 
-// lastMetadata returns the metadata of the committed offsets, and its copies at the ends of the changelogs with fields.
-// The copies outlast a loss of the offsets and a change of the inputs.
+// lastMetadata returns the metadata of the committed offsets, and its copies in the last commit headers of the
+// changelogs with fields. The copies survive a loss of the offsets and a change of the inputs.
 func (su *topicSetup) lastMetadata(ctx context.Context, topics map[string]kafkaio.Topic) (metadata []string, err error) {
 	var inputs, logs []kafkaio.Partition
 	for _, sub := range su.plan.Subs {

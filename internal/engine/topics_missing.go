@@ -12,13 +12,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A broker that has just started may not have heard of all topics yet.
+// A broker that has just started may not know all topics yet, so a missing topic is looked up several times.
 const (
 	missingTries     = 5
 	missingRetryWait = time.Second
 )
 
-// missingTopic returns an error if a topic that the application has made for itself is gone.
+// missingTopic returns an error if one of the application's internal topics no longer exists.
 func (su *topicSetup) missingTopic(ctx context.Context) error {
 	known := su.topics.Load()
 	var names []string
@@ -49,7 +49,7 @@ func (su *topicSetup) missingTopic(ctx context.Context) error {
 		gone, su.plan.App, ErrTopicDeleted)
 }
 
-// explain replaces an error about an unknown topic by one that says which topic is gone.
+// explain replaces an unknown-topic error with one that names the missing internal topic, if there is one.
 func (su *topicSetup) explain(ctx context.Context, err error) error {
 	if !kafkaio.UnknownTopic(err) || su.topics.Load() == nil {
 		return err

@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Finding is something about a topic that an operator should know before the application starts.
+// A Finding is a problem with a topic that the user should know of before the application starts.
 type Finding = topics.Finding
 
-// Preflight compares the plan's topics with the cluster's and changes nothing. The
-// error is that of the configuration, or of a cluster that does not answer.
+// Preflight compares the plan's topics with the cluster's, and changes nothing. It fails if the configuration is
+// invalid or the cluster does not respond.
 func Preflight(ctx context.Context, p *plan.Plan, cfg Config) ([]Finding, error) {
 	cfg = cfg.withDefaults()
 	lc := cfg.Link

@@ -25,7 +25,7 @@ type topicSetup struct {
 	fields       map[string][]plan.EncodingDescription // for the next layout: see checkFields
 }
 
-// run makes and checks the application's topics.
+// run creates and checks the application's topics, and publishes them in env.topics.
 func (su *topicSetup) run(ctx context.Context) error {
 	if su.cfg.Provide != nil {
 		if err := su.cfg.Provide(ctx, su.cluster); err != nil {
@@ -60,8 +60,8 @@ func (su *topicSetup) run(ctx context.Context) error {
 	return su.publishLayout(ctx, len(su.fields) > 0)
 }
 
-// keepPartitioning has windowed keys go on to the partitions that have their rows, where the plan would move them.
-// It fails if they would then miss their partners.
+// keepPartitioning keeps sending windowed keys to the partitions that hold their rows, where the plan would partition
+// them differently. It fails if a join would then miss matching rows.
 func (su *topicSetup) keepPartitioning(ctx context.Context, known *topics.Set) error {
 	for _, other := range su.plan.OtherPlacings() {
 		stores, err := layout.Placed(ctx, su.cluster, su.plan, other, known.Topics)
@@ -80,7 +80,7 @@ func (su *topicSetup) keepPartitioning(ctx context.Context, known *topics.Set) e
 	return nil
 }
 
-// logFindings logs what an operator should know of the topics.
+// logFindings logs the problems found with the topics.
 func (su *topicSetup) logFindings(findings []topics.Finding) {
 	for _, f := range findings {
 		if f.Pattern {
@@ -91,7 +91,7 @@ func (su *topicSetup) logFindings(findings []topics.Finding) {
 	}
 }
 
-// logLeftovers logs them once, at the start.
+// logLeftovers logs the topics that look internal to this application but that its topology does not use.
 func (su *topicSetup) logLeftovers(all map[string]kafkaio.Topic, m plan.Matches) {
 	if left := topics.Leftovers(all, su.plan, m); len(left) > 0 {
 		su.log.Info("topics look like internal ones of this application and belong to nothing in its topology: of steps that were removed or renamed, or of another application", "topics", left)

@@ -15,25 +15,25 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// ErrTopicDeleted says that a topic that the application reads by its name, or made for itself, was deleted
-// while it ran.
+// ErrTopicDeleted reports that an internal topic, or a source topic read by name, was deleted while the application
+// ran.
 var ErrTopicDeleted = errors.New("a topic that the application needs was deleted")
 
-// goneAfter is in how many looks, one after the other, a topic must be missing before it
-// counts as deleted: a broker may not have heard of a topic yet that another has told of.
+// goneAfter is the number of consecutive checks that must miss a topic before it counts as deleted. One broker may not
+// yet know a topic that another has reported.
 const goneAfter = 3
 
-// A watcher looks for topics that have come, gone or grown. It belongs to one goroutine.
+// A watcher detects topics that were created, deleted or given more partitions. Any goroutine may use checkNow and
+// witnesses; the rest belongs to the goroutine of run.
 //
-// The client could follow patterns itself, but it would join the group for a topic before
-// anybody has checked that the internal topics and those that it is joined with still fit.
-// A new topic is dealt out when all members know it: no task moves because one member has
-// seen it first.
+// The Kafka client could follow patterns itself, but it would subscribe to a topic before anyone has checked that the
+// internal and co-partitioned topics still fit. A new topic is assigned only once all members know it, so no task moves
+// just because one member saw it first.
 type watcher struct {
 	app       *App
 	wake      chan struct{} // capacity 1: see checkNow
 	witnesses readWitnesses
-	missing   map[string]int // looks in which a topic that is read was not there
+	missing   map[string]int // by source topic: the consecutive checks that missed it
 }
 
 func (w *watcher) run(ctx context.Context) {
@@ -53,14 +53,14 @@ func (w *watcher) run(ctx context.Context) {
 		case err == nil || ctx.Err() != nil:
 		case wrong || errors.Is(err, kafkaio.ErrClosed) || errors.Is(err, ErrTopicDeleted):
 			a.fail(err)
-		default: // as of a broker that is starting: the next look may do
+		default: // a broker may be starting, so the next check may succeed
 			a.log.Warn("topics could not be looked at", "err", err)
 		}
 	}
 }
 
-// check compares the topics with what is known of them, and has the group share out what
-// has changed. It begins with what costs one request, and is all there is as a rule.
+// check compares the cluster's topics with the known ones, and updates the subscription if they differ. Usually nothing
+// has changed, and that costs one request.
 func (w *watcher) check(ctx context.Context) error {
 	a := w.app
 	found, m, overlaps, err := topics.Sources(ctx, a.cluster, a.plan)
@@ -97,11 +97,10 @@ func (w *watcher) check(ctx context.Context) error {
 	now.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
 	w.logChanges(known, now)
 	w.adopt(ctx, now)
-	return a.setup.publishLayout(ctx, false) // the start has recorded the fields
+	return a.setup.publishLayout(ctx, false) // the fields were recorded at the start
 }
 
-// countMissing notes which topics are not there. The error is that one is gone which is read by
-// its name.
+// countMissing updates missing. It fails if a topic that is read by name is gone.
 func (w *watcher) countMissing(known *topics.Set, found map[string]kafkaio.Topic) error {
 	for topic := range known.Topics {
 		if !known.Reads(topic) {
@@ -125,7 +124,7 @@ func (w *watcher) countMissing(known *topics.Set, found map[string]kafkaio.Topic
 	return nil
 }
 
-// readByName tells whether a topic is read by its name, not because of a pattern.
+// readByName reports whether a topic is read by its name rather than through a pattern.
 func readByName(known *topics.Set, topic string) bool {
 	for _, topics := range known.Matches {
 		if slices.Contains(topics, topic) {
@@ -135,14 +134,14 @@ func readByName(known *topics.Set, topic string) bool {
 	return true
 }
 
-// gone tells whether a topic has been missing for long enough.
+// gone reports whether a topic has been missing long enough to count as deleted.
 func (w *watcher) gone(topic string) bool { return w.missing[topic] >= goneAfter }
 
-// unchanged tells whether what was found is what is known, or not sure enough to be news.
+// unchanged reports whether the found topics equal the known ones, ignoring deletions that are not yet certain.
 func (w *watcher) unchanged(known *topics.Set, found map[string]kafkaio.Topic, m plan.Matches) bool {
 	for topic, is := range found {
 		was, ok := known.Topics[topic]
-		if w.missing[topic] > 0 { // it is another of the same name
+		if w.missing[topic] > 0 { // a new topic with the same name
 			if w.gone(topic) {
 				return false
 			}
@@ -167,9 +166,8 @@ func (w *watcher) unchanged(known *topics.Set, found map[string]kafkaio.Topic, m
 	return true
 }
 
-// reconcile leaves matches as they were where it is not sure that they are gone, and takes
-// those away that are, though another of the same name may be there by now: that one is
-// found by the next look.
+// reconcile adjusts a survey: it keeps the pattern matches whose deletion is not yet certain, and removes those that
+// are gone. If a removed topic was recreated, the next check finds the new one.
 func (w *watcher) reconcile(known *topics.Set, s *topics.Survey) {
 	for topic := range known.Globals {
 		if w.missing[topic] > 0 {
@@ -196,7 +194,7 @@ func (w *watcher) reconcile(known *topics.Set, s *topics.Survey) {
 	}
 }
 
-// logChanges logs what has changed.
+// logChanges logs the differences between two views of the topics.
 func (w *watcher) logChanges(known, now *topics.Set) {
 	for _, expr := range w.app.plan.Patterns() {
 		for _, topic := range now.Matches[expr] {
@@ -218,8 +216,8 @@ func (w *watcher) logChanges(known, now *topics.Set) {
 	}
 }
 
-// adopt goes on with what is known now of the topics: partitions that the group gave
-// before they were known get their tasks, and the member joins for what it reads now.
+// adopt switches to a new view of the topics. It starts the tasks of partitions that were assigned before they were
+// known, and updates the member's subscription.
 func (w *watcher) adopt(ctx context.Context, now *topics.Set) {
 	a := w.app
 	a.mu.Lock()
@@ -241,5 +239,5 @@ func (w *watcher) adopt(ctx context.Context, now *topics.Set) {
 	a.updateState()
 }
 
-// checkNow has the watcher look at the topics now.
+// checkNow triggers a check without waiting for the interval.
 func (w *watcher) checkNow() { signal(w.wake) }

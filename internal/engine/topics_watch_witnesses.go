@@ -14,17 +14,18 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 )
 
-// findTimeout ends the wait for a partition, whose topic may have been deleted since it was listed.
+// findTimeout bounds the wait for a partition, whose topic may have been deleted since it was listed.
 const findTimeout = 10 * time.Second
 
-// readWitnesses are witnesses of the partitions without a topic id that an instance reads. The watcher checks them
-// in place of the ids. The zero value is empty.
+// readWitnesses detects recreated topics on brokers without topic ids. For each partition that the instance reads, it
+// holds a witness: the offset and checksum of a record that was read, which a recreated topic would not have. The zero
+// value is empty.
 type readWitnesses struct {
 	mu sync.Mutex
 	of map[kafkaio.Partition]witnessPair
 }
 
-// A witnessPair is the witness to check, and the one that follows it once it has held.
+// A witnessPair holds the witness to check next, and the latest one, which replaces it after a successful check.
 type witnessPair struct{ old, latest topicidentity.Record }
 
 func (r *readWitnesses) note(p kafkaio.Partition, w topicidentity.Record) {
@@ -40,10 +41,10 @@ func (r *readWitnesses) note(p kafkaio.Partition, w topicidentity.Record) {
 	r.of[p] = pair
 }
 
-// check fails if a topic that is read was replaced. It looks only at partitions that had new records.
+// check fails if a source topic was recreated. It checks only partitions that have delivered new records.
 func (r *readWitnesses) check(ctx context.Context, c kafkaio.Cluster, known *topics.Set, found map[string]kafkaio.Topic) error {
 	r.mu.Lock()
-	maps.DeleteFunc(r.of, func(p kafkaio.Partition, _ witnessPair) bool { return !known.Reads(p.Topic) }) // a pattern may match it anew
+	maps.DeleteFunc(r.of, func(p kafkaio.Partition, _ witnessPair) bool { return !known.Reads(p.Topic) }) // a pattern may match a new topic of that name
 	all := maps.Clone(r.of)
 	r.mu.Unlock()
 	for p, pair := range all {

@@ -18,21 +18,24 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// While a task of this instance waits for watermarks, the instance reads the group's offsets and the ends of the partitions
-// before the hops. So it does while results wait for time, which other instances may move.
+// A task that reads an ordered repartition topic (plan.Hop) restores event-time order, and so must know how far the
+// topic's writers are. The watermarker derives these watermarks in rounds, from the group's committed offsets and the
+// end offsets of the writers' inputs. Rounds run only while a task of this instance waits for a watermark, or holds
+// results that wait for a time that other instances advance.
 
 const (
-	// roundInterval is the time between two rounds, and slowRound that after stalledAfter without any change.
+	// Rounds are roundInterval apart, or slowRound once nothing has changed for stalledAfter.
 	roundInterval, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
-	// idleRound is the time between two rounds after stalledAfter if no record waits.
+	// idleRound replaces slowRound if no record is waiting.
 	idleRound = time.Second
-	// roundTimeout ends the wait for a topic that a pattern has matched, and that is deleted.
+	// roundTimeout ends the wait for a topic that matched a pattern and was deleted.
 	roundTimeout = 10 * time.Second
-	// startsInterval is how often the starts of the partitions are read. A task commits nothing for records that were deleted.
+	// startsInterval is how often the log start offsets are read. They matter because no task commits an offset for
+	// deleted records.
 	startsInterval = time.Second
 )
 
-// A watermarker runs the rounds of an instance.
+// A watermarker computes the watermarks for the tasks of an instance.
 type watermarker struct {
 	app        *App
 	wantsRound chan struct{} // capacity 1: a task has begun to wait for watermarks
@@ -43,16 +46,16 @@ type watermarker struct {
 
 	known   *topics.Set
 	hops    []order.Hop
-	origins map[*plan.Node][]kafkaio.Partition // of the operators whose time other tasks move
-	inputs  []kafkaio.Partition                // of all hops, and those
-	parts   []kafkaio.Partition                // the inputs and the hops
+	origins map[*plan.Node][]kafkaio.Partition // the inputs of operators whose time other tasks advance
+	inputs  []kafkaio.Partition                // the writers' inputs, and all origins
+	parts   []kafkaio.Partition                // inputs, and the ordered repartition topics
 
 	starts    map[kafkaio.Partition]kafkaio.Range
 	startsAt  time.Time
 	committed map[kafkaio.Partition]kafkaio.Position // as of the last round
 	round     order.Round
 	changed   time.Time
-	before    map[kafkaio.Partition]order.Commit // those of the round before
+	before    map[kafkaio.Partition]order.Commit // the commits of the previous round
 
 	failed, stalled rateLimit
 }
@@ -100,7 +103,7 @@ func (m *watermarker) waitingTasks() (waiting []*assignedTask) {
 	return waiting
 }
 
-// runRound runs a round, and gives its watermarks to tasks.
+// runRound computes the watermarks and passes them to tasks.
 func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error {
 	m.listPartitions()
 	ctx, cancel := m.app.throttle.withTimeout(ctx, roundTimeout)
@@ -129,7 +132,7 @@ func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error
 				}
 				switch w, ok := marks[p.Topic]; {
 				case !ok:
-				case ends[p] <= starts[p].Start: // there is nothing to read first
+				case ends[p] <= starts[p].Start: // the partition has no records to read first
 					t.task.Observe(p.Topic, w, 0)
 				default:
 					t.task.Observe(p.Topic, w, ends[p])
@@ -144,7 +147,7 @@ func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error
 	return nil
 }
 
-// listPartitions lists the partitions of the hops and of their inputs, if the topics have changed.
+// listPartitions recomputes hops, origins, inputs and parts if the topics have changed.
 func (m *watermarker) listPartitions() {
 	known := m.app.topics.Load()
 	if known == m.known {
@@ -189,7 +192,7 @@ func distinct(parts []kafkaio.Partition) []kafkaio.Partition {
 	}))
 }
 
-// read fills in the next round.
+// read fetches the offsets for the next round.
 func (m *watermarker) read(ctx context.Context) (err error) {
 	a, r := m.app, order.Round{Commits: make(map[kafkaio.Partition]order.Commit, len(m.inputs))}
 	if time.Since(m.startsAt) >= startsInterval {
@@ -222,7 +225,7 @@ func (m *watermarker) read(ctx context.Context) (err error) {
 	return nil
 }
 
-// noteWaits publishes whether a task waits for watermarks, and asks for them.
+// noteWaits publishes whether the task waits for watermarks, and wakes the watermarker when it begins to.
 func (t *assignedTask) noteWaits() {
 	waits, listens := t.task.Waits(), t.task.Listens()
 	if waited, listened := t.waits.Swap(waits), t.listens.Swap(listens); waits && !waited || listens && !listened {
@@ -230,7 +233,7 @@ func (t *assignedTask) noteWaits() {
 	}
 }
 
-// spaceFor returns the memory and the directory for the records that wait in the hops of an application.
+// spaceFor returns the memory limit and the spill directory for records that are buffered to restore event-time order.
 func (m *memory) spaceFor(known *topics.Set) *order.Space {
 	const leastChunk, mostChunk = 2 << 10, 64 << 10
 	queues := int64(1)
@@ -239,7 +242,7 @@ func (m *memory) spaceFor(known *topics.Set) *order.Space {
 			queues += int64(known.Tasks[w.Sub].Partitions) * int64(known.Topics[h.Topic].Partitions)
 		}
 	}
-	share := m.queueShare() / 4 // for chunks that may spill, and again for the two of each queue that do not
+	share := m.queueShare() / 4 // one quarter for chunks that may spill, another for the two per queue that cannot
 	chunk := uint(min(max(share/2/queues, leastChunk), mostChunk))
 	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: m.dir.Path}
 }

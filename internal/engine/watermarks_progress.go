@@ -11,17 +11,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// longStall is how long a watermark stands still before the log is told.
+// longStall is how long a watermark may stand still before a warning is logged.
 const longStall = 10 * time.Second
 
-// WatermarkProgress is how far the writers of a repartition topic are, whose records this instance puts into the order of
-// event time.
+// WatermarkProgress is the progress of the writers of a repartition topic whose event-time order this instance
+// restores.
 type WatermarkProgress struct {
 	Topic string
-	// Time is the event time that all writers have reached which have input left, in ms since the Unix epoch. It is
-	// NoTime if one has not begun.
+	// Time is the event time that all writers with unread input have reached, in ms since the Unix epoch. It is NoTime
+	// if one has not started.
 	Time int64
-	// HeldBy is the input that is furthest behind, and Stalled how long the watermark has not moved.
+	// HeldBy is the input that is furthest behind, and Stalled is how long the watermark has not advanced.
 	HeldBy  kafkaio.Partition
 	Stalled time.Duration
 
@@ -29,7 +29,8 @@ type WatermarkProgress struct {
 	settled int64
 }
 
-// Watermarks returns those of the hops whose writers have input left, while tasks of this instance wait for any.
+// Watermarks returns the watermarks of the ordered repartition topics whose writers have unread input. It returns none
+// unless a task of this instance waits for a watermark.
 func (a *App) Watermarks() (list []WatermarkProgress) {
 	if published := a.watermarker.published.Load(); published != nil {
 		for _, p := range *published {
@@ -40,7 +41,7 @@ func (a *App) Watermarks() (list []WatermarkProgress) {
 	return list
 }
 
-// publish shows the watermarks of a round, and logs one that stands still.
+// publish makes the watermarks of a round available to Watermarks, and warns of one that stands still.
 func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 	was := m.app.Watermarks()
 	var list []WatermarkProgress

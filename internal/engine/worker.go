@@ -13,58 +13,59 @@ import (
 	"github.com/millrace/millrace/internal/engine/load"
 )
 
-// A worker looks at the clock and at its messages after so many records, or fewer if they take longer than sliceTime: a
-// program that asks another service for each record is to commit in time, too.
+// A slice is the run of records that a worker processes before it checks the clock and its inbox. It has up to
+// sliceRecords records, or fewer if they take longer than sliceTime, so that a program that calls another service for
+// each record still commits on time.
 const (
 	sliceRecords = 512
 	sliceTime    = 10 * time.Millisecond
 )
 
-// burstRecords is the number of records from which a burst of the lane pays.
+// burstRecords is the number of records from which a burst (see kafkaio.BurstProducer) pays off.
 const burstRecords = 128
 
-// A worker runs its tasks, one at a time, and commits them together. What others
-// want of it comes as messages, run on its goroutine in the order of do.
+// A worker runs its tasks one at a time on one goroutine, and commits them together. Other goroutines send it messages
+// with do, which it runs in order.
 type worker struct {
 	app       *App
-	number    int // among the workers
+	number    int // its index in the pool
 	out       workerProducer
 	committer committer
-	load      int // slots whose home it is; guarded by App.mu
+	load      int // the number of tasks whose home it is; guarded by App.mu
 
 	wake chan struct{} // capacity 1: something was added to inbox or ready
 
-	watched  atomic.Int64 // until when somebody waits for each commit, ns since the Unix epoch
-	busy     atomic.Int64 // ns of its slices
-	trimming atomic.Bool  // trim is in the inbox
+	watched  atomic.Int64 // until when a client watches its commits, in ns since the Unix epoch
+	busy     atomic.Int64 // ns spent in slices
+	trimming atomic.Bool  // a call of trim is in the inbox
 
 	mu     sync.Mutex
 	inbox  []func()
-	ready  []*assignedTask // whose queues have something, each once
+	ready  []*assignedTask // the tasks that have work, each at most once
 	spells load.Spells
 
-	// Its own.
+	// Owned by the worker's goroutine.
 	tasks         []*assignedTask
-	calling       []*assignedTask // of slots, those with concurrent steps
-	coalescing    []*assignedTask // those with steps that send at a commit
-	active        []*assignedTask // those that do not rest
-	moving        []*assignedTask // those that are stopping: see move.go
+	calling       []*assignedTask // the tasks with concurrent operators
+	coalescing    []*assignedTask // the tasks with operators that emit at a commit
+	active        []*assignedTask // the tasks that may have something to commit
+	moving        []*assignedTask // the tasks that are stopping for a move: see worker_move.go
 	inFlight      *commit         // at most one
 	lastCommit    time.Time
 	committed     time.Time        // when the last commit ended
-	took          [2]time.Duration // how long the last one and the one before took
+	took          [2]time.Duration // the durations of the last two commits, latest first
 	demands       []*commitDemand
-	demandedAt    time.Time // when the next commit for one of them may begin; zero: none would meet any
-	flushAt       time.Time // of the next look for stores to flush
-	flushBy       time.Time // when the portions of a flush end; zero: there are none
-	tickAt        int64     // no task is due before, ms since the Unix epoch
+	demandedAt    time.Time // when the next commit on demand may begin; zero: none is needed
+	flushAt       time.Time // the next check for stores to flush
+	flushBy       time.Time // the deadline of a flush in chunks; zero: none is running
+	tickAt        int64     // no task is due before this, in ms since the Unix epoch
 	dirty         int64
 	stopped       bool
-	slice         int       // records between two looks at the clock
-	producerFull  bool      // at the last step
-	loadCheckedAt time.Time // at the load, last
+	slice         int  // the current size of a slice, in records
+	producerFull  bool // as of the last processNext
+	loadCheckedAt time.Time
 	turns         turnTimer
-	failure       error // of tasks that are to be started again, when inFlight has ended
+	failure       error // why the tasks restart once inFlight has ended
 	restartDelay  restartDelay
 }
 
@@ -77,7 +78,7 @@ func newWorker(a *App, number int) *worker {
 	return w
 }
 
-// do has fn run on the worker's goroutine.
+// do runs fn on the worker's goroutine, asynchronously.
 func (w *worker) do(fn func()) {
 	w.mu.Lock()
 	w.inbox = append(w.inbox, fn)
@@ -85,7 +86,7 @@ func (w *worker) do(fn func()) {
 	signal(w.wake)
 }
 
-// schedule tells the worker that a slot's queue has something. If the slot has moved, its new worker looks by itself.
+// schedule adds a task to the ready list. If the task has moved, its new worker schedules it.
 func (w *worker) schedule(t *assignedTask) {
 	w.mu.Lock()
 	if t.worker() == w {
@@ -99,7 +100,7 @@ func (w *worker) run(ctx context.Context) {
 	w.lastCommit = time.Now()
 	timer := time.NewTimer(w.app.cfg.CommitInterval)
 	defer timer.Stop()
-	var began time.Time // of the last slice; zero: there was none
+	var began time.Time // the start of the last slice; zero: there was none
 	w.beginBusy(w.lastCommit)
 	for {
 		w.turns.begin()
@@ -115,7 +116,7 @@ func (w *worker) run(ctx context.Context) {
 			w.slice = nextSlice(w.slice, took)
 			w.busy.Add(int64(took))
 		}
-		ticks := now.UnixMilli() != began.UnixMilli() // one in each millisecond is enough for a busy worker
+		ticks := now.UnixMilli() != began.UnixMilli() // one tick per millisecond is enough for a busy worker
 		began = time.Time{}
 		if !w.app.paused.Load() {
 			if ticks {
@@ -147,7 +148,7 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// nextSlice is how many records follow a slice that took so long.
+// nextSlice returns the size of the next slice, given the size and duration of the last one.
 func nextSlice(records int, took time.Duration) int {
 	switch {
 	case took > sliceTime:
@@ -158,7 +159,7 @@ func nextSlice(records int, took time.Duration) int {
 	return records
 }
 
-// afterRun notes that a task may have changed its stores.
+// afterRun is called whenever a task has run, and so may have changed its stores.
 func (w *worker) afterRun(t *assignedTask) {
 	t.touch()
 	w.noteDirty(t)
@@ -167,7 +168,7 @@ func (w *worker) afterRun(t *assignedTask) {
 	t.noteDrops()
 }
 
-// noteDirty counts the memory of what a task has not committed.
+// noteDirty updates the worker's total of uncommitted bytes from a task.
 func (w *worker) noteDirty(t *assignedTask) {
 	dirty := t.task.DirtyBytes()
 	w.dirty += dirty - t.dirty
@@ -181,19 +182,19 @@ func (w *worker) takeMessages() {
 	w.mu.Unlock()
 	for _, fn := range inbox {
 		fn()
-		w.tickAt = 0 // it may have run any task
+		w.tickAt = 0 // the message may have run any task
 	}
 }
 
-// processNext processes a slice of one task's records. false means that there is nothing
-// to do, or that a commit must end or the lane must send first.
+// processNext processes a slice of the next ready task. It reports false if there is none, or if the worker must first
+// wait for a commit or for the producer.
 func (w *worker) processNext(now time.Time) bool {
 	if w.inFlight != nil && w.dirty >= 2*w.openBytes() || w.app.memory.overLimit(now) {
 		return false
 	}
 	producer, paced := w.out.producer.(kafkaio.PacedProducer)
 	if w.producerFull = paced && producer.Full(w.wake); w.producerFull {
-		w.slice = 1 // a whole slice of large records may be many times the room that comes
+		w.slice = 1 // a full slice of large records could far exceed the capacity that frees up
 		return false
 	}
 	if now.Sub(w.loadCheckedAt) >= loadInterval {
@@ -205,22 +206,22 @@ func (w *worker) processNext(now time.Time) bool {
 		return false
 	}
 	if !t.started || t.halted() {
-		return true // start and resume offer it again
+		return true // start and resume schedule it again
 	}
 	if w.process(t, now) {
 		w.requeue(t)
 		return true
 	}
 	t.queued.Store(false)
-	if t.refillable() { // something came between the look and the line above
+	if t.refillable() { // a batch arrived after process looked, and before queued was cleared
 		t.schedule()
 	} else {
-		t.pauseFull() // they may wait for another input, whose records the fetch loop has yet to poll
+		t.pauseFull() // the task may be waiting for another input that the fetch loop has yet to poll
 	}
 	return true
 }
 
-// next takes the first slot that has something to do.
+// next removes and returns the first ready task, or nil.
 func (w *worker) next() *assignedTask {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -238,8 +239,7 @@ func (w *worker) requeue(t *assignedTask) {
 	w.mu.Unlock()
 }
 
-// process gives the task what has come and runs a slice of it. false means that
-// there was nothing that could be processed.
+// process offers a task its queued records and runs one slice. It reports false if nothing could be processed.
 func (w *worker) process(t *assignedTask, now time.Time) bool {
 	defer w.updateTick(t)
 	t.activity.inSlice.Store(true)
@@ -258,7 +258,7 @@ func (w *worker) process(t *assignedTask, now time.Time) bool {
 	if t.needsWatermarks {
 		t.noteWaits()
 	}
-	if ended, moved := t.notePositions(), t.task.Moved(); n == 0 && !ended && !moved { // a batch may end with records that can't be decoded
+	if ended, moved := t.notePositions(), t.task.Moved(); n == 0 && !ended && !moved { // a batch may end with undecodable records
 		return t.task.Unfinished()
 	}
 	t.processed.Add(int64(n))
@@ -268,7 +268,8 @@ func (w *worker) process(t *assignedTask, now time.Time) bool {
 	return true
 }
 
-// runSlice runs a slice of a task. Only a fast task with a backlog gets a burst: its results wait for the end of the slice.
+// runSlice runs one slice of a task. A burst delays results until the end of the slice, so only a fast task with a
+// backlog uses one.
 func (w *worker) runSlice(t *assignedTask, now int64) (int, error) {
 	if producer, ok := w.out.producer.(kafkaio.BurstProducer); ok && w.slice == sliceRecords && t.pool == nil && t.pending() >= burstRecords {
 		t.burst = producer
@@ -278,10 +279,10 @@ func (w *worker) runSlice(t *assignedTask, now int64) (int, error) {
 	return t.task.Run(now, w.slice)
 }
 
-// openBytes is this worker's share of the bound on what is not committed.
+// openBytes returns this worker's share of Config.OpenBytes.
 func (w *worker) openBytes() int64 { return w.app.cfg.OpenBytes / w.app.workers.inUse() }
 
-// add makes a task one of the worker's.
+// add adds a task to the worker's lists.
 func (w *worker) add(t *assignedTask) {
 	w.tasks, w.active = append(w.tasks, t), append(w.active, t)
 	if t.task.Folds() {
@@ -293,7 +294,7 @@ func (w *worker) add(t *assignedTask) {
 	w.dirty += t.dirty
 }
 
-// remove is the opposite of add.
+// remove undoes add.
 func (w *worker) remove(t *assignedTask) {
 	for _, list := range []*[]*assignedTask{&w.tasks, &w.calling, &w.coalescing, &w.active} {
 		*list = slices.DeleteFunc(*list, func(x *assignedTask) bool { return x == t })
@@ -302,7 +303,7 @@ func (w *worker) remove(t *assignedTask) {
 	w.dirty -= t.dirty
 }
 
-// start takes a restored task over.
+// start takes over a restored task.
 func (w *worker) start(t *assignedTask) {
 	w.add(t)
 	now := time.Now()
@@ -320,7 +321,7 @@ func (w *worker) start(t *assignedTask) {
 	w.stopMisplaced(t)
 }
 
-// end lets a task go: with a commit of what it has done, or without.
+// end releases a task: after committing its work, or with drop at once.
 func (w *worker) end(t *assignedTask, drop bool) {
 	if isClosed(t.released) {
 		return
@@ -336,7 +337,7 @@ func (w *worker) end(t *assignedTask, drop bool) {
 	t.leaving = true
 	t.retryWaiting()
 	switch {
-	case w.inFlight.has(t): // finishCommit goes on
+	case w.inFlight.has(t): // finishCommit continues from here
 	case !t.touched:
 		w.finish(t)
 	case w.inFlight == nil:
@@ -344,7 +345,7 @@ func (w *worker) end(t *assignedTask, drop bool) {
 	}
 }
 
-// discard takes a task out of everything that is to come.
+// discard excludes the task from all further processing, commits and queries.
 func (t *assignedTask) discard() {
 	t.part.end()
 	t.discarded = true
@@ -352,7 +353,7 @@ func (t *assignedTask) discard() {
 	t.retryWaiting()
 }
 
-// finish gives a task's partitions back, and has its stores closed elsewhere.
+// finish releases a task's partitions, and closes its stores on another goroutine.
 func (w *worker) finish(t *assignedTask) {
 	w.remove(t)
 	t.part.end()

@@ -8,17 +8,17 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// In a steady flow a worker runs out of records after each fetch, and then looks for tasks to commit.
-// It looks only at worker.active. The other tasks rest until something runs them.
+// Under a steady load a worker runs out of records after each fetch, and then looks for tasks to commit. To keep that
+// cheap, it looks only at worker.active. Any other task stays inactive until it runs again.
 
-// activate ends the rest of a task.
+// activate adds an inactive task to worker.active.
 func (w *worker) activate(t *assignedTask) {
 	if t.inactive {
 		t.inactive, w.active = false, append(w.active, t)
 	}
 }
 
-// touch notes that a task has something to commit.
+// touch records that a task has something to commit.
 func (t *assignedTask) touch() {
 	if !t.touched {
 		t.activity.uncommitted.Store(true)
@@ -27,7 +27,7 @@ func (t *assignedTask) touch() {
 	t.worker().activate(t)
 }
 
-// deactivateIdle lets the tasks rest that have nothing to commit.
+// deactivateIdle removes the tasks with nothing to commit from worker.active.
 func (w *worker) deactivateIdle() {
 	w.active = slices.DeleteFunc(w.active, func(t *assignedTask) bool {
 		t.inactive = !t.touched

@@ -7,15 +7,17 @@ import (
 	"time"
 )
 
-// A task that is unfinished (task/portions.go) gets a portion in each of its turns, so the worker commits, waits for room and
-// runs its other tasks as between slices of records. Meanwhile the task shows the position that it had before
-// the record: lag, queries and the readers of its hops wait for all results.
+// When very many rows fall due at once, a task becomes "unfinished" (task.Task.Unfinished) and emits one chunk of them
+// per turn. Between chunks the worker commits, waits for memory and runs other tasks, just as between slices. Meanwhile
+// the task reports the position before the triggering record, so that lag, queries and downstream watermarks wait for
+// all results.
 
 const (
-	// memoryPerRow is a worker's part of the memory limit, in bytes, for each row of a portion. A deleted row takes a tenth of it.
+	// A chunk has one row per memoryPerRow bytes of a worker's share of the memory limit. A deleted row takes a tenth
+	// of that.
 	memoryPerRow               = 4 << 10
 	minChunkRows, maxChunkRows = 1 << 10, 1 << 16
-	// logAfterChunks is the one with which the log tells of them.
+	// logAfterChunks is the number of chunks from which such a run is logged.
 	logAfterChunks = 8
 )
 
@@ -23,13 +25,13 @@ func (wp *workerPool) chunkRows() int {
 	return int(min(max(wp.app.memory.limit/int64(len(wp.all))/memoryPerRow, minChunkRows), maxChunkRows))
 }
 
-// A chunkRun counts the portions that an unfinished task has had in a row.
+// A chunkRun counts the consecutive chunks of an unfinished task.
 type chunkRun struct {
 	count atomic.Int64
 	began time.Time
 }
 
-// runChunk gives an unfinished task its turn.
+// runChunk lets an unfinished task emit one chunk.
 func (w *worker) runChunk(t *assignedTask, now time.Time) {
 	if err := t.task.Continue(now.UnixMilli()); err != nil {
 		w.fail(err)
@@ -53,7 +55,7 @@ func (w *worker) runChunk(t *assignedTask, now time.Time) {
 	}
 }
 
-// holdPositions has a task that starts unfinished show its last records as not processed.
+// holdPositions makes a task that starts unfinished report its last records as unprocessed.
 func (t *assignedTask) holdPositions() {
 	for _, in := range t.inputs() {
 		if at := in.committed.Load(); at > 0 {

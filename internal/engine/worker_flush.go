@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// flushChecks is how often at most a worker looks at all its stores within Config.BaseLagTime.
+	// flushChecks is how often a worker checks all its stores per Config.BaseLagTime, at most.
 	flushChecks = 32
-	// flushPause is the time for records between two portions of a flush.
+	// flushPause is the time left for records between two chunks of a flush.
 	flushPause = 4 * sliceTime
 )
 
-// flushOld makes durable what has waited long enough, or will have before the next look. The stores of all tasks fall
-// due together, and each waits for the disk. So a worker that keeps up with its records flushes in portions of sliceTime,
-// for a quarter of BaseLagTime at most.
+// flushOld flushes the stores that are due, or will be before the next check. The stores of all tasks fall due
+// together, and each flush waits for the disk. So a worker that keeps up with its input flushes in chunks of sliceTime,
+// for at most a quarter of BaseLagTime.
 func (w *worker) flushOld(now time.Time) {
 	if now.Before(w.flushAt) {
 		return

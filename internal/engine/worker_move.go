@@ -4,10 +4,11 @@ package engine
 
 import "slices"
 
-// A running task can move to another worker, with its stores, queues and counters. It stops, is committed, and is handed
-// over. So nothing of it is left in the lane or the transaction of its old worker. App.placeOf says where it belongs.
+// A running task can move to another worker, along with its stores, queues and counters. It stops, commits, and is then
+// handed over, so that it leaves nothing in the producer or transaction of its old worker. workerPool.placeOf decides
+// where it belongs.
 
-// A moveState is how far a slot is on its way to another worker.
+// A moveState is the stage of a task's move to another worker.
 type moveState int
 
 const (
@@ -16,10 +17,11 @@ const (
 	inTransit           // its new worker has yet to take it
 )
 
-// worker returns the one that has the slot. That changes under App.mu and the old worker's mutex, and only while the slot is running.
+// worker returns the task's current worker. That changes under App.mu and the old worker's mutex, and only in the phase
+// running.
 func (t *assignedTask) worker() *worker { return t.runsOn.Load() }
 
-// do has fn run on the goroutine of the slot's worker, between moves.
+// do runs fn on the goroutine of the task's worker. During a move, fn waits for the move to end.
 func (t *assignedTask) do(fn func(*worker)) {
 	w := t.worker()
 	w.do(func() {
@@ -42,12 +44,12 @@ func (w *worker) stopMisplaced(tasks ...*assignedTask) {
 	for _, t := range tasks {
 		if !t.halted() && w.app.workers.placeOf(t) != w {
 			t.move, w.moving = stopping, append(w.moving, t)
-			t.touch() // it may have sent a dead letter, and nothing else
+			t.touch() // forces a commit, in case its only output was a dead letter
 		}
 	}
 }
 
-// moveTasks has the stopped tasks committed, and hands over those that are.
+// moveTasks commits the stopped tasks, and hands over those that are committed.
 func (w *worker) moveTasks() {
 	if len(w.moving) == 0 {
 		return
@@ -70,10 +72,10 @@ func (w *worker) moveTasks() {
 	}
 }
 
-// handOver gives a committed task to another worker. It returns false for one that is about to end here.
+// handOver gives a committed task to another worker. It reports false if the task is about to end here.
 func (w *worker) handOver(t *assignedTask, to *worker) bool {
 	a := w.app
-	a.mu.Lock() // a message that ends the slot is sent under it, and so comes after adopt
+	a.mu.Lock() // a message that ends the task is sent under this lock, and so arrives after adopt
 	defer a.mu.Unlock()
 	if t.phase != running || a.tasks.byID[t.id] != t {
 		return false
@@ -102,12 +104,12 @@ func (w *worker) handOver(t *assignedTask, to *worker) bool {
 	return true
 }
 
-// adopt takes a task from another worker, with the queries that wait for it.
+// adopt takes over a task from another worker, with the queries that wait for it.
 func (w *worker) adopt(t *assignedTask, demands []*commitDemand, watched int64) {
 	w.add(t)
 	w.demands = append(w.demands, demands...)
 	w.watched.Store(max(watched, w.watched.Load()))
-	if w.out.txn != nil { // no task may have started since the lane was replaced. A failure comes as a message
+	if w.out.txn != nil { // a replaced producer may not be initialized yet; a failure arrives as a message
 		w.app.wg.Go(func() { _ = w.awaitTransaction(w.app.hard) })
 	}
 	w.app.stats.moves.Add(1)
@@ -115,7 +117,7 @@ func (w *worker) adopt(t *assignedTask, demands []*commitDemand, watched int64) 
 	w.stopMisplaced(t)
 }
 
-// resume lets a task go on after a move, or in place of one.
+// resume lets a task continue after a completed or cancelled move.
 func (w *worker) resume(t *assignedTask) {
 	t.move = staying
 	for _, fn := range t.deferred {

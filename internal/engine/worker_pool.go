@@ -14,12 +14,12 @@ type workerPool struct {
 	sharing sharing
 }
 
-// leastLoaded picks the worker with the fewest tasks. Under App.mu.
+// leastLoaded returns the worker with the fewest tasks. The caller holds App.mu.
 func (wp *workerPool) leastLoaded() *worker {
 	return slices.MinFunc(wp.all, func(x, y *worker) int { return x.load - y.load })
 }
 
-// placeOf returns the worker that a task belongs to now: see sharing.go.
+// placeOf returns the worker that should run a task at the moment: see worker_sharing.go.
 func (wp *workerPool) placeOf(t *assignedTask) *worker {
 	if w := t.pinned.Load(); w != nil {
 		return w
@@ -30,21 +30,21 @@ func (wp *workerPool) placeOf(t *assignedTask) *worker {
 	return t.home
 }
 
-// placeTasks has all workers look for tasks that belong elsewhere now.
+// placeTasks makes all workers move the tasks that belong elsewhere.
 func (wp *workerPool) placeTasks() {
 	for _, w := range wp.all {
 		w.do(func() { w.stopMisplaced(w.tasks...) })
 	}
 }
 
-// closeProducers makes workers go on that wait for room in their lanes.
+// closeProducers closes all producers for good, which unblocks workers that wait for a full one.
 func (wp *workerPool) closeProducers() {
 	for _, w := range wp.all {
 		w.out.close()
 	}
 }
 
-// wakeWaiting wakes the workers that wait for room.
+// wakeWaiting wakes the workers that wait for memory, if some is free.
 func (wp *workerPool) wakeWaiting() {
 	a := wp.app
 	if !a.memory.waited.Load() || a.memory.budget.Full() || !a.memory.waited.Swap(false) {
@@ -55,10 +55,11 @@ func (wp *workerPool) wakeWaiting() {
 	}
 }
 
-// trimInterval is the least time between two passes over all stores.
+// trimInterval is the minimum time between two passes of trimCaches.
 const trimInterval = 100 * time.Millisecond
 
-// trimCaches has all workers trim their stores if the budget is crowded. An idle store does not notice that others grow.
+// trimCaches makes all workers trim their stores' caches if the budget is tight. An idle store would not notice that
+// others grow.
 func (wp *workerPool) trimCaches(now time.Time) {
 	if !wp.app.memory.budget.Crowded() || !wp.app.memory.trimmed.due(now, trimInterval) {
 		return

@@ -31,7 +31,7 @@ type workerProducer struct {
 	cut        bool          // producer was closed because tasks are dropped, and worker.renew follows
 }
 
-// open opens the worker's way to the brokers.
+// open opens a new producer.
 func (p *workerProducer) open() {
 	p.txn, p.replaced = nil, make(chan struct{})
 	if p.app.cfg.Guarantee == ExactlyOnce {
@@ -43,7 +43,7 @@ func (p *workerProducer) open() {
 	p.producer = p.app.cluster.Producer()
 }
 
-// replace replaces a lane that may have failed. false: the App is closing.
+// replace replaces a producer that may have failed. It reports false if the App is closing.
 func (p *workerProducer) replace() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,8 +64,7 @@ func (p *workerProducer) close() {
 	p.producer.Close()
 }
 
-// cutOff ends the lane for tasks that are dropped. What fails from now on fails for that, until
-// renew.
+// cutOff closes the producer because tasks are dropped. Until worker.renew, the worker attributes all failures to that.
 func (p *workerProducer) cutOff() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,11 +84,11 @@ func (p *workerProducer) isOpen() bool {
 	return !p.cut && !p.closed
 }
 
-// awaitAcks waits until a layer may be appended to its changelog.
+// awaitAcks waits until all records appended so far are acknowledged.
 func (p *workerProducer) awaitAcks() error {
 	acked := make(chan error, 1)
 	p.producer.Barrier(func(err error) { acked <- err })
-	tick := time.NewTicker(100 * time.Millisecond) // a closed lane may keep its barriers while brokers are away
+	tick := time.NewTicker(100 * time.Millisecond) // a closed producer may never complete the barrier while brokers are unreachable
 	defer tick.Stop()
 	for p.isOpen() {
 		select {
@@ -101,7 +100,7 @@ func (p *workerProducer) awaitAcks() error {
 	return kafkaio.ErrClosed
 }
 
-// appendChanges appends a layer to its changelog. The last record gets the headers kept, if they fit.
+// appendChanges appends a write buffer to the store's changelog. The last record gets lastHeaders, if they fit.
 func (p *workerProducer) appendChanges(st *taskstore.Store, layer *state.Layer, lastHeaders []plan.Header) error {
 	d, left := st.Changelog, layer.Len()
 	if producer, ok := p.producer.(kafkaio.BurstProducer); ok && left >= burstRecords {

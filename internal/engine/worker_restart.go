@@ -15,14 +15,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// restartBackoff is the wait before tasks are started again.
+// restartBackoff is the wait before failed tasks restart.
 var restartBackoff = backoff.Exponential{First: time.Second, Max: 30 * time.Second}
 
 // failuresResetAfter is the time without a failure after which the backoff starts over.
 const failuresResetAfter = 2 * time.Minute
 
-// fail ends what an error ends: the worker's tasks, which are started again, or the
-// App.
+// fail handles an error on the worker's goroutine: it restarts the worker's tasks, or ends the App.
 func (w *worker) fail(err error) {
 	if w.out.isCut() { // renew follows
 		for _, t := range w.tasks {
@@ -44,12 +43,12 @@ func (w *worker) fail(err error) {
 	for _, t := range w.tasks {
 		t.discard()
 	}
-	if w.inFlight == nil { // else finishCommit goes on
+	if w.inFlight == nil { // otherwise finishCommit restarts them
 		w.restart()
 	}
 }
 
-// retryable tells whether a failure may be over when the tasks are started again.
+// retryable reports whether restarting the tasks may fix an error.
 func retryable(err error) bool {
 	for _, ends := range []error{kafkaio.ErrFenced, kafkaio.ErrClosed, context.Canceled, ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, task.ErrExpiredResult, ErrTopicDeleted} {
 		if errors.Is(err, ends) {
@@ -60,7 +59,7 @@ func retryable(err error) bool {
 	return !changed
 }
 
-// restart starts the tasks again from the last commit, in a lane of their own.
+// restart restarts the worker's tasks from the last commit, with a new producer.
 func (w *worker) restart() {
 	err := w.failure
 	w.failure = nil
@@ -71,7 +70,7 @@ func (w *worker) restart() {
 		w.app.fail(err)
 		return
 	}
-	if errors.Is(err, kafkaio.ErrGivenAway) { // by a rebalance, which delays nothing else
+	if errors.Is(err, kafkaio.ErrGivenAway) { // a normal rebalance, so no backoff
 		w.app.log.Info("an open transaction is dropped: the group has given partitions in it to another instance", "tasks", len(w.tasks))
 		w.startAgain(0)
 		return
@@ -93,7 +92,7 @@ type restartDelay struct {
 	lastFailure time.Time
 }
 
-// next counts a failure at the time now, and returns how long its tasks wait.
+// next counts a failure, and returns how long the tasks wait before they restart.
 func (b *restartDelay) next(now time.Time) time.Duration {
 	if now.Sub(b.lastFailure) > failuresResetAfter {
 		b.failures = 0
@@ -103,7 +102,7 @@ func (b *restartDelay) next(now time.Time) time.Duration {
 	return restartBackoff.Delay(b.failures)
 }
 
-// startAgain puts new tasks in the place of the worker's.
+// startAgain replaces each of the worker's tasks with a new run, which starts after delay.
 func (w *worker) startAgain(delay time.Duration) {
 	for _, t := range slices.Clone(w.tasks) {
 		t.discard()
@@ -115,7 +114,7 @@ func (w *worker) startAgain(delay time.Duration) {
 	w.app.updateState()
 }
 
-// renew gives the worker a lane again, and starts the tasks that are left from the last commit.
+// renew follows workerProducer.cutOff. It opens a new producer, and restarts the remaining tasks from the last commit.
 func (w *worker) renew() {
 	w.failure = nil
 	w.mu.Lock()

@@ -11,18 +11,19 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Under a light load the tasks of each sub-topology share a worker; package load says when. Sub-topologies stay apart
-// while there are workers for them. So one job holds up no other, and a step that folds delays no commit of the steps before it.
+// Under a light load, the tasks of each sub-topology share one worker; package load decides when. Sub-topologies stay
+// on separate workers as long as there are enough. So one does not hold up another, and an operator that coalesces
+// updates does not delay the commits of upstream operators.
 
-// sharing is the state that the workers have in common.
+// sharing is the state of that decision.
 type sharing struct {
 	allowed bool
-	on      atomic.Bool // the judge's word; written under App.mu
+	on      atomic.Bool // the judge's decision; written under App.mu
 	judge   load.Judge  // guarded by App.mu
 }
 
-// mayShare reports whether the tasks of a plan may ever share workers. Calls, and the waits between the tries of a
-// record, would hold up all tasks of a shared worker.
+// mayShare reports whether the tasks of a plan may ever share workers. Calls and retry waits would hold up all tasks of
+// a shared worker.
 func mayShare(p *plan.Plan, cfg *Config) bool {
 	if !cfg.ShareWorkers || maxRetryTime(p, &cfg.Policies) > 0 {
 		return false
@@ -35,7 +36,7 @@ func (wp *workerPool) sharedWorker(sub *plan.Sub) *worker {
 	return wp.all[slices.Index(wp.app.plan.Subs, sub)%len(wp.all)]
 }
 
-// inUse returns among how many workers the bounds on uncommitted state are divided.
+// inUse returns the number of workers among which the limits on uncommitted state are divided.
 func (wp *workerPool) inUse() int64 {
 	if wp.sharing.on.Load() {
 		return int64(min(len(wp.all), len(wp.app.plan.Subs)))
@@ -43,7 +44,8 @@ func (wp *workerPool) inUse() int64 {
 	return int64(len(wp.all))
 }
 
-// judgeLoad tells the judge of an event, and moves the tasks if its word changes. why is the cause of a spreading.
+// judgeLoad passes an event to the judge, and moves the tasks if its decision changes. why is logged if the tasks are
+// spread.
 func (wp *workerPool) judgeLoad(why string, event func(j *load.Judge)) {
 	a := wp.app
 	if !wp.sharing.allowed {
@@ -65,10 +67,10 @@ func (wp *workerPool) judgeLoad(why string, event func(j *load.Judge)) {
 	wp.placeTasks()
 }
 
-// loadInterval is how often a worker that is awake calls watchLoad.
+// loadInterval is how often a busy worker calls watchLoad.
 const loadInterval = 500 * time.Millisecond
 
-// watchLoad has the judge look at all workers, if that is due.
+// watchLoad passes the load of all workers to the judge, if a check is due.
 func (wp *workerPool) watchLoad() {
 	wp.judgeLoad("a worker is busy for half of the time", func(j *load.Judge) {
 		now := time.Now()
@@ -85,7 +87,7 @@ func (wp *workerPool) watchLoad() {
 	})
 }
 
-// hasTasksApart reports whether the tasks of any sub-topology have different homes. Under App.mu.
+// hasTasksApart reports whether the tasks of any sub-topology have different home workers. The caller holds App.mu.
 func (wp *workerPool) hasTasksApart() bool {
 	homes := map[*plan.Sub]*worker{}
 	for _, t := range wp.app.tasks.byID {
@@ -97,7 +99,8 @@ func (wp *workerPool) hasTasksApart() bool {
 	return false
 }
 
-// spreadIfBehind spreads the tasks if they share workers and this one does not keep up. It reports whether that is so.
+// spreadIfBehind spreads the tasks over all workers if they share workers and this one cannot keep up. It reports
+// whether that is the case.
 func (w *worker) spreadIfBehind(now time.Time) bool {
 	if !w.app.workers.sharing.on.Load() || !w.spells.Long(now) {
 		return false
@@ -106,19 +109,20 @@ func (w *worker) spreadIfBehind(now time.Time) bool {
 	return true
 }
 
-// spreadForFailure keeps the tasks spread while failures follow each other: each one restarts all tasks of its worker.
+// spreadForFailure keeps the tasks spread during a series of failures, because each failure restarts all tasks of a
+// worker.
 func (wp *workerPool) spreadForFailure(now time.Time) {
 	wp.judgeLoad("tasks have failed", func(j *load.Judge) { j.Hold(now, failuresResetAfter) })
 }
 
-// beginBusy is called when the worker wakes up.
+// beginBusy starts a busy period, when the worker wakes up.
 func (w *worker) beginBusy(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.spells.Begin(now)
 }
 
-// endBusy is called before the worker sleeps. The spell goes on if tasks still have records.
+// endBusy ends the busy period before the worker sleeps, unless tasks still have records.
 func (w *worker) endBusy(now time.Time, records bool) {
 	w.spreadIfBehind(now)
 	w.mu.Lock()

@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 )
 
-// A worker may have a thousand tasks, and a few records for one of them. So it visits all only when worker.tickAt says
-// that one may have something due. Whatever has run a task calls expect.
+// A worker may have a thousand tasks and only a few records for one of them. So it visits all tasks only when
+// worker.tickAt shows that one may be due. All code that runs a task must call updateTick afterwards.
 
-// dueAt is when the task has a punctuation or ends its wait for an input, in ms since the Unix epoch.
+// dueAt returns when the task's next punctuation is due or its wait for an input ends, in ms since the Unix epoch.
 func (t *assignedTask) dueAt() int64 {
 	if t.halted() {
 		return task.Never
@@ -26,8 +26,8 @@ func (w *worker) updateTick(tasks ...*assignedTask) {
 	}
 }
 
-// untilDue is the time to the next commit or punctuation, or to the end of a task's
-// wait for an input. A commit in flight wakes the worker itself.
+// untilDue returns how long the worker may sleep: until the next commit or punctuation, or the end of a task's wait for
+// an input. A commit in flight wakes the worker itself.
 func (w *worker) untilDue(now time.Time) time.Duration {
 	d := w.app.cfg.CommitInterval
 	if w.inFlight == nil {
@@ -51,7 +51,7 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 	return max(d, 0)
 }
 
-// tick tells the tasks the time, if one may have something due.
+// tick runs the wall-clock punctuations that are due, and schedules the tasks whose wait has ended.
 func (w *worker) tick(now time.Time) {
 	if invariant.Enabled {
 		for _, t := range w.tasks {
@@ -79,7 +79,7 @@ func (w *worker) tick(now time.Time) {
 			if w.afterRun(t); t.task.Unfinished() {
 				t.schedule()
 			}
-			if w.spreadIfBehind(time.Now()) { // the other tasks punctuate at home
+			if w.spreadIfBehind(time.Now()) { // the other tasks punctuate on their home workers
 				w.tickAt = 0
 				return
 			}

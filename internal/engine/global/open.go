@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// open opens the stores. Those that do not fit are set aside, and read from the start.
+// open opens the stores. If they do not match the topic, it sets them aside and opens empty ones.
 func (t *Table) open(ctx context.Context) error {
 	path := t.env.Stores.GlobalDir(t.sub.Name)
 	for try := 0; ; try++ {
@@ -41,7 +41,7 @@ func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
 	if t.db, err = t.env.Stores.OpenDB(path, t.sub); err != nil {
 		return err
 	}
-	base, err := t.db.Base("positions of the topic") // no store has a name with a space
+	base, err := t.db.Base("positions of the topic") // cannot collide: store names have no spaces
 	if err != nil {
 		return fmt.Errorf("open the positions: %w", err)
 	}
@@ -83,8 +83,7 @@ func (t *Table) openStore(def *plan.Store) error {
 	return nil
 }
 
-// header is that of a global store: it holds all partitions, so it says nothing of
-// how far it is.
+// header returns the header of a global store. The store holds all partitions, so the header has no position.
 func (t *Table) header(s state.Core) state.Header {
 	return state.Header{
 		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: t.sub.Name, Partition: -1,
@@ -92,15 +91,14 @@ func (t *Table) header(s state.Core) state.Header {
 	}
 }
 
-// place is what is noted of a partition, but for the position.
+// partitionHeader returns the checkpoint entry of a partition, without its position.
 func (t *Table) partitionHeader(p *partition) state.Header {
 	return state.Header{
 		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: p.Topic, Partition: p.Num, Format: state.Format,
 	}
 }
 
-// loadPositions finds where to read each partition from, and whether what was read of it is
-// still true.
+// loadPositions reads the checkpoint, and checks that each partition's log still has the records that were read.
 func (t *Table) loadPositions(ctx context.Context) error {
 	var parts []kafkaio.Partition
 	for _, p := range t.parts {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// update reads all partitions to where they end when it begins.
+// update reads all partitions up to their current end offsets.
 func (t *Table) update(ctx context.Context) error {
 	parts := make([]kafkaio.Partition, len(t.parts))
 	for i, p := range t.parts {
@@ -62,7 +62,7 @@ func (t *Table) readAll(ctx context.Context, parts []*partition) error {
 	return nil
 }
 
-// compare notes the ends of the partitions, and finds out whether their logs still have what was read of them.
+// checkLogs records the end offsets, and restarts the partitions whose logs have lost records that were already read.
 func (t *Table) checkLogs(ctx context.Context, ends map[kafkaio.Partition]kafkaio.Position) error {
 	var unsure []*partition
 	for _, p := range t.parts {
@@ -90,8 +90,8 @@ func (t *Table) checkLogs(ctx context.Context, ends map[kafkaio.Partition]kafkai
 	return err
 }
 
-// again has a partition read from the start of its log. Rows whose records are not in the log any more
-// stay until the next start, which rebuilds the stores.
+// restartPartition rewinds a partition to the start of its log. Rows whose records the log has lost remain until the
+// next start of the process, which rebuilds the stores.
 func (t *Table) restartPartition(ctx context.Context, p *partition, cause string) error {
 	ranges, err := t.cluster.Ranges(ctx, []kafkaio.Partition{p.Partition})
 	if err != nil {
@@ -103,7 +103,8 @@ func (t *Table) restartPartition(ctx context.Context, p *partition, cause string
 	return nil
 }
 
-// read applies what r reads of a partition, and closes r. After an error, it is read again from its start or not at all.
+// read applies the records of r to the stores, and closes r. After an error the partition is either restarted or not
+// read again.
 func (t *Table) read(ctx context.Context, p *partition, r *taskstore.ReadAhead) error {
 	defer r.Close()
 	for end := p.end.Load(); p.position.Load() < end; {
@@ -152,7 +153,8 @@ func (t *Table) awaitSchemas(ctx context.Context, batch []plan.Raw) error {
 	return nil
 }
 
-// A boundedReader ends with the piece that reaches an offset. An ahead then takes nothing from a reader that is used again later.
+// A boundedReader stops after the chunk that reaches end, so that read-ahead consumes no records that the next round
+// needs.
 type boundedReader struct {
 	reader kafkaio.Reader
 	next   kafkaio.Position
@@ -168,10 +170,10 @@ func (b *boundedReader) Next(ctx context.Context) (recs []plan.Raw, _ kafkaio.Po
 	return recs, b.next, err
 }
 
-// checksAtOnce is how many logs are checked at a time: each check is a few round trips.
+// checksAtOnce is how many logs are checked concurrently. Each check takes a few round trips.
 const checksAtOnce = 16
 
-// checkAll runs the checks of several logs side by side. It returns their causes, and the first error.
+// checkAll checks several logs concurrently. It returns the cause from each check, and the first error.
 func checkAll[L any](ctx context.Context, logs []L, check func(context.Context, L) (cause string, err error)) ([]string, error) {
 	causes := make([]string, len(logs))
 	return causes, parallel.UntilError(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {

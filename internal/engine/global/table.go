@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// An updater begins a round when fetched records wait for one, and otherwise after globalPoll. globalRest always passes
-// between two rounds: each has a request per partition with news, so a steady flow would keep a processor busy.
+// A round begins when fetched records wait for one, and otherwise after pollInterval. Rounds are at least roundGap
+// apart: each costs one request per partition with new records, so a steady flow would otherwise keep a CPU busy.
 const (
 	pollInterval = 100 * time.Millisecond
 	roundGap     = 20 * time.Millisecond
@@ -122,15 +122,15 @@ func (t *Table) Progress() []Progress {
 // topic returns the instance's current view of the table's topic.
 func (t *Table) topic() kafkaio.Topic { return t.env.Stores.Topics().Topics[t.sub.Name] }
 
-// A globalPart is a partition of a global store's topic.
+// A partition is the read state of one partition of the table's topic.
 type partition struct {
 	kafkaio.Partition
 	position, end atomic.Int64
-	reader        kafkaio.Reader       // at position; kept as long as all goes well, because a new one looks for the leader
-	epoch         int32                // leader epoch of the last record that was read
-	checkedEpoch  int32                // that of the leader, when its log was last seen to hold what was read
-	last          topicidentity.Record // of the last record that was read, if the topic has no id
-	truncated     bool                 // it was read again from the start, and the stores may have rows that no log has
+	reader        kafkaio.Reader       // at position; reused until an error, since a new one must find the leader
+	epoch         int32                // leader epoch of the last record read
+	checkedEpoch  int32                // the leader's epoch when its log was last checked for truncation
+	last          topicidentity.Record // identifies the last record read, if the topic has no id
+	truncated     bool                 // it was read again from the start, so the stores may have rows that the log has lost
 }
 
 // addPartitions adds the partitions that the topic has gained. They are read from offset 0.
@@ -178,7 +178,7 @@ func (t *Table) round(ctx context.Context) error {
 	return nil
 }
 
-// apply puts records into the stores, where tasks see them when it returns.
+// apply writes records to the stores. Tasks see them once it returns.
 func (t *Table) apply(recs []plan.Raw) error {
 	if err := t.task.Process(t.sub.Name, recs); err != nil {
 		return err
@@ -186,7 +186,7 @@ func (t *Table) apply(recs []plan.Raw) error {
 	return t.commit()
 }
 
-// punctuate runs what is due by the wall clock: an expiry looks for rows without a timer.
+// punctuate runs the wall-clock punctuations that are due, such as an expiry's search for rows without a timer.
 func (t *Table) punctuate() error {
 	ran, err := t.task.Punctuate(time.Now().UnixMilli())
 	if err != nil || !ran {
@@ -204,8 +204,8 @@ func (t *Table) commit() error {
 	return t.task.Commit(sealed, func(s state.Core) state.Header { return t.header(s) })
 }
 
-// settle waits until dead letters are acknowledged: the position behind their records
-// must not be noted before.
+// awaitDeadLetters waits until all dead letters are acknowledged. Until then, no checkpoint may move past their
+// records.
 func (t *Table) awaitDeadLetters(ctx context.Context) error {
 	if !t.unacked {
 		return nil
@@ -222,7 +222,7 @@ func (t *Table) unflushed() (bytes int64) {
 	return bytes
 }
 
-// note makes the stores durable, and then how far they are.
+// Checkpoint makes the stores durable, and then the positions up to which they were read.
 func (t *Table) Checkpoint() error {
 	if t.task == nil { // Open has failed
 		return nil
@@ -241,7 +241,7 @@ func (t *Table) Checkpoint() error {
 		h.Position, h.LeaderEpoch, h.AppliedAt = p.position.Load(), p.epoch, t.checkpointedAt.UnixMilli()
 		h.LastOffset, h.LastSum = p.last.Offset, p.last.Sum
 		if p.truncated {
-			h.Position = -1 // nowhere in the log
+			h.Position = -1 // outside any log, so that the next start rebuilds the stores
 		}
 		if err := state.Typed[*state.KeyValueStore[int32, []byte]](t.positions).Put(p.Num, h.Append(nil), 0); err != nil {
 			return err
@@ -258,11 +258,10 @@ func (t *Table) Checkpoint() error {
 	return err
 }
 
-// deadOutputs are the outputs of what writes no topics but those of dead letters.
+// deadLetterOutputs are the outputs of a table's task, which writes only dead letters.
 type deadLetterOutputs struct{ table *Table }
 
-// Output implements [Outputs]. The lane is the global's own: it is opened when it is
-// needed, which is hardly ever.
+// Output implements [task.Outputs]. The table opens a producer of its own on first use.
 func (o deadLetterOutputs) Output(topic string) plan.Output {
 	t := o.table
 	if t.producer == nil {

@@ -14,12 +14,13 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// The bases of a standby lag as those of a task do, and lose their expired rows as those do.
+// A replica flushes its stores and expires their rows by the same rules as a running task.
 
-// timesTimeout bounds the wait for offsets that the transaction of a task holds.
+// offsetsTimeout bounds the wait for committed offsets, which an open transaction of the task can block.
 const offsetsTimeout = 2 * time.Second
 
-// boundLag makes durable what has waited long enough or has grown too large, and makes room if tasks have none.
+// flushIfDue flushes the stores whose unflushed writes are too old or too large. It also frees memory if the budget is
+// full.
 func (r *replica) flushIfDue(now time.Time) error {
 	due := func(st *taskstore.Store) bool {
 		n := st.Core.Unflushed()
@@ -44,7 +45,7 @@ func (r *replica) flushIfDue(now time.Time) error {
 	return nil
 }
 
-// unload hands the bases what the stores hold in memory.
+// unload writes the stores' buffered changes to their backing stores, to free memory.
 func (r *replica) unload() error {
 	for i, l := range r.logs {
 		if err := l.store.Apply(); err != nil {
@@ -55,8 +56,8 @@ func (r *replica) unload() error {
 	return nil
 }
 
-// expire tells the stores by which time their rows have expired. The changelogs do not say that: without transactions, they
-// may end with a time that is never committed.
+// expire passes each store the stream time up to which its rows have expired. That time comes from the committed
+// offsets, not from the changelog: without transactions, a changelog may end with a time that is never committed.
 func (r *replica) expire() {
 	if slices.ContainsFunc(r.stores.All, func(st *taskstore.Store) bool { _, timed := st.Core.(state.Timed); return timed }) {
 		r.origins = r.fetchOrigins()
@@ -66,7 +67,7 @@ func (r *replica) expire() {
 	}
 }
 
-// committed returns the metadata of the task's offsets, or none if the group does not answer.
+// fetchOrigins returns the metadata of the task's committed offsets, or nothing if the coordinator does not respond.
 func (r *replica) fetchOrigins() map[string]task.Origin {
 	var inputs []kafkaio.Partition
 	topics := r.env.Stores.Topics()
@@ -75,7 +76,7 @@ func (r *replica) fetchOrigins() map[string]task.Origin {
 			inputs = append(inputs, kafkaio.Partition{Topic: topic, Num: r.id.Partition})
 		}
 	}
-	if len(inputs) == 0 { // the answer would have all offsets of the group
+	if len(inputs) == 0 { // an empty request would return all offsets of the group
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, offsetsTimeout)
@@ -91,8 +92,8 @@ func (r *replica) fetchOrigins() map[string]task.Origin {
 	return origins
 }
 
-// overtaken handles a changelog that lacks the position of its store. In a backlog, rows expire and are deleted from it
-// before the standby looks again.
+// handleOutOfRange handles a changelog that no longer has the store's position. While the task works off a backlog,
+// rows can expire and be deleted from the changelog between two polls.
 func (r *replica) handleOutOfRange(i int, cause error) error {
 	st, log := r.stores.All[i], r.logs[i].part
 	ranges, err := r.cluster.Ranges(r.ctx, []kafkaio.Partition{log})

@@ -51,12 +51,12 @@ type replica struct {
 	changes  []state.Change         // scratch buffer
 }
 
-// A follower is how a standby reads the changelog of one store.
+// A follower reads the changelog of one store.
 type follower struct {
 	store  state.Core
 	part   kafkaio.Partition
-	reader kafkaio.Reader // used as long as all goes well: a new one looks for the leader
-	epoch  int32          // the leader epoch in which the log was last known to hold what was read
+	reader kafkaio.Reader // reused until an error, since a new one must find the leader
+	epoch  int32          // the leader's epoch when the log was last checked for truncation
 }
 
 func (r *replica) run() {
@@ -120,8 +120,8 @@ func (r *replica) finish() {
 	close(r.done)
 }
 
-// confirm writes down when the standby was up to date, which can be long after the last record. By that time the next
-// one to open the stores tells whether compaction may have removed tombstones that they lack.
+// recordUpToDate stores the time at which the replica was last up to date, which can be long after its last record. The
+// next owner of the stores uses that time to decide whether compaction may have removed tombstones that they lack.
 func (r *replica) recordUpToDate() {
 	for _, st := range r.stores.All {
 		if err := st.Core.Restore(nil, st.Header); err != nil {
@@ -130,7 +130,7 @@ func (r *replica) recordUpToDate() {
 	}
 }
 
-// follow opens the stores and reads their changelogs until the standby is ended, which is no error.
+// follow opens the stores and reads their changelogs. It returns nil when the replica is stopped.
 func (r *replica) follow() error {
 	if err := r.openStores(); err != nil || !r.open {
 		return err
@@ -186,7 +186,7 @@ func (r *replica) follow() error {
 	}
 }
 
-// openStores opens the stores from the task's folder. It leaves c.open false if the standby was ended meanwhile.
+// openStores opens the stores in the task's directory. It leaves r.open false if the replica was stopped meanwhile.
 func (r *replica) openStores() error {
 	if err := r.stores.Open(); err != nil {
 		return err
@@ -199,7 +199,7 @@ func (r *replica) openStores() error {
 	}
 	ranges, err := r.cluster.Ranges(r.ctx, logs)
 	if err == nil {
-		r.expire() // after the ranges: the front of a changelog is deleted after a commit
+		r.expire() // after Ranges, because a changelog's front is deleted after the commit that expires it
 	}
 	for i, st := range r.stores.All {
 		if err == nil {
@@ -218,8 +218,8 @@ func (r *replica) openStores() error {
 	return nil
 }
 
-// fits checks a changelog whose leader has changed, or that ends before what was read of it: a leader that was not in
-// sync may have cut it.
+// checkLog checks a changelog for truncation if its leader has changed or it ends before the store's position. An
+// out-of-sync leader may have truncated it.
 func (r *replica) checkLog(i int, end kafkaio.Position) error {
 	st, l := r.stores.All[i], &r.logs[i]
 	if end.Epoch == l.epoch && st.Header.Position <= end.Offset {
@@ -239,11 +239,11 @@ func (r *replica) checkLog(i int, end kafkaio.Position) error {
 	return nil
 }
 
-// readUpTo brings a store up to an end of its changelog, or until the standby is ended.
+// readUpTo reads the changelog of store i up to end. It returns early if the replica is stopped or memory is short.
 func (r *replica) readUpTo(i int, end int64) error {
 	st := r.stores.All[i]
 	for st.Header.Position < end && r.ctx.Err() == nil {
-		if r.env.Budget.Full() { // tasks that run come first
+		if r.env.Budget.Full() { // running tasks have priority
 			if err := r.unload(); err != nil {
 				return err
 			}
@@ -261,7 +261,7 @@ func (r *replica) readUpTo(i int, end int64) error {
 	return nil
 }
 
-// read fetches once from a changelog. false: nothing came in time, or the standby is ended.
+// read fetches once from the changelog of store i. It reports false after a timeout, or if the replica is stopped.
 func (r *replica) read(i int) (bool, error) {
 	for _, sem := range []chan struct{}{r.manager.reads, r.env.Restores} {
 		select {
@@ -291,7 +291,7 @@ func (r *replica) read(i int) (bool, error) {
 	if r.changes, err = st.Apply(r.changes, recs, next); err != nil {
 		return false, err
 	}
-	clear(r.changes) // they and the header refer to the memory of the fetch
+	clear(r.changes) // they point into the fetch buffer
 	st.ReleaseRecords()
 	r.stores.NotePosition()
 	return true, nil

@@ -13,38 +13,39 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// The group's offsets can be lost while the stores are there: brokers delete them when a
-// group had no members for offsets.retention.minutes, and operators do by mistake. So the last record
-// that a commit appends to a changelog says in a header where the task's inputs stand:
+// A group's offsets can be lost while its stores remain: brokers delete them after offsets.retention.minutes without
+// members, and people delete them by mistake. So the last record that a commit appends to a changelog has a header with
+// the task's input positions:
 //
 //	version byte = 1
-//	number int64                       of the commit: a later one has a higher
-//	count uint16 | count * hash        of the stores that the commit changed: FNV-1a of their names, 8 bytes
+//	number int64                       of the commit; increases with each one
+//	count uint16 | count * hash        the stores that the commit changed: FNV-1a of their names, 8 bytes
 //	inputs                             as of this commit
-//	inputs                             as of the one before it
+//	inputs                             as of the previous commit
 //
-// with inputs as
+// where inputs is
 //
 //	count uint16 | count * (topic | id [16]byte | offset int64 | epoch int32 | metadata)
 //
-// where topic and metadata have their length before them, as a uint16, and metadata is that of the
-// committed offset. Integers are big endian. The last record of a log outlives its compaction.
+// topic and metadata are prefixed with their length as a uint16, and metadata is that of the committed offset. Integers
+// are big endian. Compaction never removes the last record of a log.
 const (
 	commitHeaderKey     = "millrace.inputs"
 	commitHeaderVersion = 1
 )
 
-// A kept is what a header says.
+// A CommitHeader identifies a commit and records the task's input positions, by topic, after it and before it. Stores
+// holds the name hashes of the stores that it changed.
 type CommitHeader struct {
 	Number           int64
 	Stores           []uint64
 	Inputs, Previous map[string]InputPosition
 }
 
-// A keptInput is where an input stands, by topic. A topic of another id is another topic.
+// An InputPosition is the position in one input topic. It does not apply to a topic of the same name with another id.
 type InputPosition struct {
 	TopicID [16]byte
-	Witness topicidentity.Record // from witnessesHeader
+	Witness topicidentity.Record // stored in a separate header: see AppendWitnesses
 	kafkaio.Position
 }
 
@@ -75,7 +76,7 @@ func appendInputs(b []byte, inputs map[string]InputPosition) []byte {
 	return b
 }
 
-// decodeKept reads what encode has written. false: it is damaged, or of a later version.
+// decodeCommitHeader is the inverse of encode. It reports false if b is damaged or of a later version.
 func decodeCommitHeader(b []byte) (*CommitHeader, bool) {
 	r := headerReader{rest: b}
 	if r.take(1)[0] != commitHeaderVersion {
@@ -89,7 +90,7 @@ func decodeCommitHeader(b []byte) (*CommitHeader, bool) {
 	return h, !r.short && len(r.rest) == 0
 }
 
-// A keptReader takes a header apart. Where it is cut short, zeros follow.
+// A headerReader decodes a header. Past the end it returns zeros and sets short.
 type headerReader struct {
 	rest  []byte
 	short bool

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// ErrInUse says that another process works in the same data directory.
+// ErrInUse reports that another process is using the same data directory.
 var ErrInUse = errors.New("the data directory is in use by another process")
 
 func inUse(dir string, err error) error {
@@ -28,20 +28,20 @@ func inUse(dir string, err error) error {
 	return err
 }
 
-// A dataDir is the folder of an application's state:
+// A Dir is the data directory of an application:
 //
-//	<app>.lock        held while a process works here
-//	<app>.instance    the instance id, which makes a restart the same group member
-//	<app>.starts      how many starts have ended early, one after the other
+//	<app>.lock                   locked while a process uses the directory
+//	<app>.instance               the instance id, by which a restart rejoins as the same group member
+//	<app>.starts                 the number of consecutive starts that exited early
 //	<cluster id>/<app>/<task>/   the stores of a task
 //
-// The lock makes the instance id unique. Without a folder there is neither.
+// The lock keeps the instance id unique. With in-memory stores there is neither a lock nor an id.
 type Dir struct {
-	Path       string // "" if nothing survives the process
+	Path       string // "" for in-memory stores
 	app        string
 	lock       io.Closer
 	Instance   string
-	EarlyExits int // starts before this one that have ended early: see starts.go
+	EarlyExits int // consecutive earlier starts that did not reach ResetStarts
 }
 
 func OpenDir(path, app string) (*Dir, error) {
@@ -66,7 +66,7 @@ func OpenDir(path, app string) (*Dir, error) {
 	return d, nil
 }
 
-// instanceID reads the id, or makes one: whole or not at all.
+// instanceID reads the instance id from file, or creates one atomically.
 func instanceID(file, app string) (string, error) {
 	b, err := os.ReadFile(file)
 	if id := strings.TrimSpace(string(b)); err == nil && ValidInstanceID(id) {
@@ -86,7 +86,7 @@ func instanceID(file, app string) (string, error) {
 	return id, nil
 }
 
-// validID holds the rule that brokers have for instance ids: that of topics.
+// ValidInstanceID reports whether brokers accept id as a group instance id. The rule is that of topic names.
 func ValidInstanceID(id string) bool {
 	return id != "" && len(id) <= 249 && plainName(id)
 }
@@ -101,20 +101,20 @@ func plainName(s string) bool {
 	return s != "" && s != "." && s != ".."
 }
 
-// task is the folder of a task, relative to the data directory. The cluster's id
-// comes over the network: what is no plain name is written in hex.
+// Task returns the directory of a task, relative to Path. The cluster id comes from the network, so it is hex-encoded
+// unless it is a plain name.
 func (d *Dir) Task(cluster string, id assign.TaskID) string {
 	return filepath.Join(clusterDir(cluster), d.app, id.String())
 }
 
-// tasks lists the tasks that have a folder.
+// Tasks returns the tasks that have a directory.
 func (d *Dir) Tasks(cluster string) []assign.TaskID {
 	if d.Path == "" {
 		return nil
 	}
 	entries, err := os.ReadDir(filepath.Join(d.Path, clusterDir(cluster), d.app))
 	if err != nil {
-		return nil // there is none, or opening one will tell
+		return nil // there are none, or opening a task will report the error
 	}
 	var ids []assign.TaskID
 	for _, e := range entries {
@@ -127,7 +127,7 @@ func (d *Dir) Tasks(cluster string) []assign.TaskID {
 	return ids
 }
 
-// global is the folder of a global store: no task's name ends so.
+// Global returns the directory of a global table, relative to Path. No task's name has its suffix.
 func (d *Dir) Global(cluster, topic string) string {
 	return filepath.Join(clusterDir(cluster), d.app, topic+"-global")
 }
@@ -142,8 +142,7 @@ func clusterDir(cluster string) string {
 	return "hex-" + hex.EncodeToString([]byte(cluster[:min(len(cluster), 100)]))
 }
 
-// otherClusters lists the folders of other clusters that hold state of this
-// application.
+// OtherClusters returns the directories that hold this application's state for other clusters.
 func (d *Dir) OtherClusters(cluster string) ([]string, error) {
 	if d.Path == "" {
 		return nil, nil
@@ -165,9 +164,9 @@ func (d *Dir) OtherClusters(cluster string) ([]string, error) {
 	return others, nil
 }
 
-// RemoveState deletes the folder of an application's stores of one cluster below path,
-// the folder of its backend, and returns its name, "" if there is none. With dry set it
-// only looks. ErrInUse: the application runs.
+// RemoveState deletes an application's stores for one cluster from the data directory at path. It returns the deleted
+// directory, or "" if there is none. With dry set it deletes nothing. It fails with [ErrInUse] if the application is
+// running.
 func RemoveState(path, app, cluster string, dry bool) (string, error) {
 	if !plainName(app) {
 		return "", fmt.Errorf("application %q has no name of a folder", app)
@@ -198,10 +197,10 @@ func (d *Dir) Close() error {
 	return d.lock.Close()
 }
 
-// snapshotMark stands in the names of folders of checkpoints. No name of an application has it.
+// snapshotMark marks the directories of snapshot checkpoints. Application names cannot contain it.
 const snapshotMark = "~"
 
-// removeSnapshots removes the checkpoints that a killed process has left: they hold on to files that are replaced.
+// removeSnapshots removes the checkpoints of a killed process, whose hard links keep obsolete files on disk.
 func (d *Dir) removeSnapshots() error {
 	entries, err := os.ReadDir(d.Path)
 	for _, e := range entries {
@@ -219,7 +218,8 @@ func (d *Dir) removeSnapshots() error {
 // has left at such paths.
 func (d *Dir) NewSnapshotPath() string { return filepath.Join(d.Path, d.app+snapshotMark+rand.Text()) }
 
-// folderBytes sums up the files below a folder. Those that go meanwhile count as gone.
+// Size returns the total bytes of the files below a directory, given relative to Path. It ignores files that disappear
+// meanwhile.
 func (d *Dir) Size(path string) (sum int64) {
 	_ = filepath.WalkDir(filepath.Join(d.Path, path), func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {

@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// startsFile holds the number of starts that have ended early: four digits that are written in
-// place, as a full disk may be the cause.
+// startsFile returns the file that counts early exits. It has four digits and is overwritten in place, because a full
+// disk may be the cause of the exits.
 func (d *Dir) startsFile() string { return filepath.Join(d.Path, d.app+".starts") }
 
-// begun counts a start, and gives how many before it have ended early.
+// countStart counts this start as an early exit until ResetStarts, and returns the previous count.
 func (d *Dir) countStart() int {
 	b, err := os.ReadFile(d.startsFile())
 	if err != nil {
@@ -30,7 +30,7 @@ func (d *Dir) countStart() int {
 	return n
 }
 
-// setStarts writes the number. Where it cannot, nothing is counted.
+// setStarts writes the count. If that fails, early exits go uncounted.
 func (d *Dir) setStarts(n int) {
 	if d.Path == "" {
 		return

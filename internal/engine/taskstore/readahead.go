@@ -10,22 +10,22 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An ahead reads a log one piece ahead: the next one is fetched and decoded while
-// who has the last one works on it. So two of them are in memory at a time.
+// A ReadAhead reads a log one chunk ahead: it fetches and decodes the next chunk while the caller works on the current
+// one. So two chunks are in memory at a time.
 type ReadAhead struct {
 	chunks chan chunk
 	stop   context.CancelFunc
 	reads  sync.WaitGroup
 }
 
-// A piece is what one call of a reader gave.
+// A chunk is the result of one call of a reader.
 type chunk struct {
 	recs []plan.Raw
 	next kafkaio.Position
 	err  error
 }
 
-// readAhead begins to read r. The ahead is to be closed.
+// NewReadAhead starts reading r. The caller must call Close.
 func NewReadAhead(ctx context.Context, r kafkaio.Reader) *ReadAhead {
 	ctx, stop := context.WithCancel(ctx)
 	a := &ReadAhead{chunks: make(chan chunk), stop: stop}
@@ -46,7 +46,7 @@ func NewReadAhead(ctx context.Context, r kafkaio.Reader) *ReadAhead {
 	return a
 }
 
-// next is [kafkaio.Reader.Next]. After an error it is not called again.
+// Next implements [kafkaio.Reader]. It must not be called again after an error.
 func (a *ReadAhead) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, error) {
 	select {
 	case p := <-a.chunks:
@@ -56,26 +56,28 @@ func (a *ReadAhead) Next(ctx context.Context) ([]plan.Raw, kafkaio.Position, err
 	}
 }
 
-// close ends the reading, and waits for it.
+// Close stops the reading goroutine and waits for it.
 func (a *ReadAhead) Close() {
 	a.stop()
 	a.reads.Wait()
 }
 
-// A short log takes little but its round trips, so some are read before their turn.
+// ShortLog is the number of offsets up to which reading a log costs little more than its round trips. A ReadAheadQueue
+// starts up to maxEarlyReads such logs before their turn.
 const maxEarlyReads, ShortLog = 8, 10_000
 
-// aheads are the readers of logs that are applied one after the other: a task's changelogs, or the partitions of a global table.
+// A ReadAheadQueue supplies the readers of Count logs that are applied in order: a task's changelogs, or the partitions
+// of a global table.
 type ReadAheadQueue struct {
 	Count   int
-	Offsets func(i int) int64 // that are to be read
+	Offsets func(i int) int64 // the number of offsets to read from log i
 	Open    func(i int) *ReadAhead
 
 	opened  int
 	waiting []*ReadAhead
 }
 
-// next returns the reader of the next log, which the caller closes.
+// Next returns the reader of the next log. The caller closes it.
 func (q *ReadAheadQueue) Next() *ReadAhead {
 	for len(q.waiting) == 0 || q.opened < q.Count && len(q.waiting) <= maxEarlyReads && q.Offsets(q.opened) <= ShortLog {
 		q.waiting = append(q.waiting, q.Open(q.opened))
@@ -86,7 +88,7 @@ func (q *ReadAheadQueue) Next() *ReadAhead {
 	return a
 }
 
-// close ends those that next has not returned.
+// Close closes the readers that were started early and that Next has not returned.
 func (q *ReadAheadQueue) Close() {
 	for _, a := range q.waiting {
 		a.Close()

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A checker decides whether a base can be built on.
+// A Validator decides whether a backing store can be caught up from its changelog, or must be rebuilt.
 type Validator struct {
 	cluster kafkaio.Cluster
 	now     time.Time
@@ -26,10 +26,9 @@ type Validator struct {
 // NewValidator returns a Validator that measures the age of stores from the present moment.
 func NewValidator(cluster kafkaio.Cluster) Validator { return Validator{cluster, time.Now()} }
 
-// misfit compares what a base says about itself with what it should be: whose data
-// it holds, and whether its place in the changelog is still one. It returns why the
-// base must be rebuilt, "" if it is good. A base that merely lags is good: a crash
-// leaves one behind.
+// ValidateHeader compares a backing store's header, have, with the expected one, and checks that its position is still
+// valid in the changelog. It returns why the store must be rebuilt, or "" if it is usable. A store that merely lags, as
+// after a crash, is usable.
 func (v Validator) ValidateHeader(ctx context.Context, have, want state.Header, log kafkaio.Range) (string, error) {
 	if cause := have.Differs(want); cause != "" {
 		return cause, nil
@@ -39,7 +38,7 @@ func (v Validator) ValidateHeader(ctx context.Context, have, want state.Header, 
 			have.Position, log.Start, log.End), nil
 	}
 	if have.Position == 0 {
-		return "", nil // nothing of the log is in it
+		return "", nil // the store has nothing from the log
 	}
 	if cause, err := v.replaced(ctx, have); cause != "" || err != nil {
 		return cause, err
@@ -52,13 +51,13 @@ func (v Validator) ValidateHeader(ctx context.Context, have, want state.Header, 
 		return "", err
 	}
 	if lacks, err := v.hasNewRecords(ctx, have, log.End); !lacks {
-		return "", err // nothing is missing: its age does not matter
+		return "", err // it has missed no records, so its age does not matter
 	}
 	return cause, nil
 }
 
-// replaced finds a changelog without a topic id that was deleted and created again. If compaction has removed the
-// record that would tell, the base is rebuilt too, which is always right.
+// replaced detects that a changelog without a topic id was deleted and recreated, by the last applied record. If
+// compaction has removed that record, it also calls for a rebuild, which is always safe.
 func (v Validator) replaced(ctx context.Context, have state.Header) (string, error) {
 	last := topicidentity.Record{Offset: have.LastOffset, Sum: have.LastSum}
 	if last.IsZero() {
@@ -75,7 +74,8 @@ func (v Validator) replaced(ctx context.Context, have state.Header) (string, err
 	return "", nil
 }
 
-// lacks reports whether the changelog has records that the base has not. There may be markers of transactions alone.
+// hasNewRecords reports whether the changelog has records after the store's position, as opposed to only transaction
+// markers.
 func (v Validator) hasNewRecords(ctx context.Context, have state.Header, end int64) (bool, error) {
 	log := v.cluster.Read(kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.ChangelogID, have.Position, end)
 	for {
@@ -89,8 +89,8 @@ func (v Validator) hasNewRecords(ctx context.Context, have state.Header, end int
 	}
 }
 
-// diverged finds a log that was cut and has grown again with other records: the
-// epoch of the last applied record ends before it.
+// Diverged detects a log that was truncated and has since grown with other records: the leader epoch of the last
+// applied record ends before the store's position. It returns the cause, or "".
 func (v Validator) Diverged(ctx context.Context, have state.Header) (string, error) {
 	if have.LeaderEpoch == state.NoEpoch {
 		return "", nil
@@ -100,14 +100,14 @@ func (v Validator) Diverged(ctx context.Context, have state.Header) (string, err
 		return "", err
 	}
 	if end.Offset < 0 || end.Offset >= have.Position {
-		return "", nil // the broker does not know, or agrees
+		return "", nil // the broker does not know the epoch, or confirms the position
 	}
 	return fmt.Sprintf("the changelog was cut: leader epoch %d ends at offset %d, and the base is at %d",
 		have.LeaderEpoch, end.Offset, have.Position), nil
 }
 
-// tooOld finds a base that has missed tombstones: compaction keeps them only for
-// delete.retention.ms. Redpanda reports -1 where it keeps them for ever.
+// tooOld detects a store that may have missed tombstones, which compaction keeps only for delete.retention.ms. Redpanda
+// reports -1 if it keeps them forever.
 func (v Validator) tooOld(ctx context.Context, have state.Header) (string, error) {
 	if have.AppliedAt == 0 {
 		return "", nil
@@ -128,7 +128,7 @@ func (v Validator) tooOld(ctx context.Context, have state.Header) (string, error
 	return "", nil
 }
 
-// upgradedHeader returns have with the encodings of want, if those read its rows.
+// upgradedHeader returns have with the encodings of want, if those can read its rows.
 func upgradedHeader(have, want state.Header) state.Header {
 	if slices.Contains(storeformat.Readable(want.Serdes), have.Serdes) {
 		have.Serdes = want.Serdes

@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Brokers also delete a group's offsets when their topic is deleted. Where inputs have no topic id to tell that from a
-// loss of the offsets, a second header goes with keptHeader:
+// Brokers also delete a group's offsets when their topic is deleted. Without topic ids, that looks the same as a loss
+// of the offsets. So for each input without a topic id, a second header holds a witness: the offset and checksum of a
+// record that was read, which a recreated topic would not have.
 //
 //	version byte = 1
-//	count uint16 | count * (topic | offset int64 | sum uint64)       a witness of each such input
+//	count uint16 | count * (topic | offset int64 | sum uint64)
 const (
 	witnessesHeader  = "millrace.witnesses"
 	witnessesVersion = 1
@@ -34,7 +35,7 @@ func AppendWitnesses(headers []plan.Header, all map[string]topicidentity.Record)
 	return append(headers, plan.Header{Key: witnessesHeader, Value: b})
 }
 
-// witnessesIn returns the witnesses in the headers of a changelog record, by topic.
+// WitnessesIn returns the witnesses in the headers of a changelog record, by topic.
 func WitnessesIn(headers []plan.Header) map[string]topicidentity.Record {
 	i := slices.IndexFunc(headers, func(h plan.Header) bool { return h.Key == witnessesHeader })
 	if i < 0 {
