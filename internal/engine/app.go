@@ -287,7 +287,7 @@ func (a *App) shutDown() {
 			defer cancel()
 		}
 		if err := a.member.Leave(ctx, a.cfg.Stay); err != nil && a.hard.Err() == nil {
-			a.log.Warn("the group was not left: its other members wait for the session to end", "err", err)
+			a.log.Warn("leaving the group failed: the other members must wait for this one's session to expire", "err", err)
 		}
 	}
 	a.stopHard(errClosing)

@@ -26,11 +26,11 @@ func (a *App) yieldIfCrashLooping(ctx context.Context) error {
 	}
 	others, err := a.cluster.Yield(ctx, a.Instance())
 	if err != nil || !others {
-		a.log.Debug("the instance has ended early again and again, and has nobody to leave its tasks to", "err", err)
+		a.log.Debug("the instance has exited early several times in a row, but no other instance can take its tasks", "err", err)
 		return ctx.Err()
 	}
 	wait := startBackoff.Delay(a.dir.EarlyExits - maxEarlyExits + 1)
-	a.log.Error("this instance has ended early again and again: others take its tasks, and it joins them after a wait",
+	a.log.Error("this instance has exited early several times in a row: other instances take its tasks, and it rejoins after a wait",
 		"starts", a.dir.EarlyExits, "wait", wait)
 	return backoff.Sleep(ctx, wait)
 }

@@ -39,7 +39,7 @@ func TestAnInstanceThatKeepsCrashingLeavesItsTasksToOthers(t *testing.T) {
 				if n := len(a.Progress().Tasks); alone && n != 2 || !alone && (n != 0 || len(other.Progress().Tasks) != 2) {
 					t.Errorf("after 10 s it has %d tasks", n)
 				}
-				if n := logs.count("others take its tasks"); alone != (n == 0) {
+				if n := logs.count("other instances take its tasks"); alone != (n == 0) {
 					t.Errorf("the log tells %d times that it gives way", n)
 				}
 				time.Sleep(time.Minute)

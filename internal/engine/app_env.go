@@ -87,7 +87,7 @@ func (e *env) output(producer func() kafkaio.Producer, d *kafkaio.Dest) plan.Out
 	return d.InBursts(limit, func(key, value []byte, timestamp int64, headers []plan.Header) error {
 		if n := len(key) + len(value); n > limit/2 || len(headers) > 0 { // otherwise it certainly fits
 			if n := kafkaio.RecordBytes(key, value, headers); n > limit {
-				return fmt.Errorf("%w: up to %d bytes, and topic %q takes %d", plan.ErrTooLarge, n, d.Topic, limit)
+				return fmt.Errorf("%w: up to %d bytes, and topic %q accepts %d", plan.ErrTooLarge, n, d.Topic, limit)
 			}
 		}
 		return producer().Append(d, key, value, timestamp, headers)

@@ -83,7 +83,7 @@ func (f *failover) watchHost(ctx context.Context, addr string) {
 		a.log.Warn("the process of another instance has died: it is removed from the group", "member", member, "address", addr)
 		a.stats.failovers.Add(1)
 		if err := a.member.Evict(ctx, member); err != nil && ctx.Err() == nil {
-			a.log.Warn("a dead instance was not removed from the group: its tasks wait for its session to end", "member", member, "err", err)
+			a.log.Warn("removing a dead instance from the group failed: its tasks wait for its session to expire", "member", member, "err", err)
 		}
 	}
 }

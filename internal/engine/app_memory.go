@@ -185,7 +185,7 @@ func (m *memory) overLimit(now time.Time) bool {
 	}
 	if m.fullLog.due(now, logInterval) {
 		dirty, _ := m.budget.Used()
-		m.log.Warn("the memory limit is reached: records wait until what is processed is committed",
+		m.log.Warn("the memory limit is reached: processing waits for a commit to free memory",
 			"limit", m.limit, "uncommitted", dirty)
 	}
 	return true

@@ -106,7 +106,7 @@ func TestTheLogAndTheProgressTellOfABufferThatHasSpilled(t *testing.T) {
 		expect := func(spilled int64, spills, returns int) {
 			t.Helper()
 			time.Sleep(time.Minute)
-			if n := a.Progress().Tasks[0].SpilledBuffers; n != spilled || log.count("outgrown its memory") != spills || log.count("in memory again") != returns {
+			if n := a.Progress().Tasks[0].SpilledBuffers; n != spilled || log.count("no longer fits in memory") != spills || log.count("in memory again") != returns {
 				t.Fatalf("%d buffers have spilled, want %d; the log:\n%s", n, spilled, log.buf.String())
 			}
 		}

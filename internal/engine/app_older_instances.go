@@ -15,7 +15,7 @@ import (
 
 // ErrOlderInstances reports that the group has instances of a release without ordered repartition topics. If one of
 // them took over a task that reads such a topic, it would process records twice.
-var ErrOlderInstances = errors.New("instances of an older release of Millrace are running, which do not keep the order of event time behind repartition topics")
+var ErrOlderInstances = errors.New("instances of an older release of Millrace are running, which do not preserve event-time order across repartition topics")
 
 // awaitOlderInstances waits until the group has no member of such a release. A killed member leaves when its session
 // expires.

@@ -51,10 +51,10 @@ func (r *replays) has(letter string) bool {
 // It can fail with [ErrReplayed], with [ErrNoReplay], or with an [*ElsewhereError] if another instance has the task.
 func (a *App) Replay(ctx context.Context, at kafkaio.Partition, offset int64) error {
 	if a.cfg.Guarantee != ExactlyOnce {
-		return fmt.Errorf("%w: it needs the guarantee exactly-once, or one that is asked for twice could happen twice", ErrNoReplay)
+		return fmt.Errorf("%w: replay requires the guarantee exactly-once, or a repeated request could process the record twice", ErrNoReplay)
 	}
 	if !slices.Contains(a.DeadLetters(), at.Topic) {
-		return fmt.Errorf("%w: no step of the application sends dead letters to topic %q", ErrNoReplay, at.Topic)
+		return fmt.Errorf("%w: no operator of the application sends dead letters to topic %q", ErrNoReplay, at.Topic)
 	}
 	letter, err := a.replays.readLetter(ctx, at, offset)
 	if err != nil {
@@ -195,7 +195,7 @@ func (r *replays) await(ctx context.Context, t *assignedTask, name string) error
 			return nil
 		}
 		if t.abortCtx.Err() != nil {
-			return errors.New("the task has ended while it replayed the dead letter: ask again, it happens once")
+			return errors.New("the task ended while it replayed the dead letter: try again, the letter is replayed only once")
 		}
 		if err := backoff.Sleep(ctx, replayPoll); err != nil {
 			return err

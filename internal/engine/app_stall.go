@@ -45,7 +45,7 @@ const (
 func (c StallCause) String() string {
 	return [...]string{
 		StalledByOthers: "it waits for its calls, or for another task of its worker",
-		StalledInStep:   "a step does not return from a record",
+		StalledInStep:   "an operator does not return from a record",
 		StalledInCommit: "its commit waits for the brokers",
 	}[c]
 }

@@ -349,7 +349,7 @@ func TestStateOfAnotherClusterIsLeftAside(t *testing.T) {
 	if err := closeApp(a); err != nil {
 		t.Fatal(err)
 	}
-	if log.count("under another cluster id is left aside") != 1 || log.count("cluster-0") != 1 {
+	if log.count("under another cluster id is ignored") != 1 || log.count("cluster-0") != 1 {
 		t.Error("the state of another cluster is not told of in one line")
 	}
 	if diff := cmp.Diff(want, folded(c, "app-n-changelog")); diff != "" {

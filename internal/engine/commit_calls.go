@@ -131,7 +131,7 @@ func warnOfLongCalls(log *slog.Logger, p *plan.Plan, policies *plan.Policies, tr
 	for _, sub := range p.Subs {
 		for _, n := range sub.Nodes {
 			if longest := maxCallTime(n, policies); longest >= transaction {
-				log.Warn("the tries of a call can outlast a transaction, which is then repeated: lower the time-out or the retries, or raise SessionTimeout",
+				log.Warn("the attempts of a call can outlast a transaction, which is then repeated: lower the timeout or the retries, or raise SessionTimeout",
 					"step", task.Describe(n), "tries", longest, "transaction", transaction)
 			}
 		}

@@ -73,6 +73,6 @@ func (p *purger) deletable(ctx context.Context, topic string) bool {
 func (p *purger) logFailure(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil && !p.logged {
 		p.logged = true
-		p.app.log.Info("repartition topics or changelogs of windows are not purged, and grow", "err", err)
+		p.app.log.Info("purging repartition topics or window changelogs failed, so they keep growing", "err", err)
 	}
 }

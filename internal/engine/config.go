@@ -229,19 +229,19 @@ func (c *Config) check() error {
 		errs = append(errs, fmt.Errorf("Guarantee is %d: neither ExactlyOnce nor AtLeastOnce", c.Guarantee))
 	}
 	if c.Warmups < NoWarmups {
-		errs = append(errs, fmt.Errorf("Warmups is %d: a number of tasks, or NoWarmups", c.Warmups))
+		errs = append(errs, fmt.Errorf("Warmups is %d: it must be a number of tasks, or NoWarmups", c.Warmups))
 	}
 	if strings.ContainsFunc(c.Rack, func(r rune) bool { return !unicode.IsPrint(r) }) || len(c.Rack) > maxRack {
-		errs = append(errs, fmt.Errorf("the rack %q is not a name of printable characters, at most %d bytes", c.Rack, maxRack))
+		errs = append(errs, fmt.Errorf("the rack %q is invalid: it must be printable characters, at most %d bytes", c.Rack, maxRack))
 	}
 	if c.Replication < -1 {
 		errs = append(errs, fmt.Errorf("Replication is %d", c.Replication))
 	}
 	if c.Instance != "" && !taskstore.ValidInstanceID(c.Instance) {
-		errs = append(errs, fmt.Errorf("the instance's id %q is not of letters, digits, \".\", \"_\" and \"-\", at most 249", c.Instance))
+		errs = append(errs, fmt.Errorf("the instance id %q is invalid: it must be at most 249 letters, digits, \".\", \"_\" and \"-\"", c.Instance))
 	}
 	if c.Stay && c.Instance == "" && c.Stores.Dir() == "" {
-		errs = append(errs, errors.New("Stay needs the instance's id, or stores with a folder where one is kept"))
+		errs = append(errs, errors.New("Stay needs an instance id, or stores on disk, whose directory keeps one"))
 	}
 	if err := errors.Join(checkAddress(c.Address), checkAddress(c.QueryAddress)); err != nil {
 		errs = append(errs, err)

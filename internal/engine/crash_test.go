@@ -200,7 +200,7 @@ func TestBasesThatDoNotFitAreSetAside(t *testing.T) {
 				for _, r := range recs[30:] {
 					c.Append(log.Topic, 0, plan.Raw{Key: r.Key, Value: r.Value})
 				}
-			}, "was cut: leader epoch 0 ends at offset 30",
+			}, "was truncated: leader epoch 0 ends at offset 30",
 		},
 		{
 			"a broker that has begun a new epoch", func(c *kafkaiotest.Cluster, _ *disk) { c.Truncate(log, 1000) }, "",

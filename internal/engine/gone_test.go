@@ -154,7 +154,7 @@ func TestALogThatEndsBeforeWhatWasReadIsReadOnAtItsEnd(t *testing.T) {
 				if diff := cmp.Diff(want, folded(c, "app-n-changelog")); diff != "" {
 					t.Errorf("counts (-want +got):\n%s", diff)
 				}
-				if log.count("ends before what was read of it") != 1 || log.count("lost=40") != 1 {
+				if log.count("ends before the position already read") != 1 || log.count("lost=40") != 1 {
 					t.Errorf("logged:\n%s", log.buf.String())
 				}
 			})

@@ -25,7 +25,7 @@ func TestTopicsOfStepsThatAreGoneAreTold(t *testing.T) {
 	if err := closeApp(first); err != nil {
 		t.Fatal(err)
 	}
-	if n := log.count("belong to nothing"); n != 0 {
+	if n := log.count("are not in its topology"); n != 0 {
 		t.Errorf("%d lines tell of leftovers, and there are none", n)
 	}
 	for _, name := range []string{

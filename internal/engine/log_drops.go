@@ -91,13 +91,13 @@ func (l *dropLog) flush(log *slog.Logger, now time.Time) {
 		of := u.count.records.Load() - u.before
 		switch {
 		case d.Reason == nullKey && u.records >= of:
-			log.Warn("all records are dropped, since they have no key: send keys, or declare the topic with topic.NoKey and give them one by GroupBy",
+			log.Warn("all records are dropped because they have no key: send keys, or declare the topic with topic.NoKey and set a key with GroupBy",
 				"step", d.Node, "dropped", u.records)
 		case d.Reason != task.Late:
-			log.Info("records are dropped by the rules of a step", "step", d.Node, "reason", d.Reason, "dropped", u.records, "of", of)
+			log.Info("an operator drops records by its own rules", "step", d.Node, "reason", d.Reason, "dropped", u.records, "of", of)
 		case isMany(u.records, of):
-			log.Warn("windows drop many late records, which Late can keep. Possible causes: disorder at the producer (a longer Grace takes the records), "+
-				"a producer that lags behind another (see MaxTaskIdle), or a record that is dated ahead (see MaxAhead)",
+			log.Warn("windows drop many late records, which Late can keep. Possible causes: out-of-order records from the producer (a longer Grace accepts them), "+
+				"a producer that lags behind another (see MaxTaskIdle), or a record with a timestamp in the future (see MaxAhead)",
 				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
 		case now.Sub(u.since) < warnInterval:
 			continue // they may yet become many

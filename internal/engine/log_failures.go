@@ -46,7 +46,7 @@ func (l *failureLog) flush(log *slog.Logger, now time.Time, end bool) {
 
 func (l *failureLog) write(log *slog.Logger, now time.Time) {
 	e := l.last
-	log.Warn("went on without a record that failed", "task", e.Task, "topic", e.Topic, "partition", e.Partition,
+	log.Warn("skipped a record that failed", "task", e.Task, "topic", e.Topic, "partition", e.Partition,
 		"offset", e.Offset, "step", e.Node, "stage", e.Stage.String(), "err", e.Err, "dead_letter", e.DeadLetter, "others", l.more)
 	l.logged, l.last, l.more = now, nil, 0
 }

@@ -31,7 +31,7 @@ func TestTheLogTellsOfEachRecordThatAPolicyGoesOnWithout(t *testing.T) {
 		if err := closeApp(a); err != nil {
 			t.Error(err)
 		}
-		if logs.count("offset=101 ") != 1 || logs.count("went on without") != 4 {
+		if logs.count("offset=101 ") != 1 || logs.count("skipped a record") != 4 {
 			t.Errorf("the last record is to be told of at the end:\n%s", logs.buf.String())
 		}
 	})

@@ -58,7 +58,7 @@ func TestAMarkerOfALaterLeaderIsNotTakenForALogThatWasCut(t *testing.T) {
 			}
 			at.fill(t, "in", 1)
 			at.fill(t, "rows", 1)
-			if run(4); log.count("was cut") > 0 {
+			if run(4); log.count("was truncated") > 0 {
 				t.Errorf("the log says:\n%s", &log.buf)
 			}
 		})

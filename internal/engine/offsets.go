@@ -16,7 +16,7 @@ import (
 
 // ErrNotCommitted reports that a source must start at a committed offset, but the group has none, or the log no longer
 // has that offset.
-var ErrNotCommitted = errors.New("the group has no committed offset that the log has, and the source is not to begin without one")
+var ErrNotCommitted = errors.New("the source must start at a committed offset, and the group has none within the log")
 
 // ErrInputDeleted reports that records of a source topic were deleted before the application had read them.
 var ErrInputDeleted = errors.New("records were deleted before they were read")
@@ -83,7 +83,7 @@ func (so *startOffsets) await(ctx context.Context, parts []kafkaio.Partition) (m
 		select {
 		case <-more:
 		case <-long.C:
-			so.log.Warn("a task still waits for its committed offsets: a transaction that hangs may hold them, which 'millrace txns find-hanging' shows", "partitions", parts)
+			so.log.Warn("a task is still waiting for its committed offsets: a hanging transaction may block them; check with 'millrace txns find-hanging'", "partitions", parts)
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
@@ -179,14 +179,14 @@ func (so *startOffsets) resumePosition(ctx context.Context, p kafkaio.Partition,
 	if at.Offset < have.Start {
 		if !so.cfg.SkipDeletedInput {
 			return at, fmt.Errorf("%s: %w: offsets %d to %d, by the topic's retention or by hand. The results would lack them. "+
-				"To go on without them, start once with --skip-deleted-input (Config.SkipDeletedInput); a longer retention.ms prevents this",
+				"To continue without them, start once with --skip-deleted-input (Config.SkipDeletedInput); a longer retention.ms prevents this",
 				p, ErrInputDeleted, at.Offset, have.Start-1)
 		}
 		to, err := so.resetPosition(ctx, p, have)
 		if err != nil {
 			return at, err
 		}
-		so.log.Warn("records were deleted before they were read: the source goes on as if it began",
+		so.log.Warn("records were deleted before they were read: the source continues as on a first start",
 			"topic", p.Topic, "partition", p.Num, "was", at.Offset, "offset", to.Offset, "lost", to.Offset-at.Offset)
 		to.Metadata = at.Metadata
 		return to, nil
@@ -201,7 +201,7 @@ func (so *startOffsets) resumePosition(ctx context.Context, p kafkaio.Partition,
 			to.Offset, to.Epoch = end.Offset, end.Epoch
 		}
 	}
-	so.log.Warn("the log of a partition ends before what was read of it, as after a loss or when it was restored from a copy: the source goes on at its end",
+	so.log.Warn("the log of a partition ends before the position already read, as after data loss or a restore from a backup: the source continues at its end",
 		"topic", p.Topic, "partition", p.Num, "was", at.Offset, "offset", to.Offset, "lost", at.Offset-to.Offset)
 	return to, nil
 }

@@ -17,7 +17,7 @@ import (
 
 // ErrOffsetsLost reports that an application has state but no committed offsets, and that its changelogs do not record
 // which input the state reflects.
-var ErrOffsetsLost = errors.New("the group's committed offsets are lost: its stores have state, and what was counted would be counted again")
+var ErrOffsetsLost = errors.New("the group's committed offsets are lost: its stores have state, so records would be counted twice")
 
 // recoverLost recovers the positions of inputs without a committed offset from the commit headers in their tasks'
 // changelogs. lost holds the inputs of tasks that have state but no such header. Inputs in neither result are new.
@@ -68,13 +68,13 @@ func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partiti
 			case ok:
 				found[p] = in.Position
 			case state && at == nil && !known[id]:
-				lost[p] = fmt.Errorf("%s: %w: begin anew (millrace app reset %s), or say where it goes on (millrace offsets reset %s)",
+				lost[p] = fmt.Errorf("%s: %w: start over (millrace app reset %s), or set the offsets (millrace offsets reset %s)",
 					p, ErrOffsetsLost, so.plan.App, so.plan.App)
 			}
 		}
 	}
 	if len(found) > 0 {
-		so.log.Warn("committed offsets of the group are lost: inputs go on where the stores of their tasks stand", "partitions", len(found))
+		so.log.Warn("committed offsets of the group are lost: inputs continue at the positions recorded in the changelogs", "partitions", len(found))
 	}
 	return found, lost, nil
 }

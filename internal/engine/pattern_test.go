@@ -251,7 +251,7 @@ func TestATopicThatIsDeleted(t *testing.T) {
 		if n := running(a); n != 2 {
 			t.Errorf("%d tasks run, want 2", n)
 		}
-		if n := log.count("is gone, and is read no more"); n != 1 {
+		if n := log.count("is gone, and is no longer read"); n != 1 {
 			t.Errorf("it is said %d times that the topic is gone, want 1", n)
 		}
 		if n := len(keys(c)); n != 60 { // put writes those of before once more

@@ -42,7 +42,7 @@ func (e *ElsewhereError) Error() string {
 	case e.Starting:
 		return "the application is starting"
 	case e.Unsure:
-		return fmt.Sprintf("task %s may be elsewhere: the group has not answered this instance for a session", e.Task)
+		return fmt.Sprintf("task %s may be elsewhere: the group coordinator has not responded to this instance for a session timeout", e.Task)
 	case !e.Restoring:
 		return fmt.Sprintf("task %s is not here", e.Task)
 	case e.Left > 0:
@@ -138,7 +138,7 @@ func (p *Part) View(store string) (state.RawView, error) {
 			return r.Raw(), nil
 		}
 	}
-	return state.RawView{}, fmt.Errorf("task %s has no store %q that can be asked", p.id, store)
+	return state.RawView{}, fmt.Errorf("task %s has no queryable store %q", p.id, store)
 }
 
 // QueryUse describes the load that queries put on an instance.

@@ -132,7 +132,7 @@ func (d *commitDemand) describe() string {
 			return fmt.Sprintf("task %s has processed %s up to offset %d, and not yet %d", d.task.id, p, in.position.Load()-1, offset-1)
 		}
 	}
-	return fmt.Sprintf("task %s has not committed what it has processed", d.task.id)
+	return fmt.Sprintf("task %s has not committed the records it has processed", d.task.id)
 }
 
 func (d *commitDemand) isProcessed() bool {

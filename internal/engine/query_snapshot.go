@@ -137,7 +137,7 @@ func (s *Snapshot) Open(ctx context.Context, task string) (*TaskFiles, error) {
 	}
 	s.dir = s.app.dir.NewSnapshotPath()
 	if err := os.Mkdir(s.dir, vfs.PrivateDir); err != nil { // private, because the backend creates its subdirectory readable by all
-		return nil, fmt.Errorf("make the folder of a checkpoint: %w", err)
+		return nil, fmt.Errorf("create the checkpoint directory: %w", err)
 	}
 	if err := part.checkpoint(s.checkpointDir()); err != nil {
 		return nil, errors.Join(err, s.removeOpen())

@@ -87,7 +87,7 @@ func TestARecordThatTheBrokerRefusesMeetsThePolicy(t *testing.T) {
 			if policy.Action == plan.DeadLetter && (len(letters) != 1 || string(letters[0].Value) != "v7" || letters[0].Timestamp.After(time.Now())) {
 				t.Errorf("dead letters: %v", letters)
 			}
-			if logs.count("went on without a record") != 1 || logs.count("dead_letter="+policy.Topic) != 1 {
+			if logs.count("skipped a record") != 1 || logs.count("dead_letter="+policy.Topic) != 1 {
 				t.Errorf("the log does not tell, or not where the record went: %s", &logs.buf)
 			}
 		})

@@ -275,7 +275,7 @@ func TestAStandbyIsRebuiltWhenItsChangelogWasCut(t *testing.T) {
 		c.Truncate(log, end-100)
 		fillKeys(c, 1000)
 		time.Sleep(5 * time.Second)
-		if len(copies(second)) != 1 || len(d.causes) != 1 || !strings.Contains(d.causes[0], "the changelog was cut") {
+		if len(copies(second)) != 1 || len(d.causes) != 1 || !strings.Contains(d.causes[0], "the changelog was truncated") {
 			t.Errorf("standbys %+v, set aside for %q, want one that was rebuilt", second.Progress().Standbys, d.causes)
 		}
 	})

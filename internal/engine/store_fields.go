@@ -43,7 +43,7 @@ func (su *topicSetup) checkFields(ctx context.Context, was *layout.Layout, topic
 		earlier := slices.Clone(su.fields[s.Changelog])
 		switch lost := plan.CompareFields(earlier, s.Encodings, s.Keys).Lost; {
 		case len(lost) > 0 && su.cfg.OnStoreChange == RebuildStore:
-			su.log.Info("a store goes on with other fields", "store", s.Store, "changes", lost)
+			su.log.Info("a store continues with changed fields", "store", s.Store, "changes", lost)
 			earlier = nil
 		case len(lost) > 0:
 			errs = append(errs, &StoreChangedError{App: su.plan.App, Store: s.Store, Changelog: s.Changelog, fields: lost})
@@ -70,9 +70,9 @@ func (su *topicSetup) checkUnreadFields(ctx context.Context, topics map[string]k
 				return err
 			}
 			if unread {
-				return fmt.Errorf("repartition topic %q has unread records, which would not be read whole: %s. Let the old version finish them while nothing "+
+				return fmt.Errorf("repartition topic %q has unread records that would lose data: %s. Let the old version finish them while nothing "+
 					"is written to its inputs; or keep the old type as it was, under another name, and convert it with serde.Upgrade; "+
-					"or, if what the records lose is not needed, start once with OnStoreChange = RebuildStore", topic, strings.Join(lost, "; "))
+					"or, if the lost data is not needed, start once with OnStoreChange = RebuildStore", topic, strings.Join(lost, "; "))
 			}
 		}
 		if su.fields[topic] = all[topic]; len(all[topic]) == 0 {

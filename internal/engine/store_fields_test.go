@@ -47,7 +47,7 @@ func (c withoutLayout) CreateTopics(ctx context.Context, topics []kafkaio.NewTop
 }
 
 func TestAFieldIsNotDroppedFromUnreadRecordsOfARepartitionTopic(t *testing.T) {
-	const lost = "field Cents of msgpack(runtime_test.order) is dropped"
+	const lost = "field Cents of msgpack(engine_test.order) is dropped"
 	old, now := orderVersions(t)
 	for name, tt := range map[string]struct {
 		unread   bool

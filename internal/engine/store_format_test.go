@@ -39,7 +39,7 @@ func TestAStoreThatHasChangedIsRefused(t *testing.T) {
 			`store "n"`, "keyvalue store of", "list store of", "app-n-changelog", "another name", "millrace app reset app", "RebuildStore", "in-0",
 		}},
 		{"without its base", true, engine.RefuseStore, []string{
-			`store "n"`, "in another form", "list store of", "millrace app reset app",
+			`store "n"`, "in another format", "list store of", "millrace app reset app",
 		}},
 		{"taken with its base", false, engine.RebuildStore, nil},
 		{"taken without its base", true, engine.RebuildStore, nil},

@@ -250,6 +250,6 @@ func (t *assignedTask) close() {
 	err := t.stores.Close(t.discarded)
 	a.workers.wakeWaiting()
 	if err != nil {
-		a.log.Warn("the task's state was not closed well: what is missing is restored later", "task", t.id, "err", err)
+		a.log.Warn("the task's state was not closed cleanly: missing changes will be restored from the changelogs", "task", t.id, "err", err)
 	}
 }

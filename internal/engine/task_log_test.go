@@ -19,12 +19,12 @@ func TestTheLogTellsOfTasksThatComeAndGoTogether(t *testing.T) {
 		var first, second logBuffer
 		a := app(t, c, counting(t, "n"), first.into, func(cfg *engine.Config) { cfg.Guarantee = engine.AtLeastOnce })
 		time.Sleep(time.Second)
-		if first.count("tasks have begun") != 1 || first.count("tasks=8 restored=0") != 1 {
+		if first.count("tasks have started") != 1 || first.count("tasks=8 restored=0") != 1 {
 			t.Errorf("the first instance tells:\n%s", first.buf.String())
 		}
 		b := app(t, c, counting(t, "n"), second.into, func(cfg *engine.Config) { cfg.Guarantee = engine.AtLeastOnce }) // else with markers
 		time.Sleep(time.Minute)
-		if first.count("tasks are given up") != 1 || second.count("tasks=4 restored=3") != 1 {
+		if first.count("tasks are revoked") != 1 || second.count("tasks=4 restored=3") != 1 {
 			t.Errorf("the first instance tells:\n%s\nand the second:\n%s", first.buf.String(), second.buf.String())
 		}
 		for _, x := range []*engine.App{a, b} {

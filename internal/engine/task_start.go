@@ -71,7 +71,7 @@ func (ts *taskStarter) prepareAgain(t *assignedTask, err error) {
 	a := ts.app
 	delay := restartBackoff.After(t.delay)
 	a.stats.restarts.Add(1)
-	a.log.Error("a task could not be made ready, and is tried again", "task", t.id, "after", delay, "err", err)
+	a.log.Error("a task failed to start and will be retried", "task", t.id, "after", delay, "err", err)
 	a.tasks.replace(t, delay)
 }
 
@@ -285,10 +285,10 @@ func (ts *taskStarter) commitFormats(t *assignedTask, changed []state.Core) erro
 		offsets[kafkaio.Partition{Topic: topic, Num: t.id.Partition}] = kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: task.WithForms(at.Metadata, changed)}
 	}
 	if err := ts.app.member.Commit(t.ctx, offsets); err != nil {
-		return fmt.Errorf("commit the forms of stores: %w", err)
+		return fmt.Errorf("commit the formats of stores: %w", err)
 	}
 	for _, store := range changed {
-		ts.app.log.Info("a store goes on in a new form", "task", t.id, "store", store.Name(), "encodings", store.Serdes())
+		ts.app.log.Info("a store continues in a new format", "task", t.id, "store", store.Name(), "encodings", store.Serdes())
 	}
 	return nil
 }

@@ -41,10 +41,10 @@ func (t *assignedTask) noteSpills() {
 		was := st.Spilled
 		switch st.Spilled = ok && b.Spilled(); {
 		case st.Spilled && !was:
-			t.app.log.Warn("the order of a buffer has outgrown its memory and moves to the store, which is slower: a higher MemoryLimit avoids that",
+			t.app.log.Warn("the emit order of a buffer no longer fits in memory and spills to the store, which is slower: a higher MemoryLimit avoids that",
 				"task", t.id, "store", st.Name(), "limit", t.app.memory.limit)
 		case was && !st.Spilled:
-			t.app.log.Info("the order of a buffer is in memory again", "task", t.id, "store", st.Name())
+			t.app.log.Info("the emit order of a buffer is in memory again", "task", t.id, "store", st.Name())
 		}
 		if st.Spilled {
 			n++
@@ -90,6 +90,6 @@ func (t *assignedTask) warnFutureTime(now time.Time) {
 		return
 	}
 	t.warned = now
-	t.app.log.Warn("stream time is far ahead of the clock, as a record had such a time: what comes before it is late for windows; Config.MaxAhead bounds it",
+	t.app.log.Warn("stream time is far ahead of the wall clock because of a record's timestamp: windows treat earlier records as late; Config.MaxAhead prevents this",
 		"task", t.id, "stream_time", time.UnixMilli(at).UTC(), "records", t.processed.Load())
 }

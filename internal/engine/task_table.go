@@ -198,7 +198,7 @@ func (tt *taskTable) revoked(parts []kafkaio.Partition) {
 		return
 	}
 	if len(gone) > 0 {
-		a.log.Info("tasks are given up", "tasks", len(gone), "took", time.Since(began))
+		a.log.Info("tasks are revoked", "tasks", len(gone), "took", time.Since(began))
 	}
 }
 
@@ -209,7 +209,7 @@ func (tt *taskTable) lost(parts []kafkaio.Partition) {
 	gone := tt.detach(parts)
 	a.mu.Unlock()
 	if len(gone) > 0 {
-		a.log.Warn("partitions are lost: their tasks are dropped, and go on from the last commit",
+		a.log.Warn("partitions are lost: their tasks are dropped, and resume from the last commit",
 			"tasks", len(gone), "uncommitted", uncommitted(gone))
 	}
 	tt.dropAll(gone)
@@ -248,7 +248,7 @@ func (tt *taskTable) findDormant() error {
 		return err
 	}
 	for _, dir := range others {
-		a.log.Warn("state of this application under another cluster id is left aside: it belongs to other topics",
+		a.log.Warn("state of this application under another cluster id is ignored: it belongs to other topics",
 			"path", dir, "cluster", a.stores.ClusterID)
 	}
 	for _, id := range a.dir.Tasks(a.stores.ClusterID) {
@@ -293,6 +293,6 @@ func (tt *taskTable) logStarted(t *assignedTask) {
 			return
 		}
 	}
-	tt.app.log.Info("tasks have begun", "tasks", l.tasks, "restored", l.restored, "took", time.Since(l.since), "all", len(tt.byID))
+	tt.app.log.Info("tasks have started", "tasks", l.tasks, "restored", l.restored, "took", time.Since(l.since), "all", len(tt.byID))
 	*l = startLog{}
 }

@@ -39,7 +39,7 @@ func TestARecordFarAheadOfTheClockMeetsThePolicyWhereThereIsABound(t *testing.T)
 				if at := a.Progress().Tasks[0].StreamTime; at != latest {
 					t.Errorf("stream time is %d ms after the first record, want %d", at-now, latest-now)
 				}
-				if n := logs.count("far ahead of the clock"); n != warnings {
+				if n := logs.count("far ahead of the wall clock"); n != warnings {
 					t.Errorf("the log warns %d times, want %d", n, warnings)
 				}
 				if n := logs.count("ahead of the clock\""); n != refusals {

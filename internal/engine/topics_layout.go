@@ -26,7 +26,7 @@ func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topi
 		return nil, nil, err
 	}
 	if _, ok := all[plan.RescaleTopic(app)]; ok {
-		return nil, nil, fmt.Errorf("a rescale of the application is not finished: \"millrace app rescale %s\" goes on with it", app)
+		return nil, nil, fmt.Errorf("a rescale of the application is not finished: \"millrace app rescale %s\" resumes it", app)
 	}
 	brief, cancel := su.throttle.withTimeout(ctx, layoutTimeout)
 	defer cancel()

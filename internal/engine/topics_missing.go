@@ -44,8 +44,8 @@ func (su *topicSetup) missingTopic(ctx context.Context) error {
 		}
 		gone = names[i]
 	}
-	return fmt.Errorf("topic %q, which the application made for itself, is gone. If the broker's data was restored from an older copy, start the application again: "+
-		"it makes the topic anew. If the topic was deleted, reset the application (millrace app reset %s) to count from the start of its inputs: %w",
+	return fmt.Errorf("internal topic %q is gone. If the broker's data was restored from an older copy, start the application again: "+
+		"it recreates the topic. If the topic was deleted, reset the application (millrace app reset %s) to reprocess its inputs from the start: %w",
 		gone, su.plan.App, ErrTopicDeleted)
 }
 

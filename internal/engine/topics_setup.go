@@ -87,13 +87,13 @@ func (su *topicSetup) logFindings(findings []topics.Finding) {
 			su.log.Info("a pattern "+f.Problem, "pattern", f.Topic)
 			continue
 		}
-		su.log.Warn("a topic is not as it should be", "topic", f.Topic, "problem", f.Problem)
+		su.log.Warn("a topic has a problem", "topic", f.Topic, "problem", f.Problem)
 	}
 }
 
 // logLeftovers logs the topics that look internal to this application but that its topology does not use.
 func (su *topicSetup) logLeftovers(all map[string]kafkaio.Topic, m plan.Matches) {
 	if left := topics.Leftovers(all, su.plan, m); len(left) > 0 {
-		su.log.Info("topics look like internal ones of this application and belong to nothing in its topology: of steps that were removed or renamed, or of another application", "topics", left)
+		su.log.Info("topics look like internal topics of this application but are not in its topology: they may belong to removed or renamed operators, or to another application", "topics", left)
 	}
 }

@@ -54,7 +54,7 @@ func (w *watcher) run(ctx context.Context) {
 		case wrong || errors.Is(err, kafkaio.ErrClosed) || errors.Is(err, ErrTopicDeleted):
 			a.fail(err)
 		default: // a broker may be starting, so the next check may succeed
-			a.log.Warn("topics could not be looked at", "err", err)
+			a.log.Warn("checking the topics failed", "err", err)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (w *watcher) countMissing(known *topics.Set, found map[string]kafkaio.Topic
 		if again {
 			return errRecreated(topic)
 		}
-		return fmt.Errorf("topic %q is gone: create it and start the application anew: %w", topic, ErrTopicDeleted)
+		return fmt.Errorf("topic %q is gone: create it and restart the application: %w", topic, ErrTopicDeleted)
 	}
 	return nil
 }
@@ -204,14 +204,14 @@ func (w *watcher) logChanges(known, now *topics.Set) {
 		}
 		for _, topic := range known.Matches[expr] {
 			if !slices.Contains(now.Matches[expr], topic) {
-				w.app.log.Warn("a topic that matched a pattern is gone, and is read no more", "topic", topic, "pattern", expr)
+				w.app.log.Warn("a topic that matched a pattern is gone, and is no longer read", "topic", topic, "pattern", expr)
 			}
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(now.Topics)) {
 		was, is := known.Topics[topic].Partitions, now.Topics[topic].Partitions
 		if was > 0 && is > was {
-			w.app.log.Info("a source topic has got more partitions, which are read from now on", "topic", topic, "partitions", is, "before", was)
+			w.app.log.Info("a source topic has more partitions, which are read from now on", "topic", topic, "partitions", is, "before", was)
 		}
 	}
 }

@@ -68,5 +68,5 @@ func (r *readWitnesses) check(ctx context.Context, c kafkaio.Cluster, known *top
 }
 
 func errRecreated(topic string) error {
-	return fmt.Errorf("topic %q was deleted and created again: what the application has read and stored belongs to the old one; start the application anew, or reset it: %w", topic, ErrTopicDeleted)
+	return fmt.Errorf("topic %q was deleted and created again: the application's offsets and state belong to the old topic; restart the application, or reset it: %w", topic, ErrTopicDeleted)
 }

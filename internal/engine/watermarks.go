@@ -70,7 +70,7 @@ func (m *watermarker) run(ctx context.Context) {
 		for waiting := m.waitingTasks(); len(waiting) > 0; waiting = m.waitingTasks() {
 			began, every := time.Now(), roundInterval
 			if err := m.runRound(ctx, waiting); err != nil && ctx.Err() == nil && m.failed.due(began, logInterval) {
-				m.app.log.Warn("records wait for their turn, and how far other tasks are can't be read", "err", err)
+				m.app.log.Warn("records wait for event-time order, and the progress of other tasks can't be read", "err", err)
 			}
 			wakes := (<-chan struct{})(nil)
 			switch {

@@ -59,7 +59,7 @@ func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 			p.since = was[i].since
 		}
 		if list = append(list, p); now.Sub(p.since) >= longStall && m.stalled.due(now, logInterval) {
-			m.app.log.Warn("records wait for their turn, because an input before their repartition topic does not advance: "+
+			m.app.log.Warn("records wait for event-time order, because an input upstream of their repartition topic does not advance: "+
 				"its task may be restoring, paused, slow or without an instance, or a transaction in it may be open",
 				"topic", p.Topic, "held_by", p.HeldBy.String(), "for", now.Sub(p.since).Round(time.Second))
 		}

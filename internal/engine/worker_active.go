@@ -35,7 +35,7 @@ func (w *worker) deactivateIdle() {
 	})
 	if invariant.Enabled {
 		for _, t := range w.tasks {
-			invariant.Check(!t.inactive || !t.touched, "a resting task has something to commit")
+			invariant.Check(!t.inactive || !t.touched, "an inactive task has something to commit")
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (w *worker) runChunk(t *assignedTask, now time.Time) {
 	w.app.workers.trimCaches(now)
 	if !t.task.Unfinished() {
 		if n := t.chunks.count.Swap(0); n >= logAfterChunks {
-			w.app.log.Info("the due rows are sent on", "task", t.id, "portions", n+1, "took", time.Since(t.chunks.began))
+			w.app.log.Info("the due rows were emitted", "task", t.id, "portions", n+1, "took", time.Since(t.chunks.began))
 		}
 		t.notePositions()
 		t.retryWaiting()
@@ -51,7 +51,7 @@ func (w *worker) runChunk(t *assignedTask, now time.Time) {
 	case 1:
 		t.chunks.began = now
 	case logAfterChunks:
-		w.app.log.Info("many rows are due at once: the task's records wait while it sends them on", "task", t.id, "rows_per_portion", w.app.workers.chunkRows())
+		w.app.log.Info("many rows are due at once: the task's input waits while it emits them", "task", t.id, "rows_per_portion", w.app.workers.chunkRows())
 	}
 }
 

@@ -59,7 +59,7 @@ func TestARecordCountsAsProcessedAfterItsLastPortion(t *testing.T) {
 		if n, at := len(c.Records(kafkaio.Partition{Topic: "out"})), a.Progress(); n != dueRows || at.Lag() > 0 || at.Tasks[0].Portions > 0 {
 			t.Errorf("%d results, want %d; the task: %+v", n, dueRows, at.Tasks[0])
 		}
-		if log.count("many rows are due") != 1 || log.count("due rows are sent on") != 1 {
+		if log.count("many rows are due") != 1 || log.count("due rows were emitted") != 1 {
 			t.Errorf("the log:\n%s", log.buf.String())
 		}
 	})

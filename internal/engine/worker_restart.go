@@ -71,7 +71,7 @@ func (w *worker) restart() {
 		return
 	}
 	if errors.Is(err, kafkaio.ErrGivenAway) { // a normal rebalance, so no backoff
-		w.app.log.Info("an open transaction is dropped: the group has given partitions in it to another instance", "tasks", len(w.tasks))
+		w.app.log.Info("an open transaction is dropped: the group has assigned some of its partitions to another instance", "tasks", len(w.tasks))
 		w.startAgain(0)
 		return
 	}

@@ -218,7 +218,7 @@ func TestARestoreThatFailsIsTriedAgain(t *testing.T) {
 		if err := a.Err(); err != nil || a.State() != engine.Running {
 			t.Fatalf("%v: %v", a.State(), err)
 		}
-		if n := log.count("could not be made ready"); n != 8 || a.Progress().Restarts != 8 { // at 0, 1, 3 and 7 s
+		if n := log.count("failed to start"); n != 8 || a.Progress().Restarts != 8 { // at 0, 1, 3 and 7 s
 			t.Errorf("%d failures are logged, %d counted, want 4 of each task", n, a.Progress().Restarts)
 		}
 		if err := closeApp(a); err != nil {

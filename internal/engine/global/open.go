@@ -65,7 +65,7 @@ func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
 func (t *Table) openStore(def *plan.Store) error {
 	base, err := t.db.Base(def.Name)
 	if err != nil {
-		return fmt.Errorf("open the base of store %q: %w", def.Name, err)
+		return fmt.Errorf("open the backing store of %q: %w", def.Name, err)
 	}
 	st := def.Open(base, t.env.Stores.Options)
 	t.stores = append(t.stores, st)

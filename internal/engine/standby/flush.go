@@ -83,7 +83,7 @@ func (r *replica) fetchOrigins() map[string]task.Origin {
 	defer cancel()
 	offsets, err := r.cluster.Committed(ctx, inputs)
 	if err != nil && r.ctx.Err() == nil {
-		r.log.Debug("a standby keeps expired rows until the group tells its offsets", "task", r.id, "err", err)
+		r.log.Debug("a standby keeps expired rows until its task's committed offsets can be read", "task", r.id, "err", err)
 	}
 	origins := map[string]task.Origin{}
 	for p, at := range offsets {
@@ -104,7 +104,7 @@ func (r *replica) handleOutOfRange(i int, cause error) error {
 	case r.ctx.Err() != nil:
 		return nil
 	case err != nil:
-		return fmt.Errorf("look for the start of the changelog of store %q: %w", st.Name(), err)
+		return fmt.Errorf("find the start of the changelog of store %q: %w", st.Name(), err)
 	case !r.stores.SkipExpired(st, &st.Header, ranges[log], r.origins):
 		return taskstore.Rebuild(st.Name(), cause.Error())
 	}

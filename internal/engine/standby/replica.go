@@ -106,7 +106,7 @@ func (r *replica) finish() {
 		}
 		r.open = false
 		if err := r.stores.Close(false); err != nil {
-			r.log.Warn("a standby was not closed well: what is missing is read again later", "task", r.id, "err", err)
+			r.log.Warn("a standby was not closed cleanly: missing records will be read again", "task", r.id, "err", err)
 		}
 		r.env.Closed(r.stores)
 		r.env.MemoryFreed()
@@ -125,7 +125,7 @@ func (r *replica) finish() {
 func (r *replica) recordUpToDate() {
 	for _, st := range r.stores.All {
 		if err := st.Core.Restore(nil, st.Header); err != nil {
-			r.log.Debug("confirm a standby", "task", r.id, "err", err)
+			r.log.Debug("record that a standby is up to date", "task", r.id, "err", err)
 		}
 	}
 }
@@ -143,14 +143,14 @@ func (r *replica) follow() error {
 	for _, l := range r.logs {
 		logs = append(logs, l.part)
 	}
-	log.Info("a standby of a task begins", "position", r.first)
+	log.Info("a standby of a task has started", "position", r.first)
 	for {
 		ends, err := r.cluster.Ends(r.ctx, logs)
 		if r.ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("look for the ends of changelogs: %w", err)
+			return fmt.Errorf("find the ends of changelogs: %w", err)
 		}
 		end := int64(0)
 		for _, at := range ends {

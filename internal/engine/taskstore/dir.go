@@ -169,7 +169,7 @@ func (d *Dir) OtherClusters(cluster string) ([]string, error) {
 // running.
 func RemoveState(path, app, cluster string, dry bool) (string, error) {
 	if !plainName(app) {
-		return "", fmt.Errorf("application %q has no name of a folder", app)
+		return "", fmt.Errorf("application name %q is not a valid directory name", app)
 	}
 	dir := filepath.Join(path, clusterDir(cluster), app)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -209,7 +209,7 @@ func (d *Dir) removeSnapshots() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("remove what a snapshot has left: %w", err)
+		return fmt.Errorf("remove the files of an earlier snapshot: %w", err)
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func (v Validator) Diverged(ctx context.Context, have state.Header) (string, err
 	if end.Offset < 0 || end.Offset >= have.Position {
 		return "", nil // the broker does not know the epoch, or confirms the position
 	}
-	return fmt.Sprintf("the changelog was cut: leader epoch %d ends at offset %d, and the base is at %d",
+	return fmt.Sprintf("the changelog was truncated: leader epoch %d ends at offset %d, and the store is at %d",
 		have.LeaderEpoch, end.Offset, have.Position), nil
 }
 
