@@ -55,10 +55,13 @@ func (a *App) join() error {
 	member, err := a.cluster.Join(kafkaio.MemberConfig{
 		Topics: reads.Topics, Instance: a.Instance(),
 		SessionTimeout: a.cfg.SessionTimeout, RebalanceTimeout: a.cfg.RebalanceTimeout,
-		Assigned: a.tasks.assigned, Revoked: a.tasks.revoked, Lost: a.tasks.lost, Silent: func() { a.stats.silences.Add(1) }, Failed: a.fail,
-		Begin: a.offsets.beginAt, Gone: a.offsets.outOfRange, Rested: func() { a.stats.fetchRests.Add(1) },
+		Assigned: a.tasks.assigned, Revoked: a.tasks.revoked, Lost: a.tasks.lost, Failed: a.fail,
+		Silent: func() { a.stats.silences.Add(1) },
+		Begin:  a.offsets.beginAt, Gone: a.offsets.outOfRange,
+		Rested:      func() { a.stats.fetchRests.Add(1) },
 		Balancing:   a.balancing(reads.Subs),
-		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.memory.partitionMemory(), Room: a.memory.queueCapacity, Piece: sliceRecords,
+		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.memory.partitionMemory(),
+		Room: a.memory.queueCapacity, Piece: sliceRecords,
 	})
 	if err != nil {
 		return err

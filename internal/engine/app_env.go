@@ -55,14 +55,14 @@ type stats struct {
 func (e *env) uptime() int64 { return time.Since(e.began).Milliseconds() }
 
 // countTasks returns the number of tasks, across all instances, of the sub-topologies that match.
-func (e *env) countTasks(some func(*plan.Sub) bool) int {
+func (e *env) countTasks(match func(*plan.Sub) bool) int {
 	tasks := 0
 	for _, s := range e.plan.Subs {
 		n, known := int32(0), e.topics.Load()
 		for _, topic := range s.Topics(known.Matches) {
 			n = max(n, known.Topics[topic].Partitions)
 		}
-		if some(s) {
+		if match(s) {
 			tasks += int(n)
 		}
 	}

@@ -17,10 +17,10 @@ import (
 // exactly-once, where the group rejects the commits of a removed member.
 
 // addressesToWatch returns the query addresses of the instances that run a task with a standby here.
-func addressesToWatch(told *assign.Assignment) []string {
+func addressesToWatch(assigned *assign.Assignment) []string {
 	var addrs []string
-	for _, h := range told.View.Hosts {
-		if h.Queries != "" && slices.ContainsFunc(h.Active, func(id assign.TaskID) bool { return slices.Contains(told.Standby, id) }) {
+	for _, h := range assigned.View.Hosts {
+		if h.Queries != "" && slices.ContainsFunc(h.Active, func(id assign.TaskID) bool { return slices.Contains(assigned.Standby, id) }) {
 			addrs = append(addrs, h.Queries)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
 	return kafkaio.Balancing{Subs: subs, Data: a.memberData, Gone: a.txns.fence, Config: assign.Config{
 		Replicas: a.cfg.Standbys, Warmups: max(a.cfg.Warmups, 0), AcceptableLag: a.cfg.AcceptableLag,
-	}, Told: func(told assign.Assignment) {
-		a.assignment.Store(&told)
+	}, Told: func(assigned assign.Assignment) {
+		a.assignment.Store(&assigned)
 		signal(a.failover.reassigned)
-		a.standbys.Assign(told)
+		a.standbys.Assign(assigned)
 	}}
 }
 
@@ -32,7 +32,10 @@ func (a *App) Is(h assign.Host) bool { return h.Instance == a.Instance() }
 func (a *App) memberData() assign.Data {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	d := assign.Data{ClientID: a.cfg.Link.ClientID, Address: a.cfg.Address, Queries: a.cfg.QueryAddress, Rack: a.cfg.Rack, Capacity: int32(len(a.workers.all)), Standbys: true, Hops: true}
+	d := assign.Data{
+		ClientID: a.cfg.Link.ClientID, Address: a.cfg.Address, Queries: a.cfg.QueryAddress, Rack: a.cfg.Rack,
+		Capacity: int32(len(a.workers.all)), Standbys: true, Hops: true,
+	}
 	standbys := a.standbys.Progress()
 	// position is how far the standby or the dormant state of a task is; -1: not known.
 	position := func(id assign.TaskID) int64 {
@@ -45,7 +48,7 @@ func (a *App) memberData() assign.Data {
 		return -1
 	}
 	for id, at := range a.tasks.dormant {
-		if _, headers := standbys[id]; !headers && a.tasks.byID[id] == nil {
+		if _, hasStandby := standbys[id]; !hasStandby && a.tasks.byID[id] == nil {
 			d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Dormant, Position: at})
 		}
 	}
@@ -67,8 +70,8 @@ func (a *App) memberData() assign.Data {
 // View returns where each task runs according to the last assignment, or nil before the first. It omits instances that
 // have neither a fixed id nor an address. The result is immutable.
 func (a *App) View() *assign.View {
-	if told := a.assignment.Load(); told != nil {
-		return &told.View
+	if assigned := a.assignment.Load(); assigned != nil {
+		return &assigned.View
 	}
 	return nil
 }

@@ -3,11 +3,13 @@
 package engine
 
 import (
+	"math/bits"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/state"
 )
@@ -73,10 +75,10 @@ type memory struct {
 func newMemory(cfg *Config) *memory {
 	m := &memory{limit: cfg.MemoryLimit, budget: cfg.StoreOptions.Budget}
 	setDefault(&cfg.Link.MaxInFlight, inFlightBytes(m.limit))
-	pieces := m.queueShare() / 2
-	setDefault(&cfg.Link.ReadMemory, max(pieces/int64(cfg.Restorers), minReadBytes))
-	m.openings = max(cfg.Restorers, int(min(pieces/shortReadBytes, maxOpenings)))
-	m.openingRead = max(pieces/int64(m.openings), minReadBytes)
+	reads := m.queueShare() / 2
+	setDefault(&cfg.Link.ReadMemory, max(reads/int64(cfg.Restorers), minReadBytes))
+	m.openings = max(cfg.Restorers, int(min(reads/shortReadBytes, maxOpenings)))
+	m.openingRead = max(reads/int64(m.openings), minReadBytes)
 	if m.budget == nil {
 		m.budget = state.NewBudget(m.limit / 4 * 3)
 		cfg.StoreOptions.Budget = m.budget
@@ -212,4 +214,18 @@ func (m *memory) use() MemoryUse {
 		Limit: m.limit, Uncommitted: dirty, Lagging: m.budget.Lagging(), Cached: cached, Queued: m.queued.Load() + waiting, Stops: m.stops.Load(),
 		WaitingOnDisk: onDisk,
 	}
+}
+
+// spaceFor returns the memory limit and the spill directory for records that are buffered to restore event-time order.
+func (m *memory) spaceFor(known *topics.Set) *order.Space {
+	const minChunk, maxChunk = 2 << 10, 64 << 10
+	queues := int64(1)
+	for _, h := range m.plan.Hops {
+		for _, w := range h.Writers {
+			queues += int64(known.Tasks[w.Sub].Partitions) * int64(known.Topics[h.Topic].Partitions)
+		}
+	}
+	share := m.queueShare() / 4 // one quarter for chunks that may spill, another for the two per queue that cannot
+	chunk := uint(min(max(share/2/queues, minChunk), maxChunk))
+	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: m.dir.Path}
 }

@@ -21,7 +21,7 @@ var ErrOlderInstances = errors.New("instances of an older release of Millrace ar
 // expires.
 func (a *App) awaitOlderInstances(ctx context.Context) error {
 	const margin = 10 * time.Second
-	for began, told := time.Now(), false; len(a.plan.Hops) > 0; told = true {
+	for began, logged := time.Now(), false; len(a.plan.Hops) > 0; logged = true {
 		members, err := a.cluster.Members(ctx)
 		if err != nil {
 			return err
@@ -32,7 +32,7 @@ func (a *App) awaitOlderInstances(ctx context.Context) error {
 			return nil
 		case time.Since(began) > a.cfg.SessionTimeout+margin:
 			return fmt.Errorf("%w, such as member %q: stop all of them, then start the new ones", ErrOlderInstances, members[i].ID)
-		case !told:
+		case !logged:
 			a.log.Warn("waiting for the instances of an older release to stop: this topology can't run beside them", "member", members[i].ID)
 		}
 		if err := backoff.Sleep(ctx, time.Second); err != nil {

@@ -77,15 +77,15 @@ func (l *lifecycle) end() {
 func (l *lifecycle) run() {
 	for range l.wake {
 		l.mu.Lock()
-		told, over := l.pending, l.ended
+		pending, ended := l.pending, l.ended
 		l.pending = nil
 		l.mu.Unlock()
-		for _, s := range told {
+		for _, s := range pending {
 			if l.listener != nil {
 				l.listener(s)
 			}
 		}
-		if over {
+		if ended {
 			return
 		}
 	}

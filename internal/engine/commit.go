@@ -85,7 +85,10 @@ func (w *worker) startCommit(tasks []*assignedTask) {
 			return
 		}
 	}
-	c := &commit{producer: w.out.producer, txn: w.out.txn, began: time.Now(), offsets: map[kafkaio.Partition]kafkaio.Position{}, acked: make(chan error, 1)}
+	c := &commit{
+		producer: w.out.producer, txn: w.out.txn, began: time.Now(),
+		offsets: map[kafkaio.Partition]kafkaio.Position{}, acked: make(chan error, 1),
+	}
 	for _, t := range tasks {
 		if err := w.freeze(c, t); err != nil {
 			w.fail(err)

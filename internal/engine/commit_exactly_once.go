@@ -183,8 +183,8 @@ func (w *worker) amend(fn func()) {
 	fn()
 }
 
-// An idle worker waits idleCommitFactor times the duration of a commit before its next one. The faster of the last two
-// commits counts, so that one slow disk write has no effect.
+// idleCommitFactor is how long an idle worker waits before its next commit, as a multiple of a commit's duration. The
+// faster of the last two commits counts, so that one slow disk write has no effect.
 const idleCommitFactor = 4
 
 // idleCommitAt returns when an idle worker commits ahead of the interval, so that consumers see its results sooner. ok

@@ -16,16 +16,19 @@ func (t *assignedTask) commitHeaders(frozen *task.Sealed) []plan.Header {
 	if len(frozen.Layers) == 0 {
 		return nil
 	}
-	k := taskstore.CommitHeader{Number: frozen.Number, Previous: t.positions, Inputs: map[string]taskstore.InputPosition{}}
+	h := taskstore.CommitHeader{Number: frozen.Number, Previous: t.positions, Inputs: map[string]taskstore.InputPosition{}}
 	for _, l := range frozen.Layers {
-		k.Stores = append(k.Stores, task.HashName(l.Store.Name()))
+		h.Stores = append(h.Stores, task.HashName(l.Store.Name()))
 	}
 	topics := t.app.topics.Load().Topics
 	for topic, at := range frozen.Next {
-		k.Inputs[topic] = taskstore.InputPosition{TopicID: topics[topic].ID, Position: kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: frozen.Metadata[topic]}}
+		h.Inputs[topic] = taskstore.InputPosition{
+			TopicID:  topics[topic].ID,
+			Position: kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: frozen.Metadata[topic]},
+		}
 	}
-	t.positions = k.Inputs
-	return taskstore.AppendWitnesses([]plan.Header{k.RecordHeader()}, t.witnesses())
+	t.positions = h.Inputs
+	return taskstore.AppendWitnesses([]plan.Header{h.RecordHeader()}, t.witnesses())
 }
 
 // witnesses returns the witnesses of the inputs that have one, by topic.

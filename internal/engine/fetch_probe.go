@@ -32,15 +32,15 @@ type prober struct {
 func (p *prober) run(ctx context.Context) {
 	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
-	var weighed time.Time
+	var measured time.Time
 	for {
 		select {
 		case now := <-tick.C:
 			p.check(ctx)
 			p.app.dropLog.flush(p.app.log, now)
 			p.flushFailureLogs(now)
-			if now.Sub(weighed) >= diskUsageInterval {
-				weighed = now
+			if now.Sub(measured) >= diskUsageInterval {
+				measured = now
 				p.measureDisk()
 			}
 		case <-ctx.Done():
@@ -60,19 +60,19 @@ type idleInput struct {
 
 // check requests the end offsets of the inputs that have not advanced since the last check, and informs their tasks.
 func (p *prober) check(ctx context.Context) {
-	asked := p.idleInputs()
-	if len(asked) == 0 {
+	idle := p.idleInputs()
+	if len(idle) == 0 {
 		return
 	}
 	var parts []kafkaio.Partition
-	for _, q := range asked {
+	for _, q := range idle {
 		parts = append(parts, q.part)
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
 	ends, err := p.app.cluster.Ends(ctx, parts)
 	now := time.Now()
-	for _, q := range asked {
+	for _, q := range idle {
 		end, ok := ends[q.part]
 		switch {
 		case err != nil || !ok:
@@ -95,28 +95,28 @@ func (p *prober) idleInputs() []idleInput {
 	a := p.app
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var asked []idleInput
+	var idle []idleInput
 	seen := map[kafkaio.Partition]int64{}
 	for _, t := range a.tasks.byID {
 		if t.phase != running {
 			continue
 		}
-		cares := len(t.inputs()) > 1 || t.feedsWatermarks || t.needsWatermarks || a.cfg.SourceIdleness > 0
+		needsIdleness := len(t.inputs()) > 1 || t.feedsWatermarks || t.needsWatermarks || a.cfg.SourceIdleness > 0
 		for part, in := range t.inputs() {
 			at := in.fetched.Load()
-			if !cares && at >= in.end.Load() {
+			if !needsIdleness && at >= in.end.Load() {
 				continue
 			}
 			was, known := p.seen[part]
 			seen[part] = at
 			empty, paused := in.queue.empty()
 			if known && was == at && empty && !paused {
-				asked = append(asked, idleInput{t, part, in, at})
+				idle = append(idle, idleInput{t, part, in, at})
 			}
 		}
 	}
 	p.seen = seen
-	return asked
+	return idle
 }
 
 // isGap reports whether there are no records between an input's position and end. If so, the task skips the gap.

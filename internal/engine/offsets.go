@@ -105,7 +105,7 @@ func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (ma
 	if err != nil {
 		return found, err
 	}
-	headers, lost, err := so.recoverLost(ctx, parts, committed)
+	recovered, lost, err := so.recoverLost(ctx, parts, committed)
 	if err != nil {
 		return found, err
 	}
@@ -117,7 +117,7 @@ func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (ma
 		at, ok := committed[p]
 		s.committed = ok
 		if !ok {
-			at, ok = headers[p]
+			at, ok = recovered[p]
 		}
 		switch {
 		case s.err != nil:

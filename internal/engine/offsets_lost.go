@@ -25,7 +25,7 @@ func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partiti
 	found map[kafkaio.Partition]kafkaio.Position, lost map[kafkaio.Partition]error, err error,
 ) {
 	found, lost = map[kafkaio.Partition]kafkaio.Position{}, map[kafkaio.Partition]error{}
-	asked := map[assign.TaskID][]kafkaio.Partition{}
+	uncommitted := map[assign.TaskID][]kafkaio.Partition{}
 	known, topics := map[assign.TaskID]bool{}, so.topics.Load()
 	for _, p := range parts {
 		sub := topics.Subs[p.Topic]
@@ -36,14 +36,14 @@ func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partiti
 		if _, ok := committed[p]; ok {
 			known[id] = true
 		} else {
-			asked[id] = append(asked[id], p)
+			uncommitted[id] = append(uncommitted[id], p)
 		}
 	}
-	if len(asked) == 0 {
+	if len(uncommitted) == 0 {
 		return found, lost, nil
 	}
 	var logs []kafkaio.Partition
-	for id, ins := range asked {
+	for id, ins := range uncommitted {
 		for _, st := range topics.Subs[ins[0].Topic].Stores {
 			logs = append(logs, kafkaio.Partition{Topic: so.plan.Changelog(st.Name), Num: id.Partition})
 		}
@@ -52,7 +52,7 @@ func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partiti
 	if err != nil {
 		return nil, nil, err
 	}
-	for id, ins := range asked {
+	for id, ins := range uncommitted {
 		at, state, err := so.lastCommitted(ctx, topics.Subs[ins[0].Topic], id.Partition, ranges)
 		if err != nil {
 			return nil, nil, err
@@ -96,10 +96,10 @@ func (so *startOffsets) lastCommitted(ctx context.Context, sub *plan.Sub, num in
 			continue
 		}
 		state = true
-		if k, ok := taskstore.CommitHeaderIn(r.Headers); ok {
-			numbers[hash] = k.Number
-			if last == nil || k.Number > last.Number {
-				last, witnesses = k, taskstore.WitnessesIn(r.Headers)
+		if h, ok := taskstore.CommitHeaderIn(r.Headers); ok {
+			numbers[hash] = h.Number
+			if last == nil || h.Number > last.Number {
+				last, witnesses = h, taskstore.WitnessesIn(r.Headers)
 			}
 		}
 	}

@@ -37,6 +37,7 @@ type ElsewhereError struct {
 	Left                time.Duration
 }
 
+// Error names the task and the reason.
 func (e *ElsewhereError) Error() string {
 	switch {
 	case e.Starting:
@@ -103,7 +104,8 @@ func (a *App) Part(id assign.TaskID) (*Part, error) {
 	defer a.mu.Unlock()
 	e := &ElsewhereError{Task: id}
 	if t := a.tasks.byID[id]; t != nil {
-		e.Restoring, e.Restored, e.ToRestore, e.Left = true, t.stores.Progress.Restored(), t.stores.Progress.Total(), t.stores.Progress.Left(time.Now())
+		restore := &t.stores.Progress
+		e.Restoring, e.Restored, e.ToRestore, e.Left = true, restore.Restored(), restore.Total(), restore.Left(time.Now())
 	}
 	return nil, e
 }

@@ -37,7 +37,7 @@ type assignedTask struct {
 	sub             *plan.Sub
 	required        []kafkaio.Partition // it cannot start without these: see topics.Set
 	feedsWatermarks bool                // watermarks wait for its commits
-	needsWatermarks bool                // it reads an ordered repartition topic, or has timers that depend on one
+	needsWatermarks bool                // it reads an ordered repartition topic, or writes to one from timers
 	subRecords      *recordCount        // shared by all tasks of the sub-topology
 	home            *worker
 	runsOn          atomic.Pointer[worker] // see assignedTask.worker
@@ -252,4 +252,12 @@ func (t *assignedTask) close() {
 	if err != nil {
 		a.log.Warn("the task's state was not closed cleanly: missing changes will be restored from the changelogs", "task", t.id, "err", err)
 	}
+}
+
+// discard excludes the task from all further processing, commits and queries.
+func (t *assignedTask) discard() {
+	t.part.end()
+	t.discarded = true
+	t.touched = false
+	t.retryWaiting()
 }

@@ -28,15 +28,15 @@ type callGroup struct {
 
 // newCallPool returns nil for a task without concurrent operators.
 func newCallPool(t *assignedTask) *callPool {
-	crews, jobs := map[*plan.Node]*callGroup{}, 0
+	groups, jobs := map[*plan.Node]*callGroup{}, 0
 	for _, n := range t.sub.Concurrent() {
-		crews[n] = &callGroup{todo: make(chan *task.Job, task.JobsAhead*n.Calls.Limit)}
-		jobs += cap(crews[n].todo)
+		groups[n] = &callGroup{todo: make(chan *task.Job, task.JobsAhead*n.Calls.Limit)}
+		jobs += cap(groups[n].todo)
 	}
 	if jobs == 0 {
 		return nil
 	}
-	return &callPool{task: t, groups: crews, done: make(chan *task.Job, jobs)}
+	return &callPool{task: t, groups: groups, done: make(chan *task.Job, jobs)}
 }
 
 // Start implements task.Pool.

@@ -20,17 +20,17 @@ const (
 // retrying returns the hooks for one task's RetryLater policies. They log at most one line per warnInterval.
 func (ts *taskStarter) retrying() task.Retrying {
 	a := ts.app
-	var told time.Time
+	var logged time.Time
 	unlogged := 0
 	return task.Retrying{
 		Report: func(e *task.RecordError, wait time.Duration) {
-			if time.Since(told) < warnInterval {
+			if time.Since(logged) < warnInterval {
 				unlogged++
 				return
 			}
 			a.log.Warn("a record has failed and is tried again later", "task", e.Task, "topic", e.Topic, "partition", e.Partition,
 				"offset", e.Offset, "step", e.Node, "err", e.Err, "wait", wait, "others", unlogged)
-			told, unlogged = time.Now(), 0
+			logged, unlogged = time.Now(), 0
 		},
 		Overdue: func(since int64) bool { return time.Since(time.UnixMilli(since)) >= retrySlice },
 		MaxRow:  func(store string) int { return a.maxRecord(a.plan.Changelog(store)) - rowOverhead },

@@ -107,7 +107,10 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 	}
 	t.positions = map[string]taskstore.InputPosition{}
 	for topic, at := range t.origins {
-		t.positions[topic] = taskstore.InputPosition{TopicID: a.topics.Load().Topics[topic].ID, Position: kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: at.Metadata}}
+		t.positions[topic] = taskstore.InputPosition{
+			TopicID:  a.topics.Load().Topics[topic].ID,
+			Position: kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: at.Metadata},
+		}
 	}
 	if err := ts.findWitnesses(t); err != nil {
 		return err
@@ -282,7 +285,9 @@ func (ts *taskStarter) commitFormats(t *assignedTask, changed []state.Core) erro
 	}
 	offsets := map[kafkaio.Partition]kafkaio.Position{}
 	for topic, at := range t.origins {
-		offsets[kafkaio.Partition{Topic: topic, Num: t.id.Partition}] = kafkaio.Position{Offset: at.Offset, Epoch: at.Epoch, Metadata: task.WithForms(at.Metadata, changed)}
+		offsets[kafkaio.Partition{Topic: topic, Num: t.id.Partition}] = kafkaio.Position{
+			Offset: at.Offset, Epoch: at.Epoch, Metadata: task.WithForms(at.Metadata, changed),
+		}
 	}
 	if err := ts.app.member.Commit(t.ctx, offsets); err != nil {
 		return fmt.Errorf("commit the formats of stores: %w", err)

@@ -38,11 +38,13 @@ func (tt *taskTable) newTask(id assign.TaskID, sub *plan.Sub) *assignedTask {
 	a := tt.app
 	t := &assignedTask{
 		app: a, id: id, sub: sub,
-		feedsWatermarks: sub.IsAwaited(), needsWatermarks: sub.ReadsHops() || len(sub.HopTimers()) > 0, subRecords: a.dropLog.counts[sub.Name],
-		released: make(chan struct{}),
-		closed:   make(chan struct{}),
-		home:     a.workers.leastLoaded(),
-		stores:   taskstore.NewSet(&a.stores, id, sub),
+		feedsWatermarks: sub.IsAwaited(),
+		needsWatermarks: sub.ReadsHops() || len(sub.HopTimers()) > 0,
+		subRecords:      a.dropLog.counts[sub.Name],
+		released:        make(chan struct{}),
+		closed:          make(chan struct{}),
+		home:            a.workers.leastLoaded(),
+		stores:          taskstore.NewSet(&a.stores, id, sub),
 
 		taskAssignment: taskAssignment{partitions: map[kafkaio.Partition]bool{}},
 		taskStartup:    taskStartup{rewound: make(chan struct{})},
@@ -85,10 +87,10 @@ func (tt *taskTable) assigned(parts []kafkaio.Partition) {
 	a.updateState()
 }
 
-// attach adds a partition to its task, creating the task if needed; advance then starts it. back marks a restart, which
+// attach adds a partition to its task, creating the task if needed; advance then starts it. With restart, the task
 // begins after delay and fetches its inputs again, because the batches of the previous run are gone. The caller holds
 // App.mu.
-func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, back bool) {
+func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, restart bool) {
 	sub := tt.app.topics.Load().Subs[p.Topic]
 	if sub == nil {
 		return
@@ -97,7 +99,7 @@ func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, back bool)
 	t := tt.byID[id]
 	if t == nil {
 		t = tt.newTask(id, sub)
-		t.delay, t.rewind, t.rewinding = delay, back, back
+		t.delay, t.rewind, t.rewinding = delay, restart, restart
 		tt.byID[id] = t
 	}
 	t.partitions[p] = true

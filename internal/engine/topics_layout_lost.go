@@ -95,8 +95,8 @@ func (su *topicSetup) lastMetadata(ctx context.Context, topics map[string]kafkai
 		if record == nil {
 			continue
 		}
-		if k, ok := taskstore.CommitHeaderIn(record.Headers); ok {
-			for _, in := range k.Inputs {
+		if h, ok := taskstore.CommitHeaderIn(record.Headers); ok {
+			for _, in := range h.Inputs {
 				metadata = append(metadata, in.Metadata)
 			}
 		}

@@ -107,8 +107,8 @@ func (w *watcher) countMissing(known *topics.Set, found map[string]kafkaio.Topic
 			continue
 		}
 		is, ok := found[topic]
-		again := ok && is.ID != known.Topics[topic].ID
-		if ok && !again {
+		recreated := ok && is.ID != known.Topics[topic].ID
+		if ok && !recreated {
 			delete(w.missing, topic)
 			continue
 		}
@@ -116,7 +116,7 @@ func (w *watcher) countMissing(known *topics.Set, found map[string]kafkaio.Topic
 		if w.missing[topic] < goneAfter || !readByName(known, topic) {
 			continue
 		}
-		if again {
+		if recreated {
 			return errRecreated(topic)
 		}
 		return fmt.Errorf("topic %q is gone: create it and restart the application: %w", topic, ErrTopicDeleted)

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math/bits"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -231,18 +230,4 @@ func (t *assignedTask) noteWaits() {
 	if waited, listened := t.waits.Swap(waits), t.listens.Swap(listens); waits && !waited || listens && !listened {
 		signal(t.app.watermarker.wantsRound)
 	}
-}
-
-// spaceFor returns the memory limit and the spill directory for records that are buffered to restore event-time order.
-func (m *memory) spaceFor(known *topics.Set) *order.Space {
-	const leastChunk, mostChunk = 2 << 10, 64 << 10
-	queues := int64(1)
-	for _, h := range m.plan.Hops {
-		for _, w := range h.Writers {
-			queues += int64(known.Tasks[w.Sub].Partitions) * int64(known.Topics[h.Topic].Partitions)
-		}
-	}
-	share := m.queueShare() / 4 // one quarter for chunks that may spill, another for the two per queue that cannot
-	chunk := uint(min(max(share/2/queues, leastChunk), mostChunk))
-	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: m.dir.Path}
 }

@@ -36,7 +36,6 @@ type worker struct {
 	wake chan struct{} // capacity 1: something was added to inbox or ready
 
 	watched  atomic.Int64 // until when a client watches its commits, in ns since the Unix epoch
-	busy     atomic.Int64 // ns spent in slices
 	trimming atomic.Bool  // a call of trim is in the inbox
 
 	mu     sync.Mutex
@@ -60,7 +59,6 @@ type worker struct {
 	flushBy       time.Time // the deadline of a flush in chunks; zero: none is running
 	tickAt        int64     // no task is due before this, in ms since the Unix epoch
 	dirty         int64
-	stopped       bool
 	slice         int  // the current size of a slice, in records
 	producerFull  bool // as of the last processNext
 	loadCheckedAt time.Time
@@ -105,16 +103,14 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		w.turns.begin()
 		w.takeMessages()
-		if w.stopped || ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return
 		}
 		w.collectCalls()
 		w.moveTasks()
 		now, busy, worked := time.Now(), !began.IsZero(), false
 		if busy {
-			took := now.Sub(began)
-			w.slice = nextSlice(w.slice, took)
-			w.busy.Add(int64(took))
+			w.slice = nextSlice(w.slice, now.Sub(began))
 		}
 		ticks := now.UnixMilli() != began.UnixMilli() // one tick per millisecond is enough for a busy worker
 		began = time.Time{}
@@ -343,14 +339,6 @@ func (w *worker) end(t *assignedTask, drop bool) {
 	case w.inFlight == nil:
 		w.startCommit([]*assignedTask{t})
 	}
-}
-
-// discard excludes the task from all further processing, commits and queries.
-func (t *assignedTask) discard() {
-	t.part.end()
-	t.discarded = true
-	t.touched = false
-	t.retryWaiting()
 }
 
 // finish releases a task's partitions, and closes its stores on another goroutine.

@@ -29,7 +29,9 @@ func (w *worker) fail(err error) {
 		}
 		return
 	}
-	if w.app.cfg.OnFailure != RestartTasks && !kafkaio.Renewable(err) && !errors.Is(err, errReplayFails) && !errors.Is(err, schemabinding.ErrUnavailable) || !retryable(err) {
+	restarts := w.app.cfg.OnFailure == RestartTasks || kafkaio.Renewable(err) ||
+		errors.Is(err, errReplayFails) || errors.Is(err, schemabinding.ErrUnavailable)
+	if !restarts || !retryable(err) {
 		for _, t := range w.tasks {
 			t.discard()
 		}
@@ -50,7 +52,10 @@ func (w *worker) fail(err error) {
 
 // retryable reports whether restarting the tasks may fix an error.
 func retryable(err error) bool {
-	for _, ends := range []error{kafkaio.ErrFenced, kafkaio.ErrClosed, context.Canceled, ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, task.ErrExpiredResult, ErrTopicDeleted} {
+	for _, ends := range []error{
+		kafkaio.ErrFenced, kafkaio.ErrClosed, context.Canceled,
+		ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, task.ErrExpiredResult, ErrTopicDeleted,
+	} {
 		if errors.Is(err, ends) {
 			return false
 		}

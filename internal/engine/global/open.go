@@ -55,9 +55,8 @@ func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
 		return err
 	}
 	t.task, err = task.New(task.Config{
-		Sub: t.sub, Stores: t.stores, Out: deadLetterOutputs{t}, Now: time.Now().UnixMilli(), MaxIdle: -1, Interceptors: t.env.Interceptors,
-		Policies: t.env.Policies, Pause: t.env.Pause,
-		Report: t.env.Report,
+		Sub: t.sub, Stores: t.stores, Out: deadLetterOutputs{t}, Now: time.Now().UnixMilli(), MaxIdle: -1,
+		Interceptors: t.env.Interceptors, Policies: t.env.Policies, Pause: t.env.Pause, Report: t.env.Report,
 	})
 	return err
 }

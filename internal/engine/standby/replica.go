@@ -194,7 +194,7 @@ func (r *replica) openStores() error {
 	r.logs = make([]follower, len(r.stores.All))
 	var logs []kafkaio.Partition
 	for i, st := range r.stores.All {
-		r.logs[i] = follower{store: r.stores.All[i].Core, part: st.Partition(), epoch: state.NoEpoch}
+		r.logs[i] = follower{store: st.Core, part: st.Partition(), epoch: state.NoEpoch}
 		logs = append(logs, r.logs[i].part)
 	}
 	ranges, err := r.cluster.Ranges(r.ctx, logs)

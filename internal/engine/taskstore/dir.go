@@ -44,6 +44,8 @@ type Dir struct {
 	EarlyExits int // consecutive earlier starts that did not reach ResetStarts
 }
 
+// OpenDir creates and locks the data directory at path, and counts this start. It fails with [ErrInUse] if another
+// process has the lock. An empty path stands for in-memory stores.
 func OpenDir(path, app string) (*Dir, error) {
 	d := &Dir{Path: path, app: app}
 	if path == "" {
@@ -190,6 +192,7 @@ func RemoveState(path, app, cluster string, dry bool) (string, error) {
 	return dir, nil
 }
 
+// Close releases the lock.
 func (d *Dir) Close() error {
 	if d.lock == nil {
 		return nil

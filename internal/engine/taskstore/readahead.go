@@ -62,9 +62,11 @@ func (a *ReadAhead) Close() {
 	a.reads.Wait()
 }
 
-// ShortLog is the number of offsets up to which reading a log costs little more than its round trips. A ReadAheadQueue
-// starts up to maxEarlyReads such logs before their turn.
-const maxEarlyReads, ShortLog = 8, 10_000
+// ShortLog is the number of offsets up to which reading a log costs little more than its round trips.
+const ShortLog = 10_000
+
+// maxEarlyReads is how many short logs a ReadAheadQueue starts to read before their turn.
+const maxEarlyReads = 8
 
 // A ReadAheadQueue supplies the readers of Count logs that are applied in order: a task's changelogs, or the partitions
 // of a global table.

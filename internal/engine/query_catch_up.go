@@ -11,14 +11,14 @@ import "github.com/millrace/millrace/internal/engine/taskstore"
 // noteLastCommit records how far the inputs must be processed again: up to the last commit in a changelog. If that
 // commit is incomplete, the crashed process may have read the inputs to their ends.
 func (t *assignedTask) noteLastCommit(last taskstore.LastCommit) {
-	k, ok := last.Header()
+	h, ok := last.Header()
 	if !ok { // nothing was restored, or an old version wrote no commit headers
 		return
 	}
 	for p, in := range t.inputs() {
 		at := in.end.Load() // records that the log has lost do not come again
 		if last.Complete {
-			at = min(at, k.Inputs[p.Topic].Offset)
+			at = min(at, h.Inputs[p.Topic].Offset)
 		}
 		if at > in.committed.Load() {
 			t.reprocessTo[p] = max(t.reprocessTo[p], at)
