@@ -41,7 +41,7 @@ func (e describeEvent) apply(c *core) {
 		dm := kmsg.NewDescribeGroupsResponseGroupMember()
 		dm.MemberID, dm.InstanceID = m.id, m.instance
 		dm.ClientID, dm.ClientHost = m.client.ID, m.client.Host
-		if !g.abandoned { // Kafka has forgotten it by then
+		if !g.abandoned { // Kafka clears the assignments of an abandoned generation
 			dm.MemberAssignment = m.assignment
 		}
 		if g.state == stateStable {
@@ -60,7 +60,7 @@ type listEvent struct {
 	types  []string // KIP-848; none means all
 }
 
-// What ListGroups calls the types of groups.
+// The group types that ListGroups reports.
 const (
 	classicType  = "classic"
 	consumerType = "consumer"
@@ -117,7 +117,7 @@ func (e deleteEvent) apply(c *core) {
 	for _, tp := range g.partitions() {
 		c.dropOffset(g, tp)
 	}
-	for _, at := range c.transactions.of(func(at groupPartition) bool { return at.group == e.group }) {
+	for _, at := range c.transactions.pendingWhere(func(at groupPartition) bool { return at.group == e.group }) {
 		c.dropWaiting(at)
 	}
 	c.deleteGroup(g)

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// The assignors of consumer groups, the default first. They are sticky to the
-// last target, not to what members happen to have on their way to it.
+// assignorNames lists the assignors of consumer groups, the default first. They are sticky to the previous target
+// assignment, not to the partitions that members own while they reconcile.
 var assignorNames = []string{"uniform", "range"}
 
 // A subscriber is a member as an assignor sees it.
@@ -16,17 +16,17 @@ type subscriber struct {
 	id       string
 	instance string // "" if it is not static
 	topics   [][16]byte
-	target   partitions // its last one
+	target   partitions // its previous target assignment
 }
 
-// A topicSize is a topic with a subscriber, and how many partitions it has.
+// A topicSize is the partition count of a subscribed topic.
 type topicSize struct {
 	id         [16]byte
 	partitions int32
 }
 
-// assign returns the new targets, by member id, of subscribers, which are in
-// order of id. topics are those with a subscriber, in order of id.
+// assign returns the new target assignment of each subscriber, by member id. Both subscribers and topics are sorted by
+// id, and every topic has a subscriber.
 func assign(name string, subscribers []subscriber, topics []topicSize) map[string]partitions {
 	var out map[string]partitions
 	if name == "range" {
@@ -42,9 +42,9 @@ func assign(name string, subscribers []subscriber, topics []topicSize) map[strin
 	return out
 }
 
-// assignRange gives each subscriber of a topic one range of its partitions.
-// Static members come first, by instance id: so a topic of as many partitions
-// is dealt out alike, to the same members, whatever happens in between.
+// assignRange gives each subscriber of a topic one range of its partitions. Static members come first, sorted by
+// instance id, so topics with equal partition counts are assigned alike and static members keep their ranges across
+// restarts.
 func assignRange(subscribers []subscriber, topics []topicSize) map[string]partitions {
 	order := slices.Clone(subscribers)
 	slices.SortStableFunc(order, func(a, b subscriber) int {
@@ -79,47 +79,47 @@ func assignRange(subscribers []subscriber, topics []topicSize) map[string]partit
 	return out
 }
 
-// uniform is the state of the uniform assignor: it gives all subscribers as
-// much as it can, moving as little as it can.
+// uniform is the state of the uniform assignor, which spreads partitions as evenly as possible and moves as few as
+// possible.
 type uniform struct {
-	out   map[string]partitions
-	count map[string]int
-	of    map[[16]byte][]string // subscribers of a topic, in order
+	out         map[string]partitions
+	count       map[string]int
+	subscribers map[[16]byte][]string // member ids by topic, sorted
 }
 
 func assignUniform(subscribers []subscriber, topics []topicSize) map[string]partitions {
 	u := &uniform{
-		out:   make(map[string]partitions, len(subscribers)),
-		count: make(map[string]int, len(subscribers)),
-		of:    make(map[[16]byte][]string, len(topics)),
+		out:         make(map[string]partitions, len(subscribers)),
+		count:       make(map[string]int, len(subscribers)),
+		subscribers: make(map[[16]byte][]string, len(topics)),
 	}
 	for _, s := range subscribers {
 		u.out[s.id] = make(partitions)
 		for _, t := range s.topics {
-			u.of[t] = append(u.of[t], s.id)
+			u.subscribers[t] = append(u.subscribers[t], s.id)
 		}
 	}
 	free := u.keep(subscribers, topics)
 	if u.homogeneous(subscribers) {
-		free = u.shed(subscribers, topics, free)
+		free = u.takeExcess(subscribers, topics, free)
 	}
-	// Those that few want go first, while there is a choice among the few.
+	// Assign partitions with the fewest subscribers first, while those subscribers still have capacity.
 	slices.SortStableFunc(free, func(a, b partitionID) int {
 		return cmp.Or(
-			cmp.Compare(len(u.of[a.topic]), len(u.of[b.topic])),
+			cmp.Compare(len(u.subscribers[a.topic]), len(u.subscribers[b.topic])),
 			compareIDs(a.topic, b.topic),
 			cmp.Compare(a.partition, b.partition),
 		)
 	})
 	for _, p := range free {
-		u.give(u.least(p.topic), p)
+		u.give(u.leastLoaded(p.topic), p)
 	}
-	for u.level(topics) {
+	for u.balance(topics) {
 	}
 	return u.out
 }
 
-// keep gives members what they had, and returns what nobody had.
+// keep gives members their previous partitions and returns the partitions that had no owner.
 func (u *uniform) keep(subscribers []subscriber, topics []topicSize) (free []partitionID) {
 	had := make(map[partitionID]string)
 	for _, s := range subscribers {
@@ -147,7 +147,7 @@ func (u *uniform) give(id string, p partitionID) {
 	u.count[id]++
 }
 
-// take takes the last partition of a topic that a member was given.
+// take removes and returns the partition of topic that member id received last.
 func (u *uniform) take(id string, topic [16]byte) partitionID {
 	of := u.out[id][topic]
 	p := of[len(of)-1]
@@ -160,9 +160,9 @@ func (u *uniform) take(id string, topic [16]byte) partitionID {
 	return partitionID{topic, p}
 }
 
-// homogeneous reports whether all subscribe to the same topics.
+// homogeneous reports whether all members subscribe to the same topics.
 func (u *uniform) homogeneous(subscribers []subscriber) bool {
-	for _, of := range u.of {
+	for _, of := range u.subscribers {
 		if len(of) != len(subscribers) {
 			return false
 		}
@@ -170,9 +170,9 @@ func (u *uniform) homogeneous(subscribers []subscriber) bool {
 	return true
 }
 
-// shed takes from those that have more than their share when all want the
-// same: each has the same number or, as far as that goes, one more.
-func (u *uniform) shed(subscribers []subscriber, topics []topicSize, free []partitionID) []partitionID {
+// takeExcess moves partitions to free from members that have more than their share. It requires homogeneous
+// subscriptions. All members get the same share, and the remainder lets some keep one extra partition.
+func (u *uniform) takeExcess(subscribers []subscriber, topics []topicSize, free []partitionID) []partitionID {
 	total := len(free)
 	for _, n := range u.count {
 		total += n
@@ -193,9 +193,9 @@ func (u *uniform) shed(subscribers []subscriber, topics []topicSize, free []part
 	return free
 }
 
-// least returns the subscriber of topic that has the fewest partitions.
-func (u *uniform) least(topic [16]byte) string {
-	of := u.of[topic]
+// leastLoaded returns the subscriber of topic that has the fewest partitions.
+func (u *uniform) leastLoaded(topic [16]byte) string {
+	of := u.subscribers[topic]
 	best := of[0]
 	for _, id := range of[1:] {
 		if u.count[id] < u.count[best] {
@@ -205,14 +205,13 @@ func (u *uniform) least(topic [16]byte) string {
 	return best
 }
 
-// level moves partitions from those with most to those with least, topic by
-// topic, and reports whether there was anything to move. It ends, since each
-// move lessens the sum of the squares of the counts.
-func (u *uniform) level(topics []topicSize) (moved bool) {
+// balance moves partitions from the most loaded to the least loaded members, topic by topic, and reports whether it
+// moved any. It terminates because each move reduces the sum of the squared counts.
+func (u *uniform) balance(topics []topicSize) (moved bool) {
 	for _, t := range topics {
 		for {
-			to, from := u.least(t.id), ""
-			for _, id := range u.of[t.id] {
+			to, from := u.leastLoaded(t.id), ""
+			for _, id := range u.subscribers[t.id] {
 				if len(u.out[id][t.id]) > 0 && (from == "" || u.count[id] > u.count[from]) {
 					from = id
 				}

@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Members of a consumer group that use the classic protocol. To them, member
-// epochs are generations; a rebalance of theirs concerns nobody else. They
-// never lead, and never wait in JoinGroup or SyncGroup:
+// This file serves members of a consumer group that use the classic protocol. They see their member epoch as the
+// generation, and their rebalances do not involve other members. They are never the leader and never wait in JoinGroup
+// or SyncGroup:
 //
-//	JoinGroup  takes over the subscription, confirms what was let go of (the
-//	           subscription says what the member has), and leads the member on
-//	SyncGroup  tells what it has
-//	Heartbeat  says REBALANCE_IN_PROGRESS when there is reason to join again
+//	JoinGroup  updates the subscription, confirms revocations (the subscription
+//	           lists the owned partitions), and reconciles the member
+//	SyncGroup  returns the member's assignment
+//	Heartbeat  returns REBALANCE_IN_PROGRESS when the member must rejoin
 //
-// One that does not join or sync in time is removed.
+// A member that does not join or sync in time is removed.
 
 // joinModern serves a JoinGroup request to a consumer group with members.
 func (e joinEvent) joinModern(c *core, g *group, protocols []kmsg.JoinGroupRequestProtocol) {
@@ -64,7 +64,7 @@ func (e joinEvent) joinModern(c *core, g *group, protocols []kmsg.JoinGroupReque
 	}
 	changed := c.updateConsumer(g, old, meta)
 	if req.InstanceID != nil && c.downgrade(g, nil) {
-		// It took the place of the last that used the consumer protocol.
+		// The sender replaced the last member that used the consumer protocol.
 		c.timers.Cancel(timerKey{timerSession, g.id, id})
 		e.park(c, g, g.byID[id], protocols)
 		c.maybeCompleteJoin(g)
@@ -76,12 +76,12 @@ func (e joinEvent) joinModern(c *core, g *group, protocols []kmsg.JoinGroupReque
 	c.timers.Cancel(timerKey{timerRejoin, g.id, id})
 	c.timers.Cancel(timerKey{timerRevoke, g.id, id})
 	c.timers.Set(timerKey{timerResync, g.id, id}, c.now.Add(meta.rebalanceTimeout))
-	c.keepClassic(g, m)
+	c.renewSession(g, m)
 	c.reply(g, e.token, e.modernReply(m))
 }
 
-// checkStatic refuses a static member that is unknown or fenced. One without an
-// id takes the place of that of its instance id.
+// checkStatic rejects a static member that is unknown or fenced. A sender without a member id passes, because it
+// replaces the member that has its instance id.
 func (e joinEvent) checkStatic(old *consumer) int16 {
 	switch {
 	case e.req.MemberID == "":
@@ -94,7 +94,7 @@ func (e joinEvent) checkStatic(old *consumer) int16 {
 	return errNone
 }
 
-// meta returns what the sender says of itself.
+// meta returns the member metadata from the request. Fields that the request lacks keep their values from old.
 func (e joinEvent) meta(old *consumer, id string, sub subscription, protocols []kmsg.JoinGroupRequestProtocol) consumerMeta {
 	meta := consumerMeta{}
 	if old != nil {
@@ -127,8 +127,7 @@ func (e joinEvent) modernReply(m *consumer) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-// partitionsOf returns partitions by topic id; those of topics that do not
-// exist are left out.
+// partitionsOf groups partitions by topic id, omitting topics that do not exist.
 func (c *core) partitionsOf(of []topicPartitions) partitions {
 	out := make(partitions)
 	for _, o := range of {
@@ -139,8 +138,8 @@ func (c *core) partitionsOf(of []topicPartitions) partitions {
 	return out
 }
 
-// keepClassic starts the session of m anew.
-func (c *core) keepClassic(g *group, m *consumer) {
+// renewSession restarts the session timer of m.
+func (c *core) renewSession(g *group, m *consumer) {
 	c.timers.Set(timerKey{timerSession, g.id, m.id}, c.now.Add(m.session(c, g)))
 }
 
@@ -153,7 +152,7 @@ func (m *consumer) session(c *core, g *group) time.Duration {
 	return session
 }
 
-// classicMember returns the member that a request is of.
+// classicMember returns the classic-protocol member that sent a request, or an error code.
 func (mod *modern) classicMember(id string, instance *string, generation int32) (*consumer, int16) {
 	m := mod.members[id]
 	if instance != nil {
@@ -186,7 +185,7 @@ func (e syncEvent) syncModern(c *core, g *group) {
 		return
 	}
 	c.timers.Cancel(timerKey{timerResync, g.id, m.id})
-	c.keepClassic(g, m)
+	c.renewSession(g, m)
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.Version = req.Version
 	resp.ProtocolType = kmsg.StringPtr(consumerProtocol)
@@ -213,16 +212,16 @@ func (e heartbeatEvent) beatModern(c *core, g *group) int16 {
 	if code != errNone {
 		return code
 	}
-	c.keepClassic(g, m)
-	if m.epoch < mod.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !mod.waits(m) {
+	c.renewSession(g, m)
+	if m.epoch < mod.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !mod.awaitsRelease(m) {
 		c.awaitRejoin(g, m)
 		return errRebalanceInProgress
 	}
 	return errNone
 }
 
-// awaitRejoin gives m its rebalance timeout to join again, from the first time
-// that it is told to.
+// awaitRejoin starts the timer within which m must rejoin. The rebalance timeout counts from the first time that m is
+// asked to rejoin.
 func (c *core) awaitRejoin(g *group, m *consumer) {
 	key := timerKey{timerRejoin, g.id, m.id}
 	if !c.timers.Has(key) {
@@ -230,8 +229,8 @@ func (c *core) awaitRejoin(g *group, m *consumer) {
 	}
 }
 
-// leaveModern removes the members of a LeaveGroup request from a consumer
-// group. The answers are in the order of the request.
+// leaveModern removes the members of a LeaveGroup request from a consumer group. It returns one error code per member,
+// in request order.
 func (c *core) leaveModern(g *group, members []kmsg.LeaveGroupRequestMember) []int16 {
 	codes := make([]int16, len(members))
 	var ids []string

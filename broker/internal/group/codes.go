@@ -2,7 +2,7 @@
 
 package group
 
-// The protocol error codes that this package answers with, by Kafka's names.
+// The protocol error codes that this package returns, named as in Kafka.
 const (
 	errNone                      int16 = 0
 	errUnknownServerError        int16 = -1

@@ -71,7 +71,7 @@ func describeFailure(group string, f fault) kmsg.ConsumerGroupDescribeResponseGr
 	return d
 }
 
-// described names the topics of p; those that were deleted are left out.
+// described converts p for a describe response. It adds topic names and omits deleted topics.
 func (c *core) described(p partitions) kmsg.Assignment {
 	var a kmsg.Assignment
 	for id, of := range p.inOrder() {

@@ -10,14 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Member epochs that a ConsumerGroupHeartbeat brings instead of one.
+// Member epochs with a special meaning in a ConsumerGroupHeartbeat.
 const (
 	epochJoin        = 0  // the sender has no partitions and (re)joins
-	epochLeave       = -1 // it leaves
-	epochLeaveStatic = -2 // it leaves, and a member of its instance id will be back
+	epochLeave       = -1 // the sender leaves
+	epochLeaveStatic = -2 // the sender leaves, and a member with its instance id will return
 )
 
-// A fault is why a request is refused.
+// A fault is the error code and message with which a request is rejected.
 type fault struct {
 	code int16
 	text string
@@ -35,12 +35,11 @@ func (f fault) message() *string {
 	return &f.text
 }
 
-// A consumerHeartbeatEvent is a ConsumerGroupHeartbeat request, versions 0-1:
-// a consumer joins, leaves, stays, subscribes, confirms what it let go of, and
-// is told what it has. Since v1 it may subscribe by a regular expression, and
-// brings a member id of its own (KIP-1082).
+// A consumerHeartbeatEvent is a ConsumerGroupHeartbeat request, versions 0-1. A consumer uses it to join, leave, keep
+// its session alive, subscribe, confirm revocations and receive its assignment. Since v1 the consumer may subscribe by
+// regular expression, and it generates its own member id (KIP-1082).
 //
-// It is refused before anything is changed, so that a refusal has no effect.
+// All checks run before any state changes, so a rejected request has no effect.
 type consumerHeartbeatEvent struct {
 	token  token
 	client Client
@@ -75,7 +74,7 @@ func (e consumerHeartbeatEvent) apply(c *core) {
 	if g.modern == nil {
 		c.upgrade(g, converted)
 	}
-	before, after := e.beat(c, g, id)
+	before, after := e.advance(c, g, id)
 	session, interval := c.cfg.ConsumerTimes(g.id)
 	c.timers.Set(timerKey{timerSession, g.id, id}, c.now.Add(session))
 	resp := e.response(id, after.epoch)
@@ -88,7 +87,7 @@ func (e consumerHeartbeatEvent) apply(c *core) {
 	c.reply(g, e.token, resp)
 }
 
-// check refuses what makes no sense in itself.
+// check validates the request without looking at the group.
 func (e consumerHeartbeatEvent) check() fault {
 	req := e.req
 	empty := func(s *string) bool { return s != nil && *s == "" }
@@ -122,8 +121,8 @@ func (e consumerHeartbeatEvent) check() fault {
 	return fault{}
 }
 
-// admit refuses what the state of g, which may be nil, does not allow. If g is
-// to be made a consumer group, it returns what that becomes.
+// admit validates the request against the state of g, which may be nil. If g must first be converted to a consumer
+// group, admit returns the converted state.
 func (e consumerHeartbeatEvent) admit(c *core, g *group, id string) (*modern, fault) {
 	joins := e.req.MemberEpoch == epochJoin
 	mod := newModern()
@@ -151,8 +150,8 @@ func (e consumerHeartbeatEvent) admit(c *core, g *group, id string) (*modern, fa
 	return mod, e.checkMember(c, mod, old, id)
 }
 
-// member returns the member that the request is of, which is nil for a new
-// one, or the static one that it takes the place of.
+// member returns the member that sent the request, or the static member that the sender replaces. It returns nil for a
+// new member.
 func (e consumerHeartbeatEvent) member(mod *modern, id string) (*consumer, fault) {
 	req := e.req
 	joins := req.MemberEpoch == epochJoin
@@ -183,21 +182,21 @@ func (e consumerHeartbeatEvent) member(mod *modern, id string) (*consumer, fault
 	return m, e.checkEpoch(m)
 }
 
-// checkEpoch refuses an epoch that is not that of m. The one before will do if
-// the sender has nothing that m does not have: an answer was lost.
+// checkEpoch rejects an epoch other than m's. The previous epoch is accepted if the sender owns only partitions that
+// are assigned to m, because then a response was lost.
 func (e consumerHeartbeatEvent) checkEpoch(m *consumer) fault {
 	switch epoch := e.req.MemberEpoch; {
 	case epoch == epochJoin || epoch == m.epoch:
 		return fault{}
 	case epoch > m.epoch:
 		return faultf(errFencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", epoch, m.epoch)
-	case epoch != m.previousEpoch || !m.covers(e.has()):
+	case epoch != m.previousEpoch || !m.covers(e.ownedPartitions()):
 		return faultf(errFencedMemberEpoch, "The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", epoch, m.epoch)
 	}
 	return fault{}
 }
 
-// covers reports whether a member that has no more than has may go on as m.
+// covers reports whether all partitions in has are assigned to m. It reports false if has is nil.
 func (m *consumer) covers(has *partitions) bool {
 	if has == nil {
 		return false
@@ -212,7 +211,7 @@ func (m *consumer) covers(has *partitions) bool {
 	return true
 }
 
-// checkMember refuses what the sender wants to be.
+// checkMember rejects member metadata that has an invalid regular expression or is too large for a record.
 func (e consumerHeartbeatEvent) checkMember(c *core, mod *modern, old *consumer, id string) fault {
 	meta := e.meta(old, id)
 	if meta.regex != "" && !mod.regexInUse(meta.regex) {
@@ -227,7 +226,7 @@ func (e consumerHeartbeatEvent) checkMember(c *core, mod *modern, old *consumer,
 	return fault{}
 }
 
-// meta returns what the sender says of itself; what it leaves out is as in old.
+// meta returns the member metadata from the request. Fields that the request omits keep their values from old.
 func (e consumerHeartbeatEvent) meta(old *consumer, id string) consumerMeta {
 	req := e.req
 	meta := consumerMeta{}
@@ -256,8 +255,8 @@ func (e consumerHeartbeatEvent) meta(old *consumer, id string) consumerMeta {
 	return meta
 }
 
-// has returns the partitions that the sender says it has; nil if it does not.
-func (e consumerHeartbeatEvent) has() *partitions {
+// ownedPartitions returns the partitions that the sender reports as owned, or nil if it reports no list.
+func (e consumerHeartbeatEvent) ownedPartitions() *partitions {
 	if e.req.Topics == nil {
 		return nil
 	}
@@ -268,9 +267,9 @@ func (e consumerHeartbeatEvent) has() *partitions {
 	return &has
 }
 
-// beat takes over what the member says, assigns anew if need be, and leads the
-// member on. It returns what the member had before, and the member.
-func (e consumerHeartbeatEvent) beat(c *core, g *group, id string) (before owned, after *consumer) {
+// advance stores the member's metadata, recomputes the target assignment if needed, and reconciles the member. It
+// returns the member's previous assignment and the updated member.
+func (e consumerHeartbeatEvent) advance(c *core, g *group, id string) (before owned, after *consumer) {
 	mod := g.modern
 	old, _ := e.member(mod, id)
 	meta := e.meta(old, id)
@@ -281,13 +280,13 @@ func (e consumerHeartbeatEvent) beat(c *core, g *group, id string) (before owned
 		old = c.replaceConsumer(g, old, id)
 	}
 	changed := c.updateConsumer(g, old, meta)
-	mod.setSight(meta.regex, e.sees)
+	mod.setTopicFilter(meta.regex, e.sees)
 	c.refresh(g, changed)
-	return before, c.reconcile(g, id, e.has(), changed)
+	return before, c.reconcile(g, id, e.ownedPartitions(), changed)
 }
 
-// updateConsumer stores what a member, which is new if old is nil, says of
-// itself. It reports whether its subscription has changed.
+// updateConsumer stores the metadata of a member, which is new if old is nil. It reports whether the subscription
+// changed.
 func (c *core) updateConsumer(g *group, old *consumer, meta consumerMeta) (changed bool) {
 	if old == nil {
 		c.setMeta(g, meta)
@@ -304,7 +303,7 @@ func (c *core) updateConsumer(g *group, old *consumer, meta consumerMeta) (chang
 	return !slices.Equal(old.topics, meta.topics) || old.regex != meta.regex
 }
 
-// replaceConsumer gives the member id what the static member old has.
+// replaceConsumer replaces the static member old with member id, which inherits its assignment and target.
 func (c *core) replaceConsumer(g *group, old *consumer, id string) *consumer {
 	target := g.modern.targets[old.id]
 	c.dropConsumer(g, old.id)
@@ -317,7 +316,7 @@ func (c *core) replaceConsumer(g *group, old *consumer, id string) *consumer {
 	return c.setState(g, id, state)
 }
 
-// leave serves a member that goes.
+// leave serves a member that leaves the group.
 func (e consumerHeartbeatEvent) leave(c *core, g *group) {
 	req := e.req
 	switch {
@@ -387,8 +386,8 @@ func assignmentOf(o owned) *kmsg.ConsumerGroupHeartbeatResponseAssignment {
 	return &a
 }
 
-// fence removes members of a consumer group. If only members are left that use
-// the classic protocol, it becomes a classic group again.
+// fence removes members of a consumer group. If all remaining members use the classic protocol, the group becomes a
+// classic group again.
 func (c *core) fence(g *group, reason string, ids ...string) {
 	if c.downgrade(g, ids) {
 		return

@@ -8,14 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Conversion between classic groups and consumer groups, while they have
-// members. A classic group becomes a consumer group when a consumer joins that
-// uses the consumer protocol; the others stay and are answered in their own
-// (classic_member.go). When the last that uses the consumer protocol is gone,
-// the group becomes a classic group again, and rebalances.
+// This file converts between classic groups and consumer groups while they have members. A classic group becomes a
+// consumer group when a member joins with the consumer protocol. The other members stay and are still served in the
+// classic protocol (classic_member.go). When the last consumer-protocol member is gone, the group becomes a classic
+// group again and rebalances.
 
-// upgraded returns what the classic group g, which has members, would be as a
-// consumer group, or why it can't be one. It changes nothing.
+// upgraded returns the consumer group state equivalent to g, a classic group with members, or the reason why g cannot
+// be converted. It does not modify g.
 func (c *core) upgraded(g *group) (*modern, fault) {
 	switch {
 	case !c.cfg.Migration.upgrades():
@@ -53,7 +52,7 @@ func (c *core) upgradeMember(g *group, mod *modern, m *member) fault {
 	for _, a := range assigned {
 		t := c.topics.byName[a.topic]
 		for _, p := range a.partitions {
-			// What the leader gave to two members, the first one has.
+			// If the leader assigned a partition to two members, the first one keeps it.
 			if t == nil || p < 0 || p >= t.Partitions || mod.owners[partitionID{t.ID, p}] != "" {
 				continue
 			}
@@ -73,8 +72,7 @@ func (c *core) upgradeMember(g *group, mod *modern, m *member) fault {
 	return fault{}
 }
 
-// upgrade makes g the consumer group mod. Classic members that wait for a
-// rebalance to go on are sent back to join that of the new group.
+// upgrade turns g into the consumer group mod. Classic members that are waiting in a rebalance are asked to rejoin.
 func (c *core) upgrade(g *group, mod *modern) {
 	for _, m := range g.members {
 		c.answerJoin(g, m, joinFailure(m.join.version, m.id, errRebalanceInProgress))
@@ -100,7 +98,7 @@ func (c *core) upgrade(g *group, mod *modern) {
 	c.emit(g, targetEpochRecord(g.id, mod))
 	for _, id := range ids {
 		c.emit(g, currentRecord(g.id, id, &mod.members[id].consumerState))
-		c.keepClassic(g, mod.members[id])
+		c.renewSession(g, mod.members[id])
 	}
 	c.note(note{text: "classic group becomes a consumer group", group: g.id, generation: mod.epoch, members: len(ids)})
 }
@@ -112,9 +110,8 @@ func (g *group) reset() {
 	*g = *fresh
 }
 
-// downgrade makes the consumer group g a classic group without the members
-// that leave, if all others use the classic protocol. It reports whether it
-// did.
+// downgrade turns the consumer group g into a classic group without the members in leaving, provided that all other
+// members use the classic protocol. It reports whether it converted the group.
 func (c *core) downgrade(g *group, leaving []string) bool {
 	classic := g.downgraded(leaving)
 	if classic == nil || len(classic.members) > c.cfg.GroupMaxSize || !c.cfg.Migration.downgrades() {
@@ -131,7 +128,7 @@ func (c *core) downgrade(g *group, leaving []string) bool {
 	*g = *classic
 	g.transition(c, stateStable)
 	leader := g.leader
-	g.leader = "" // what is restored from this record rebalances at once
+	g.leader = "" // a group restored from this record rebalances at once
 	c.emitGroup(g)
 	g.leader = leader
 	for _, m := range g.members {
@@ -142,8 +139,7 @@ func (c *core) downgrade(g *group, leaving []string) bool {
 	return true
 }
 
-// downgraded returns g as a classic group, without assignments; nil if that
-// can't be.
+// downgraded returns g as a classic group without assignments, or nil if it cannot be converted.
 func (g *group) downgraded(leaving []string) *group {
 	classic := newGroup(g.id)
 	classic.protocolType = consumerProtocol
@@ -170,7 +166,7 @@ func (g *group) downgraded(leaving []string) *group {
 	return classic
 }
 
-// classicAssignment returns what m has, as a member of a classic group is told.
+// classicAssignment encodes the assignment of m in the format of the classic protocol.
 func (c *core) classicAssignment(m *consumer) []byte {
 	a := kmsg.ConsumerMemberAssignment{}
 	if sub, ok := readSubscription(m.classic.protocols[0].Metadata); ok {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// DescribeGroups describes the groups named, each with an error of its own.
-// What operations the client may do is the caller's to fill in.
+// DescribeGroups describes the named groups, each with its own error code. The caller fills in the authorized
+// operations.
 func (c *Coordinator) DescribeGroups(ctx context.Context, _ Client, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Version = req.Version
@@ -35,8 +35,8 @@ func (c *Coordinator) DescribeGroups(ctx context.Context, _ Client, req *kmsg.De
 	return resp
 }
 
-// ListGroups lists the groups of all partitions that this broker leads, in order of id. It fails if
-// one partition is still loading: a part of the list would pass for the whole.
+// ListGroups lists the groups of all partitions that this broker leads, sorted by id. It fails if any partition is
+// still loading, because a client would mistake a partial list for a complete one.
 func (c *Coordinator) ListGroups(ctx context.Context, _ Client, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := kmsg.NewPtrListGroupsResponse()
 	resp.Version = req.Version
@@ -66,8 +66,8 @@ func (c *Coordinator) ListGroups(ctx context.Context, _ Client, req *kmsg.ListGr
 	return resp
 }
 
-// DeleteGroups deletes the groups named that have no members, with their
-// offsets, and answers when that is in the log.
+// DeleteGroups deletes the named groups and their offsets, except groups that have members. It returns once the
+// deletion is in the log.
 func (c *Coordinator) DeleteGroups(ctx context.Context, _ Client, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	resp.Version = req.Version

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// ConsumerGroupHeartbeat is all that a member of a consumer group says: see
-// consumerHeartbeatEvent. It answers when what it changed is in the log.
+// ConsumerGroupHeartbeat serves the only membership request of the consumer protocol (see consumerHeartbeatEvent). It
+// returns once the changes are in the log.
 func (c *Coordinator) ConsumerGroupHeartbeat(ctx context.Context, client Client, sees Sight, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	return one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return consumerHeartbeatEvent{token: t, client: client, sees: sees, req: req, fresh: newUUID()}
@@ -20,8 +20,8 @@ func (c *Coordinator) ConsumerGroupHeartbeat(ctx context.Context, client Client,
 	})
 }
 
-// ConsumerGroupDescribe describes the consumer groups named, each with an error
-// of its own. What operations the client may do is the caller's to fill in.
+// ConsumerGroupDescribe describes the named consumer groups, each with its own error code. The caller fills in the
+// authorized operations.
 func (c *Coordinator) ConsumerGroupDescribe(ctx context.Context, _ Client, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Version = req.Version
@@ -42,7 +42,7 @@ func (c *Coordinator) ConsumerGroupDescribe(ctx context.Context, _ Client, req *
 	return resp
 }
 
-// OffsetDelete forgets offsets of a group, and answers when that is in the log.
+// OffsetDelete deletes offsets of a group and returns once the deletion is in the log.
 func (c *Coordinator) OffsetDelete(ctx context.Context, _ Client, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	return one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return offsetDeleteEvent{token: t, req: req, exists: c.cfg.PartitionExists}

@@ -10,9 +10,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// OffsetCommit answers when the offsets are in the log. Since v10 topics come
-// by id. With a Config.TopicID, topics that it does not know are refused, and so
-// are with a Config.PartitionExists partitions.
+// OffsetCommit returns once the offsets are in the log. Since v10, topics are identified by id. Unknown topics are
+// rejected if Config.TopicID is set, and unknown partitions if Config.PartitionExists is set.
 func (c *Coordinator) OffsetCommit(ctx context.Context, _ Client, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	e := commitEvent{req: req, exists: c.cfg.PartitionExists, names: make([]string, len(req.Topics)), codes: make([]int16, len(req.Topics))}
 	for i, t := range req.Topics {
@@ -26,7 +25,7 @@ func (c *Coordinator) OffsetCommit(ctx context.Context, _ Client, req *kmsg.Offs
 	})
 }
 
-// commitTopic returns the name of a topic to commit for, or why not to.
+// commitTopic returns the name of a topic in a commit request, or an error code.
 func (c *Coordinator) commitTopic(version int16, t kmsg.OffsetCommitRequestTopic) (string, int16) {
 	if version >= 10 {
 		name, ok := c.cfg.TopicName(t.TopicID)
@@ -83,7 +82,7 @@ func (c *Coordinator) OffsetFetch(ctx context.Context, _ Client, req *kmsg.Offse
 	return resp
 }
 
-// fetchedBy returns what a fetchEvent is answered with.
+// fetchedBy unpacks the reply to a fetchEvent.
 func fetchedBy(a machine.Answer) ([]fetched, int16) {
 	if code, ok := a.Body.(int16); ok {
 		return nil, code
@@ -94,21 +93,21 @@ func fetchedBy(a machine.Answer) ([]fetched, int16) {
 	return a.Body.([]fetched), errNone
 }
 
-// with returns e as the event of t.
+// with returns a copy of e with the token t.
 func (e fetchEvent) with(t token) event {
 	e.token = t
 	return e
 }
 
-// failedTopics puts code into each partition asked for: before v2 there is no
-// other place for it, and later ones do not mind.
+// failedTopics sets code on each requested partition. Before v2 the response has no top-level error code, and later
+// versions tolerate the repetition.
 func (e fetchEvent) failedTopics(resp *kmsg.OffsetFetchResponse, code int16) {
 	for _, tp := range e.of {
 		addFetched(resp, fetched{topicPartition: tp, committed: committed{offset: -1, leaderEpoch: -1}}, code)
 	}
 }
 
-// addFetched appends f to the topic that resp ends with, or to a new one.
+// addFetched appends f to the last topic of resp, or starts a new topic if the name differs.
 func addFetched(resp *kmsg.OffsetFetchResponse, f fetched, code int16) {
 	if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != f.topic {
 		t := kmsg.NewOffsetFetchResponseTopic()
@@ -126,7 +125,7 @@ func addFetched(resp *kmsg.OffsetFetchResponse, f fetched, code int16) {
 // fetchGroups serves v8 and later.
 func (c *Coordinator) fetchGroups(ctx context.Context, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
 	calls := make([]*machine.Call, len(req.Groups))
-	known := make([][]bool, len(req.Groups)) // of each group's topics, at one time
+	known := make([][]bool, len(req.Groups)) // whether each group's topics existed when the request was resolved
 	for i, rg := range req.Groups {
 		e := fetchEvent{group: rg.Group, member: rg.MemberID, epoch: rg.MemberEpoch, all: rg.Topics == nil, stable: req.RequireStable}
 		if req.Version < 9 {
@@ -159,7 +158,7 @@ func (c *Coordinator) fetchGroups(ctx context.Context, req *kmsg.OffsetFetchRequ
 	}
 }
 
-// fetchTopic returns the name of a topic asked for.
+// fetchTopic returns the name of a requested topic.
 func (c *Coordinator) fetchTopic(version int16, t kmsg.OffsetFetchRequestGroupTopic) (string, bool) {
 	if version >= 10 {
 		return c.cfg.TopicName(t.TopicID)
@@ -167,8 +166,7 @@ func (c *Coordinator) fetchTopic(version int16, t kmsg.OffsetFetchRequestGroupTo
 	return t.Topic, true
 }
 
-// allTopics groups offsets, which are in order, by topic. Since v10 topics
-// without an id, deleted ones, are left out.
+// allTopics groups sorted offsets by topic. Since v10 it omits deleted topics, which have no id.
 func (c *Coordinator) allTopics(version int16, offsets []fetched) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
 	for i, f := range offsets {
@@ -193,8 +191,8 @@ func (c *Coordinator) allTopics(version int16, offsets []fetched) []kmsg.OffsetF
 	return known
 }
 
-// namedTopics answers for topics as they were asked for. offsets has those of
-// the known ones, in the same order.
+// namedTopics builds the response for the requested topics, in request order. offsets holds the offsets of the known
+// topics, in the same order.
 func namedTopics(topics []kmsg.OffsetFetchRequestGroupTopic, known []bool, offsets []fetched) []kmsg.OffsetFetchResponseGroupTopic {
 	out := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(topics))
 	for i, rt := range topics {

@@ -10,21 +10,21 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// StreamsGroupHeartbeat answers a member of a streams group when what it changed is in the log. It also returns the
-// internal topics that the group waits for. The caller creates them, and does not change the slice.
+// StreamsGroupHeartbeat serves a member of a streams group and returns once the changes are in the log. It also returns
+// the internal topics that the group still lacks. The caller creates them and must not modify the slice.
 func (c *Coordinator) StreamsGroupHeartbeat(ctx context.Context, client Client, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {
 	e := streamsHeartbeatEvent{client: client, req: req}
 	if f := checkStreamsHeartbeat(req); f.code != errNone {
-		return e.refusal(f).resp, nil
+		return e.rejection(f).resp, nil
 	}
 	a := one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return streamsHeartbeatEvent{token: t, client: client, req: req}
-	}, func(code int16) streamsAnswer { return e.refusal(fault{code: code}) })
+	}, func(code int16) streamsReply { return e.rejection(fault{code: code}) })
 	return a.resp, a.missing
 }
 
-// StreamsGroupDescribe describes the streams groups named, each once and with an error of its own. The caller fills in
-// the authorized operations.
+// StreamsGroupDescribe describes each named streams group once, with its own error code. The caller fills in the
+// authorized operations.
 func (c *Coordinator) StreamsGroupDescribe(ctx context.Context, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	calls := make(map[string]*machine.Call, len(req.Groups))
 	var ids []string
@@ -48,7 +48,7 @@ func (c *Coordinator) StreamsGroupDescribe(ctx context.Context, req *kmsg.Stream
 	return resp
 }
 
-// UpdateTopologyDescription keeps the graph of an application's processors, and answers when it is in the log.
+// UpdateTopologyDescription stores the graph of an application's processors and returns once it is in the log.
 func (c *Coordinator) UpdateTopologyDescription(ctx context.Context, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) *kmsg.StreamsGroupTopologyDescriptionUpdateResponse {
 	f := one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return streamsDescriptionEvent{token: t, req: req}

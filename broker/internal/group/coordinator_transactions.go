@@ -11,16 +11,17 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// Verify asks the transaction coordinator whether a transaction is open and writes to a partition of the offsets topic.
-// The answer is an error code.
+// Verify asks the transaction coordinator whether a transaction is open and includes a partition of the offsets topic.
+// It returns an error code.
 type Verify func(partition int32) int16
 
 // PartitionOf is the partition of __consumer_offsets that holds a group.
 func (c *Coordinator) PartitionOf(group string) int32 { return c.partitionOf(group) }
 
-// TxnOffsetCommit holds offsets until their transaction ends, and answers when they are in the log. Before the first of
-// a transaction in a partition it asks verify. If the transaction ends between that and the commit, it asks again: an
-// offset that comes late would else wait for ever. Since v6 topics come by id.
+// TxnOffsetCommit stores offsets as pending until their transaction ends, and returns once they are in the log. It
+// calls verify before a transaction first writes to the group's partition of __consumer_offsets. If the transaction
+// ends between that call and the commit, it calls verify again; otherwise the late offset would stay pending forever.
+// Since v6, topics are identified by id.
 func (c *Coordinator) TxnOffsetCommit(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, verify Verify) *kmsg.TxnOffsetCommitResponse {
 	p := c.partitionOf(req.Group)
 	e := c.txnCommit(req)
@@ -52,10 +53,10 @@ func (c *Coordinator) TxnOffsetCommit(ctx context.Context, req *kmsg.TxnOffsetCo
 	}
 }
 
-// txnCommit is the request as an OffsetCommit in a transaction.
+// txnCommit converts the request to a transactional commitEvent.
 func (c *Coordinator) txnCommit(req *kmsg.TxnOffsetCommitRequest) commitEvent {
 	byName := kmsg.NewPtrOffsetCommitRequest()
-	byName.Version = 8 // the newest without topic ids and epochs of consumer groups
+	byName.Version = 8 // the newest version without topic ids and consumer group epochs
 	byName.Group, byName.Generation, byName.MemberID, byName.InstanceID = req.Group, req.Generation, req.MemberID, req.InstanceID
 	if req.Version < 3 {
 		byName.Generation, byName.MemberID, byName.InstanceID = -1, "", nil
@@ -85,7 +86,7 @@ func (c *Coordinator) txnCommit(req *kmsg.TxnOffsetCommitRequest) commitEvent {
 	return e
 }
 
-// txnCommitted is the answer to req that done stands for.
+// txnCommitted converts done to the response for req.
 func txnCommitted(req *kmsg.TxnOffsetCommitRequest, done *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Version = req.Version
@@ -105,8 +106,8 @@ func txnCommitted(req *kmsg.TxnOffsetCommitRequest, done *kmsg.OffsetCommitRespo
 	return resp
 }
 
-// EndTransaction ends a producer's transaction in one partition of __consumer_offsets: its offsets count from then on,
-// or never. It answers with an error code when that is in the log.
+// EndTransaction ends a producer's transaction in one partition of __consumer_offsets, which commits or discards its
+// pending offsets. It returns an error code once the marker is in the log.
 func (c *Coordinator) EndTransaction(ctx context.Context, partition int32, txn machine.Transaction) int16 {
 	return one(ctx, c, partition, func(t token) event { return endEvent{token: t, txn: txn} }, func(code int16) int16 { return code })
 }

@@ -20,11 +20,11 @@ import (
 //	                          |      +--------------------+       v
 //	                          +-------------------------------- Stable
 //
-// A group that was deleted has no state any more; it is told of as Dead.
+// A deleted group has no state and is described as Dead.
 type groupState int8
 
 const (
-	stateEmpty      groupState = iota // no members; offsets perhaps
+	stateEmpty      groupState = iota // no members, but possibly offsets
 	statePreparing                    // members (re)join
 	stateCompleting                   // members wait for the leader's assignment
 	stateStable                       // each member has its assignment
@@ -37,36 +37,36 @@ func (s groupState) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}[s]
 }
 
-// A group is one group: a classic one, a consumer group if modern is not nil, one of
-// another type if kind is not nil, or one that only has offsets. In all but classic
-// groups the fields of classic ones are as in a new group.
+// A group is the state of one group id. It is a consumer group if modern is set, a streams or share group if kind is
+// set, and otherwise a classic group or one that only has offsets. The classic fields keep their initial values in
+// non-classic groups.
 type group struct {
 	id           string
 	state        groupState
-	previous     groupState // before state
+	previous     groupState // the state before the current one
 	since        int64      // when state began, ms since the Unix epoch; -1 unknown
 	protocolType string     // "" if the group never had a member
 	protocol     string     // chosen protocol; "" if none
 	generation   int32
-	abandoned    bool   // a generation has ended without assignments since the members got theirs
+	abandoned    bool   // a generation ended without assignments, so the members still hold older ones
 	leader       string // member id; "" if none
 	leaderless   bool   // restored from before the first rebalance after a downgrade
 
 	members     []*member          // in the order in which they joined
-	byID        map[string]*member // the same
+	byID        map[string]*member // members by id
 	statics     map[string]string  // instance id to member id
 	pendingJoin map[string]bool    // ids given out with MEMBER_ID_REQUIRED
 	pendingSync map[string]bool    // members that have not synced this generation
-	supported   map[string]int     // protocol to the number of members that know it
-	joining     int                // members that wait in JoinGroup
+	supported   map[string]int     // number of members that support each protocol
+	joining     int                // number of members that wait in JoinGroup
 
-	// Of the first rebalance (KIP-134): whether somebody joined since its
-	// timer was set, and how long that and the rest of the wait are.
-	joinedSince     bool
-	delay, restWait time.Duration
+	// State of the initial rebalance delay (KIP-134): whether a member joined since the timer was set, the timer's
+	// duration, and how much longer the delay may be extended.
+	joinedSince          bool
+	delay, remainingWait time.Duration
 
-	modern    *modern // of a consumer group
-	kind      kind    // of a group of any further type
+	modern    *modern // set for a consumer group
+	kind      kind    // set for a streams or share group
 	offsets   map[topicPartition]committed
 	persisted bool   // the log has a metadata record of the group
 	lastSeq   uint64 // number of the last record emitted for the group
@@ -103,7 +103,7 @@ type member struct {
 	join, sync       parked // requests that wait
 }
 
-// metadata returns what m said to protocol.
+// metadata returns the metadata that m sent for protocol.
 func (m *member) metadata(protocol string) []byte {
 	for _, p := range m.protocols {
 		if p.Name == protocol {
@@ -113,14 +113,14 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-// matches reports whether m said the same as protocols when it joined.
+// matches reports whether m joined with the same protocols and metadata.
 func (m *member) matches(protocols []kmsg.JoinGroupRequestProtocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b kmsg.JoinGroupRequestProtocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
-// add appends m. The first member decides the protocol type and leads.
+// add appends m. The first member becomes the leader.
 func (g *group) add(m *member) {
 	if len(g.members) == 0 {
 		g.leader = m.id
@@ -137,8 +137,7 @@ func (g *group) add(m *member) {
 	delete(g.pendingJoin, m.id)
 }
 
-// remove drops the member of id, or the pending one. The oldest of the others
-// leads if it was the leader.
+// remove drops the member or pending member id. If it was the leader, the oldest remaining member takes over.
 func (g *group) remove(id string) {
 	delete(g.pendingJoin, id)
 	delete(g.pendingSync, id)
@@ -179,7 +178,7 @@ func (g *group) rename(m *member, id string) {
 	}
 }
 
-// count adds n to the number of members that know each protocol of m.
+// count adds n to the support count of each protocol of m.
 func (g *group) count(m *member, n int) {
 	for _, p := range m.protocols {
 		g.supported[p.Name] += n
@@ -189,7 +188,7 @@ func (g *group) count(m *member, n int) {
 	}
 }
 
-// setProtocols replaces what m said about itself.
+// setProtocols replaces the protocols of m.
 func (g *group) setProtocols(m *member, protocols []kmsg.JoinGroupRequestProtocol) {
 	g.count(m, -1)
 	m.protocols = protocols
@@ -207,9 +206,8 @@ func (g *group) supports(protocolType string, protocols []kmsg.JoinGroupRequestP
 		})
 }
 
-// selectProtocol returns the protocol that most members would choose among
-// those that all know. Among equals the one that got its first vote first,
-// in the order of members, wins.
+// selectProtocol returns the protocol that most members prefer among the protocols that all support. A tie goes to the
+// protocol that got its first vote earliest, in member order.
 func (g *group) selectProtocol() string {
 	votes := make(map[string]int)
 	var order []string
@@ -234,12 +232,12 @@ func (g *group) selectProtocol() string {
 	return best
 }
 
-// allJoined reports whether nobody is left to wait for in the join phase.
+// allJoined reports whether every member has joined and no member is pending.
 func (g *group) allJoined() bool {
 	return g.joining == len(g.members) && len(g.pendingJoin) == 0
 }
 
-// rebalanceTimeout returns the longest of all members.
+// rebalanceTimeout returns the longest rebalance timeout of any member.
 func (g *group) rebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range g.members {
@@ -248,8 +246,8 @@ func (g *group) rebalanceTimeout() time.Duration {
 	return d
 }
 
-// electJoined keeps the leader if it has joined, and else makes the oldest
-// member that has the leader. It reports whether there is one.
+// electJoined keeps the leader if it has rejoined, and otherwise elects the oldest member that has rejoined. It reports
+// false if no member has.
 func (g *group) electJoined() bool {
 	if l := g.byID[g.leader]; l != nil && l.join.token != 0 {
 		return true

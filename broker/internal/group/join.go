@@ -80,7 +80,7 @@ func (e joinEvent) apply(c *core) {
 	}
 }
 
-// checkJoin checks what needs no group.
+// checkJoin validates the request without looking at the group.
 func (c *core) checkJoin(req *kmsg.JoinGroupRequest) int16 {
 	session := time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 	switch {
@@ -107,9 +107,8 @@ const (
 	maxClientID   = 249
 )
 
-// acceptsJoin reports whether the limit of members leaves room for id. In the
-// join phase those that have joined count, so that a group above the limit
-// loses its last ones.
+// acceptsJoin reports whether the group size limit allows member id to join. In the join phase only members that have
+// rejoined count, so an oversized group loses the members that rejoin last.
 func (c *core) acceptsJoin(g *group, id string) bool {
 	m := g.byID[id]
 	switch g.state {
@@ -151,7 +150,7 @@ func (e joinEvent) newMember(c *core, g *group, protocols []kmsg.JoinGroupReques
 	e.fail(c, g, id, errMemberIDRequired)
 }
 
-// addMember adds the sender under id and has it wait for the rebalance.
+// addMember adds the sender as member id, which then waits for the rebalance.
 func (e joinEvent) addMember(c *core, g *group, id string, protocols []kmsg.JoinGroupRequestProtocol) {
 	m := &member{id: id, instance: e.req.InstanceID, isNew: true}
 	e.update(m)
@@ -167,7 +166,7 @@ func (e joinEvent) addMember(c *core, g *group, id string, protocols []kmsg.Join
 	c.rebalanceOrComplete(g, "member "+id+" joins")
 }
 
-// rejoin serves a member that is, or should be, one of the group.
+// rejoin serves a sender that claims an existing member id.
 func (e joinEvent) rejoin(c *core, g *group, protocols []kmsg.JoinGroupRequestProtocol) {
 	id := e.req.MemberID
 	if code := g.validate(id, e.req.InstanceID); code != errNone {
@@ -177,19 +176,19 @@ func (e joinEvent) rejoin(c *core, g *group, protocols []kmsg.JoinGroupRequestPr
 	m := g.byID[id]
 	switch {
 	case g.state == stateCompleting && m.matches(protocols):
-		// The answer to its first join may have been lost.
+		// The response to its first join may have been lost.
 		c.reply(g, e.token, joinReply(g, m, e.req.Version))
 	case g.state == stateStable && g.leader != id && m.matches(protocols):
 		c.reply(g, e.token, joinReply(g, m, e.req.Version))
 	default:
-		// A leader that rejoins a stable group asks for a rebalance: it has
-		// seen a change that its metadata does not show, such as partitions.
+		// A leader rejoins a stable group to trigger a rebalance: it has seen a change that its metadata does not show,
+		// such as new partitions.
 		e.park(c, g, m, protocols)
 		c.rebalanceOrComplete(g, "member "+id+" rejoins")
 	}
 }
 
-// park updates m from the request and has it wait for the end of the join phase.
+// park updates m from the request and holds the request until the join phase ends.
 func (e joinEvent) park(c *core, g *group, m *member, protocols []kmsg.JoinGroupRequestProtocol) {
 	if m.join.token != 0 {
 		// The member has given up on its older request.
@@ -200,19 +199,19 @@ func (e joinEvent) park(c *core, g *group, m *member, protocols []kmsg.JoinGroup
 	g.joining++
 }
 
-// update takes over what the request says of the member itself.
+// update copies the client and the timeouts from the request to m, and records the request as waiting.
 func (e joinEvent) update(m *member) {
 	m.client = e.client
 	m.sessionTimeout = millis(e.req.SessionTimeoutMillis)
-	m.rebalanceTimeout = m.sessionTimeout // v0 has but one timeout
+	m.rebalanceTimeout = m.sessionTimeout // v0 has only one timeout
 	if e.req.Version > 0 {
 		m.rebalanceTimeout = max(0, millis(e.req.RebalanceTimeoutMillis))
 	}
 	m.join = parked{e.token, e.req.Version}
 }
 
-// replaceStatic lets the sender take the place of m, which has its instance
-// id. A stable group goes on as it is if the sender wants what m wanted.
+// replaceStatic replaces m with the sender, which has the same instance id. A stable group does not rebalance if the
+// selected protocol and the subscription stay the same.
 func (e joinEvent) replaceStatic(c *core, g *group, m *member, id string, protocols []kmsg.JoinGroupRequestProtocol) {
 	c.answerJoin(g, m, joinFailure(m.join.version, m.id, errFencedInstanceID))
 	c.answerSync(g, m, errFencedInstanceID)
@@ -235,22 +234,21 @@ func (e joinEvent) replaceStatic(c *core, g *group, m *member, id string, protoc
 		case e.req.Version >= 9:
 			resp.SkipAssignment = g.leader == id
 		case leaderBefore != g.leader:
-			// An old client knows no skipping: it must not think that it
-			// leads, or it would compute an assignment that nobody waits for.
+			// An old client does not support SkipAssignment. It must not learn that it is the leader, or it would
+			// compute an assignment that no member waits for.
 			resp.LeaderID, resp.Members = leaderBefore, nil
 		}
 		c.answerJoin(g, m, resp)
 	case g.state == stateStable, g.state == stateCompleting:
-		// While completing, the leader may know the old id only: begin anew.
+		// While completing, the leader may know only the old id, so rebalance again.
 		c.prepareRebalance(g, "static member "+id+" took over")
 	default:
 		c.maybeCompleteJoin(g)
 	}
 }
 
-// sameSubscription reports whether protocols asks for the topics that m has
-// asked for. Only consumers say so in a way that is known here; of others
-// nothing is known, and like in Kafka they do not cause a rebalance.
+// sameSubscription reports whether protocols subscribes to the same topics as m. Only consumer metadata can be parsed
+// here. As in Kafka, other protocol types count as unchanged and cause no rebalance.
 func sameSubscription(g *group, m *member, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if g.protocolType != consumerProtocol {
 		return true
@@ -270,7 +268,7 @@ func sameSubscription(g *group, m *member, protocols []kmsg.JoinGroupRequestProt
 	return true
 }
 
-// fail answers with an error.
+// fail replies with an error code.
 func (e joinEvent) fail(c *core, g *group, memberID string, code int16) {
 	c.reply(g, e.token, joinFailure(e.req.Version, memberID, code))
 }
@@ -283,7 +281,7 @@ func joinFailure(version int16, memberID string, code int16) *kmsg.JoinGroupResp
 	return resp
 }
 
-// joinReply tells m of the current generation; the leader sees all members.
+// joinReply builds the JoinGroup response for m in the current generation. Only the leader gets the member list.
 func joinReply(g *group, m *member, version int16) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Version = version
@@ -304,7 +302,7 @@ func joinReply(g *group, m *member, version int16) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-// answerJoin answers the parked join of m, if there is one.
+// answerJoin replies to the parked JoinGroup request of m, if there is one.
 func (c *core) answerJoin(g *group, m *member, resp *kmsg.JoinGroupResponse) {
 	if m.join.token == 0 {
 		return
@@ -314,7 +312,7 @@ func (c *core) answerJoin(g *group, m *member, resp *kmsg.JoinGroupResponse) {
 	g.joining--
 }
 
-// ownProtocols copies protocols, each name once.
+// ownProtocols returns a deep copy of protocols without duplicate names.
 func ownProtocols(protocols []kmsg.JoinGroupRequestProtocol) []kmsg.JoinGroupRequestProtocol {
 	own := make([]kmsg.JoinGroupRequestProtocol, 0, len(protocols))
 	seen := make(map[string]bool, len(protocols))

@@ -2,11 +2,11 @@
 
 package group
 
-// A kind is the state of a group that is neither a classic nor a consumer group. The core lists, deletes and loads such
-// a group, and keeps its offsets, through these methods. Requests of the other protocols are refused.
+// A kind is the state of a group that is neither a classic nor a consumer group. The coordinator uses these methods to
+// list, delete and load the group and to manage its offsets. Requests of other group protocols are rejected.
 //
-// A kind brings its own events, and its own key versions in [core.replay]. An event that reads c.topics is named in
-// [core.needsTopics].
+// Each kind defines its own events and adds its key versions to [core.replay]. An event that reads c.topics must be
+// listed in [core.needsTopics].
 type kind interface {
 	// typeName is both the type and the protocol type of the group in ListGroups.
 	typeName() string
@@ -21,9 +21,9 @@ type kind interface {
 	drop(c *core, g *group)
 }
 
-// A committer is a kind whose members commit offsets. While it is empty, it expires with its last offset, and a
-// classic member may take the group over. Any other kind stays until it is deleted, and requests about its offsets are
-// answered GROUP_ID_NOT_FOUND.
+// A committer is a kind whose members commit offsets. An empty group of this kind expires with its last offset, and a
+// classic member may take it over. Groups of other kinds stay until they are deleted, and offset requests for them fail
+// with GROUP_ID_NOT_FOUND.
 type committer interface {
 	// subscription returns the topics whose offsets neither expire nor may be deleted.
 	subscription() map[string]bool
@@ -49,8 +49,8 @@ func (g *group) takesOffsets() bool {
 	return ok || g == nil || g.kind == nil
 }
 
-// adopt makes the group id one of the kind k. The group is missing or empty, and keeps its offsets. The caller emits the
-// first record of k in the same step.
+// adopt turns the missing or empty group id into a group of kind k, keeping its offsets. The caller must emit the first
+// record of k in the same step.
 func (c *core) adopt(id string, k kind) *group {
 	if g := c.groups[id]; g != nil {
 		c.dropMetadata(g)
@@ -70,7 +70,7 @@ func (c *core) setKind(id string, k kind) *group {
 	return g
 }
 
-// dropMetadata makes the empty group g one that only has offsets, in the log too.
+// dropMetadata removes everything but the offsets from the empty group g, and emits the tombstones.
 func (c *core) dropMetadata(g *group) {
 	if g.modern != nil {
 		c.dropModern(g)

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A memberState is where a member of a consumer group is on its way to its
-// target assignment. The numbers are those of Kafka's records.
+// A memberState is the progress of a consumer group member towards its target assignment. The values match Kafka's
+// records.
 //
 //	         target lacks a partition it has
 //	stable -----------------------------------> unrevoked
@@ -26,45 +26,44 @@ import (
 //	  |  +----------------> unreleased <---------+    |
 //	  |                      |   |  revocation was    |
 //	  +----------------------+   |  confirmed         |
-//	   the others let go         +--------------------+
+//	   the others revoked it     +--------------------+
 type memberState int8
 
 const (
-	memberStable     memberState = iota // has what it is to have
-	memberUnrevoked                     // must confirm that it has let go of partitions
-	memberUnreleased                    // waits for partitions that others still have
+	memberStable     memberState = iota // owns its target assignment
+	memberUnrevoked                     // must confirm that it has revoked partitions
+	memberUnreleased                    // waits for partitions that other members still own
 )
 
-// modern is what makes a group a consumer group (KIP-848). All changes go
-// through the setters in modern_emit.go, which write the record of each.
+// modern is the state of a consumer group (KIP-848). All changes go through the setters in modern_emit.go, which emit a
+// record for each.
 //
-// A change of members or subscriptions, or of the topics subscribed to, counts
-// the epoch up; a target assignment is computed for the new epoch; and each
-// member is led to its part of it by its own heartbeats (reconcile.go).
+// A change of members, subscriptions or subscribed topics increments the epoch. A target assignment is then computed
+// for the new epoch, and each member converges to its target through its own heartbeats (reconcile.go).
 type modern struct {
-	epoch           int32 // of members and subscriptions; 0 before the first record
-	hash            int64 // of the topics subscribed to
-	assignmentEpoch int32 // of the targets: less than epoch if they are out of date
+	epoch           int32 // the group epoch; 0 before the first record
+	hash            int64 // hash of the subscribed topics
+	assignmentEpoch int32 // epoch of the targets; less than epoch if they are out of date
 	assignmentTime  int64 // when the targets were computed, ms since the Unix epoch
 
-	members map[string]*consumer   // by member id
-	targets map[string]partitions  // by member id
-	statics map[string]string      // instance id to member id
-	owners  map[partitionID]string // members that have, or have yet to let go of, a partition
-	regexes map[string][]string    // topics of each regular expression, in order
-	sights  map[string]Sight       // of the last member that was heard with each regular expression; not in the log
-	seen    *Topics                // for which hash and regexes are right
-	oldMeta bool                   // the log has a record of a kind that is written no more
+	members      map[string]*consumer   // by member id
+	targets      map[string]partitions  // by member id
+	statics      map[string]string      // instance id to member id
+	owners       map[partitionID]string // the member that owns each partition, or has yet to revoke it
+	regexes      map[string][]string    // sorted topics that match each regular expression
+	topicFilters map[string]Sight       // per regular expression, from its latest subscriber; not in the log
+	seen         *Topics                // the snapshot that hash and regexes were computed from
+	oldMeta      bool                   // the log has an obsolete keyPartitionMeta record
 }
 
 func newModern() *modern {
 	return &modern{
-		members: make(map[string]*consumer),
-		targets: make(map[string]partitions),
-		statics: make(map[string]string),
-		owners:  make(map[partitionID]string),
-		sights:  make(map[string]Sight),
-		regexes: make(map[string][]string),
+		members:      make(map[string]*consumer),
+		targets:      make(map[string]partitions),
+		statics:      make(map[string]string),
+		owners:       make(map[partitionID]string),
+		topicFilters: make(map[string]Sight),
+		regexes:      make(map[string][]string),
 	}
 }
 
@@ -73,49 +72,47 @@ type partitionID struct {
 	partition int32
 }
 
-// partitions has the partitions of each topic in order. No list is empty.
+// partitions maps topic ids to sorted partitions. No list is empty.
 type partitions map[[16]byte][]int32
 
-// owned has the partitions of each topic, and the epoch in which each was
-// assigned. No map is empty.
+// owned maps topic ids and partitions to the epoch in which each partition was assigned. No inner map is empty.
 type owned map[[16]byte]map[int32]int32
 
-// A consumer is one member of a consumer group. A consumer is replaced, never
-// changed, and so are its maps.
+// A consumer is one member of a consumer group. It is immutable, as are its maps: an update replaces it.
 type consumer struct {
 	consumerMeta
 	consumerState
 }
 
-// consumerMeta is what a member says of itself.
+// consumerMeta is the metadata that a member sends about itself.
 type consumerMeta struct {
 	id               string
 	instance         *string // group.instance.id of a static member
 	rack             *string
 	client           Client
 	rebalanceTimeout time.Duration
-	topics           []string // in order, each once
+	topics           []string // sorted, without duplicates
 	regex            string   // "" if none
 	assignor         *string
 	classic          *classicMeta // nil if the member uses the consumer protocol
 }
 
-// classicMeta is what a member says that uses the classic protocol.
+// classicMeta is the extra metadata of a member that uses the classic protocol.
 type classicMeta struct {
 	sessionTimeout time.Duration
 	protocols      []kmsg.JoinGroupRequestProtocol // in order of preference
 }
 
-// consumerState is how far a member has come.
+// consumerState is the reconciliation state of a member.
 type consumerState struct {
 	state         memberState
 	epoch         int32 // -1: must rejoin; -2: a static member that will be back
-	previousEpoch int32 // of which the member may not know yet that it is over
+	previousEpoch int32 // the member may still use it if it missed a response
 	assigned      owned
-	revoking      owned // what it has yet to let go of
+	revoking      owned // partitions that it has yet to revoke
 }
 
-// reconciled reports whether m has what the targets of epoch say.
+// reconciled reports whether m has reached its target assignment for epoch.
 func (m *consumer) reconciled(epoch int32) bool {
 	return m.state == memberStable && m.epoch == epoch
 }
@@ -160,15 +157,15 @@ func (mod *modern) subscription() map[string]bool {
 	return topics
 }
 
-// setSight notes with whose rights a regular expression is resolved.
-func (mod *modern) setSight(expr string, sees Sight) {
+// setTopicFilter records whose permissions apply when the regular expression expr is resolved.
+func (mod *modern) setTopicFilter(expr string, sees Sight) {
 	if expr == "" || sees == nil {
 		return
 	}
-	if mod.sights[expr] == nil {
-		mod.seen = nil // it could not be resolved so far
+	if mod.topicFilters[expr] == nil {
+		mod.seen = nil // expr could not be resolved without a filter, so resolve again
 	}
-	mod.sights[expr] = sees
+	mod.topicFilters[expr] = sees
 }
 
 // regexInUse reports whether a member subscribes to expr.
@@ -181,9 +178,8 @@ func (mod *modern) regexInUse(expr string) bool {
 	return false
 }
 
-// metadataHash returns a number that changes if a topic subscribed to is made,
-// deleted or grown. 0 stands for no topics. Kafka computes another one: a group
-// that it takes over from us is assigned anew once.
+// metadataHash returns a hash that changes when a subscribed topic is created, is deleted or gains partitions. It is 0
+// for no topics. Kafka uses a different hash, so it reassigns a group once after taking it over from this broker.
 func (mod *modern) metadataHash(topics *Topics) int64 {
 	return topics.hash(slices.Sorted(maps.Keys(mod.subscription())))
 }
@@ -224,8 +220,8 @@ func (mod *modern) assignorName() string {
 	return best
 }
 
-// supports reports whether a member that uses the classic protocol could join:
-// it must share one with all others that do.
+// supports reports whether a classic-protocol member could join. It must have a protocol in common with all other
+// classic-protocol members.
 func (mod *modern) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if protocolType != consumerProtocol {
 		return false
@@ -268,7 +264,7 @@ func (o owned) put(topic [16]byte, partition, epoch int32) {
 	o[topic][partition] = epoch
 }
 
-// equal reports whether o and p are the same, with the epochs.
+// equal reports whether o and p have the same partitions and epochs.
 func (o owned) equal(p owned) bool {
 	return maps.EqualFunc(o, p, func(a, b map[int32]int32) bool { return maps.Equal(a, b) })
 }
@@ -291,7 +287,7 @@ func (o owned) each(fn func(topic [16]byte, partition, epoch int32)) {
 	}
 }
 
-// equalMeta reports whether m and o say the same of themselves.
+// equalMeta reports whether m and o are equal.
 func (m *consumerMeta) equalMeta(o *consumerMeta) bool {
 	return m.id == o.id && equalPtr(m.instance, o.instance) && equalPtr(m.rack, o.rack) &&
 		m.client == o.client && m.rebalanceTimeout == o.rebalanceTimeout &&

@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// The setters of consumer groups. Each changes the state and emits the record
-// of the change, so that a replay comes to the same state.
+// This file has the setters of consumer groups. Each one changes the state and emits the matching record, so a replay
+// reaches the same state.
 
-// setEpoch counts the epoch of g up: the targets are to be computed anew.
+// setEpoch increments the epoch of g, which makes the targets out of date.
 func (c *core) setEpoch(g *group) {
 	mod := g.modern
 	mod.epoch++
@@ -19,7 +19,7 @@ func (c *core) setEpoch(g *group) {
 	c.note(note{text: "consumer group has changed", group: g.id, generation: mod.epoch, members: len(mod.members)})
 }
 
-// setMeta adds a member, or changes what it says of itself.
+// setMeta adds a member or updates its metadata.
 func (c *core) setMeta(g *group, meta consumerMeta) *consumer {
 	m := &consumer{consumerMeta: meta}
 	if old := g.modern.members[meta.id]; old != nil {
@@ -30,7 +30,7 @@ func (c *core) setMeta(g *group, meta consumerMeta) *consumer {
 	return m
 }
 
-// setState moves a member.
+// setState updates the reconciliation state of a member.
 func (c *core) setState(g *group, id string, s consumerState) *consumer {
 	m := &consumer{g.modern.members[id].consumerMeta, s}
 	g.modern.put(m)
@@ -38,13 +38,13 @@ func (c *core) setState(g *group, id string, s consumerState) *consumer {
 	return m
 }
 
-// setTarget changes what a member is to have.
+// setTarget updates the target assignment of a member.
 func (c *core) setTarget(g *group, id string, target partitions) {
 	g.modern.targets[id] = target
 	c.emit(g, targetRecord(g.id, id, target))
 }
 
-// setAssigned says that the targets are those of the epoch of g.
+// setAssigned marks the targets as up to date for the current epoch of g.
 func (c *core) setAssigned(g *group) {
 	g.modern.assignmentEpoch = g.modern.epoch
 	g.modern.assignmentTime = c.nowMs()
@@ -57,12 +57,12 @@ func (c *core) setRegex(g *group, expr string, topics []string) {
 	c.emit(g, regexRecord(g.id, expr, topics, c.nowMs()))
 }
 
-// dropRegexes forgets the regular expressions that nobody uses any more.
+// dropRegexes removes the regular expressions that no member uses.
 func (c *core) dropRegexes(g *group) {
 	for _, expr := range slices.Sorted(maps.Keys(g.modern.regexes)) {
 		if !g.modern.regexInUse(expr) {
 			delete(g.modern.regexes, expr)
-			delete(g.modern.sights, expr)
+			delete(g.modern.topicFilters, expr)
 			c.emit(g, tombstone(keyRegex, g.id, expr))
 		}
 	}
@@ -83,7 +83,7 @@ func (c *core) dropModern(g *group) {
 		c.dropConsumer(g, id)
 	}
 	c.dropRegexes(g)
-	for _, id := range slices.Sorted(maps.Keys(g.modern.targets)) { // of no member: the log was odd
+	for _, id := range slices.Sorted(maps.Keys(g.modern.targets)) { // targets without a member, from an inconsistent log
 		c.emit(g, tombstone(keyTarget, g.id, id))
 	}
 	c.emit(g, groupKeyTombstone(keyTargetEpoch, g.id))
@@ -94,7 +94,7 @@ func (c *core) dropModern(g *group) {
 	g.modern = nil
 }
 
-// put adds m, or replaces the member of its id.
+// put adds m, or replaces the member with the same id.
 func (mod *modern) put(m *consumer) {
 	if old := mod.members[m.id]; old != nil {
 		mod.unlink(old)

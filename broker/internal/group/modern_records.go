@@ -11,9 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The versions of the keys of consumer groups. Each key begins with the id of
-// the group; those of members have the member id after it. All values have
-// version 0, which is flexible: later Kafkas add tagged fields.
+// The key versions of consumer group records. Each key begins with the group id, and member keys continue with the
+// member id. All values have version 0, which is flexible: later Kafka releases add tagged fields.
 const (
 	keyEpoch         = 3  // ConsumerGroupMetadata
 	keyPartitionMeta = 4  // ConsumerGroupPartitionMetadata: not written since Kafka 4.1, nor here
@@ -21,15 +20,15 @@ const (
 	keyTargetEpoch   = 6  // ConsumerGroupTargetAssignmentMetadata
 	keyTarget        = 7  // ConsumerGroupTargetAssignmentMember
 	keyCurrent       = 8  // ConsumerGroupCurrentMemberAssignment
-	keyRegex         = 16 // ConsumerGroupRegularExpression: with the expression for a member id
+	keyRegex         = 16 // ConsumerGroupRegularExpression: the expression takes the place of the member id
 )
 
-// groupKeyTombstone has a key that is one of a group.
+// groupKeyTombstone returns a tombstone keyed by group.
 func groupKeyTombstone(version int16, group string) Record {
 	return Record{Key: kbin.AppendString(kbin.AppendInt16(nil, version), group)}
 }
 
-// tombstone has a key that is one of a member, or of an expression.
+// tombstone returns a tombstone keyed by group and by a member id or regular expression.
 func tombstone(version int16, group, of string) Record {
 	r := groupKeyTombstone(version, group)
 	r.Key = kbin.AppendString(r.Key, of)
@@ -38,7 +37,7 @@ func tombstone(version int16, group, of string) Record {
 
 var valueVersion = []byte{0, 0}
 
-// appendTags ends a message with tagged fields; nil is one that is not there.
+// appendTags ends a message with its tagged fields. The index is the tag, and nil fields are omitted.
 func appendTags(dst []byte, tags ...[]byte) []byte {
 	n := 0
 	for _, t := range tags {
@@ -134,7 +133,7 @@ func currentRecord(group, member string, s *consumerState) Record {
 
 func regexRecord(group, expr string, topics []string, now int64) Record {
 	v := appendStrings(slices.Clone(valueVersion), topics)
-	v = kbin.AppendInt64(v, 0) // of Kafka's metadata, which there is none of here
+	v = kbin.AppendInt64(v, 0) // Kafka's metadata version, which has no equivalent here
 	v = kbin.AppendInt64(v, now)
 	r := tombstone(keyRegex, group, expr)
 	r.Value = appendTags(v)
@@ -171,11 +170,11 @@ func appendOwned(dst []byte, o owned) []byte {
 	return dst
 }
 
-// A reader reads a value. What it returns after an error means nothing; counts
-// are only believed as far as there are bytes.
+// A reader decodes a record value. Its results are meaningless after an error. Array counts are not trusted: reading
+// stops when the bytes run out.
 type reader struct{ kbin.Reader }
 
-// openValue checks the version of a value. It is not kept.
+// openValue checks the version of value and returns a reader for the rest.
 func openValue(value []byte) (*reader, error) {
 	if err := checkVersion(value, 0); err != nil {
 		return nil, err
@@ -183,7 +182,7 @@ func openValue(value []byte) (*reader, error) {
 	return &reader{kbin.Reader{Src: value[2:]}}, nil
 }
 
-// tags reads the tagged fields of a message; field gets those with a known tag.
+// tags reads the tagged fields of a message and calls field, unless it is nil, for each.
 func (r *reader) tags(field func(tag uint32, v *reader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
@@ -192,7 +191,7 @@ func (r *reader) tags(field func(tag uint32, v *reader)) {
 			v := &reader{kbin.Reader{Src: span}}
 			field(tag, v)
 			if !v.Ok() {
-				r.Span(len(r.Src) + 1) // fails
+				r.Span(len(r.Src) + 1) // read past the end to make r fail too
 			}
 		}
 	}
@@ -299,13 +298,13 @@ func readCurrent(value []byte) (consumerState, error) {
 	s.assigned = r.owned(s.epoch)
 	s.revoking = r.owned(s.epoch)
 	if s.state < memberStable || s.state > memberUnreleased {
-		// Of a later Kafka: begin anew, as after a lost record.
+		// A state from a later Kafka release: the member must rejoin, as after a lost record.
 		s = consumerState{epoch: -1, previousEpoch: -1}
 	}
 	return s, r.end(nil)
 }
 
-// owned reads partitions. Before Kafka 4.3 they had no epoch of their own.
+// owned reads partitions with their epochs. Records from before Kafka 4.3 have no per-partition epochs and get epoch.
 func (r *reader) owned(epoch int32) owned {
 	var o owned
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
@@ -358,7 +357,7 @@ func readEpoch(value []byte) (epoch int32, n int64, err error) {
 	return epoch, n, err
 }
 
-// distinct sorts s and leaves each string once.
+// distinct sorts s in place and removes duplicates.
 func distinct(s []string) []string {
 	slices.Sort(s)
 	return slices.Compact(s)

@@ -8,8 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// replayModern applies a record of a consumer group. Compaction may have left
-// any of its records behind any other.
+// replayModern applies a record of a consumer group. After compaction, the records of a group may come in any order.
 func (c *core) replayModern(version int16, key, value []byte) error {
 	r := reader{kbin.Reader{Src: key[2:]}}
 	group, of := r.String(), ""
@@ -31,7 +30,7 @@ func (c *core) replayModern(version int16, key, value []byte) error {
 	return nil
 }
 
-// readModern returns what a value does to its group.
+// readModern returns a function that applies a value to its group.
 func readModern(version int16, of string, value []byte) (func(*modern), error) {
 	switch version {
 	case keyEpoch:
@@ -64,13 +63,13 @@ func readModern(version int16, of string, value []byte) (func(*modern), error) {
 	case keyRegex:
 		topics, err := readRegex(value)
 		return func(mod *modern) { mod.regexes[of] = topics }, err
-	default: // keyPartitionMeta, of which nothing is used
+	default: // keyPartitionMeta, whose content is unused
 		return func(mod *modern) { mod.oldMeta = true }, nil
 	}
 }
 
-// modernOf returns the consumer group, and makes it if it is missing. A classic
-// group of that name was converted: the tombstone that says so may be gone.
+// modernOf returns the consumer group id, creating it if it is missing. It replaces a classic group of that name: the
+// group was converted, and compaction may have removed the tombstone.
 func (c *core) modernOf(id string) *modern {
 	g := c.groups[id]
 	if g == nil {

@@ -4,14 +4,13 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// An offsetDeleteEvent is an OffsetDelete request, version 0: it forgets
-// offsets of topics to which nobody in the group subscribes. Only of groups of
-// consumers is known who subscribes to what; others must be empty.
+// An offsetDeleteEvent is an OffsetDelete request, version 0. It deletes offsets of topics that no member of the group
+// subscribes to. Subscriptions are known only for groups of consumers, so other groups must be empty.
 type offsetDeleteEvent struct {
 	token token
 	req   *kmsg.OffsetDeleteRequest
 
-	exists func(topic string, partition int32) bool // nil: all do
+	exists func(topic string, partition int32) bool // nil means that all partitions exist
 }
 
 func (e offsetDeleteEvent) apply(c *core) {

@@ -23,22 +23,22 @@ type committed struct {
 	leaderEpoch int32 // -1 if unknown
 	metadata    string
 	commitTime  int64  // ms since the Unix epoch
-	expireTime  int64  // ms since the Unix epoch; -1: by the retention
-	order       uint64 // counts the offsets as they were written: the latest holds, in whatever order transactions end
+	expireTime  int64  // ms since the Unix epoch; -1 if the configured retention applies
+	order       uint64 // write order: the latest write wins, in whatever order transactions end
 }
 
-// A commitEvent is an OffsetCommit request, versions 2-10, whose topics the
-// shell has resolved: Topic is set and codes has the errors of whole topics.
+// A commitEvent is an OffsetCommit request, versions 2-10, whose topics the Coordinator has already resolved.
 type commitEvent struct {
 	token token
 	req   *kmsg.OffsetCommitRequest
-	names []string // of req.Topics
-	codes []int16  // of req.Topics; errNone to go on
+	names []string // the name of each of req.Topics
+	codes []int16  // the error code of each of req.Topics
 
-	exists func(topic string, partition int32) bool // nil: all do
+	exists func(topic string, partition int32) bool // nil means that all partitions exist
 
-	// txn is the transaction that the offsets belong to, nil: none. For the first of a transaction here a ticket is
-	// needed: without it, the reply is one, an uint64.
+	// txn is the transaction that the offsets belong to, or nil. A transaction's first commit to this partition needs a
+	// current ticket. Without one, the reply is the ticket, a uint64, and the caller verifies the transaction and
+	// retries.
 	txn    *machine.Transaction
 	ticket uint64
 }
@@ -86,7 +86,7 @@ func (e commitEvent) apply(c *core) {
 	c.reply(g, e.token, resp)
 }
 
-// needsTicket returns the ticket that e lacks, or 0.
+// needsTicket returns the ticket that e must carry, or 0 if e may proceed.
 func (c *core) needsTicket(e commitEvent) uint64 {
 	if e.txn == nil || c.transactions.open[e.txn.ProducerID] != nil {
 		return 0
@@ -117,7 +117,7 @@ func (c *core) commit(g *group, e *commitEvent, tp topicPartition, p kmsg.Offset
 	c.emit(g, r)
 }
 
-// store takes note of an offset that is written next.
+// store records the offset whose record comes next in the log. With txn, the offset stays pending.
 func (c *core) store(g *group, tp topicPartition, o committed, txn *machine.Transaction) {
 	c.orders++
 	o.order = c.orders
@@ -131,7 +131,7 @@ func (c *core) store(g *group, tp topicPartition, o committed, txn *machine.Tran
 // maxRetentionMs keeps sums of times and retentions far from overflow.
 const maxRetentionMs = 1 << 60
 
-// check returns why the commit is refused as a whole.
+// check returns the error code that rejects the whole commit, or errNone.
 func (e commitEvent) check(c *core, g *group) int16 {
 	req := e.req
 	switch {
@@ -146,7 +146,7 @@ func (e commitEvent) check(c *core, g *group) int16 {
 	case req.Generation < 0 && g.empty():
 		return errNone // a simple consumer, or an administrator
 	case e.txn != nil && req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil:
-		return errNone // old producers say nothing of the consumer
+		return errNone // old producers send no consumer metadata
 	case g.modern != nil:
 		return e.checkModern(g.modern, c)
 	case g.kind != nil:
@@ -161,16 +161,15 @@ func (e commitEvent) check(c *core, g *group) int16 {
 		return errIllegalGeneration
 	}
 	if g.state == stateCompleting && e.txn == nil {
-		// The member knows this generation but not yet its part in it.
+		// The member knows this generation but not yet its assignment.
 		return errRebalanceInProgress
 	}
 	return errNone
 }
 
-// checkModern returns why a member of a consumer group may not commit. Since
-// Kafka 4.3 (KIP-1251) it may under an epoch that is over, if each partition was
-// assigned to it by then and has not been let go of: so that a commit is not lost
-// to an epoch that has just been counted up.
+// checkModern validates a commit by a member of a consumer group. Since Kafka 4.3 (KIP-1251), an older member epoch is
+// accepted if each partition was already assigned to the member in that epoch and has not been revoked since. A commit
+// therefore survives a concurrent epoch bump.
 func (e commitEvent) checkModern(mod *modern, c *core) int16 {
 	m := mod.members[e.req.MemberID]
 	if m == nil {
@@ -205,7 +204,7 @@ func (e commitEvent) checkModern(mod *modern, c *core) int16 {
 	return errNone
 }
 
-// commitFailure answers req with code for each partition.
+// commitFailure returns a response to req with code for each partition.
 func commitFailure(req *kmsg.OffsetCommitRequest, code int16) *kmsg.OffsetCommitResponse {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Version = req.Version
@@ -222,20 +221,19 @@ func commitFailure(req *kmsg.OffsetCommitRequest, code int16) *kmsg.OffsetCommit
 	return resp
 }
 
-// A fetchEvent asks for the offsets of one group; its reply is a []fetched, or
-// the code of an error. The shell makes the answer of the request's version of
-// it.
+// A fetchEvent asks for the offsets of one group. Its reply is a []fetched or an error code, which the Coordinator
+// converts to the response for the request's version.
 type fetchEvent struct {
 	token  token
 	group  string
-	member *string          // since v9, of a consumer group: who asks
-	epoch  int32            // the same; -1 and no member: nobody in particular
-	all    bool             // every offset that the group has
-	stable bool             // an offset is refused that a transaction may change
-	of     []topicPartition // otherwise these, in this order
+	member *string          // the consumer group member that asks (since v9)
+	epoch  int32            // that member's epoch; -1 with a nil member skips the check
+	all    bool             // fetch every offset of the group
+	stable bool             // reject offsets that an open transaction may change
+	of     []topicPartition // the partitions to fetch, in this order, unless all is set
 }
 
-// fetched is an offset, or, with found false, the news that there is none.
+// fetched is the result for one partition. found is false if it has no committed offset.
 type fetched struct {
 	topicPartition
 	committed
@@ -243,7 +241,7 @@ type fetched struct {
 	unstable bool // a transaction may change it
 }
 
-// code is what the protocol says of f.
+// code returns the protocol error code for f.
 func (f *fetched) code() int16 {
 	if f.unstable {
 		return errUnstableOffsetCommit
@@ -280,7 +278,7 @@ func (e fetchEvent) apply(c *core) {
 	c.reply(g, e.token, out)
 }
 
-// check returns why the sender may not fetch the offsets of g, which may be nil.
+// check returns an error code if the sender may not fetch the offsets of g, which may be nil.
 func (e fetchEvent) check(g *group) int16 {
 	switch {
 	case !g.takesOffsets():
@@ -328,7 +326,7 @@ func (g *group) partitionsOf(topic string) (partitions []int32) {
 type topicDeletedEvent struct{ topic string }
 
 func (e topicDeletedEvent) apply(c *core) {
-	for _, at := range c.transactions.of(func(at groupPartition) bool { return at.topic == e.topic }) {
+	for _, at := range c.transactions.pendingWhere(func(at groupPartition) bool { return at.topic == e.topic }) {
 		c.dropWaiting(at)
 	}
 	for _, id := range c.groupIDs() {
@@ -347,7 +345,7 @@ func (c *core) dropOffset(g *group, tp topicPartition) {
 	c.emit(g, offsetTombstone(g.id, tp))
 }
 
-// dropWaiting removes an offset from the transactions that would commit it, and the one that the group has.
+// dropWaiting removes both the pending transactional offsets and the committed offset of a partition.
 func (c *core) dropWaiting(at groupPartition) {
 	if g := c.groups[at.group]; g != nil {
 		c.dropOffset(g, at.topicPartition)
@@ -358,21 +356,20 @@ func (c *core) dropWaiting(at groupPartition) {
 	c.fx.records = append(c.fx.records, offsetTombstone(at.group, at.topicPartition))
 }
 
-// dropIfGone forgets a group of which the log knows nothing any more.
+// dropIfGone removes g from memory if it has no records left in the log.
 func (c *core) dropIfGone(g *group) {
 	if !g.persisted && g.classic() && len(g.offsets) == 0 && !c.transactions.holds(g.id) {
 		c.forget(g)
 	}
 }
 
-// deleteGroup forgets g, which has no members and no offsets, in the log too.
+// deleteGroup removes g, which has no members and no offsets, and emits its tombstones.
 func (c *core) deleteGroup(g *group) {
 	c.dropMetadata(g)
 	c.forget(g)
 }
 
-// expireOffsets drops the offsets whose time is over (KIP-211), and the empty
-// groups that have none left.
+// expireOffsets drops expired offsets (KIP-211) and the empty groups that have no offsets left.
 func (c *core) expireOffsets() {
 	for _, id := range c.groupIDs() {
 		g := c.groups[id]
@@ -388,10 +385,9 @@ func (c *core) expireOffsets() {
 	}
 }
 
-// expired reports whether o is to go. The clock of an empty group runs from
-// when its last member left; that of a simple group from the commit, and so
-// does that of a topic to which no member of a stable group subscribes, or of a
-// consumer group in any state.
+// expired reports whether o has expired. In an empty classic group, retention counts from when the last member left. It
+// counts from the commit in a simple group, and for an unsubscribed topic of a stable classic group or of a non-classic
+// group in any state.
 func (c *core) expired(g *group, o committed, unsubscribed bool) bool {
 	var from int64
 	switch {

@@ -4,8 +4,8 @@ package group
 
 import "time"
 
-// rebalanceOrComplete begins a rebalance, or, if one is under way, ends its
-// join phase when nobody is missing any more.
+// rebalanceOrComplete begins a rebalance. If one is already in its join phase, it ends that phase once all members have
+// joined.
 func (c *core) rebalanceOrComplete(g *group, reason string) {
 	if g.state == statePreparing {
 		c.maybeCompleteJoin(g)
@@ -17,8 +17,8 @@ func (c *core) rebalanceOrComplete(g *group, reason string) {
 // prepareRebalance begins the join phase.
 func (c *core) prepareRebalance(g *group, reason string) {
 	if g.state == stateCompleting {
-		// Those who wait for an assignment of this generation must rejoin. Unlike in Kafka, the last
-		// assignment stays: members may still work on it, and an upgrade must not give it to others.
+		// Members that wait for an assignment of this generation must rejoin. Unlike in Kafka, the previous assignment
+		// is kept: members may still be working on it, and an upgrade must not give its partitions to other members.
 		g.abandoned = true
 		for _, m := range g.members {
 			c.answerSync(g, m, errRebalanceInProgress)
@@ -35,7 +35,7 @@ func (c *core) prepareRebalance(g *group, reason string) {
 		// Give the other members of a starting application time to join.
 		g.joinedSince = false
 		g.delay = c.cfg.InitialRebalanceDelay
-		g.restWait = max(0, g.rebalanceTimeout()-g.delay)
+		g.remainingWait = max(0, g.rebalanceTimeout()-g.delay)
 		c.setJoinTimer(g, g.delay)
 	case g.allJoined():
 		c.completeJoin(g)
@@ -48,34 +48,33 @@ func (c *core) setJoinTimer(g *group, d time.Duration) {
 	c.timers.Set(timerKey{kind: timerJoin, group: g.id}, c.now.Add(d))
 }
 
-// maybeCompleteJoin ends the join phase if nobody is missing. The first
-// rebalance of a group always waits for its timer.
+// maybeCompleteJoin ends the join phase if all members have joined. The first rebalance of a group always waits for its
+// timer.
 func (c *core) maybeCompleteJoin(g *group) {
 	if g.state == statePreparing && g.previous != stateEmpty && g.allJoined() {
 		c.completeJoin(g)
 	}
 }
 
-// joinTimeout ends the join phase without those that are missing. The first
-// rebalance is put off for as long as members keep joining, up to the
-// rebalance timeout.
+// joinTimeout ends the join phase without the members that have not joined. The first rebalance is delayed for as long
+// as members keep joining, up to the rebalance timeout.
 func (c *core) joinTimeout(g *group) {
 	if g.state != statePreparing {
 		return
 	}
-	if g.previous == stateEmpty && g.joinedSince && g.restWait > 0 {
+	if g.previous == stateEmpty && g.joinedSince && g.remainingWait > 0 {
 		g.joinedSince = false
 		spent := g.delay
-		g.delay = min(c.cfg.InitialRebalanceDelay, g.restWait)
-		g.restWait = max(0, g.restWait-spent)
+		g.delay = min(c.cfg.InitialRebalanceDelay, g.remainingWait)
+		g.remainingWait = max(0, g.remainingWait-spent)
 		c.setJoinTimer(g, g.delay)
 		return
 	}
 	c.completeJoin(g)
 }
 
-// completeJoin ends the join phase: dynamic members that did not join are out,
-// static ones stay until their session ends, and the next generation begins.
+// completeJoin ends the join phase and begins the next generation. Dynamic members that did not join are removed;
+// static members stay until their session expires.
 func (c *core) completeJoin(g *group) {
 	c.timers.Cancel(timerKey{kind: timerJoin, group: g.id})
 	for _, m := range append([]*member(nil), g.members...) {
@@ -85,7 +84,7 @@ func (c *core) completeJoin(g *group) {
 		}
 	}
 	if !g.electJoined() && len(g.members) > 0 {
-		// Only static members, and none of them is back: their sessions decide.
+		// Only static members remain and none has rejoined. Wait until they do or their sessions expire.
 		c.setJoinTimer(g, max(g.rebalanceTimeout(), time.Second))
 		return
 	}
@@ -109,8 +108,8 @@ func (c *core) completeJoin(g *group) {
 	c.note(note{text: "generation begins", group: g.id, member: g.leader, generation: g.generation, members: len(g.members)})
 }
 
-// syncTimeout removes the members that joined this generation and did not ask
-// for their assignment, the leader perhaps among them.
+// syncTimeout removes the members that joined this generation but did not ask for their assignment. This may include
+// the leader.
 func (c *core) syncTimeout(g *group) {
 	if len(g.pendingSync) == 0 || g.state != stateCompleting && g.state != stateStable {
 		return
@@ -124,13 +123,13 @@ func (c *core) syncTimeout(g *group) {
 	c.prepareRebalance(g, "members did not sync")
 }
 
-// keepAlive starts the session of m anew.
+// keepAlive restarts the session timer of m.
 func (c *core) keepAlive(g *group, m *member) {
 	c.timers.Set(timerKey{timerSession, g.id, m.id}, c.now.Add(m.sessionTimeout))
 }
 
-// drop removes member or pending member id; what it waits for is answered
-// UNKNOWN_MEMBER_ID, so that a live one joins anew.
+// drop removes the member or pending member id. Its parked requests fail with UNKNOWN_MEMBER_ID, so a member that is
+// still alive joins again.
 func (c *core) drop(g *group, id string) {
 	if m := g.byID[id]; m != nil {
 		c.answerJoin(g, m, joinFailure(m.join.version, "", errUnknownMemberID))
@@ -140,7 +139,7 @@ func (c *core) drop(g *group, id string) {
 	g.remove(id)
 }
 
-// sessionEnded evicts the member, or the pending one, that was not heard of.
+// sessionEnded evicts the member or pending member whose session has expired.
 func (c *core) sessionEnded(g *group, id string) {
 	m := g.byID[id]
 	switch {
@@ -151,20 +150,20 @@ func (c *core) sessionEnded(g *group, id string) {
 	case m == nil:
 		return
 	case !m.isNew && (m.join.token != 0 || m.sync.token != 0):
-		return // it waits for us; its session begins anew with the answer
+		return // it is waiting for the coordinator; the response restarts its session
 	}
 	c.drop(g, id)
 	c.note(note{text: "member evicted", group: g.id, member: id, reason: "its session ended"})
 	c.membersLeft(g, "session of member "+id+" ended")
 }
 
-// membersLeft goes on without members that were just removed.
+// membersLeft begins or continues a rebalance after members were removed.
 func (c *core) membersLeft(g *group, reason string) {
 	switch g.state {
 	case stateStable, stateCompleting:
 		c.prepareRebalance(g, reason)
 	case statePreparing:
 		c.maybeCompleteJoin(g)
-	default: // empty or dead: nobody is left who waits
+	default: // empty or dead: no member is waiting
 	}
 }

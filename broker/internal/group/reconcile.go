@@ -4,13 +4,12 @@ package group
 
 import "slices"
 
-// reconcile leads member id towards its target, as far as it can go now. has is
-// what the member says it has; nil if it does not say. A change of subscription
-// takes effect at once, where the member is still letting go of something.
+// reconcile moves member id as far towards its target assignment as is possible now. has holds the partitions that the
+// member reports as owned, or nil if it reports no list. A subscription change takes effect at once, even while the
+// member is still revoking partitions.
 //
-// A partition comes to a member only when no other has it or has yet to let go
-// of it: what is taken away stays with the member, in revoking, until it says
-// that it has it no more. Until then the member keeps its epoch.
+// A member gets a partition only when no other member owns it or has yet to revoke it. A partition that is taken away
+// stays in the member's revoking set until the member confirms the revocation. Until then the member keeps its epoch.
 func (c *core) reconcile(g *group, id string, has *partitions, changed bool) *consumer {
 	m := g.modern.members[id]
 	if m.reconciled(g.modern.assignmentEpoch) {
@@ -35,8 +34,8 @@ func (c *core) reconcile(g *group, id string, has *partitions, changed bool) *co
 	return m
 }
 
-// timeRevocation bounds how long m may hold on to what it is to let go of. A
-// member that uses the classic protocol must join again in time, instead.
+// timeRevocation limits how long m may take to revoke its partitions. A classic-protocol member must rejoin in time
+// instead.
 func (c *core) timeRevocation(g *group, m *consumer) {
 	key := timerKey{timerRevoke, g.id, m.id}
 	if m.state == memberUnrevoked && m.classic == nil {
@@ -46,7 +45,7 @@ func (c *core) timeRevocation(g *group, m *consumer) {
 	c.timers.Cancel(key)
 }
 
-// holds reports whether a member may still have some of o.
+// holds reports whether a member that reports has may still own a partition in o.
 func (m *consumer) holds(o owned, has *partitions) bool {
 	if has == nil {
 		return true
@@ -72,7 +71,7 @@ func (c *core) subscribedIDs(g *group, m *consumer) map[[16]byte]bool {
 	return ids
 }
 
-// unsubscribed takes what m does not subscribe to any more away from it.
+// unsubscribed returns the state of m with the partitions of unsubscribed topics moved to revoking.
 func (c *core) unsubscribed(g *group, m *consumer) consumerState {
 	next := m.consumerState
 	topics := c.subscribedIDs(g, m)
@@ -88,7 +87,7 @@ func (c *core) unsubscribed(g *group, m *consumer) consumerState {
 	return next
 }
 
-// nextState compares what m has with its target.
+// nextState computes the next state of m from its assignment and its target.
 func (c *core) nextState(g *group, m *consumer, has *partitions) consumerState {
 	mod := g.modern
 	topics := c.subscribedIDs(g, m)
@@ -127,8 +126,8 @@ func (c *core) nextState(g *group, m *consumer, has *partitions) consumerState {
 	return next
 }
 
-// waits reports whether another member still has a partition that m is to have.
-func (mod *modern) waits(m *consumer) bool {
+// awaitsRelease reports whether another member still owns a partition in the target of m.
+func (mod *modern) awaitsRelease(m *consumer) bool {
 	for id, of := range mod.targets[m.id] {
 		for _, p := range of {
 			if owner, ok := mod.owners[partitionID{id, p}]; ok && owner != m.id {
@@ -139,9 +138,8 @@ func (mod *modern) waits(m *consumer) bool {
 	return false
 }
 
-// refresh sees to it that the targets are up to date: it resolves the regular
-// expressions, counts the epoch up if subscriptions have changed, or a topic
-// subscribed to has, and assigns.
+// refresh brings the targets up to date. It resolves the regular expressions, increments the epoch if subscriptions or
+// subscribed topics have changed, and runs the assignor.
 func (c *core) refresh(g *group, changed bool) {
 	mod := g.modern
 	if changed || mod.seen != c.topics {
@@ -161,23 +159,22 @@ func (c *core) refresh(g *group, changed bool) {
 	}
 }
 
-// resolve brings the topics of all regular expressions up to date, and reports
-// whether there was a change. Kafka does it in the background; here it is done
-// at once, since names are few and matching takes linear time.
+// resolve updates the topics of all regular expressions and reports whether any changed. Kafka does this in the
+// background. Here it is synchronous, because there are few topics and matching takes linear time.
 func (c *core) resolve(g *group) (changed bool) {
 	mod := g.modern
 	c.dropRegexes(g)
 	for _, id := range mod.ids() {
 		expr := mod.members[id].regex
 		old, known := mod.regexes[expr]
-		if expr == "" || known && mod.seen == c.topics || c.cfg.HidesTopics && mod.sights[expr] == nil {
+		if expr == "" || known && mod.seen == c.topics || c.cfg.HidesTopics && mod.topicFilters[expr] == nil {
 			continue
 		}
 		re, err := compileSubscription(expr)
 		if err != nil {
-			continue // the log had it; nothing matches
+			continue // an invalid expression from the log matches nothing
 		}
-		topics := c.fitting(c.topics.matching(re, mod.sights[expr]))
+		topics := c.fitting(c.topics.matching(re, mod.topicFilters[expr]))
 		if known && slices.Equal(old, topics) {
 			continue
 		}
@@ -189,7 +186,7 @@ func (c *core) resolve(g *group) (changed bool) {
 
 // fitting returns as many of topics as fit into a record.
 func (c *core) fitting(topics []string) []string {
-	size := maxString + 1024 // the key, and a little
+	size := maxString + 1024 // the key plus overhead
 	for i, t := range topics {
 		if size += len(t) + 3; size > c.cfg.MaxRecordBytes {
 			c.note(note{text: "regular expression matches more topics than a record holds", members: i})
@@ -199,7 +196,7 @@ func (c *core) fitting(topics []string) []string {
 	return topics
 }
 
-// computeTargets assigns the partitions anew.
+// computeTargets runs the assignor and stores the new targets.
 func (c *core) computeTargets(g *group) {
 	mod := g.modern
 	var subscribers []subscriber

@@ -15,19 +15,18 @@ import (
 
 // The versions of Kafka's records (OffsetCommitKey.json and its siblings).
 const (
-	keyOffset      = 1 // and 0, of which the layout is the same
+	keyOffset      = 1 // version 0 has the same layout
 	keyGroup       = 2
 	offsetVersion  = 3 // written
-	offsetExpiring = 1 // written for a commit with a retention of its own
-	offsetNewest   = 4 // understood
+	offsetExpiring = 1 // written for a commit with its own retention
+	offsetNewest   = 4 // the newest that can be read
 	groupVersion   = 3 // written
-	// groupNewest is understood. Version 4, flexible and otherwise the same,
-	// is written by no Kafka so far, and kmsg would take minutes over one
-	// whose count of tags is made up.
+	// groupNewest is the newest version that can be read. Version 4 is flexible and otherwise the same, but no Kafka
+	// release writes it so far, and kmsg would take minutes to decode a record with a bogus tag count.
 	groupNewest = 3
 )
 
-// offsetRecord says that o is committed.
+// offsetRecord returns the record that commits o.
 func offsetRecord(group string, tp topicPartition, o committed) Record {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version = offsetVersion
@@ -44,20 +43,20 @@ func offsetRecord(group string, tp topicPartition, o committed) Record {
 	return r
 }
 
-// offsetTombstone says that there is no committed offset.
+// offsetTombstone returns the record that deletes a committed offset.
 func offsetTombstone(group string, tp topicPartition) Record {
 	k := kmsg.OffsetCommitKey{Version: keyOffset, Group: group, Topic: tp.topic, Partition: tp.partition}
 	return Record{Key: k.AppendTo(nil)}
 }
 
-// groupTombstone says that the group is deleted.
+// groupTombstone returns the record that deletes a classic group.
 func groupTombstone(group string) Record {
 	k := kmsg.GroupMetadataKey{Version: keyGroup, Group: group}
 	return Record{Key: k.AppendTo(nil)}
 }
 
-// emitGroup emits the record of g as it is now. It reports false, and emits
-// nothing, if the record would be larger than the log takes.
+// emitGroup emits the current metadata record of g. It reports false and emits nothing if the record exceeds
+// MaxRecordBytes.
 func (c *core) emitGroup(g *group) bool {
 	r := groupRecord(g)
 	if len(r.Key)+len(r.Value) > c.cfg.MaxRecordBytes {
@@ -95,13 +94,12 @@ func groupRecord(g *group) Record {
 	return r
 }
 
-// errUnknownKey is the fate of a record whose key is of a version that this
-// package does not know: a newer Kafka's, or another group type's. Kafka
-// passes over such records, and so do we.
+// errUnknownKey is returned for a record with an unknown key version, from a newer Kafka or another group type. Such
+// records are skipped, as in Kafka.
 var errUnknownKey = fmt.Errorf("%w: key version", machine.ErrPassedOver)
 
-// replay applies one record of the log. It keeps neither slice. After an error
-// the record has had no effect; all but errUnknownKey mean a damaged record.
+// replay applies one record of the log and retains neither slice. A record that returns an error has no effect. Any
+// error other than errUnknownKey means that the record is damaged.
 func (c *core) replay(key, value []byte) error {
 	if len(key) < 2 {
 		return fmt.Errorf("key of %d bytes", len(key))
@@ -157,7 +155,7 @@ func (c *core) replayOffset(key, value []byte) error {
 	if v.Version == offsetExpiring && v.ExpireTimestamp >= 0 {
 		o.expireTime = v.ExpireTimestamp
 	}
-	if v.Version < 3 { // has no epoch, and kmsg says 0
+	if v.Version < 3 { // these versions have no epoch, and kmsg returns 0
 		o.leaderEpoch = -1
 	}
 	c.store(g, tp, o, c.txn)
@@ -171,7 +169,7 @@ func (c *core) replayGroup(key, value []byte) error {
 	}
 	var restored *group
 	if g := c.groups[k.Group]; value == nil && g != nil && !g.classic() {
-		return nil // it is no classic group any more
+		return nil // the group has been converted to another type
 	}
 	if value == nil {
 		restored = newGroup(k.Group) // its offsets, if any, make it a simple group

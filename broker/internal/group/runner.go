@@ -15,17 +15,19 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// A runner is a core as its machine knows it. It tells the core of topics that were made, deleted or grown.
+// A runner adapts a core to [machine.Core]. It also informs the core of topics that were created, were deleted or
+// gained partitions.
 type runner struct {
 	*core
 	deleted *deletions
-	dropped map[string]int // of these, those that the core was told of
+	dropped map[string]int // the deletions that the core has already applied
 }
 
-// deletions are the topics of which a partition must forget the offsets. They outlive the core: an append may fail.
+// deletions holds the deleted topics whose offsets a partition must still drop. It outlives the core, which is
+// discarded if an append fails.
 type deletions struct {
 	mu     sync.Mutex
-	topics map[string]int // guarded by mu; how often a topic of the name was deleted meanwhile
+	topics map[string]int // guarded by mu; number of deletions by topic name
 }
 
 func (d *deletions) add(topic string) {
@@ -37,7 +39,7 @@ func (d *deletions) add(topic string) {
 	d.topics[topic]++
 }
 
-// done forgets deletions, but those of a topic that was deleted again since.
+// done removes topics from d, except a topic that has been deleted again in the meantime.
 func (d *deletions) done(topics map[string]int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -54,49 +56,50 @@ func (d *deletions) all() map[string]int {
 	return maps.Clone(d.topics)
 }
 
-// A deletionsEvent says that topics were deleted. Its reply waits for nothing.
+// A deletionsEvent signals that topics were deleted. Its reply does not wait for the log.
 type deletionsEvent struct{ token token }
 
 func (deletionsEvent) apply(*core) {}
 
-// Replay is that of [machine.Core].
+// Replay implements [machine.Core].
 func (r *runner) Replay(e machine.Entry) error { return r.core.replayEntry(e) }
 
-// Loaded is that of [machine.Core].
+// Loaded implements [machine.Core].
 func (r *runner) Loaded(now time.Time) machine.Effects {
 	r.topics = r.cfg.Topics()
 	r.cfg.Logger.Debug("groups loaded", "groups", len(r.groups))
-	fx := asked(r.core.loaded(now))
-	r.missTopics()
+	fx := machineEffects(r.core.loaded(now))
+	r.findDeletedTopics()
 	return r.dropTopics(now, fx)
 }
 
-// Step is that of [machine.Core].
+// Step implements [machine.Core].
 func (r *runner) Step(now time.Time, ev machine.Event) machine.Effects {
 	if ev == nil {
-		return asked(r.core.step(now, nil))
+		return machineEffects(r.core.step(now, nil))
 	}
 	if d, ok := ev.(deletionsEvent); ok {
-		fx := r.dropTopics(now, asked(r.core.step(now, nil)))
+		fx := r.dropTopics(now, machineEffects(r.core.step(now, nil)))
 		fx.Replies = append(fx.Replies, machine.Reply{Token: d.token})
 		return fx
 	}
 	var fx machine.Effects
 	e := ev.(event)
 	if topics := r.cfg.Topics(); r.needsTopics(e) && topics != r.topics {
-		fx = asked(r.core.step(now, topicsEvent{topics}))
+		fx = machineEffects(r.core.step(now, topicsEvent{topics}))
 	}
-	return join(fx, asked(r.core.step(now, e)))
+	return mergeEffects(fx, machineEffects(r.core.step(now, e)))
 }
 
-// dropTopics steps the deletions that the core was not told of. They are forgotten once that is in the log.
+// dropTopics applies the deletions that the core has not seen yet. They are removed from r.deleted once their
+// tombstones are in the log.
 func (r *runner) dropTopics(now time.Time, fx machine.Effects) machine.Effects {
 	all := r.deleted.all()
 	told := make(map[string]int)
 	for _, topic := range slices.Sorted(maps.Keys(all)) {
 		if n := all[topic]; r.dropped[topic] != n {
 			told[topic] = n
-			fx = join(fx, asked(r.core.step(now, topicDeletedEvent{topic})))
+			fx = mergeEffects(fx, machineEffects(r.core.step(now, topicDeletedEvent{topic})))
 		}
 	}
 	r.dropped = all
@@ -109,9 +112,9 @@ func (r *runner) dropTopics(now time.Time, fx machine.Effects) machine.Effects {
 	return fx
 }
 
-// missTopics has the offsets dropped of topics that are there no more: they were
-// deleted, and the broker died before the log said so.
-func (r *runner) missTopics() {
+// findDeletedTopics schedules the removal of offsets whose topics do not exist. Such offsets remain if the broker
+// crashed between deleting a topic and writing the tombstones.
+func (r *runner) findDeletedTopics() {
 	if r.cfg.TopicID == nil {
 		return
 	}
@@ -124,16 +127,16 @@ func (r *runner) missTopics() {
 	}
 }
 
-// join is both effects, in their order.
-func join(a, b machine.Effects) machine.Effects {
+// mergeEffects returns the effects of a followed by the effects of b.
+func mergeEffects(a, b machine.Effects) machine.Effects {
 	b.Records = append(a.Records, b.Records...)
 	b.Replies = append(a.Replies, b.Replies...)
 	b.Notes = append(a.Notes, b.Notes...)
 	return b
 }
 
-// asked is fx as a machine takes it.
-func asked(fx effects) machine.Effects {
+// machineEffects converts fx to [machine.Effects].
+func machineEffects(fx effects) machine.Effects {
 	out := machine.Effects{Records: fx.records, Seq: fx.seq, Deadline: fx.deadline}
 	for _, r := range fx.replies {
 		out.Replies = append(out.Replies, machine.Reply{Token: r.token, Body: r.body, After: r.after})
@@ -144,7 +147,7 @@ func asked(fx effects) machine.Effects {
 	return out
 }
 
-// attrs returns what n tells besides its text.
+// attrs returns the log attributes of n.
 func (n note) attrs() []slog.Attr {
 	attrs := []slog.Attr{slog.String("group", n.group)}
 	if n.member != "" {
@@ -162,7 +165,7 @@ func (n note) attrs() []slog.Attr {
 	return attrs
 }
 
-// newUUID returns a random UUID (version 4), as Kafka ends member ids with.
+// newUUID returns a random UUID (version 4), which Kafka uses as the suffix of member ids.
 func newUUID() string {
 	var b [16]byte
 	rand.Read(b[:])

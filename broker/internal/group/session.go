@@ -71,7 +71,7 @@ func (e leaveEvent) apply(c *core) {
 	var codes []int16
 	switch s, isStreams := kindOf[*streamsGroup](g); {
 	case isStreams:
-		codes = s.dismissNamed(c, g, members)
+		codes = s.evictNamed(c, g, members)
 	case g == nil:
 		codes = slices.Repeat([]int16{errUnknownMemberID}, len(members))
 	case g.modern != nil:
@@ -90,8 +90,7 @@ func (e leaveEvent) apply(c *core) {
 	c.reply(g, e.token, resp)
 }
 
-// leaveClassic removes members of a classic group. The answers are in the order
-// of members.
+// leaveClassic removes members of a classic group. It returns one error code per member, in the same order.
 func (c *core) leaveClassic(g *group, members []kmsg.LeaveGroupRequestMember) []int16 {
 	codes, left := make([]int16, len(members)), false
 	for i, lm := range members {
@@ -104,7 +103,7 @@ func (c *core) leaveClassic(g *group, members []kmsg.LeaveGroupRequestMember) []
 	return codes
 }
 
-// leave removes one member, and does not go on with the rebalance yet.
+// leave removes one member. The caller continues the rebalance.
 func (c *core) leave(g *group, lm kmsg.LeaveGroupRequestMember) int16 {
 	id := lm.MemberID
 	switch {

@@ -7,20 +7,21 @@ import (
 	"slices"
 )
 
-// A shareGroup has the members of a share group (KIP-932). Several members may read one partition, so a member takes
-// its target with its next heartbeat and waits for nobody. The state of the group's records is in package share.
+// A shareGroup holds the members of a share group (KIP-932). Several members may read one partition, so a member gets
+// its target with its next heartbeat, without waiting for revocations. The delivery state of records is in package
+// share.
 type shareGroup struct {
-	epoch           int32 // of members, subscriptions and their topics
-	hash            int64 // of the topics subscribed to
-	assignmentEpoch int32 // of the targets: less than epoch if they are out of date
+	epoch           int32 // incremented when members, subscriptions or their topics change
+	hash            int64 // hash of the subscribed topics
+	assignmentEpoch int32 // epoch of the targets; less than epoch if they are out of date
 	members         map[string]*shareMember
-	seen            *Topics // for which hash is right
+	seen            *Topics // the snapshot that hash was computed from
 }
 
 type shareMember struct {
 	rack   *string
 	client Client
-	topics []string // in order, each once
+	topics []string // sorted, without duplicates
 
 	epoch, previousEpoch int32
 	assigned, target     partitions // replaced, never changed
@@ -99,7 +100,7 @@ func (s *shareGroup) remove(c *core, g *group, id string) {
 	}
 }
 
-// refresh begins a new epoch if subscriptions have changed, or their topics.
+// refresh begins a new epoch if the subscriptions or their topics have changed.
 func (s *shareGroup) refresh(c *core, g *group, changed bool) {
 	if !changed && s.seen == c.topics {
 		return

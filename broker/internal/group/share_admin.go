@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeShareGroup describes one share group. The authorized operations are the caller's to fill in.
+// DescribeShareGroup describes one share group. The caller fills in the authorized operations.
 func (c *Coordinator) DescribeShareGroup(ctx context.Context, id string) kmsg.ShareGroupDescribeResponseGroup {
 	return one(ctx, c, c.partitionOf(id), func(t token) event {
 		return shareDescribeEvent{t, id}

@@ -11,15 +11,15 @@ import (
 // shareAssignor is Kafka's name for the assignor of share groups.
 const shareAssignor = "simple"
 
-// A pool has the partitions of all topics with the same subscribers. Every partition gets as few readers as are needed
-// to give each member a partition. The members' numbers of partitions differ by one at most, and within these rules
+// A pool holds the partitions of all topics that have the same subscribers. Every partition gets as few readers as are
+// needed to give each member a partition. The members' partition counts differ by at most one, and within these rules
 // members keep their partitions.
 type pool struct {
 	members    []string
 	partitions []partitionID
 
-	seats map[partitionID]int    // readers that a partition still lacks
-	got   []map[partitionID]bool // by index of the member
+	needed   map[partitionID]int    // number of readers that each partition still needs
+	assigned []map[partitionID]bool // indexed like members
 }
 
 // newTargets returns the partitions of each member.
@@ -29,9 +29,9 @@ func (s *shareGroup) newTargets(topics *Topics) map[string]partitions {
 		targets[id] = partitions{}
 	}
 	for _, p := range s.pools(topics) {
-		p.deal(func(id string) partitions { return s.members[id].target })
+		p.assign(func(id string) partitions { return s.members[id].target })
 		for i, id := range p.members {
-			for at := range p.got[i] {
+			for at := range p.assigned[i] {
 				targets[id][at.topic] = append(targets[id][at.topic], at.partition)
 			}
 		}
@@ -63,27 +63,27 @@ func (s *shareGroup) pools(topics *Topics) map[string]*pool {
 	return pools
 }
 
-// deal fills all seats. had returns the last target of a member.
-func (p *pool) deal(had func(member string) partitions) {
+// assign gives every partition its readers. had returns the previous target of a member.
+func (p *pool) assign(had func(member string) partitions) {
 	readers := (len(p.members) + len(p.partitions) - 1) / len(p.partitions)
-	p.seats = make(map[partitionID]int, len(p.partitions))
+	p.needed = make(map[partitionID]int, len(p.partitions))
 	for _, at := range p.partitions {
-		p.seats[at] = readers
+		p.needed[at] = readers
 	}
 	least, spare := readers*len(p.partitions)/len(p.members), readers*len(p.partitions)%len(p.members)
 	for i, id := range p.members {
-		p.got = append(p.got, make(map[partitionID]bool))
+		p.assigned = append(p.assigned, make(map[partitionID]bool))
 		p.keep(i, had(id), least)
 	}
 	for i := 0; i < len(p.members) && spare > 0; i++ {
-		if p.keep(i, had(p.members[i]), least+1); len(p.got[i]) > least {
+		if p.keep(i, had(p.members[i]), least+1); len(p.assigned[i]) > least {
 			spare--
 		}
 	}
 	for _, limit := range []int{least, least + 1} {
 		for _, at := range p.partitions {
-			for i := 0; i < len(p.members) && p.seats[at] > 0; i++ {
-				p.seat(i, at, limit)
+			for i := 0; i < len(p.members) && p.needed[at] > 0; i++ {
+				p.tryAssign(i, at, limit)
 			}
 		}
 	}
@@ -92,15 +92,16 @@ func (p *pool) deal(had func(member string) partitions) {
 func (p *pool) keep(member int, had partitions, limit int) {
 	for topic, of := range had.inOrder() {
 		for _, i := range of {
-			p.seat(member, partitionID{topic, i}, limit)
+			p.tryAssign(member, partitionID{topic, i}, limit)
 		}
 	}
 }
 
-// seat gives a partition that lacks readers to a member that has fewer than limit.
-func (p *pool) seat(member int, at partitionID, limit int) {
-	if got := p.got[member]; len(got) < limit && p.seats[at] > 0 && !got[at] {
+// tryAssign gives a partition to a member if the partition needs a reader and the member has fewer than limit
+// partitions.
+func (p *pool) tryAssign(member int, at partitionID, limit int) {
+	if got := p.assigned[member]; len(got) < limit && p.needed[at] > 0 && !got[at] {
 		got[at] = true
-		p.seats[at]--
+		p.needed[at]--
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MaxShareMemberID is the length of the longest id of a member of a share group: that of a UUID.
+// MaxShareMemberID is the maximum length of a share group member id, which is the length of a UUID.
 const MaxShareMemberID = 36
 
-// ShareGroupHeartbeat lets a member of a share group join, stay or leave. It answers when the change is in the log.
+// ShareGroupHeartbeat lets a member of a share group join, stay or leave. It returns once the change is in the log.
 func (c *Coordinator) ShareGroupHeartbeat(ctx context.Context, client Client, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
 	return one(ctx, c, c.partitionOf(req.GroupID), func(t token) event {
 		return shareHeartbeatEvent{t, client, req}
@@ -83,7 +83,7 @@ func (e shareHeartbeatEvent) answer(c *core, resp *kmsg.ShareGroupHeartbeatRespo
 	}
 	s.refresh(c, g, e.update(c, g, m))
 	s.assign(c, g)
-	// A member with its previous epoch has missed an answer, and perhaps an assignment.
+	// A member that sends its previous epoch has missed a response, and possibly an assignment.
 	if epoch != m.epoch || e.req.SubscribedTopicNames != nil || !m.assigned.equal(m.target) {
 		resp.Assignment = shareAssignment(m.target)
 	}
@@ -96,7 +96,7 @@ func (e shareHeartbeatEvent) answer(c *core, resp *kmsg.ShareGroupHeartbeatRespo
 	return fault{}
 }
 
-// update notes what the member says of itself, and reports whether its subscription has changed.
+// update stores the member's metadata and reports whether its subscription changed.
 func (e shareHeartbeatEvent) update(c *core, g *group, m *shareMember) bool {
 	old := *m
 	m.client = e.client

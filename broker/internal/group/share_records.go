@@ -54,7 +54,7 @@ func (m *shareMember) currentRecord(group, id string) Record {
 	return r
 }
 
-// replayShare applies a record of a share group. Compaction may have left any of its records behind any other.
+// replayShare applies a record of a share group. After compaction, the records of a group may come in any order.
 func (c *core) replayShare(version int16, key, value []byte) error {
 	k := kbin.Reader{Src: key[2:]}
 	group, member := k.String(), ""

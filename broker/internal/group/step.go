@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	// newMemberJoinTimeout is how long a member that joins for the first time
-	// may wait in JoinGroup. It has no session yet, and a disconnect does not
-	// show while its request is parked, so this bounds dead ones.
+	// newMemberJoinTimeout is how long a new member may wait in JoinGroup. It has no session yet, and a disconnect goes
+	// unnoticed while its request is parked, so this timeout removes dead members.
 	newMemberJoinTimeout = 5 * time.Minute
 
 	// expiryInterval is the time between sweeps for expired offsets:
@@ -21,16 +20,15 @@ const (
 	expiryInterval = 10 * time.Minute
 )
 
-// A token names a request that waits for its reply.
+// A token identifies a request that waits for its reply.
 type token = machine.Token
 
-// A core holds the groups of one partition of __consumer_offsets. It belongs
-// to one goroutine. Its life is: replay for each record of the log, loaded
-// once, step for each event.
+// A core is the state machine for the groups of one partition of __consumer_offsets. It belongs to one goroutine, which
+// calls replay for each record of the log, then loaded once, then step for each event.
 type core struct {
 	cfg    Config
 	groups map[string]*group
-	topics *Topics // as the shell has told last; never nil
+	topics *Topics // the latest snapshot; never nil
 	timers machine.Timers[timerKey]
 	now    time.Time // never goes back
 	seq    uint64    // records emitted so far
@@ -38,8 +36,8 @@ type core struct {
 
 	transactions transactions
 
-	fx  effects              // of the step under way
-	txn *machine.Transaction // of the entry that is replayed, nil: none
+	fx  effects              // effects of the current step
+	txn *machine.Transaction // transaction of the entry being replayed, or nil
 }
 
 // newCore returns a core without groups, ready for replay.
@@ -50,21 +48,21 @@ func newCore(cfg Config) *core {
 // An event is something that happened to the groups of a partition.
 type event interface{ apply(c *core) }
 
-// effects is what a step asks of the shell.
+// effects is the output of a step, which the driver carries out.
 type effects struct {
 	records  []Record  // to append, in order; the last is number seq
 	replies  []reply   // in the order in which they were given
-	notes    []note    // for the log of the broker
+	notes    []note    // lines for the broker's log
 	seq      uint64    // number of the last record emitted so far, by any step
 	deadline time.Time // when to step again with no event; zero if never
 }
 
-// A reply answers a request once the record of number after is committed.
+// A reply is sent once the record numbered after is committed.
 type reply struct {
 	token token
 	body  any
 	after uint64
-	group *group // whose records body depends on; nil means all of them
+	group *group // the group whose records body depends on; nil means all groups
 }
 
 // A note is a line for the log of the broker.
@@ -160,7 +158,7 @@ func (c *core) fire(key timerKey) {
 		c.joinTimeout(g)
 	case timerSync:
 		c.syncTimeout(g)
-	default: // of a consumer group, or of the partition
+	default: // consumer group timers and the expiry timer are handled above
 	}
 }
 
@@ -171,8 +169,8 @@ func (c *core) emit(g *group, r Record) {
 	c.fx.records = append(c.fx.records, r)
 }
 
-// reply answers t, once the records of g so far, those of this step included,
-// are committed; a nil g stands for the records of all groups.
+// reply queues a reply to t. It is sent once all records of g so far, including this step's, are committed. If g is
+// nil, it waits for the records of all groups.
 func (c *core) reply(g *group, t token, body any) {
 	c.fx.replies = append(c.fx.replies, reply{token: t, body: body, group: g})
 }
@@ -185,8 +183,8 @@ func (c *core) nowMs() int64 { return c.now.UnixMilli() }
 // groupIDs returns the ids of all groups in order.
 func (c *core) groupIDs() []string { return slices.Sorted(maps.Keys(c.groups)) }
 
-// create adds an empty group that is not in the log yet. What is told of it
-// depends on all records so far: a tombstone of its namesake may be among them.
+// create adds an empty group that is not in the log yet. Replies about it wait for all records so far, because these
+// may include the tombstone of an earlier group with the same id.
 func (c *core) create(id string) *group {
 	g := newGroup(id)
 	g.since = -1
@@ -195,8 +193,8 @@ func (c *core) create(id string) *group {
 	return g
 }
 
-// consumerTimeout removes a member of a consumer group that was not heard of,
-// or has not done what it was to do.
+// consumerTimeout removes a consumer group member whose session expired, or that did not revoke, rejoin or sync in
+// time.
 func (c *core) consumerTimeout(g *group, key timerKey) {
 	reason, ok := map[timerKind]string{
 		timerSession: "its session ended",
@@ -214,7 +212,7 @@ func (c *core) consumerTimeout(g *group, key timerKey) {
 func (c *core) loadedModern(g *group) {
 	for _, id := range g.modern.ids() {
 		m := g.modern.members[id]
-		c.keepClassic(g, m)
+		c.renewSession(g, m)
 		c.timeRevocation(g, m)
 	}
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// A streamsGroup is the kind of a streams group (KIP-1071). Its members are the stream threads of one application.
+// A streamsGroup is the state of a streams group (KIP-1071). Its members are the stream threads of one application.
 //
-// It works like a consumer group, with tasks for partitions. A change of members, topics or configs, or a warm-up task
-// that has caught up, counts the epoch up. Targets are computed for the new epoch (streams_targets.go), and each member
-// is led to its target by its own heartbeats (streams_reconcile.go).
+// It works like a consumer group that assigns tasks instead of partitions. The epoch is incremented when members,
+// topics or configs change, or when a warm-up task has caught up. Targets are computed for the new epoch
+// (streams_targets.go), and each member converges to its target through its own heartbeats (streams_reconcile.go).
 type streamsGroup struct {
 	epoch           int32
-	basis           streamsBasis // of epoch
-	assignmentEpoch int32        // of the targets: less than epoch if they are out of date
+	basis           streamsBasis // as of epoch
+	assignmentEpoch int32        // epoch of the targets; less than epoch if they are out of date
 	assignmentTime  int64        // when the targets were computed, ms since the Unix epoch
 	topology        *tasks.Topology
 	description     *kmsg.TopologyDescription // KIP-1331; nil until a member has sent it
@@ -31,18 +31,18 @@ type streamsGroup struct {
 
 	// The rest is not in the log.
 	statics  map[string]*streamsMember     // by instance id
-	holders  map[tasks.ID][]*streamsMember // that have a task in any role, or have yet to let go of it
-	layout   *tasks.Layout                 // of topology on seen
-	hash     int64                         // of the topology's topics in seen
+	holders  map[tasks.ID][]*streamsMember // members that own each task in any role, or have yet to revoke it
+	layout   *tasks.Layout                 // computed from topology and seen
+	hash     int64                         // hash of the topology's topics in seen
 	seen     *Topics
-	shutdown string    // the member that asked all to shut down
+	shutdown string    // the member that requested an application shutdown
 	nextAsk  time.Time // until then no member is asked for the description
 
 	endpointEpoch int32
-	endpoints     []endpointPartitions // of endpointEpoch; nil until a member needs them
+	endpoints     []endpointPartitions // cached for endpointEpoch; nil until a member needs them
 }
 
-// A streamsBasis is what the targets depend on, besides the members.
+// A streamsBasis holds the inputs of the target assignment other than the members.
 type streamsBasis struct {
 	hash      int64
 	validated int32 // epoch of the topology if its topics are ready, else -1
@@ -55,12 +55,12 @@ type streamsMember struct {
 	streamsMeta
 	streamsState
 
-	// The sums of the changelog offsets that it has restored, and of the end offsets. They are not in the log.
+	// Per task, the sum of the restored changelog offsets and the sum of the end offsets. They are not in the log.
 	offsets, ends map[tasks.ID]int64
-	silent        bool // its version of the protocol has no use for them
+	silent        bool // its protocol version does not report offsets
 }
 
-// streamsMeta is what a member says of itself.
+// streamsMeta is the metadata that a member sends about itself.
 type streamsMeta struct {
 	instance, rack   *string
 	client           Client
@@ -71,7 +71,7 @@ type streamsMeta struct {
 	tags             map[string]string
 }
 
-// streamsState is how far a member has come.
+// streamsState is the reconciliation state of a member.
 type streamsState struct {
 	state         memberState
 	epoch         int32 // -2: a static member that will be back
@@ -89,7 +89,7 @@ func newStreamsGroup() *streamsGroup {
 	}
 }
 
-// streamsGroup returns the group id, or why it is no streams group.
+// streamsGroup returns the group id, or a fault if it is missing or not a streams group.
 func (c *core) streamsGroup(id string) (*group, *streamsGroup, fault) {
 	g := c.groups[id]
 	s, ok := kindOf[*streamsGroup](g)
@@ -106,7 +106,7 @@ func (s *streamsGroup) typeName() string { return "streams" }
 
 func (s *streamsGroup) empty() bool { return len(s.members) == 0 }
 
-// stopped reports whether no member runs: all are static ones that have left for a restart.
+// stopped reports whether no member is running, that is, all are static members that have left for a restart.
 func (s *streamsGroup) stopped() bool {
 	for _, m := range s.members {
 		if m.epoch != epochLeaveStatic {
@@ -137,7 +137,7 @@ func (s *streamsGroup) stateName() string {
 
 func (s *streamsGroup) loaded(c *core, g *group) {
 	s.layOut(c.topics)
-	// Members remember an endpoint epoch from before the restart, which must not pass for a current one.
+	// Members remember an endpoint epoch from before the restart, which must not be mistaken for a current one.
 	s.endpointEpoch = int32(c.nowMs() & math.MaxInt32)
 	session := c.cfg.Streams(g.id).SessionTimeout
 	for _, id := range s.ids() {
@@ -149,15 +149,15 @@ func (s *streamsGroup) loaded(c *core, g *group) {
 func (s *streamsGroup) timeout(c *core, g *group, key timerKey) {
 	switch key.kind {
 	case timerSession:
-		s.dismiss(c, g, s.members[key.member], "its session ended")
+		s.evict(c, g, s.members[key.member], "its session ended")
 	case timerRevoke:
-		s.dismiss(c, g, s.members[key.member], "it did not revoke its tasks in time")
+		s.evict(c, g, s.members[key.member], "it did not revoke its tasks in time")
 	default: // the initial delay is over: the next heartbeat assigns, with the topics as they are then
 	}
 }
 
 func (s *streamsGroup) drop(c *core, g *group) {
-	for _, id := range slices.Sorted(maps.Keys(s.targets)) { // of no member: the log was damaged
+	for _, id := range slices.Sorted(maps.Keys(s.targets)) { // targets without a member, from a damaged log
 		c.emit(g, tombstone(keyStreamsTarget, g.id, id))
 	}
 	c.emit(g, groupKeyTombstone(keyStreamsTargetEpoch, g.id))
@@ -165,8 +165,8 @@ func (s *streamsGroup) drop(c *core, g *group) {
 	c.emit(g, groupKeyTombstone(keyStreamsEpoch, g.id))
 }
 
-// dismiss removes m, so that the others get its tasks.
-func (s *streamsGroup) dismiss(c *core, g *group, m *streamsMember, reason string) {
+// evict removes m, so that the other members get its tasks.
+func (s *streamsGroup) evict(c *core, g *group, m *streamsMember, reason string) {
 	s.dropMember(c, g, m)
 	c.note(note{text: "member leaves the streams group", group: g.id, member: m.id, reason: reason})
 	s.nextEpoch(c, g)
@@ -176,8 +176,8 @@ func (s *streamsGroup) dismiss(c *core, g *group, m *streamsMember, reason strin
 	}
 }
 
-// dismissNamed serves an administrator's LeaveGroup. The error codes are in the order of named.
-func (s *streamsGroup) dismissNamed(c *core, g *group, named []kmsg.LeaveGroupRequestMember) []int16 {
+// evictNamed serves an administrator's LeaveGroup. The error codes are in the order of named.
+func (s *streamsGroup) evictNamed(c *core, g *group, named []kmsg.LeaveGroupRequestMember) []int16 {
 	codes := make([]int16, len(named))
 	for i, n := range named {
 		if n.InstanceID != nil && s.statics[*n.InstanceID] != nil {
@@ -185,7 +185,7 @@ func (s *streamsGroup) dismissNamed(c *core, g *group, named []kmsg.LeaveGroupRe
 		}
 		m, f := s.member(n.MemberID, n.InstanceID)
 		if codes[i] = f.code; f.code == errNone {
-			s.dismiss(c, g, m, "an administrator removed it")
+			s.evict(c, g, m, "an administrator removed it")
 		}
 	}
 	return codes
@@ -216,7 +216,7 @@ func (s *streamsGroup) dropMember(c *core, g *group, m *streamsMember) {
 	c.emit(g, tombstone(keyStreamsMember, g.id, m.id))
 }
 
-// add returns the member id, and makes it if it is missing.
+// add returns the member id, creating it if it is missing.
 func (s *streamsGroup) add(id string) *streamsMember {
 	if s.members[id] == nil {
 		s.members[id] = &streamsMember{id: id}

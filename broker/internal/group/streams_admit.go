@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// checkStreamsHeartbeat refuses what makes no sense in itself. It needs no core, and holds up no other group.
+// checkStreamsHeartbeat validates the request without looking at the group. It runs outside the state machine, so it
+// delays no other group.
 func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) fault {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	invalid := func(text string) fault { return fault{errInvalidRequest, text} }
@@ -52,8 +53,8 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) fault {
 	return fault{}
 }
 
-// admitJoin refuses a member that can't join s. It returns the member that the sender was before, the static one whose
-// place it takes, or nil.
+// admitJoin rejects a member that cannot join s. It returns the sender's existing member, the static member that the
+// sender replaces, or nil.
 func (e streamsHeartbeatEvent) admitJoin(c *core, s *streamsGroup, cfg conf.Streams) (*streamsMember, fault) {
 	req := e.req
 	old := s.members[req.MemberID]
@@ -78,8 +79,8 @@ func (e streamsHeartbeatEvent) admitJoin(c *core, s *streamsGroup, cfg conf.Stre
 	return old, e.checkMeta(c, old)
 }
 
-// admitBeat returns the member that has sent a heartbeat with an epoch, or refuses it. The epoch before the member's
-// will do if the sender runs nothing that it should not: an answer was lost.
+// admitBeat returns the member that sent a regular heartbeat, or rejects the heartbeat. The member's previous epoch is
+// accepted if the sender runs only tasks that it owns, because then a response was lost.
 func (e streamsHeartbeatEvent) admitBeat(c *core, s *streamsGroup, owned tasks.Set) (*streamsMember, fault) {
 	m, f := s.member(e.req.MemberID, e.req.InstanceID)
 	if f.code != errNone {
@@ -103,10 +104,11 @@ func (e streamsHeartbeatEvent) admitBeat(c *core, s *streamsGroup, owned tasks.S
 	return m, e.checkMeta(c, m)
 }
 
-// maxStreamsMeta bounds what a member says of itself, in bytes. Its endpoint goes into the answers to all others.
+// maxStreamsMeta limits the size of a member's metadata, in bytes. A member's endpoint is included in the responses to
+// all other members.
 const maxStreamsMeta = 64 << 10
 
-// checkMeta refuses a sender that says too much of itself. old may be nil.
+// checkMeta rejects a sender whose metadata is too large. old may be nil.
 func (e streamsHeartbeatEvent) checkMeta(c *core, old *streamsMember) fault {
 	if r := streamsMemberRecord(e.req.Group, e.req.MemberID, e.meta(old)); len(r.Value) > maxStreamsMeta || !c.fits(r) {
 		return faultf(errInvalidRequest, "The member's ids, endpoint and tags take more than %d bytes.", maxStreamsMeta)
@@ -122,10 +124,10 @@ func (e streamsHeartbeatEvent) checkMeta(c *core, old *streamsMember) fault {
 	return fault{}
 }
 
-// fits reports whether the log takes r.
+// fits reports whether r is within MaxRecordBytes.
 func (c *core) fits(r Record) bool { return len(r.Key)+len(r.Value) <= c.cfg.MaxRecordBytes }
 
-// sameTopology reports whether a and b differ in the order of their subtopologies at most.
+// sameTopology reports whether a and b are equal, ignoring the order of their subtopologies.
 func sameTopology(a, b *tasks.Topology) bool {
 	sorted := func(t *tasks.Topology) []byte {
 		return appendStructs(nil, sortedSubtopologies(t), appendSubtopology)

@@ -18,12 +18,12 @@ const (
 
 // How long a group waits before it asks for the description again.
 const (
-	askAgainAfterSilence = 30 * time.Second
-	askAgainAfterRefusal = time.Hour
+	askAgainAfterSilence   = 30 * time.Second
+	askAgainAfterRejection = time.Hour
 )
 
-// askForDescription reports whether m is to send the graph of its processors. A member that joins is asked even if the
-// group has one: a new version of an application may have other processors on the same topics.
+// askForDescription reports whether m must send the graph of its processors. A joining member is asked even if the
+// group has a description, because a new version of an application may have different processors on the same topics.
 func (s *streamsGroup) askForDescription(c *core, m *streamsMember, joins bool) bool {
 	if s.description != nil && !joins || m.topologyEpoch != s.topology.Epoch || c.now.Before(s.nextAsk) {
 		return false
@@ -55,7 +55,7 @@ func (e streamsDescriptionEvent) store(c *core) fault {
 	}
 	r := streamsTopologyRecord(g.id, s.topology, &req.TopologyDescription)
 	if !c.fits(r) {
-		s.nextAsk = c.now.Add(askAgainAfterRefusal)
+		s.nextAsk = c.now.Add(askAgainAfterRejection)
 		return faultf(errStreamsDescriptionFailed, "The topology and its description take more than %d bytes.", c.cfg.MaxRecordBytes)
 	}
 	s.nextAsk = c.now
@@ -87,8 +87,8 @@ func (e streamsDescriptionEvent) check(s *streamsGroup) fault {
 	return fault{}
 }
 
-// storeTopology emits the record of a checked topology, and keeps what a replay would. The structs of the request are
-// not kept, because their unknown tagged fields have no bound.
+// storeTopology emits the record of a validated topology and keeps the decoded record, as a replay would. It does not
+// keep the structs of the request, because their unknown tagged fields are unbounded.
 func (s *streamsGroup) storeTopology(c *core, g *group, r Record) {
 	c.emit(g, r)
 	s.topology, s.description, _ = readStreamsTopology(r.Value)

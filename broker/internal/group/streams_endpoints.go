@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// An endpoint is where an instance answers interactive queries.
+// An endpoint is the address at which an instance serves interactive queries.
 type endpoint struct {
 	host string
 	port uint16
@@ -23,12 +23,12 @@ type (
 	standbyPartitions  = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
 )
 
-// outdateEndpoints has all members told of the endpoints again.
+// outdateEndpoints begins a new endpoint epoch, so that all members receive the endpoints again.
 func (s *streamsGroup) outdateEndpoints() {
 	s.endpointEpoch, s.endpoints = (s.endpointEpoch+1)&math.MaxInt32, nil
 }
 
-// partitionsByEndpoint returns the input partitions of the tasks at each endpoint. Answers share the result.
+// partitionsByEndpoint returns the input partitions of the tasks at each endpoint. Responses share the result.
 func (s *streamsGroup) partitionsByEndpoint() []endpointPartitions {
 	if s.endpoints != nil {
 		return s.endpoints

@@ -16,15 +16,15 @@ import (
 )
 
 // A streamsHeartbeatEvent is a StreamsGroupHeartbeat request, versions 0-1, that has passed [checkStreamsHeartbeat]. A
-// stream thread joins, stays or leaves, says which tasks it runs, and is told which it is to run. A refusal has no
-// effect. The reply is a streamsAnswer.
+// stream thread uses it to join, stay or leave, to report the tasks it runs, and to receive its assignment. A rejected
+// request has no effect. The reply is a streamsReply.
 type streamsHeartbeatEvent struct {
 	token  token
 	client Client
 	req    *kmsg.StreamsGroupHeartbeatRequest
 }
 
-type streamsAnswer struct {
+type streamsReply struct {
 	resp    *kmsg.StreamsGroupHeartbeatResponse
 	missing []kmsg.TopicInfo // internal topics to create
 }
@@ -42,18 +42,18 @@ func (e streamsHeartbeatEvent) apply(c *core) {
 }
 
 // join serves the first heartbeat of a member. An empty classic group becomes a streams group.
-func (e streamsHeartbeatEvent) join(c *core) streamsAnswer {
+func (e streamsHeartbeatEvent) join(c *core) streamsReply {
 	g, s, f := c.streamsGroup(e.req.Group)
 	isNew := g == nil || g.classic() && g.empty()
 	if isNew {
 		s = newStreamsGroup()
 	} else if f.code != errNone {
-		return e.refusal(f)
+		return e.rejection(f)
 	}
 	cfg := c.cfg.Streams(e.req.Group)
 	old, f := e.admitJoin(c, s, cfg)
 	if f.code != errNone {
-		return e.refusal(f)
+		return e.rejection(f)
 	}
 	if isNew {
 		g = c.adopt(e.req.Group, s)
@@ -69,39 +69,39 @@ func (e streamsHeartbeatEvent) join(c *core) streamsAnswer {
 		c.timers.Set(timerKey{kind: timerJoin, group: g.id}, c.now.Add(cfg.InitialDelay))
 	}
 	meta, m := e.meta(old), s.add(e.req.MemberID)
-	changed := old == nil || !meta.placedLike(&old.streamsMeta)
+	changed := old == nil || !meta.sameForAssignor(&old.streamsMeta)
 	s.putMeta(m, meta)
 	c.emit(g, streamsMemberRecord(g.id, m.id, meta))
 	if old != nil && old != m {
-		s.succeed(c, g, old, m)
+		s.replaceStatic(c, g, old, m)
 	}
 	c.note(note{text: "member joins the streams group", group: g.id, member: m.id})
-	return e.lead(c, g, m, tasks.Set{}, changed)
+	return e.advance(c, g, m, tasks.Set{}, changed)
 }
 
-// setTopology begins a new version of an application that has stopped. Its static members lose their tasks.
+// setTopology installs the new topology of a stopped application. Its static members lose their tasks.
 func (s *streamsGroup) setTopology(c *core, g *group, t *tasks.Topology) {
 	for _, id := range s.ids() {
-		s.dismiss(c, g, s.members[id], "the topology has changed")
+		s.evict(c, g, s.members[id], "the topology has changed")
 	}
 	s.storeTopology(c, g, streamsTopologyRecord(g.id, t, nil))
 	s.seen, s.nextAsk = nil, c.now
 	s.layOut(c.topics)
 }
 
-// succeed gives m the tasks of old, a static member that has stopped.
-func (s *streamsGroup) succeed(c *core, g *group, old, m *streamsMember) {
+// replaceStatic gives m the tasks of old, a static member that has stopped.
+func (s *streamsGroup) replaceStatic(c *core, g *group, old, m *streamsMember) {
 	state, target := old.streamsState, s.targets[old.id]
 	s.dropMember(c, g, old)
 	s.setTarget(c, g, m.id, target)
 	s.setState(c, g, m, state)
 }
 
-// stay serves a heartbeat with an epoch.
-func (e streamsHeartbeatEvent) stay(c *core) streamsAnswer {
+// stay serves a regular heartbeat, which neither joins nor leaves.
+func (e streamsHeartbeatEvent) stay(c *core) streamsReply {
 	g, s, f := c.streamsGroup(e.req.Group)
 	if f.code != errNone {
-		return e.refusal(f)
+		return e.rejection(f)
 	}
 	var owned tasks.Set
 	if e.req.ActiveTasks != nil {
@@ -109,40 +109,40 @@ func (e streamsHeartbeatEvent) stay(c *core) streamsAnswer {
 	}
 	m, f := e.admitBeat(c, s, owned)
 	if f.code != errNone {
-		return e.refusal(f)
+		return e.rejection(f)
 	}
 	meta := e.meta(m)
-	changed := !meta.placedLike(&m.streamsMeta)
+	changed := !meta.sameForAssignor(&m.streamsMeta)
 	if r := streamsMemberRecord(g.id, m.id, meta); !bytes.Equal(r.Value, streamsMemberRecord(g.id, m.id, m.streamsMeta).Value) {
 		s.putMeta(m, meta)
 		c.emit(g, r)
 	}
-	return e.lead(c, g, m, owned, changed)
+	return e.advance(c, g, m, owned, changed)
 }
 
 // leave serves the last heartbeat of a member.
-func (e streamsHeartbeatEvent) leave(c *core) streamsAnswer {
+func (e streamsHeartbeatEvent) leave(c *core) streamsReply {
 	g, s, f := c.streamsGroup(e.req.Group)
 	if f.code != errNone {
-		return e.refusal(f)
+		return e.rejection(f)
 	}
 	m, f := s.member(e.req.MemberID, e.req.InstanceID)
 	if f.code != errNone {
-		return e.refusal(f)
+		return e.rejection(f)
 	}
-	e.takeReports(c, s, m)
+	e.storeReports(c, s, m)
 	if e.req.MemberEpoch == epochLeaveStatic {
 		s.setState(c, g, m, m.parked())
 	} else {
-		s.dismiss(c, g, m, "it left")
+		s.evict(c, g, m, "it left")
 	}
-	return streamsAnswer{resp: e.response(e.req.MemberID, e.req.MemberEpoch)}
+	return streamsReply{resp: e.response(e.req.MemberID, e.req.MemberEpoch)}
 }
 
-// lead assigns anew if need be, moves m on, and tells it what it does not know yet.
-func (e streamsHeartbeatEvent) lead(c *core, g *group, m *streamsMember, owned tasks.Set, changed bool) streamsAnswer {
+// advance recomputes the targets if needed, reconciles m, and builds a response with the changes that m has not seen.
+func (e streamsHeartbeatEvent) advance(c *core, g *group, m *streamsMember, owned tasks.Set, changed bool) streamsReply {
 	s, cfg, before := g.kind.(*streamsGroup), c.cfg.Streams(g.id), m.assigned
-	e.takeReports(c, s, m)
+	e.storeReports(c, s, m)
 	delay := s.updateTargets(c, g, cfg, changed || s.warmedUp(c, m, cfg))
 	s.reconcile(c, g, m, owned)
 	c.timers.Set(timerKey{timerSession, g.id, m.id}, c.now.Add(cfg.SessionTimeout))
@@ -153,7 +153,7 @@ func (e streamsHeartbeatEvent) lead(c *core, g *group, m *streamsMember, owned t
 	resp.AcceptableRecoveryLag = cfg.AcceptableLag
 	resp.Status = e.statuses(s, m, cfg, delay)
 	joins := e.req.MemberEpoch == epochJoin
-	// A member that runs other tasks than it should may have missed the answer that told it.
+	// A member that reports other tasks than it was assigned may have missed a response.
 	if joins || !maps.Equal(before, m.assigned) || owned != nil && !maps.Equal(owned, m.assigned) {
 		lists := m.assigned.Lists()
 		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = lists.ActiveTasks, lists.StandbyTasks, lists.WarmupTasks
@@ -162,11 +162,11 @@ func (e streamsHeartbeatEvent) lead(c *core, g *group, m *streamsMember, owned t
 		resp.PartitionsByUserEndpoint = s.partitionsByEndpoint()
 	}
 	resp.TopologyDescriptionRequired = e.req.Version >= 1 && s.askForDescription(c, m, joins)
-	return streamsAnswer{resp, s.layout.Missing}
+	return streamsReply{resp, s.layout.Missing}
 }
 
-// takeReports keeps those parts of a heartbeat that do not go to the log.
-func (e streamsHeartbeatEvent) takeReports(c *core, s *streamsGroup, m *streamsMember) {
+// storeReports stores the parts of a heartbeat that are not written to the log.
+func (e streamsHeartbeatEvent) storeReports(c *core, s *streamsGroup, m *streamsMember) {
 	m.silent = e.req.Version == 0
 	if e.req.TaskOffsets != nil {
 		m.offsets = offsetsByTask(e.req.TaskOffsets)
@@ -212,7 +212,8 @@ func (e streamsHeartbeatEvent) statuses(s *streamsGroup, m *streamsMember, cfg c
 	return all
 }
 
-// meta returns what the sender says of itself. What it leaves out is as in old, which may be nil.
+// meta returns the member metadata from the request. Fields that the request omits keep their values from old, which
+// may be nil.
 func (e streamsHeartbeatEvent) meta(old *streamsMember) (meta streamsMeta) {
 	req := e.req
 	if old != nil {
@@ -241,8 +242,8 @@ func (e streamsHeartbeatEvent) meta(old *streamsMember) (meta streamsMeta) {
 	return meta
 }
 
-// placedLike reports whether m and o are alike for the assignor.
-func (m *streamsMeta) placedLike(o *streamsMeta) bool {
+// sameForAssignor reports whether m and o agree in all fields that the assignor uses.
+func (m *streamsMeta) sameForAssignor(o *streamsMeta) bool {
 	return m.topologyEpoch == o.topologyEpoch && m.process == o.process && maps.Equal(m.tags, o.tags)
 }
 
@@ -252,8 +253,8 @@ func (e streamsHeartbeatEvent) response(member string, epoch int32) *kmsg.Stream
 	return resp
 }
 
-func (e streamsHeartbeatEvent) refusal(f fault) streamsAnswer {
+func (e streamsHeartbeatEvent) rejection(f fault) streamsReply {
 	resp := e.response("", 0)
 	resp.ErrorCode, resp.ErrorMessage = f.code, f.message()
-	return streamsAnswer{resp: resp}
+	return streamsReply{resp: resp}
 }

@@ -15,8 +15,8 @@ func (s *streamsGroup) subscription() map[string]bool {
 	return topics
 }
 
-// checkCommit accepts an epoch that is over for the tasks that the member has run without a break since then: a
-// transaction is not lost to a heartbeat that overtakes it.
+// checkCommit accepts an older epoch for tasks that the member has run continuously since that epoch. A transaction
+// therefore does not fail when a heartbeat overtakes its commit.
 func (s *streamsGroup) checkCommit(e commitEvent) int16 {
 	m, epoch := s.members[e.req.MemberID], e.req.Generation
 	switch {

@@ -8,13 +8,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// reconcile leads m one step towards its target, through the states of [memberState]. owned is what m says it runs; nil
-// if it does not say. A member first lets go of tasks, and gets new ones and the new epoch after it has confirmed that.
+// reconcile moves m one step towards its target, through the states of [memberState]. owned holds the tasks that m
+// reports, or nil if it reports none. A member first revokes tasks. It gets new tasks and the new epoch after it has
+// confirmed the revocation.
 func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned tasks.Set) {
 	if m.state == memberStable && m.epoch == s.assignmentEpoch || !m.released(owned) {
 		return
 	}
-	next := m.keeping(s.targets[m.id])
+	next := m.withRevocations(s.targets[m.id])
 	if next.released(owned) {
 		s.grant(m, &next)
 	}
@@ -23,7 +24,7 @@ func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned task
 	}
 }
 
-// released reports whether a member that runs owned has let go of all that it must.
+// released reports whether a member that runs owned has revoked all tasks in st.revoking.
 func (st *streamsState) released(owned tasks.Set) bool {
 	for id := range st.revoking {
 		if owned == nil || owned[id] == tasks.Active || owned[id] != tasks.None && st.assigned[id] == tasks.None {
@@ -33,9 +34,9 @@ func (st *streamsState) released(owned tasks.Set) bool {
 	return true
 }
 
-// keeping returns st with the tasks revoked that target takes away. A task that changes its role stays assigned
-// throughout, because a member that closes a task loses the stores that it has in memory.
-func (st *streamsState) keeping(target tasks.Set) streamsState {
+// withRevocations returns a copy of st that revokes the tasks that target takes away. A task that changes its role
+// stays assigned throughout, because a member that closes a task loses its in-memory stores.
+func (st *streamsState) withRevocations(target tasks.Set) streamsState {
 	next := streamsState{
 		state: memberUnrevoked, epoch: st.epoch, previousEpoch: st.previousEpoch,
 		assigned: make(tasks.Set), revoking: make(tasks.Set), since: make(map[tasks.ID]int32),
@@ -48,7 +49,7 @@ func (st *streamsState) keeping(target tasks.Set) streamsState {
 		case want == tasks.None:
 			next.revoking[id] = role
 		case want == tasks.Active:
-			next.assigned[id] = role // grant promotes a copy
+			next.assigned[id] = role // grant promotes the standby or warm-up task later
 		case role == tasks.Active:
 			next.assigned[id], next.revoking[id] = want, role
 		default:
@@ -58,7 +59,7 @@ func (st *streamsState) keeping(target tasks.Set) streamsState {
 	return next
 }
 
-// grant moves next, the coming state of m, to the epoch of the targets, with the tasks of its target that are free.
+// grant moves next, the upcoming state of m, to the epoch of the targets and adds the target tasks that are free.
 func (s *streamsGroup) grant(m *streamsMember, next *streamsState) {
 	for id := range next.revoking {
 		delete(next.since, id)
@@ -80,8 +81,8 @@ func (s *streamsGroup) grant(m *streamsMember, next *streamsState) {
 	}
 }
 
-// isFree reports whether m can take a task in a role. A task is active on one member at a time. It is also on one
-// thread of a process at a time, which locks its directory.
+// isFree reports whether m can take a task in a role. A task is active on only one member at a time. Within a process,
+// only one thread can have the task in any role, because that thread locks the task's directory.
 func (s *streamsGroup) isFree(id tasks.ID, role tasks.Role, m *streamsMember) bool {
 	for _, h := range s.holders[id] {
 		_, active := h.since[id]
@@ -92,14 +93,14 @@ func (s *streamsGroup) isFree(id tasks.ID, role tasks.Role, m *streamsMember) bo
 	return true
 }
 
-// setState moves m, in the log too.
+// setState updates the state of m and emits its record.
 func (s *streamsGroup) setState(c *core, g *group, m *streamsMember, state streamsState) {
 	s.putState(m, state)
 	c.emit(g, streamsCurrentRecord(g.id, m))
 	m.timeRevocation(c, g)
 }
 
-// timeRevocation gives m its rebalance timeout to let go of tasks.
+// timeRevocation limits the time that m may take to revoke tasks to its rebalance timeout.
 func (m *streamsMember) timeRevocation(c *core, g *group) {
 	if key := (timerKey{timerRevoke, g.id, m.id}); len(m.revoking) > 0 {
 		c.timers.Set(key, c.now.Add(m.rebalanceTimeout))
@@ -108,7 +109,7 @@ func (m *streamsMember) timeRevocation(c *core, g *group) {
 	}
 }
 
-// covers reports whether a member that runs owned, and has missed an answer, may go on in the state st.
+// covers reports whether a member that runs owned and has missed a response may continue in state st.
 func (st *streamsState) covers(owned tasks.Set) bool {
 	for id, role := range owned {
 		if _, active := st.since[id]; !st.holds(id) || role == tasks.Active && !active {
@@ -124,7 +125,7 @@ func (st *streamsState) holds(id tasks.ID) bool {
 
 // parked returns the state of a static member that has stopped. It keeps its assigned tasks.
 func (st *streamsState) parked() streamsState {
-	next := st.keeping(st.assigned)
+	next := st.withRevocations(st.assigned)
 	next.state, next.epoch, next.previousEpoch = memberStable, epochLeaveStatic, 0
 	return next
 }

@@ -21,7 +21,8 @@ const (
 	keyStreamsCurrent     = 22 // StreamsGroupCurrentMemberAssignment
 	keyStreamsTopology    = 23 // StreamsGroupTopology
 
-	// tagDescription is our own tagged field of a topology, far above Kafka's, whose readers skip it.
+	// tagDescription is a Millrace-specific tagged field of a topology. It is far above Kafka's tags, and Kafka skips
+	// it.
 	tagDescription = 10_000
 )
 
@@ -94,7 +95,7 @@ func appendTaskSet(dst []byte, set tasks.Set, since map[tasks.ID]int32) []byte {
 	return dst
 }
 
-// streamsTopologyRecord holds a topology, and its description unless that is nil.
+// streamsTopologyRecord returns the record of a topology, including the description d unless it is nil.
 func streamsTopologyRecord(group string, t *tasks.Topology, d *kmsg.TopologyDescription) Record {
 	v := appendStructs(kbin.AppendInt32(slices.Clone(valueVersion), t.Epoch), t.Subtopologies, appendSubtopology)
 	var tags kmsg.Tags

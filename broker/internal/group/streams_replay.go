@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// replayStreams applies a record of a streams group. Compaction may have left any of its records behind any other.
+// replayStreams applies a record of a streams group. After compaction, the records of a group may come in any order.
 func (c *core) replayStreams(version int16, key, value []byte) error {
 	r := reader{kbin.Reader{Src: key[2:]}}
 	id, member := r.String(), ""
@@ -40,7 +40,8 @@ func (c *core) replayStreams(version int16, key, value []byte) error {
 	return nil
 }
 
-// replayTombstone ignores the tombstones of the topology and of the targets' epoch: that of the group follows.
+// replayTombstone applies a tombstone. It ignores tombstones of the topology and of the target epoch, because the
+// group's own tombstone follows them.
 func (s *streamsGroup) replayTombstone(c *core, g *group, version int16, member string) {
 	switch m := s.members[member]; {
 	case version == keyStreamsEpoch:
@@ -55,7 +56,7 @@ func (s *streamsGroup) replayTombstone(c *core, g *group, version int16, member 
 	}
 }
 
-// readStreams returns what a value does to its group.
+// readStreams returns a function that applies a value to its group.
 func readStreams(version int16, member string, value []byte) (func(*streamsGroup), error) {
 	r, err := openValue(value)
 	if err != nil {
@@ -113,7 +114,8 @@ func (r *reader) streamsState() streamsState {
 	return st
 }
 
-// taskSet reads a list for each role. Unless since is nil, it gets the epochs of active tasks, or else epoch.
+// taskSet reads a task list for each role. If since is not nil, it receives the assignment epoch of each active task,
+// which defaults to epoch.
 func (r *reader) taskSet(since map[tasks.ID]int32, epoch int32) tasks.Set {
 	set := make(tasks.Set)
 	for _, role := range []tasks.Role{tasks.Active, tasks.Standby, tasks.Warmup} {

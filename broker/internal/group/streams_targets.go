@@ -42,8 +42,8 @@ func (t *Topics) partitionCount(name string) int32 {
 	return 0
 }
 
-// updateTargets counts the epoch up if a member has changed or the basis has, and computes the targets if they are out
-// of date. If that has to wait, it returns the status that says so.
+// updateTargets increments the epoch if a member or the basis has changed, and recomputes the targets if they are out
+// of date. If the assignment is delayed, it returns a status with the reason.
 func (s *streamsGroup) updateTargets(c *core, g *group, cfg conf.Streams, changed bool) *tasks.Status {
 	if s.updateBasis(c, g, cfg) || changed {
 		s.nextEpoch(c, g)
@@ -86,7 +86,8 @@ func (s *streamsGroup) nextEpoch(c *core, g *group) {
 	c.emit(g, streamsEpochRecord(g.id, s))
 }
 
-// assign computes the targets. A member with an older topology gets no tasks: their ids mean other things to it.
+// assign computes the targets. A member with an older topology gets no tasks, because task ids have a different meaning
+// in its topology.
 func (s *streamsGroup) assign(c *core, g *group, cfg conf.Streams) {
 	ids := s.ids()
 	var members []tasks.Member
@@ -115,16 +116,17 @@ func (s *streamsGroup) setTarget(c *core, g *group, member string, target tasks.
 	c.emit(g, streamsTargetRecord(g.id, member, target))
 }
 
-// setAssigned says that the targets are those of the group's epoch.
+// setAssigned marks the targets as up to date for the group's epoch.
 func (s *streamsGroup) setAssigned(c *core, g *group, atMs int64) {
 	s.assignmentEpoch, s.assignmentTime = s.epoch, atMs
 	c.emit(g, streamsTargetEpochRecord(g.id, s))
 }
 
-// unknownOffset stands for a sum of offsets that is not known, in heartbeats too.
+// unknownOffset marks an unknown sum of offsets, both here and in heartbeats.
 const unknownOffset = math.MaxInt64
 
-// lags returns the lag of each task that m has state of. An active task has none: no member could take over sooner.
+// lags returns the lag of each task for which m has state. Active tasks have lag 0, because no other member could take
+// over sooner.
 func (s *streamsGroup) lags(c *core, m *streamsMember) map[tasks.ID]int64 {
 	lags := make(map[tasks.ID]int64, len(m.offsets)+len(m.since))
 	for id := range m.offsets {
@@ -161,7 +163,8 @@ func (s *streamsGroup) changelogEnd(c *core, id tasks.ID) (sum int64) {
 	return sum
 }
 
-// warmedUp reports whether the targets wait for a warm-up task of m that needs no more waiting for.
+// warmedUp reports whether m has a warm-up task in the current targets that has caught up, or whose progress m cannot
+// report.
 func (s *streamsGroup) warmedUp(c *core, m *streamsMember, cfg conf.Streams) bool {
 	for id, role := range s.targets[m.id] {
 		if role == tasks.Warmup && (m.silent || s.lag(c, m, id) <= cfg.AcceptableLag) {

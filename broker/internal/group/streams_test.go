@@ -114,7 +114,7 @@ func (b *streamsBench) send(m *streamstest.Member, changes ...func(*streamsBeat)
 	if f := checkStreamsHeartbeat(req); f.code != errNone {
 		b.t.Fatal(f.text)
 	}
-	return b.step(streamsHeartbeatEvent{req: req}).(streamsAnswer).resp
+	return b.step(streamsHeartbeatEvent{req: req}).(streamsReply).resp
 }
 
 func (b *streamsBench) beat(m *streamstest.Member, changes ...func(*streamsBeat)) *kmsg.StreamsGroupHeartbeatResponse {

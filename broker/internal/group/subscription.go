@@ -50,16 +50,16 @@ type topicPartitions struct {
 	partitions []int32
 }
 
-// subscription is what a consumer says in the metadata of a classic protocol.
+// subscription is the decoded metadata of a classic-protocol consumer.
 type subscription struct {
 	version int16
 	topics  []string
-	owned   []topicPartitions // since v1: what it has
+	owned   []topicPartitions // since v1
 	rack    *string           // since v3
 }
 
-// readSubscription reads a ConsumerProtocolSubscription. A version that is not
-// known yet begins as the newest known one.
+// readSubscription reads a ConsumerProtocolSubscription. An unknown newer version is read as the newest known one,
+// which is a prefix of it.
 func readSubscription(metadata []byte) (s subscription, ok bool) {
 	r := reader{kbin.Reader{Src: metadata}}
 	s.version = r.Int16()
@@ -79,8 +79,8 @@ func readSubscription(metadata []byte) (s subscription, ok bool) {
 	return s, r.Ok() && s.version >= 0
 }
 
-// readAssignment reads a ConsumerProtocolAssignment; an empty one has no
-// version. userData is true if there is some for the assignor.
+// readAssignment reads a ConsumerProtocolAssignment, which may be empty. userData reports whether it carries user data
+// for the assignor.
 func readAssignment(assignment []byte) (a []topicPartitions, userData, ok bool) {
 	if len(assignment) == 0 {
 		return nil, false, true
@@ -104,8 +104,8 @@ func (r *reader) topicPartitions() []topicPartitions {
 	return out
 }
 
-// subscription returns the topics that the members of g subscribe to. known is
-// false if one of them does not say so in a way that is understood here.
+// subscription returns the topics that the members of g subscribe to. known is false if a member's subscription cannot
+// be parsed.
 func (g *group) subscription() (topics map[string]bool, known bool) {
 	if k, ok := kindOf[committer](g); ok {
 		return k.subscription(), true
@@ -129,8 +129,8 @@ func (g *group) subscription() (topics map[string]bool, known bool) {
 	return topics, true
 }
 
-// subscribes reports whether a member of g subscribes to topic, or may do so
-// in a way that is not understood here.
+// subscribes reports whether a member of g subscribes to topic. It also reports true if the group has consumers whose
+// subscriptions are unknown.
 func (g *group) subscribes(topic string) bool {
 	topics, known := g.subscription()
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A syncEvent is a SyncGroup request, versions 0-5. The leader's brings the
-// assignment, which goes to the log before anybody is told of it.
+// A syncEvent is a SyncGroup request, versions 0-5. The leader's request carries the assignment, which is written to
+// the log before any member receives it.
 type syncEvent struct {
 	token token
 	req   *kmsg.SyncGroupRequest
@@ -45,7 +45,7 @@ func (e syncEvent) apply(c *core) {
 	}
 }
 
-// check returns why the sender may not sync now.
+// check returns an error code if the sender may not sync now.
 func (e syncEvent) check(g *group) int16 {
 	req := e.req
 	if req.Group == "" {
@@ -70,8 +70,8 @@ func (e syncEvent) check(g *group) int16 {
 	return errNone
 }
 
-// assign stores the leader's assignment. Members that it left out get an empty
-// one; ids that are no members are passed over.
+// assign stores the leader's assignment. Members that the leader omitted get an empty assignment, and unknown member
+// ids are ignored.
 func (e syncEvent) assign(c *core, g *group) {
 	before := make([][]byte, len(g.members))
 	for i, m := range g.members {
@@ -84,8 +84,8 @@ func (e syncEvent) assign(c *core, g *group) {
 	}
 	g.transition(c, stateStable)
 	if g.abandoned = !c.emitGroup(g); g.abandoned {
-		// Nothing is stored: as if the leader had not synced, but it must
-		// not come back with the same assignment.
+		// Nothing is stored, as if the leader had not synced. The error keeps it from retrying with the same
+		// assignment.
 		for i, m := range g.members {
 			m.assignment = before[i]
 			c.answerSync(g, m, errUnknownServerError)
@@ -97,13 +97,13 @@ func (e syncEvent) assign(c *core, g *group) {
 		if m.sync.token != 0 {
 			c.reply(g, m.sync.token, syncReply(g, m, m.sync.version))
 			m.sync = parked{}
-			c.keepAlive(g, m) // sessions did not end while it waited
+			c.keepAlive(g, m) // its session could not expire while it waited
 		}
 	}
 	c.note(note{text: "group is stable", group: g.id, generation: g.generation, members: len(g.members)})
 }
 
-// answerSync answers the parked sync of m with an error, if there is one.
+// answerSync fails the parked SyncGroup request of m, if there is one.
 func (c *core) answerSync(g *group, m *member, code int16) {
 	if m.sync.token == 0 {
 		return

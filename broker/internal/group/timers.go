@@ -8,11 +8,11 @@ import "cmp"
 type timerKind uint8
 
 const (
-	timerSession timerKind = iota // a member, or a pending one, was not heard of
+	timerSession timerKind = iota // the session of a member or pending member expires
 	timerJoin                     // the join phase of a group ends
 	timerSync                     // the sync phase of a group ends
 	timerExpiry                   // offsets of the partition are swept
-	timerRevoke                   // a consumer has not confirmed that it let go of partitions
+	timerRevoke                   // a consumer did not confirm a revocation in time
 	timerRejoin                   // a classic member of a consumer group did not join again
 	timerResync                   // a classic member of a consumer group did not sync
 )

@@ -8,22 +8,21 @@ import (
 	"slices"
 )
 
-// A Topic is what the coordinator knows of a topic.
+// A Topic is the topic metadata that the coordinator needs.
 type Topic struct {
 	Name       string
 	ID         [16]byte
 	Partitions int32
 }
 
-// Topics is a picture of all topics at one time. It never changes, and may be
-// read from many goroutines. The assignors of consumer groups work on it.
+// Topics is an immutable snapshot of all topics, safe for concurrent use. The assignors work on it.
 type Topics struct {
 	byName map[string]*Topic
 	byID   map[[16]byte]*Topic
 	names  []string // in order
 }
 
-// NewTopics returns the picture of topics, whose names and ids differ.
+// NewTopics returns a snapshot of topics, whose names and ids must be unique.
 func NewTopics(topics []Topic) *Topics {
 	t := &Topics{
 		byName: make(map[string]*Topic, len(topics)),
@@ -38,13 +37,13 @@ func NewTopics(topics []Topic) *Topics {
 	return t
 }
 
-// noTopics is the picture of a coordinator that was given none.
+// noTopics is the empty snapshot, used until the coordinator is given one.
 var noTopics = NewTopics(nil)
 
-// A Sight reports whether a member may know of a topic. Nil sees all.
+// A Sight reports whether a member has permission to see a topic. A nil Sight allows all topics.
 type Sight func(topic string) bool
 
-// matching returns the names in sight that re matches, in order.
+// matching returns the sorted topic names that re matches and sees allows.
 func (t *Topics) matching(re *regexp.Regexp, sees Sight) []string {
 	var names []string
 	for _, n := range t.names {
@@ -55,20 +54,20 @@ func (t *Topics) matching(re *regexp.Regexp, sees Sight) []string {
 	return names
 }
 
-// compileSubscription compiles a SubscribedTopicRegex: RE2, which Go's package
-// regexp is too, and for the whole name of a topic.
+// compileSubscription compiles a SubscribedTopicRegex so that it must match the whole topic name. The syntax is RE2 in
+// both Kafka and Go.
 func compileSubscription(expr string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(expr); err != nil {
-		return nil, err // not hidden by the brackets below
+		return nil, err // checked first, because the parentheses below could hide an error
 	}
 	return regexp.Compile(`\A(?:` + expr + `)\z`)
 }
 
-// A topicsEvent hands the core a new picture of all topics. Groups look at it
-// when one of their members sends its next heartbeat. It has no reply.
+// A topicsEvent gives the core a new snapshot of all topics. A group picks it up with the next heartbeat of one of its
+// members. The event has no reply.
 type topicsEvent struct{ topics *Topics }
 
-// needsTopics reports whether what ev does hangs on the topics that there are.
+// needsTopics reports whether the outcome of ev depends on the topic snapshot.
 func (c *core) needsTopics(ev event) bool {
 	var id string
 	switch e := ev.(type) {

@@ -10,32 +10,33 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// transactions are the offsets that open transactions of producers will commit, or drop. They are state of their own
-// beside the offsets of groups: a group may change, or be deleted, while they wait.
+// transactions holds the pending offsets of open transactions. They are kept apart from the groups, because a group may
+// change or be deleted while offsets are pending.
 type transactions struct {
 	open    map[int64]*transaction // by producer id
-	waiting map[groupPartition]int // how many of them have an offset for a partition
-	count   uint64                 // of markers
+	waiting map[groupPartition]int // number of open transactions with an offset for each partition
+	count   uint64                 // number of markers applied
 	ended   map[int64]uint64       // by producer id: count at its last marker
-	floor   uint64                 // count when ended was emptied
+	floor   uint64                 // count when ended was last cleared
 }
 
-// A transaction is the open one of a producer.
+// A transaction is the open transaction of a producer.
 type transaction struct {
 	epoch   int16
 	offsets map[groupPartition]committed
 }
 
-// A groupPartition is a partition of which a group commits an offset.
+// A groupPartition is a partition for which a group commits an offset.
 type groupPartition struct {
 	group string
 	topicPartition
 }
 
-// maxEnded bounds how many producers are remembered for the sake of tickets.
+// maxEnded limits the size of transactions.ended.
 const maxEnded = 10_000
 
-// ticket changes with each transaction of a producer that ends: see [Verify].
+// ticket returns a number that changes whenever a transaction of producer ends. It detects a transaction that ends
+// between [Verify] and the commit.
 func (ts *transactions) ticket(producer int64) uint64 { return max(ts.floor, ts.ended[producer]) + 1 }
 
 // hold keeps an offset until the transaction ends.
@@ -66,8 +67,8 @@ func (ts *transactions) drop(at groupPartition) {
 	}
 }
 
-// of lists the partitions for which offsets wait that keep is true for, in order.
-func (ts *transactions) of(keep func(groupPartition) bool) []groupPartition {
+// pendingWhere returns the sorted partitions that have pending offsets and satisfy keep.
+func (ts *transactions) pendingWhere(keep func(groupPartition) bool) []groupPartition {
 	var all []groupPartition
 	for at := range ts.waiting {
 		if keep(at) {
@@ -80,7 +81,7 @@ func (ts *transactions) of(keep func(groupPartition) bool) []groupPartition {
 	return all
 }
 
-// holds reports whether offsets of a group wait.
+// holds reports whether a group has pending offsets.
 func (ts *transactions) holds(group string) bool {
 	for at := range ts.waiting {
 		if at.group == group {
@@ -90,7 +91,8 @@ func (ts *transactions) holds(group string) bool {
 	return false
 }
 
-// endTransaction applies a marker: what the transaction has committed counts now, but for what was committed, or deleted, later.
+// endTransaction applies a marker. On commit, the transaction's offsets take effect, except where a later commit or
+// deletion has superseded them.
 func (c *core) endTransaction(producer int64, commit bool) {
 	ts := &c.transactions
 	ts.count++
@@ -125,7 +127,7 @@ func (c *core) endTransaction(producer int64, commit bool) {
 // An endEvent is the marker of a transaction in which offsets were committed. Its reply is errNone.
 type endEvent struct {
 	token token
-	txn   machine.Transaction // with its End
+	txn   machine.Transaction // txn.End is set
 }
 
 func (e endEvent) apply(c *core) {
@@ -141,7 +143,7 @@ func (e endEvent) apply(c *core) {
 	c.reply(nil, e.token, errNone)
 }
 
-// emitTransaction adds a record on which all groups depend that the transaction has offsets of.
+// emitTransaction emits r and makes every group with offsets in t depend on it.
 func (c *core) emitTransaction(t *transaction, r Record) {
 	c.seq++
 	for at := range maps.Keys(t.offsets) {

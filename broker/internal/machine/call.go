@@ -12,22 +12,22 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// What a machine answers itself, by the codes of the protocol.
+// The protocol error codes that a machine returns without consulting its core.
 const (
 	CodeLoading        int16 = 14 // COORDINATOR_LOAD_IN_PROGRESS
 	CodeNotAvailable   int16 = 15 // COORDINATOR_NOT_AVAILABLE
 	CodeNotCoordinator int16 = 16 // NOT_COORDINATOR
 )
 
-// A Call is a request on its way through a machine. Who made it may stop waiting at any time.
+// A Call is an in-flight request to a machine. The caller may stop waiting at any time.
 type Call struct {
 	machine *Machine
 	event   func(Token) Event
 	work    *metrics.Work
-	answer  chan Answer // room for the one answer
+	answer  chan Answer // buffered for the single answer
 }
 
-// An Answer is the body of a reply, or, with a code, that there is none.
+// An Answer holds the body of a reply, or a nonzero error code if there is no reply.
 type Answer struct {
 	Body any
 	Code int16
@@ -39,7 +39,7 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	return backoff.Sleep(ctx, d) == nil
 }
 
-// Machines are those of all partitions of a topic. Their methods may be called from many goroutines.
+// Machines holds one machine per partition of a topic. It is safe for concurrent use.
 type Machines struct {
 	all     []*Machine
 	started atomic.Bool
@@ -47,7 +47,7 @@ type Machines struct {
 	wg      sync.WaitGroup
 }
 
-// New returns the machines of n partitions, which do nothing before Start. config makes the config of each.
+// New returns the machines of n partitions, which do nothing before Start. config returns the config of each.
 func New(n int32, config func(partition int32) Config) *Machines {
 	ms := &Machines{cancel: func() {}}
 	for i := range n {
@@ -66,20 +66,21 @@ func (ms *Machines) Start(ctx context.Context) {
 	ms.started.Store(true)
 }
 
-// Close stops the machines and waits for all their goroutines. Requests under way are answered [CodeNotAvailable].
-// Calling it twice is safe.
+// Close stops the machines and waits for all their goroutines. In-flight requests fail with [CodeNotAvailable]. Calling
+// it twice is safe.
 func (ms *Machines) Close() {
 	ms.cancel()
 	ms.wg.Wait()
 }
 
-// Len is how many there are.
+// Len returns the number of partitions.
 func (ms *Machines) Len() int32 { return int32(len(ms.all)) }
 
-// PartitionFor is the partition that holds what id names.
+// PartitionFor returns the partition that holds the state for id.
 func (ms *Machines) PartitionFor(id string) int32 { return PartitionFor(id, ms.Len()) }
 
-// Ask has the machine of a partition step the event that make returns for a token.
+// Ask sends a request to the machine of a partition. The machine calls event with the request's token and passes the
+// result to its core.
 func (ms *Machines) Ask(ctx context.Context, partition int32, event func(Token) Event) *Call {
 	m := ms.all[partition]
 	q := &Call{machine: m, event: event, work: metrics.WorkOf(ctx), answer: make(chan Answer, 1)} // the loop never waits for a caller
@@ -98,8 +99,8 @@ func (ms *Machines) Ask(ctx context.Context, partition int32, event func(Token) 
 	return q
 }
 
-// Wait waits for the answer. If ctx ends first, or the machine does, it is [CodeNotAvailable]; what the request did
-// stands.
+// Wait waits for the answer. If ctx ends or the machine stops first, the code is [CodeNotAvailable], but the request
+// may still have taken effect.
 func (q *Call) Wait(ctx context.Context) Answer {
 	defer q.work.Waited(q.work.Now())
 	select {
@@ -122,7 +123,8 @@ func (q *Call) Wait(ctx context.Context) Answer {
 	return Answer{Code: CodeNotAvailable}
 }
 
-// One asks for a reply of type R, or calls failed with an error code.
+// One sends a request and waits for its reply of type R. If the machine returns an error code, One returns
+// failed(code).
 func One[R any](ctx context.Context, ms *Machines, partition int32, event func(Token) Event, failed func(code int16) R) R {
 	a := ms.Ask(ctx, partition, event).Wait(ctx)
 	if a.Code != 0 {

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// A Token names a request that waits for its reply. 0 names none.
+// A Token identifies a request that waits for its reply. 0 means no request.
 type Token uint64
 
-// An Event is something that happened to what a core holds. Each core has its own.
+// An Event is an input to a core. Each core defines its own event types.
 type Event any
 
-// A Core is a state machine. It belongs to one goroutine at a time. Its life is: Replay for each entry of the log, Loaded
-// once, Step for each event.
+// A Core is a state machine. It belongs to one goroutine at a time, which calls Replay for each entry of the log, then
+// Loaded once, then Step for each event.
 type Core interface {
-	// Replay applies one entry and keeps none of its slices. After an error it has had no effect; one that wraps
-	// [ErrPassedOver] is of no concern, all others mean a damaged entry.
+	// Replay applies one entry and retains none of its slices. An entry that returns an error has no effect. An error
+	// that wraps [ErrPassedOver] is harmless; any other means that the entry is damaged.
 	Replay(e Entry) error
 	// Loaded ends the replay.
 	Loaded(now time.Time) Effects
@@ -26,24 +26,24 @@ type Core interface {
 	Step(now time.Time, ev Event) Effects
 }
 
-// Effects is what a step asks of its machine.
+// Effects is the output of a step, which the machine carries out.
 type Effects struct {
 	Records  []Record  // to append, in order; the last is number Seq
 	Replies  []Reply   // in the order in which they were given
-	Notes    []Note    // for the log of the broker
+	Notes    []Note    // lines for the broker's log
 	Seq      uint64    // number of the last record emitted so far, by any step
 	Deadline time.Time // when to step again with no event; zero if never
 }
 
-// A Reply answers a request once the record of number After is committed.
+// A Reply is sent once the record numbered After is committed.
 type Reply struct {
 	Token Token // 0: Body is a [Task]
 	Body  any
 	After uint64
 }
 
-// A Task is work that a core can't do itself, such as I/O. It runs beside the machine once the records before it are
-// committed, and its event, unless that is nil, is stepped if the core is still the one that asked.
+// A Task is work that a core cannot do itself, such as I/O. It runs in its own goroutine once the preceding records are
+// committed. A non-nil result is passed to Step, unless the core has been replaced in the meantime.
 type Task func(ctx context.Context) Event
 
 // A Note is a line for the log of the broker.
@@ -52,24 +52,24 @@ type Note struct {
 	Attrs []slog.Attr
 }
 
-// A Record is one record of the log. A nil Value is a tombstone. Nobody changes Key or Value once the record was made.
+// A Record is one record of the log. A nil Value is a tombstone. Key and Value must not be modified.
 type Record struct {
 	Key, Value []byte
 
-	// Durable has the record on the disk before it is committed, whatever the flush policy is.
+	// Durable forces the record to disk before it is committed, regardless of the flush policy.
 	Durable bool
-	// Transaction is that of a producer to which the record belongs; nil: none.
+	// Transaction is the producer transaction that the record belongs to, or nil.
 	Transaction *Transaction
 }
 
-// Bytes is how long the record is.
+// Bytes returns the size of the key and the value.
 func (r *Record) Bytes() int { return len(r.Key) + len(r.Value) }
 
-// A Transaction says whose a record is.
+// A Transaction identifies the transactional producer of a record.
 type Transaction struct {
 	ProducerID    int64
 	ProducerEpoch int16
-	End           *End // the record is the marker that ends the transaction, and has no key and no value
+	End           *End // set if the record is a transaction marker, which has no key and no value
 }
 
 // An End is how a transaction ends.
@@ -78,7 +78,7 @@ type End struct {
 	CoordinatorEpoch int32
 }
 
-// An Entry is a record as the log gives it back.
+// An Entry is a record read back from the log.
 type Entry struct {
 	Record
 	Timestamp int64 // ms since the Unix epoch

@@ -7,9 +7,8 @@ import (
 	"unicode/utf16"
 )
 
-// PartitionFor returns the partition of an internal topic that holds what id names,
-// as Kafka computes it: the hash of Java's String.hashCode (over UTF-16 code
-// units), its absolute value (0 for the one that has none), modulo partitions.
+// PartitionFor returns the partition of an internal topic that holds the state for id. As in Kafka, it is the absolute
+// value of Java's String.hashCode (over UTF-16 code units, with 0 for math.MinInt32) modulo partitions.
 func PartitionFor(id string, partitions int32) int32 {
 	if partitions <= 0 {
 		return 0

@@ -14,35 +14,38 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrPassedOver is the fate of an entry that a core does not know: a newer release may have written it.
+// ErrPassedOver marks an entry that a core skips because it does not recognize it. A newer release may have written the
+// entry.
 var ErrPassedOver = errors.New("unknown entry")
 
-// A Log is an internal topic. For one partition a machine never calls Append and Replay, or either twice, at the same
-// time; for different partitions it does.
+// A Log is an internal topic. Calls to Append and Replay never overlap for one partition, but do for different
+// partitions.
 type Log interface {
-	// Append writes recs in order and returns once they are below the high watermark. After an error the records may
-	// or may not be in the log, but which of the two is settled: a later Replay shows it. It keeps neither recs nor the
-	// bytes in it after it has returned.
+	// Append writes recs in order and returns once they are below the high watermark. After an error the records may or
+	// may not be in the log, but the outcome is final and a later Replay shows it. Append retains neither recs nor
+	// their bytes.
 	Append(ctx context.Context, partition int32, recs []Record) error
 
-	// Replay calls fn with every entry of a partition from the log start to its end, in order. Its bytes are valid
-	// during the call only.
+	// Replay calls fn with every entry of a partition, in order, from the start of the log to its end. The bytes of an
+	// entry are valid only during the call.
 	Replay(ctx context.Context, partition int32, fn func(Entry) error) error
 }
 
-// A Shared log is one whose partitions may be led by other brokers. A machine runs only while this one leads.
+// Shared is implemented by a Log whose partitions may be led by other brokers. A machine runs only while this broker
+// leads its partition.
 type Shared interface {
-	// Term returns the log as this broker leads a partition now, or nil if it does not. over is closed when that
-	// has changed. The log fails only after its context has ended if the cause is that the term is over.
+	// Term returns the log for this broker's current leadership term of a partition, or nil if it is not the leader.
+	// over is closed when leadership changes. A call on the log that fails because the term is over returns only after
+	// its context has ended.
 	Term(partition int32) (log Log, over <-chan struct{})
 }
 
-// Config is what a machine needs to know.
+// Config configures a machine.
 type Config struct {
 	Log            Log // may be [Shared]
 	Partition      int32
-	New            func() Core // an empty core, ready for a replay
-	MaxAppendBytes int         // of the records of one append; 0: no limit
+	New            func() Core // returns an empty core, ready for a replay
+	MaxAppendBytes int         // limit on the records of one append; 0 means no limit
 	Logger         *slog.Logger
 }
 
@@ -55,46 +58,44 @@ var reloadBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * 
 //	  ^  | replay failed
 //	  +--+
 //
-// The first failure is followed by a replay at once, further ones by a pause
-// before it, until an append succeeds: a log that cannot be written to must not
-// be read over and over.
+// After the first failure the log is replayed at once. Further failures back off until an append succeeds, so that a
+// log that cannot be written is not read over and over.
 //
-// While an append is under way, further events are stepped and their records
-// gather for the next one (group commit). There is no bound on these but the
-// number of requests that wait for them.
+// While an append is in flight, the machine keeps stepping events and collects their records for the next append (group
+// commit). Only the number of waiting requests limits these records.
 type Machine struct {
 	cfg Config
 	log *slog.Logger
 
-	inbox    chan *Call     // a few wait while an event is stepped; then callers do
-	done     chan struct{}  // closed when run has returned
-	replayed chan Core      // room for one: a replay never waits for the loop
-	appended chan appending // likewise
-	tasks    chan outcome
-	worker   sync.WaitGroup // the replay, the append and the tasks under way
+	inbox    chan *Call        // buffers a few calls; further callers block
+	done     chan struct{}     // closed when run has returned
+	replayed chan Core         // buffered, so a replay never waits for the loop
+	appended chan appendResult // likewise
+	tasks    chan taskResult
+	worker   sync.WaitGroup // the replay, the append and the tasks in flight
 
-	led       Log  // of the term; nil: another broker leads
+	termLog   Log  // nil if another broker leads
 	core      Core // nil while loading
 	lastToken Token
 	waiting   map[Token]*Call
 	held      []Reply  // replies that wait for records
 	pending   []Record // records that wait for an append
-	steps     []int    // how many of them each step made: they are appended together
+	steps     []int    // number of pending records from each step, which are appended together
 	next      uint64   // number of the first record in pending
 	committed uint64   // number of the last record below the high watermark
-	busy      bool     // an append is under way
+	busy      bool     // an append is in flight
 	timer     *time.Timer
 	reload    time.Duration // pause before the next replay
 }
 
-// appending is the end of an append: of the records up to number last.
-type appending struct {
+// appendResult is the result of appending the records up to number last.
+type appendResult struct {
 	last uint64
 	err  error
 }
 
-// An outcome is the event of a task that core asked for.
-type outcome struct {
+// A taskResult is the event returned by a task that core started.
+type taskResult struct {
 	core  Core
 	event Event
 }
@@ -106,8 +107,8 @@ func newMachine(cfg Config) *Machine {
 		inbox:    make(chan *Call, 64),
 		done:     make(chan struct{}),
 		replayed: make(chan Core, 1),
-		appended: make(chan appending, 1),
-		tasks:    make(chan outcome),
+		appended: make(chan appendResult, 1),
+		tasks:    make(chan taskResult),
 		waiting:  make(map[Token]*Call),
 	}
 }
@@ -120,24 +121,24 @@ func (m *Machine) run(ctx context.Context) {
 	defer m.timer.Stop()
 	for ctx.Err() == nil {
 		var over <-chan struct{}
-		m.led = m.cfg.Log
-		if shared, ok := m.led.(Shared); ok {
-			m.led, over = shared.Term(m.cfg.Partition)
+		m.termLog = m.cfg.Log
+		if shared, ok := m.termLog.(Shared); ok {
+			m.termLog, over = shared.Term(m.cfg.Partition)
 		}
 		m.runTerm(ctx, over)
 		if ctx.Err() == nil {
-			m.refuseAll(CodeNotCoordinator)
+			m.rejectAll(CodeNotCoordinator)
 		}
 	}
-	m.refuseAll(CodeNotAvailable)
+	m.rejectAll(CodeNotAvailable)
 }
 
 // runTerm serves until over is closed or ctx ends, and leaves the machine without a core.
 func (m *Machine) runTerm(ctx context.Context, over <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer m.forget()
+	defer m.endTerm()
 	defer cancel()
-	if m.led != nil {
+	if m.termLog != nil {
 		m.load(ctx)
 	}
 	for ctx.Err() == nil {
@@ -155,14 +156,14 @@ func (m *Machine) runTerm(ctx context.Context, over <-chan struct{}) {
 			m.appendEnded(ctx, a)
 		case o := <-m.tasks:
 			if o.core == m.core {
-				m.take(ctx, m.core.Step(time.Now(), o.event))
+				m.applyEffects(ctx, m.core.Step(time.Now(), o.event))
 			}
 		}
 	}
 }
 
-// forget waits for the work of a term that has ended, and drops its results and its state.
-func (m *Machine) forget() {
+// endTerm waits for the goroutines of a finished term, and discards their results and the term's state.
+func (m *Machine) endTerm() {
 	m.timer.Stop()
 	m.worker.Wait()
 	for len(m.replayed) > 0 {
@@ -174,15 +175,15 @@ func (m *Machine) forget() {
 	m.core, m.pending, m.steps, m.held, m.busy, m.reload = nil, nil, nil, nil, false, 0
 }
 
-// serve steps a request, or refuses it while the log is replayed.
+// serve passes a request to the core, or rejects it if the machine has no core.
 func (m *Machine) serve(ctx context.Context, q *Call) {
-	if m.led == nil {
+	if m.termLog == nil {
 		q.answer <- Answer{Code: CodeNotCoordinator}
 		return
 	}
 	m.lastToken++
 	ev := q.event(m.lastToken)
-	q.event = nil // a request that waits for long is not kept for as long
+	q.event = nil // do not retain the request while the call waits
 	if m.core == nil && mutant.On(mutant.GroupEmptyWhileLoading) {
 		m.core = m.cfg.New()
 	}
@@ -194,7 +195,7 @@ func (m *Machine) serve(ctx context.Context, q *Call) {
 	now := time.Now()
 	fx := m.core.Step(now, ev)
 	q.work.Helped(now)
-	m.take(ctx, fx)
+	m.applyEffects(ctx, fx)
 }
 
 // tick fires the timers of the core, or tries to load again.
@@ -203,11 +204,11 @@ func (m *Machine) tick(ctx context.Context) {
 		m.load(ctx)
 		return
 	}
-	m.take(ctx, m.core.Step(time.Now(), nil))
+	m.applyEffects(ctx, m.core.Step(time.Now(), nil))
 }
 
-// take carries out the effects of a step.
-func (m *Machine) take(ctx context.Context, fx Effects) {
+// applyEffects carries out the effects of a step.
+func (m *Machine) applyEffects(ctx context.Context, fx Effects) {
 	for _, n := range fx.Notes {
 		m.log.LogAttrs(ctx, slog.LevelInfo, n.Text, n.Attrs...)
 	}
@@ -230,10 +231,10 @@ func (m *Machine) take(ctx context.Context, fx Effects) {
 	m.startAppend(ctx)
 }
 
-// answer sends a reply, or begins the task that it is. Nobody may wait for it any more: see [Call].
+// answer sends a reply, or starts it if it is a task. The caller may have stopped waiting: see [Call].
 func (m *Machine) answer(ctx context.Context, r Reply) {
 	if task, ok := r.Body.(Task); ok {
-		m.begin(ctx, task)
+		m.startTask(ctx, task)
 		return
 	}
 	if q, ok := m.waiting[r.Token]; ok {
@@ -242,7 +243,7 @@ func (m *Machine) answer(ctx context.Context, r Reply) {
 	}
 }
 
-func (m *Machine) begin(ctx context.Context, task Task) {
+func (m *Machine) startTask(ctx context.Context, task Task) {
 	core := m.core
 	m.worker.Go(func() {
 		ev := task(ctx)
@@ -250,14 +251,13 @@ func (m *Machine) begin(ctx context.Context, task Task) {
 			return
 		}
 		select {
-		case m.tasks <- outcome{core, ev}:
+		case m.tasks <- taskResult{core, ev}:
 		case <-ctx.Done():
 		}
 	})
 }
 
-// startAppend appends what is pending, as much as one append may hold, unless
-// one is under way.
+// startAppend appends as many pending records as fit into one append, unless an append is in flight.
 func (m *Machine) startAppend(ctx context.Context) {
 	if m.busy || len(m.pending) == 0 {
 		return
@@ -272,13 +272,12 @@ func (m *Machine) startAppend(ctx context.Context) {
 	last := m.next - 1
 	m.busy = true
 	m.worker.Go(func() {
-		m.appended <- appending{last, m.led.Append(ctx, m.cfg.Partition, recs)}
+		m.appended <- appendResult{last, m.termLog.Append(ctx, m.cfg.Partition, recs)}
 	})
 }
 
-// nextAppend takes from steps what goes into one append, and returns how many
-// records that are. The records of a step are one whole, such as a group that
-// changes its type, and stay together unless they are too many for an append.
+// nextAppend removes the steps of the next append from m.steps and returns their record count. The records of one step
+// form a unit, such as the conversion of a group, and are split only if they exceed MaxAppendBytes.
 func (m *Machine) nextAppend() int {
 	size := 0
 	fits := func(recs []Record) (n int) {
@@ -294,7 +293,7 @@ func (m *Machine) nextAppend() int {
 	for ; steps < len(m.steps); steps++ {
 		of := m.pending[n : n+m.steps[steps]]
 		if fit := fits(of); fit < len(of) {
-			if n == 0 { // too many in any case
+			if n == 0 { // this step alone is too large
 				n = max(1, fit)
 				m.steps[0] -= n
 				if m.steps[0] > 0 {
@@ -313,9 +312,9 @@ func (m *Machine) nextAppend() int {
 	return n
 }
 
-// appendEnded lets go of the replies that waited for the records of an append,
-// or, if it failed, of the state that is ahead of the log.
-func (m *Machine) appendEnded(ctx context.Context, a appending) {
+// appendEnded sends the replies that waited for an append. If the append failed, it drops the state, which is ahead of
+// the log.
+func (m *Machine) appendEnded(ctx context.Context, a appendResult) {
 	m.busy = false
 	if a.err != nil {
 		if ctx.Err() == nil {
@@ -342,7 +341,7 @@ func (m *Machine) appendEnded(ctx context.Context, a appending) {
 // unload drops the state and begins to load it from the log.
 func (m *Machine) unload(ctx context.Context) {
 	m.core, m.pending, m.steps, m.held = nil, nil, nil, nil
-	m.refuseAll(CodeLoading)
+	m.rejectAll(CodeLoading)
 	if m.reload == 0 {
 		m.reload = reloadBackoff.First
 		m.load(ctx)
@@ -351,14 +350,14 @@ func (m *Machine) unload(ctx context.Context) {
 	m.loadLater()
 }
 
-// loadLater has tick load again after a pause.
+// loadLater schedules another load after a backoff.
 func (m *Machine) loadLater() {
 	m.timer.Reset(m.reload)
 	m.reload = reloadBackoff.After(m.reload)
 }
 
-// refuseAll answers all requests that wait.
-func (m *Machine) refuseAll(code int16) {
+// rejectAll fails all waiting requests with code.
+func (m *Machine) rejectAll(code int16) {
 	for t, q := range m.waiting {
 		delete(m.waiting, t)
 		q.answer <- Answer{Code: code}
@@ -380,11 +379,11 @@ func (m *Machine) load(ctx context.Context) {
 	})
 }
 
-// replay reads the log into c. Entries that cannot be decoded are reported and
-// passed over: one damaged entry must not take all state away.
+// replay reads the log into c. Entries that cannot be decoded are logged and skipped, so that one damaged entry does
+// not make all state unavailable.
 func (m *Machine) replay(ctx context.Context, c Core) error {
 	position := 0
-	err := m.led.Replay(ctx, m.cfg.Partition, func(e Entry) error {
+	err := m.termLog.Replay(ctx, m.cfg.Partition, func(e Entry) error {
 		err := c.Replay(e)
 		level := slog.LevelError
 		if errors.Is(err, ErrPassedOver) {
@@ -402,7 +401,7 @@ func (m *Machine) replay(ctx context.Context, c Core) error {
 	return nil
 }
 
-// activate takes a core that was loaded; nil means that the replay failed.
+// activate installs a loaded core. A nil core means that the replay failed.
 func (m *Machine) activate(ctx context.Context, c Core) {
 	if c == nil {
 		m.reload = max(m.reload, reloadBackoff.First)
@@ -410,5 +409,5 @@ func (m *Machine) activate(ctx context.Context, c Core) {
 		return
 	}
 	m.core, m.committed, m.next = c, 0, 1
-	m.take(ctx, c.Loaded(time.Now()))
+	m.applyEffects(ctx, c.Loaded(time.Now()))
 }

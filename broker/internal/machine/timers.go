@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A TimerKey names a timer. There is at most one timer of a name.
+// A TimerKey identifies a timer. There is at most one timer per key.
 type TimerKey[K any] interface {
 	comparable
 	Compare(other K) int // orders timers that are due at the same time
@@ -20,8 +20,8 @@ type timer[K TimerKey[K]] struct {
 	at   int // index in the heap
 }
 
-// Timers is a set of deadlines, ordered by time and then by key, so that what
-// fires together fires in one order. The zero value is ready for use.
+// Timers is a set of deadlines, ordered by time and then by key, so that simultaneous timers fire in a deterministic
+// order. The zero value is ready for use.
 type Timers[K TimerKey[K]] struct {
 	heap  timerHeap[K]
 	byKey map[K]*timer[K]
@@ -53,8 +53,8 @@ func (t *Timers[K]) Cancel(key K) {
 // Has reports whether the timer of key is set.
 func (t *Timers[K]) Has(key K) bool { return t.byKey[key] != nil }
 
-// Due removes and yields the timers whose deadline is not after now, in their order. What is set meanwhile and due is
-// among them.
+// Due removes and yields, in order, the timers whose deadline is not after now. This includes due timers that are set
+// during the iteration.
 func (t *Timers[K]) Due(now time.Time) iter.Seq[K] {
 	return func(yield func(K) bool) {
 		for len(t.heap) > 0 && !t.heap[0].when.After(now) {

@@ -16,29 +16,30 @@ type Member struct {
 	ID      string
 	Process string            // threads of one process share a state directory, and fail together
 	Tags    map[string]string // client.tag.*
-	Target  Set               // of the last assignment
-	Lags    map[ID]int64      // records to restore, for the tasks that it has state of
-	Silent  bool              // it never reports lags, so nobody would learn that a warm-up task has caught up
+	Target  Set               // from the previous assignment
+	Lags    map[ID]int64      // records to restore, for each task for which it has state
+	Silent  bool              // it never reports lags, so the coordinator could not tell when a warm-up task has caught up
 }
 
-// Options are the configs of a group that bear on its assignment.
+// Options are the group configs that affect the assignment.
 type Options struct {
 	Standbys      int      // per stateful task
 	Warmups       int      // in the whole group; 0: tasks move at once
 	AcceptableLag int64    // records
 	Tags          []string // the copies of a task go to members that differ in these tags
 
-	// Size returns the lag of a member that has no state of a task.
+	// Size returns the lag of a member that has no state for a task.
 	Size func(ID) int64
 }
 
 // Assign returns the target of each member, by id. The order of members breaks ties.
 //
 //   - Each task is active on one member, and no process has a task twice.
-//   - The numbers of active tasks differ by at most one between members, and so do those of stateful ones.
+//   - The members' counts of active tasks differ by at most one, and so do their counts of stateful active tasks.
 //   - Within that balance a task stays where it is, or else goes where its state is.
-//   - If balance sends a stateful task to a member that lags while another has caught up, it runs on the other, and the
-//     first gets a warm-up task. The caller assigns again when that has caught up.
+//   - If balance sends a stateful task to a lagging member while another member has caught up, the task runs on the
+//     caught-up member and the lagging one gets a warm-up task. The caller assigns again when the warm-up task has
+//     caught up.
 func Assign(l *Layout, members []Member, opts Options) map[string]Set {
 	if len(members) == 0 {
 		return nil
@@ -62,7 +63,7 @@ func Assign(l *Layout, members []Member, opts Options) map[string]Set {
 	return targets
 }
 
-// An assignment is one call of Assign.
+// An assignment is the state of one call of Assign.
 type assignment struct {
 	Options
 	threads   []*thread
@@ -73,8 +74,8 @@ type thread struct {
 	*Member
 	process *process
 	next    Set
-	active  int // tasks whose home it is
-	copies  int // the stateful ones of those, and its standby tasks
+	active  int // number of tasks whose home is this thread
+	copies  int // number of stateful tasks among them, plus its standby tasks
 }
 
 type process struct {
@@ -84,12 +85,12 @@ type process struct {
 
 type task struct {
 	ID
-	claims []claim   // the best first
-	home   *thread   // where it is active once the group is balanced
-	hosts  []*thread // that get it in any role
+	claims []claim   // best claim first
+	home   *thread   // the thread on which it is active once the group is balanced
+	hosts  []*thread // the threads that get it in any role
 }
 
-// A claim is a reason to give a task to a thread: it had the task, or has state of it.
+// A claim is a reason to give a task to a thread: the thread had the task before, or has state for it.
 type claim struct {
 	*thread
 	role Role
@@ -141,8 +142,8 @@ func (a *assignment) tasksOf(l *Layout) (stateful, stateless []*task) {
 	return stateful, stateless
 }
 
-// activate makes each stateful task active at its home, or on a stand-in while its home warms up. Warm-up tasks that
-// have begun go on before new ones begin.
+// activate makes each stateful task active on its home thread, or on a stand-in while the home thread warms up. Running
+// warm-up tasks take priority over new ones.
 func (a *assignment) activate(stateful []*task) {
 	var begun, waiting []*task
 	for _, t := range stateful {
@@ -162,7 +163,7 @@ func (a *assignment) activate(stateful []*task) {
 	}
 }
 
-// standIn returns a thread that has caught up with t while its home has not, or nil.
+// standIn returns a thread that has caught up with t while its home thread has not, or nil.
 func (a *assignment) standIn(t *task) *thread {
 	if a.Warmups == 0 || t.home.Silent || t.home.Target[t.ID] == Active || a.Size(t.ID) <= a.AcceptableLag {
 		return nil
@@ -185,8 +186,8 @@ func (t *task) give(th *thread, role Role) {
 	t.hosts = append(t.hosts, th)
 }
 
-// had returns the thread that had t in a role, or nil.
-func (t *task) had(role Role) *thread {
+// previousOwner returns the thread that had t in role, or nil.
+func (t *task) previousOwner(role Role) *thread {
 	for _, c := range t.claims {
 		if c.role == role {
 			return c.thread
@@ -195,7 +196,7 @@ func (t *task) had(role Role) *thread {
 	return nil
 }
 
-// least returns the first of the least threads among those that fit, or nil.
+// least returns the smallest thread according to compare among the threads that fit, or nil. The first one wins a tie.
 func least(threads []*thread, fits func(*thread) bool, compare func(a, b *thread) int) (best *thread) {
 	for _, th := range threads {
 		if (best == nil || compare(th, best) < 0) && fits(th) {

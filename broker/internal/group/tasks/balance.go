@@ -7,39 +7,40 @@ import (
 	"slices"
 )
 
-// balance finds a home for each of tasks. With them the threads have total active tasks.
+// balance finds a home thread for each of tasks. total is the number of active tasks of all threads once these are
+// placed.
 func (a *assignment) balance(tasks []*task, total int) {
 	q := a.newQuota(total)
 	for _, t := range tasks {
-		q.offer(t, t.had(Warmup))
+		q.offer(t, t.previousOwner(Warmup))
 	}
-	for _, t := range inOrderOfKeeping(tasks) {
-		q.offer(t, t.had(Active))
+	for _, t := range byKeepPriority(tasks) {
+		q.offer(t, t.previousOwner(Active))
 	}
 	for _, t := range tasks {
 		for _, c := range t.claims {
 			if q.offer(t, c.thread); t.home == nil {
-				q.offer(t, least(c.process.threads, q.hasRoom, byActive))
+				q.offer(t, least(c.process.threads, q.hasCapacity, byActive))
 			}
 		}
 	}
 	for _, t := range tasks {
 		if t.home == nil {
-			q.offer(t, least(a.threads, q.hasRoom, byActive))
+			q.offer(t, least(a.threads, q.hasCapacity, byActive))
 		}
 	}
 }
 
-// inOrderOfKeeping puts those tasks last that a thread with too many should give up: the ones whose state a less busy
-// process has. Otherwise the order is by partition, so that a thread gives up some tasks of each subtopology.
-func inOrderOfKeeping(tasks []*task) []*task {
+// byKeepPriority sorts last the tasks that an overloaded thread should give up, which are the tasks for which a less
+// busy process has state. Ties are sorted by partition, so that a thread gives up some tasks of each subtopology.
+func byKeepPriority(tasks []*task) []*task {
 	had := make(map[*thread]int)
 	for _, t := range tasks {
-		had[t.had(Active)]++
+		had[t.previousOwner(Active)]++
 	}
 	relief := make(map[*task]int)
 	for _, t := range tasks {
-		owner := t.had(Active)
+		owner := t.previousOwner(Active)
 		for _, c := range t.claims {
 			if owner != nil && c.process != owner.process {
 				relief[t] = max(relief[t], had[owner]-had[c.thread])
@@ -51,7 +52,7 @@ func inOrderOfKeeping(tasks []*task) []*task {
 	})
 }
 
-// byActive compares the active tasks of two threads, then those per thread of their processes.
+// byActive compares two threads by their active tasks, then by the active tasks per thread of their processes.
 func byActive(a, b *thread) int {
 	return cmp.Or(cmp.Compare(a.active, b.active),
 		cmp.Compare(a.process.active*len(b.process.threads), b.process.active*len(a.process.threads)))
@@ -61,8 +62,8 @@ func byActive(a, b *thread) int {
 // processes by their numbers of threads, so that a new process gets work even if threads outnumber tasks.
 type quota struct {
 	each  int
-	extra map[*process]int // how many more of its threads get one task more; -1 once it has taken a spare one
-	spare int              // left by rounding extra down: for the processes that ask first
+	extra map[*process]int // how many more of its threads may take an extra task; -1 once it has taken a spare one
+	spare int              // extra tasks left by rounding down, for the processes that ask first
 }
 
 func (a *assignment) newQuota(total int) *quota {
@@ -78,7 +79,7 @@ func (a *assignment) newQuota(total int) *quota {
 	return q
 }
 
-func (q *quota) hasRoom(th *thread) bool {
+func (q *quota) hasCapacity(th *thread) bool {
 	if th.active != q.each {
 		return th.active < q.each
 	}
@@ -86,9 +87,9 @@ func (q *quota) hasRoom(th *thread) bool {
 	return extra > 0 || extra == 0 && q.spare > 0
 }
 
-// offer makes th the home of t, if t has none and th has room. th may be nil.
+// offer makes th the home of t if t has none and th has capacity. th may be nil.
 func (q *quota) offer(t *task, th *thread) {
-	if t.home == nil && th != nil && q.hasRoom(th) {
+	if t.home == nil && th != nil && q.hasCapacity(th) {
 		t.home = th
 		th.active++
 		th.process.active++
@@ -96,7 +97,7 @@ func (q *quota) offer(t *task, th *thread) {
 	}
 }
 
-// charge takes the last task of th from the remainder, if it is one more than all get.
+// charge counts the latest task of th against the remainder if th has more than q.each tasks.
 func (q *quota) charge(th *thread) {
 	if th.active > q.each {
 		if q.extra[th.process]--; q.extra[th.process] < 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Status tells a member of a condition of its group.
+// A Status reports a condition of the group to a member.
 type Status = kmsg.StreamsGroupHeartbeatResponseStatus
 
 // The codes of a [Status].
@@ -30,7 +30,7 @@ func Statusf(code int8, format string, args ...any) *Status {
 	return &Status{StatusCode: code, StatusDetail: fmt.Sprintf(format, args...)}
 }
 
-// A Layout is a topology on the topics that exist. It is never changed.
+// A Layout is a topology resolved against the existing topics. It is immutable.
 type Layout struct {
 	Problem *Status           // why the group has no tasks; nil if it is ready
 	Missing []kmsg.TopicInfo  // internal topics to create, with their numbers of partitions
@@ -42,7 +42,7 @@ type Layout struct {
 type Part struct {
 	Tasks      int32
 	Inputs     []string
-	Changelogs []string // none: the tasks have no state to move
+	Changelogs []string // empty for stateless tasks
 }
 
 // NewLayout lays out t, which has passed [Check]. partitions returns 0 for a topic that does not exist.
@@ -68,7 +68,8 @@ func NewLayout(t *Topology, partitions func(topic string) int32) *Layout {
 	return l
 }
 
-// divide sets l.Parts, or l.Missing, or neither if topics have the wrong number of partitions.
+// divide sets l.Parts if the group is ready, or l.Missing if internal topics are missing. It sets neither if a topic
+// has the wrong number of partitions.
 func (l *Layout) divide(t *Topology, partitions func(string) int32) *Status {
 	counts, parts, total := inputCounts(t, partitions), make(map[string]Part), 0
 	var missing []kmsg.TopicInfo
@@ -110,11 +111,12 @@ func (l *Layout) Has(id ID) bool {
 	return id.Partition >= 0 && id.Partition < l.Parts[id.Subtopology].Tasks
 }
 
-// partitionCounts has the numbers of partitions of source and repartition topics.
+// partitionCounts maps source and repartition topics to their partition counts.
 type partitionCounts map[string]int32
 
-// inputCounts gives each repartition topic without a number of its own one partition per task of its first writer. A
-// writer does not wait until all its inputs are known, because foreign-key joins make cycles.
+// inputCounts returns the partition count of every input. A repartition topic without an explicit count gets one
+// partition per task of the first subtopology that writes it. A subtopology is sized as soon as one of its inputs is
+// known, because foreign-key joins create cycles.
 func inputCounts(t *Topology, partitions func(string) int32) partitionCounts {
 	counts, readers := make(partitionCounts), make(map[string]*Subtopology)
 	var queue []*Subtopology
@@ -145,7 +147,7 @@ func inputCounts(t *Topology, partitions func(string) int32) partitionCounts {
 	return counts
 }
 
-// tasks returns the most partitions that an input of s has.
+// tasks returns the largest partition count among the inputs of s.
 func (c partitionCounts) tasks(s *Subtopology) (n int32) {
 	for _, topic := range inputs(s) {
 		n = max(n, c[topic])
@@ -153,8 +155,8 @@ func (c partitionCounts) tasks(s *Subtopology) (n int32) {
 	return n
 }
 
-// copartition gives the topics of g one number of partitions. Source topics and repartition topics with a number of
-// their own must agree on it. Without any such topic the largest number wins.
+// copartition gives all topics of g the same partition count. Source topics and repartition topics with an explicit
+// count must agree on it. If g has neither, the largest count wins.
 func (c partitionCounts) copartition(s *Subtopology, g CopartitionGroup, partitions func(string) int32) *Status {
 	var fixed, free []string
 	var n int32

@@ -34,7 +34,7 @@ const (
 // A Set has the tasks of one member.
 type Set map[ID]Role
 
-// NewSet returns the set of three lists of the protocol. A task in several lists gets the strongest role.
+// NewSet builds a Set from the protocol's three task lists. A task in several lists gets the strongest role.
 func NewSet(active, standby, warmup []kmsg.TaskIDs) Set {
 	s := make(Set)
 	for role, list := range [...][]kmsg.TaskIDs{Standby: standby, Warmup: warmup, Active: active} {

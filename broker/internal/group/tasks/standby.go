@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// replicate gives each stateful task its standby tasks, as far as there are processes without it. Different tags count
-// most, then state that is there already, then the load.
+// replicate gives each stateful task its standby tasks, as long as there are processes that do not have the task. It
+// prefers threads with different tags, then threads with existing state, then the least loaded threads.
 func (a *assignment) replicate(stateful []*task) {
 	standbys := min(a.Standbys, len(a.processes)-1)
 	limit := (len(stateful)*(1+standbys) + len(a.threads) - 1) / len(a.threads)
@@ -21,7 +21,7 @@ func (a *assignment) replicate(stateful []*task) {
 	}
 	for i, t := range stateful {
 		for range missing[i] {
-			t.addStandby(least(a.threads, a.placesFor(t), func(x, y *thread) int {
+			t.addStandby(least(a.threads, a.eligibleFor(t), func(x, y *thread) int {
 				if x.copies != y.copies {
 					return cmp.Compare(x.copies, y.copies)
 				}
@@ -31,7 +31,7 @@ func (a *assignment) replicate(stateful []*task) {
 	}
 }
 
-// addStandby reports whether there is a thread to take the standby task.
+// addStandby gives th a standby task for t. It reports false if th is nil.
 func (t *task) addStandby(th *thread) bool {
 	if th != nil {
 		t.give(th, Standby)
@@ -42,7 +42,7 @@ func (t *task) addStandby(th *thread) bool {
 
 // claimant returns the thread with the best claim on t that can take a standby task within limit, or nil.
 func (a *assignment) claimant(t *task, limit int) *thread {
-	fits := a.placesFor(t)
+	fits := a.eligibleFor(t)
 	for _, c := range t.claims {
 		if c.copies < limit && fits(c.thread) {
 			return c.thread
@@ -51,9 +51,9 @@ func (a *assignment) claimant(t *task, limit int) *thread {
 	return nil
 }
 
-// placesFor returns a test for the threads that may take the next copy of t: their process has none, and no other
-// thread differs from the hosts of t in more tags.
-func (a *assignment) placesFor(t *task) func(*thread) bool {
+// eligibleFor returns a predicate for the threads that may take the next copy of t. A thread qualifies if its process
+// has no copy and no other such thread differs from the hosts of t in more tags.
+func (a *assignment) eligibleFor(t *task) func(*thread) bool {
 	free := func(th *thread) bool {
 		return !slices.ContainsFunc(t.hosts, func(h *thread) bool { return h.process == th.process })
 	}

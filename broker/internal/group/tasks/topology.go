@@ -10,22 +10,22 @@ import (
 )
 
 type (
-	// A Topology says which topics the parts of an application read and write. It is never changed.
+	// A Topology lists the topics that the parts of an application read and write. It is immutable.
 	Topology = kmsg.StreamsGroupHeartbeatRequestTopology
 	// A Subtopology is a part of an application that is connected to the others by topics only.
 	Subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
-	// A CopartitionGroup has the indexes of those inputs of a subtopology that need the same number of partitions.
+	// A CopartitionGroup holds the indexes of a subtopology's inputs that need the same number of partitions.
 	CopartitionGroup = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
 )
 
 // Within these limits all tasks of a group fit into the record of one member.
 const (
 	maxSubtopologies = 4000
-	maxIDBytes       = 20_000 // of the ids of all subtopologies together
+	maxIDBytes       = 20_000 // total size of all subtopology ids
 	maxTasks         = 50_000
 )
 
-// Check returns why t can't run, whichever topics exist.
+// Check returns an error if t is invalid regardless of which topics exist.
 func Check(t *Topology) error {
 	if n := len(t.Subtopologies); n > maxSubtopologies {
 		return fmt.Errorf("it has %d subtopologies, and the limit is %d", n, maxSubtopologies)
@@ -78,7 +78,7 @@ func checkSubtopology(s *Subtopology) error {
 	return nil
 }
 
-// checkReachable refuses a repartition topic whose number of partitions follows from nothing.
+// checkReachable rejects a repartition topic whose partition count cannot be derived.
 func checkReachable(t *Topology) error {
 	counts := inputCounts(t, func(string) int32 { return 1 })
 	for i := range t.Subtopologies {
