@@ -15,8 +15,8 @@ import (
 // An Acquired is a range of records that a member has locked.
 type Acquired = kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 
-// maxTake is the most records of one batch that are locked at once. A batch may exceed the limit of records in
-// flight, and this keeps the record of a window below 1 MB.
+// maxTake is the maximum number of records of one batch that are locked at once. A batch may exceed the limit on
+// in-flight records, and this cap keeps the snapshot of a window below 1 MB.
 const maxTake = 20_000
 
 // blocked is the next offset of a window that has nothing to hand out until records are acknowledged.
@@ -39,45 +39,45 @@ func (w *window) next(cfg *conf.Share) int64 {
 type claim struct {
 	member    string
 	records   int64 // how many it wants
-	exact     bool  // no more than that, though it cuts a batch (KIP-1206)
-	batchSize int64 // the length at which a range of the answer should end
+	exact     bool  // never exceed records, even if that splits a batch (KIP-1206)
+	batchSize int64 // preferred length of an acquired range in the response
 }
 
-// A stretch describes the log from first to before end. Offsets without a batch were removed by compaction.
-type stretch struct {
+// A logRange describes the offsets [first, end) of a log. Offsets without a batch were removed by compaction.
+type logRange struct {
 	first, end int64
 	batches    []seglog.Placed
 }
 
-// An acquisition is a claim while it is served.
+// An acquisition is a claim that is being served.
 type acquisition struct {
 	claim
 	w     *window
 	cfg   *conf.Share
 	until time.Time
 
-	room     int64 // for records that are not in flight yet
+	capacity int64 // how many more records may be put in flight
 	fresh    int64 // records that are delivered for the first time
-	suspects bool  // the records have failed often, and no others go with them
+	suspects bool  // the records have failed repeatedly, so they are not mixed with others
 	got      []Acquired
 }
 
-// acquire locks available records of s, lowest offsets first. Offsets that have nothing to deliver are done.
-func (w *window) acquire(now time.Time, c claim, s stretch, cfg *conf.Share) []Acquired {
+// acquire locks available records of s, lowest offsets first. Offsets that have nothing to deliver are marked done.
+func (w *window) acquire(now time.Time, c claim, s logRange, cfg *conf.Share) []Acquired {
 	if s.first > w.end() {
 		return nil // the group was reset while the log was read
 	}
-	a := acquisition{claim: c, w: w, cfg: cfg, until: now.Add(cfg.LockDuration), room: cfg.MaxLocks - (w.end() - w.start)}
+	a := acquisition{claim: c, w: w, cfg: cfg, until: now.Add(cfg.LockDuration), capacity: cfg.MaxLocks - (w.end() - w.start)}
 	a.walk(s)
 	for i := range w.runs {
-		if r := &w.runs[i]; r.state == acquired && r.company == 0 {
-			r.company = a.fresh
+		if r := &w.runs[i]; r.state == acquired && r.cohortSize == 0 {
+			r.cohortSize = a.fresh
 		}
 	}
 	return a.got
 }
 
-func (a *acquisition) walk(s stretch) {
+func (a *acquisition) walk(s logRange) {
 	at := s.first
 	for _, b := range s.batches {
 		if b.Hidden {
@@ -104,7 +104,7 @@ func (a *acquisition) skip(first, end int64) {
 	})
 }
 
-// takeBatch locks available records of b, and reports whether it has got all of them.
+// takeBatch locks the available records of b, and reports whether it got all of them.
 func (a *acquisition) takeBatch(b seglog.Placed) bool {
 	w := a.w
 	for i := w.index(b.First); i < len(w.runs) && w.runs[i].first < b.End; i++ {
@@ -117,16 +117,16 @@ func (a *acquisition) takeBatch(b seglog.Placed) bool {
 			return false
 		}
 	}
-	if n := min(b.End-w.end(), maxTake); n > 0 && a.room > 0 {
+	if n := min(b.End-w.end(), maxTake); n > 0 && a.capacity > 0 {
 		if a.exact {
-			n = min(n, a.room)
+			n = min(n, a.capacity)
 		}
-		a.room -= a.take(w.end(), n, status{})
+		a.capacity -= a.take(w.end(), n, status{})
 	}
 	return w.end() >= b.End
 }
 
-// take locks up to n records of a status, and returns how many.
+// take locks up to n records from first, whose status is was, and returns how many it locked.
 func (a *acquisition) take(first, n int64, was status) int64 {
 	if !a.admits(was) {
 		return 0
@@ -137,7 +137,7 @@ func (a *acquisition) take(first, n int64, was status) int64 {
 	if n <= 0 {
 		return 0
 	}
-	is := status{acquired, was.deliveries + 1, was.company, a.member, a.until}
+	is := status{acquired, was.deliveries + 1, was.cohortSize, a.member, a.until}
 	if last := len(a.w.runs) - 1; last >= 0 && a.w.runs[last].end == first && a.w.runs[last].status == is {
 		a.w.runs[last].end += n
 	} else {
@@ -148,14 +148,15 @@ func (a *acquisition) take(first, n int64, was status) int64 {
 		a.fresh += n
 	}
 	a.records -= n
-	a.tell(Acquired{FirstOffset: first, LastOffset: first + n - 1, DeliveryCount: is.deliveries})
+	a.addRange(Acquired{FirstOffset: first, LastOffset: first + n - 1, DeliveryCount: is.deliveries})
 	return n
 }
 
-// admits reports whether records of a status may go with those locked so far.
+// admits reports whether records with status s may be delivered together with the records locked so far.
 //
-// A record that crashes its consumer must not use up the deliveries of its neighbours. So after half of their
-// deliveries, records go out apart from others and in halving numbers, and alone the last time.
+// A record that crashes its consumer must not use up the delivery attempts of its neighbours. So after half of their
+// attempts, records are delivered apart from other records, in groups that halve each time, and alone on the last
+// attempt.
 func (a *acquisition) admits(s status) bool {
 	limit := a.cfg.DeliveryLimit
 	half := max(2, (limit+1)/2)
@@ -166,13 +167,13 @@ func (a *acquisition) admits(s status) bool {
 	case last:
 		a.suspects, a.exact, a.records = true, true, 1
 	case suspect:
-		a.suspects, a.exact, a.records = true, true, min(a.records, max(1, s.company>>(s.deliveries-half+1)))
+		a.suspects, a.exact, a.records = true, true, min(a.records, max(1, s.cohortSize>>(s.deliveries-half+1)))
 	}
 	return true
 }
 
-// tell adds a range to the answer.
-func (a *acquisition) tell(r Acquired) {
+// addRange adds a range to the result.
+func (a *acquisition) addRange(r Acquired) {
 	if n := len(a.got); n > 0 {
 		last := &a.got[n-1]
 		if last.LastOffset+1 == r.FirstOffset && last.DeliveryCount == r.DeliveryCount && (a.exact || r.FirstOffset-last.FirstOffset < a.batchSize) {
@@ -183,12 +184,12 @@ func (a *acquisition) tell(r Acquired) {
 	a.got = append(a.got, r)
 }
 
-// takeBack undoes an acquisition of which the member was never told.
-func (w *window) takeBack(member string, got []Acquired) {
+// undoAcquire undoes an acquisition that was never sent to the member.
+func (w *window) undoAcquire(member string, got []Acquired) {
 	for _, g := range got {
 		w.each(g.FirstOffset, g.LastOffset+1, func(r *run) {
 			if r.heldBy(member) {
-				r.status = status{deliveries: r.deliveries - 1, company: r.company}
+				r.status = status{deliveries: r.deliveries - 1, cohortSize: r.cohortSize}
 			}
 		})
 	}

@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// Config is what a coordinator needs to know.
+// Config configures a coordinator.
 type Config struct {
 	Topics *topics.Registry
 	Groups *group.Coordinator
-	// OpenLog returns __share_group_state, which it makes if it is missing.
+	// OpenLog returns __share_group_state, creating it if it is missing.
 	OpenLog        func(ctx context.Context) (_ machine.Log, partitions int32, err error)
 	MaxAppendBytes int
 	DeadLetters    func() bool     // reports whether dead-letter topics are switched on
@@ -33,25 +33,25 @@ type Config struct {
 // A Coordinator serves the share groups of a broker. Its methods may be called from many goroutines. Their errors wrap
 // a *kerr.Error, unless they come from a log or a context.
 type Coordinator struct {
-	cfg      Config
-	opening  turn
-	machines atomic.Pointer[machine.Machines] // nil before Open
-	doors    [16]turn                         // by the hash of a group: held while a member joins, or the group must stay empty
-	tally    [outcomes]atomic.Int64
-	watchers sync.WaitGroup // of sessions
+	cfg       Config
+	opening   ctxLock
+	machines  atomic.Pointer[machine.Machines] // nil before Open
+	joinLocks [16]ctxLock                      // striped by group; held while a member joins or while the group must stay empty
+	tally     [outcomes]atomic.Int64
+	watchers  sync.WaitGroup // one goroutine per session
 
 	mu       sync.Mutex
-	crews    map[string]*crew // by group
+	byGroup  map[string]*groupSessions // by group
 	sessions int
 }
 
-// A turn is a lock that may be held during I/O.
-type turn chan struct{}
+// A ctxLock is a mutex whose acquisition can be canceled, so it may be held during I/O.
+type ctxLock chan struct{}
 
-func newTurn() turn { return make(turn, 1) }
+func newCtxLock() ctxLock { return make(ctxLock, 1) }
 
-// take reports false if ctx ends first.
-func (t turn) take(ctx context.Context) bool {
+// lock reports false if ctx ends first.
+func (t ctxLock) lock(ctx context.Context) bool {
 	select {
 	case t <- struct{}{}:
 		return true
@@ -60,24 +60,24 @@ func (t turn) take(ctx context.Context) bool {
 	}
 }
 
-func (t turn) end() { <-t }
+func (t ctxLock) unlock() { <-t }
 
 // New returns a coordinator without share partitions. It has no goroutine and no topic until a group needs them.
 func New(cfg Config) *Coordinator {
-	c := &Coordinator{cfg: cfg, opening: newTurn(), crews: make(map[string]*crew)}
-	for i := range c.doors {
-		c.doors[i] = newTurn()
+	c := &Coordinator{cfg: cfg, opening: newCtxLock(), byGroup: make(map[string]*groupSessions)}
+	for i := range c.joinLocks {
+		c.joinLocks[i] = newCtxLock()
 	}
 	return c
 }
 
-// Open begins to load the share partitions, unless that was done before. If the state topic exists, it must be
-// called before all other methods.
+// Open starts loading the share partitions; repeated calls do nothing. If the state topic exists, Open must be called
+// before any other method.
 func (c *Coordinator) Open(ctx context.Context) error {
-	if !c.opening.take(ctx) {
+	if !c.opening.lock(ctx) {
 		return ctx.Err()
 	}
-	defer c.opening.end()
+	defer c.opening.unlock()
 	if c.machines.Load() != nil {
 		return nil
 	}
@@ -96,7 +96,8 @@ func (c *Coordinator) Open(ctx context.Context) error {
 	return nil
 }
 
-// Close stops the coordinator and waits for its goroutines. Closing is closed by then, and no request is under way.
+// Close stops the coordinator and waits for its goroutines. Config.Closing must already be closed, and no request may
+// be in flight.
 func (c *Coordinator) Close() {
 	if ms := c.machines.Load(); ms != nil {
 		ms.Close()
@@ -104,17 +105,17 @@ func (c *Coordinator) Close() {
 	c.watchers.Wait()
 }
 
-// A request waits for a core that loads: for loadTries pauses at most.
+// A request waits up to loadTries times loadPause for a core that is loading.
 const (
 	loadPause = 10 * time.Millisecond
 	loadTries = 300
 )
 
-// errUnavailable has a code after which share consumers try again.
+// errUnavailable carries an error code that share consumers retry.
 var errUnavailable = fmt.Errorf("the state of the share group is not available: %w", kerr.KafkaStorageError)
 
-// ask calls fn in the core of a group, and returns its result once the record of the number after is committed. If an
-// append fails, fn is called again in a new core. fn may run after ask has returned.
+// ask calls fn in the core of a group, and returns its result once the record numbered after is committed. If an append
+// fails, fn is called again in a new core. fn may still run after ask has returned.
 func ask[R any](ctx context.Context, c *Coordinator, group string, fn func(*core) (_ R, after uint64)) (R, error) {
 	ms := c.machines.Load()
 	if ms == nil {
@@ -142,7 +143,7 @@ func askMachine[R any](ctx context.Context, ms *machine.Machines, p int32, fn fu
 	return none, errUnavailable
 }
 
-// do is ask for a change without a result.
+// do is like ask, for a change without a result.
 func (c *Coordinator) do(ctx context.Context, group string, fn event) error {
 	_, err := ask(ctx, c, group, fn.committed)
 	return err
@@ -157,7 +158,7 @@ func (e event) committed(c *core) (struct{}, uint64) {
 func (c *Coordinator) TopicDeleted(ctx context.Context) {
 	if ms := c.machines.Load(); ms != nil {
 		for p := range ms.Len() {
-			_, _ = askMachine(context.WithoutCancel(ctx), ms, p, event((*core).dropDeleted).committed) // else the next load does it
+			_, _ = askMachine(context.WithoutCancel(ctx), ms, p, event((*core).dropDeleted).committed) // on failure, the next load drops them
 		}
 	}
 }
@@ -195,7 +196,7 @@ func (c *Coordinator) epochEnd(p Partition, epoch int32) int64 {
 	if err != nil {
 		return 0
 	}
-	logEnd := part.Log.LogEndOffset() // read first: the record of a newer epoch may come in between
+	logEnd := part.Log.LogEndOffset() // read first: a record of a newer epoch may be appended in between
 	if _, end := part.Log.EndOffsetForEpoch(epoch); end >= 0 {
 		return end
 	}

@@ -24,7 +24,7 @@ func (p Partition) compare(o Partition) int {
 	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Index, o.Index))
 }
 
-// A key names a share partition, and the timer of its first lock.
+// A key identifies a share partition, and the timer of its earliest lock expiry.
 type key struct {
 	group string
 	Partition
@@ -37,22 +37,22 @@ func (k key) Compare(o key) int { return cmp.Or(cmp.Compare(k.group, o.group), k
 type queue struct {
 	key
 	window
-	leaderEpoch int32  // of the partition when the offsets of the window were right
-	began       uint64 // number of the record that set the start offset
-	posting     bool   // dead letters are being written
+	leaderEpoch        int32  // the partition's leader epoch in which the window's offsets are valid
+	startSeq           uint64 // number of the record that set the start offset
+	writingDeadLetters bool   // dead letters are being written
 }
 
-// A host is the broker as a core sees it. Only post may block.
+// A host is the broker as a core sees it. Only writeDeadLetters may block.
 type host interface {
 	config(group string) *conf.Share
 	// leaderEpoch reports false if the partition does not exist.
 	leaderEpoch(p Partition) (epoch int32, ok bool)
-	// epochEnd returns the offset after the records that a partition has of a leader epoch and those before it.
+	// epochEnd returns the end offset of a leader epoch in a partition.
 	epochEnd(p Partition, epoch int32) int64
-	// changed tells of a change in a queue. With offers, fetches that wait may now get records.
+	// changed reports a change in a queue. If offers is set, waiting fetches may now get records.
 	changed(group string, t tally, offers bool)
-	// post writes dead letters, and reports false if ctx ends first.
-	post(ctx context.Context, k key, runs []run) bool
+	// writeDeadLetters reports false if ctx ends before the dead letters are written.
+	writeDeadLetters(ctx context.Context, k key, runs []run) bool
 }
 
 // A core holds the share partitions of the groups of one partition of __share_group_state. See [machine.Core].
@@ -63,7 +63,7 @@ type core struct {
 	now    time.Time
 	seq    uint64 // records emitted so far
 
-	fx machine.Effects // of the step under way
+	fx machine.Effects // effects of the current step
 }
 
 func newCore(h host) *core { return &core{host: h, groups: make(map[string]map[Partition]*queue)} }
@@ -71,7 +71,7 @@ func newCore(h host) *core { return &core{host: h, groups: make(map[string]map[P
 // An event is the type of all events of a core.
 type event func(*core)
 
-// Replay is that of [machine.Core].
+// Replay implements [machine.Core].
 func (c *core) Replay(e machine.Entry) error {
 	k, err := parseKey(e.Key)
 	if err != nil {
@@ -89,8 +89,8 @@ func (c *core) Replay(e machine.Entry) error {
 	return err
 }
 
-// Loaded is that of [machine.Core]. A power cut may have taken the end of a topic and left the acknowledgements of
-// those records: they must not count for the records that get the same offsets.
+// Loaded implements [machine.Core]. A power failure may have truncated a topic but kept the acknowledgements of the
+// lost records. Loaded drops them, so that they do not apply to new records at the same offsets.
 func (c *core) Loaded(now time.Time) machine.Effects {
 	return c.Step(now, event(func(c *core) {
 		c.dropDeleted()
@@ -110,7 +110,7 @@ func (c *core) Loaded(now time.Time) machine.Effects {
 	}))
 }
 
-// Step is that of [machine.Core].
+// Step implements [machine.Core].
 func (c *core) Step(now time.Time, ev machine.Event) machine.Effects {
 	c.now, c.fx = now, machine.Effects{}
 	for k := range c.timers.Due(now) {
@@ -128,7 +128,7 @@ func (c *core) queue(k key) *queue { return c.groups[k.group][k.Partition] }
 
 func (c *core) groupIDs() []string { return slices.Sorted(maps.Keys(c.groups)) }
 
-// queues returns those of a group, in order.
+// queues returns the share partitions of a group, sorted.
 func (c *core) queues(group string) []*queue {
 	return slices.SortedFunc(maps.Values(c.groups[group]), func(a, b *queue) int { return a.compare(b.Partition) })
 }
@@ -157,7 +157,7 @@ func (c *core) emit(r machine.Record) {
 func (c *core) change(q *queue, cfg *conf.Share, fn func()) {
 	next := q.next(cfg)
 	fn()
-	q.tidy()
+	q.compact()
 	if q.dirty {
 		c.emit(machine.Record{Key: q.bytes(), Value: q.snapshot(c.now.UnixMilli())})
 	}
@@ -168,12 +168,12 @@ func (c *core) change(q *queue, cfg *conf.Share, fn func()) {
 	}
 	c.host.changed(q.group, q.tally, q.next(cfg) < next)
 	q.dirty, q.tally = false, tally{}
-	c.postLetters(q)
+	c.scheduleDeadLetters(q)
 }
 
-// postLetters has the dead letters of q written, once the log says that they are due.
-func (c *core) postLetters(q *queue) {
-	if q.posting {
+// scheduleDeadLetters starts a task that writes the pending dead letters of q, once their state is in the log.
+func (c *core) scheduleDeadLetters(q *queue) {
+	if q.writingDeadLetters {
 		return
 	}
 	var due []run
@@ -182,18 +182,18 @@ func (c *core) postLetters(q *queue) {
 			due = append(due, q.runs[i])
 		}
 	}
-	if q.posting = len(due) > 0; q.posting {
-		c.fx.Replies = append(c.fx.Replies, machine.Reply{After: c.seq, Body: c.postTask(q, due)})
+	if q.writingDeadLetters = len(due) > 0; q.writingDeadLetters {
+		c.fx.Replies = append(c.fx.Replies, machine.Reply{After: c.seq, Body: c.deadLetterTask(q, due)})
 	}
 }
 
-func (c *core) postTask(q *queue, due []run) machine.Task {
+func (c *core) deadLetterTask(q *queue, due []run) machine.Task {
 	return func(ctx context.Context) machine.Event {
-		if !c.host.post(ctx, q.key, due) {
+		if !c.host.writeDeadLetters(ctx, q.key, due) {
 			return nil
 		}
 		return event(func(c *core) {
-			if q.posting = false; c.queue(q.key) != q {
+			if q.writingDeadLetters = false; c.queue(q.key) != q {
 				return // it was reset or deleted meanwhile
 			}
 			c.change(q, c.host.config(q.group), func() {
@@ -205,20 +205,20 @@ func (c *core) postTask(q *queue, due []run) machine.Task {
 	}
 }
 
-// reset gives a share partition a start offset and nothing in flight. The record is durable: a start offset that was
-// chosen again after a power cut would skip records.
+// reset gives a share partition a new start offset and no in-flight records. The record is durable, because choosing
+// the start offset again after a power failure would skip records.
 func (c *core) reset(k key, start int64) {
 	epoch, ok := c.host.leaderEpoch(k.Partition)
 	if !ok {
 		return
 	}
-	q := &queue{key: k, window: window{start: start}, leaderEpoch: epoch, began: c.seq + 1}
+	q := &queue{key: k, window: window{start: start}, leaderEpoch: epoch, startSeq: c.seq + 1}
 	c.put(q)
 	c.emit(machine.Record{Key: k.bytes(), Value: q.snapshot(c.now.UnixMilli()), Durable: true})
 }
 
-// subscribe adds the share partitions that a group lacks of a topic. Partitions that were added to a topic that the
-// group knows are read from their beginning.
+// subscribe adds a group's missing share partitions of a topic. New partitions of a topic that the group already reads
+// start at offset 0.
 func (c *core) subscribe(group string, topic [16]byte, partitions int32) {
 	var missing []key
 	for i := range partitions {

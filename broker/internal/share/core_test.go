@@ -51,7 +51,7 @@ func (w *world) leaderEpoch(Partition) (int32, bool)    { return 0, true }
 func (w *world) epochEnd(Partition, int32) int64        { return int64(len(w.model)) }
 func (w *world) changed(_ string, _ tally, offers bool) { w.woken = w.woken || offers }
 
-func (w *world) post(_ context.Context, _ key, runs []run) bool {
+func (w *world) writeDeadLetters(_ context.Context, _ key, runs []run) bool {
 	for _, r := range runs {
 		for o := r.first; o < r.end; o++ {
 			if w.model[o].posted = true; !w.model[o].letter {
@@ -99,7 +99,7 @@ func (w *world) change(fn func(*queue)) {
 
 // fetch checks that a member gets the lowest available records, within the limits.
 func (w *world) fetch(member string) (got []Acquired) {
-	log := stretch{first: w.queue().next(&w.cfg), end: int64(len(w.model))}
+	log := logRange{first: w.queue().next(&w.cfg), end: int64(len(w.model))}
 	if log.first >= log.end {
 		return nil
 	}
@@ -188,7 +188,7 @@ func (w *world) act() {
 		w.release(func(r *modelRecord) bool { return r.member == member })
 	case n < 87:
 		got := w.fetch(member)
-		w.change(func(q *queue) { q.takeBack(member, got) })
+		w.change(func(q *queue) { q.undoAcquire(member, got) })
 		for _, g := range got {
 			w.unlock(w.model[g.FirstOffset : g.LastOffset+1])
 		}
@@ -259,7 +259,7 @@ func TestTheWorkIsPerBatch(t *testing.T) {
 		return testing.AllocsPerRun(10, func() {
 			w.change(func(q *queue) {
 				first, end := q.start, q.start+records
-				q.acquire(w.now, claim{member: "a", records: 1}, stretch{first, end, []seglog.Placed{{First: first, End: end}}}, &w.cfg)
+				q.acquire(w.now, claim{member: "a", records: 1}, logRange{first, end, []seglog.Placed{{First: first, End: end}}}, &w.cfg)
 				err := q.acknowledge(w.now, "a", []Ack{{FirstOffset: first, LastOffset: end - 1, AcknowledgeTypes: []int8{ackAccept}}}, &w.cfg)
 				if err != nil || len(q.runs) != 1 {
 					t.Fatalf("%d runs, %v", len(q.runs), err)

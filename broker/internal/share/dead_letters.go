@@ -18,30 +18,30 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// errUnfit says that a topic can't take dead letters until somebody changes a config.
-var errUnfit = errors.New("unusable as a dead-letter topic")
+// errUnusableTopic means that a topic cannot accept dead letters until a config is changed.
+var errUnusableTopic = errors.New("unusable as a dead-letter topic")
 
-// errEnough ends a walk over records.
-var errEnough = errors.New("enough")
+// errStopIteration ends an iteration over records early.
+var errStopIteration = errors.New("enough")
 
 const (
-	postPause        = time.Second // after an error of the disk
-	recordOverhead   = 64          // bytes of a letter's numbers, at most
-	letterBatchBytes = 1 << 20
+	deadLetterBackoff = time.Second // after a disk error
+	recordOverhead    = 64          // upper bound on the numeric fields of a dead letter, in bytes
+	letterBatchBytes  = 1 << 20
 )
 
-// post writes a dead letter for each record of runs (KIP-1191), at least once. If the topic is unfit, the letters are
-// lost, as in Kafka: the group must not stop for them.
-func (c *Coordinator) post(ctx context.Context, k key, runs []run) bool {
-	p := posting{c: c, key: k}
+// writeDeadLetters writes a dead letter for each record of runs (KIP-1191), at least once. If the topic is unusable,
+// the dead letters are dropped, as in Kafka, so that the group does not stall.
+func (c *Coordinator) writeDeadLetters(ctx context.Context, k key, runs []run) bool {
+	p := deadLetterWriter{c: c, key: k}
 	for {
 		err := p.write(ctx, runs)
 		if ctx.Err() != nil {
 			return false
 		}
-		if err != nil && !errors.Is(err, errUnfit) {
+		if err != nil && !errors.Is(err, errUnusableTopic) {
 			c.cfg.Logger.Error("dead letters can't be written; retrying", "group", k.group, "err", err)
-			machine.Pause(ctx, postPause)
+			machine.Pause(ctx, deadLetterBackoff)
 			continue
 		}
 		lost := -p.written
@@ -56,23 +56,23 @@ func (c *Coordinator) post(ctx context.Context, k key, runs []run) bool {
 	}
 }
 
-// A posting writes the dead letters of one share partition.
-type posting struct {
+// A deadLetterWriter writes the dead letters of one share partition.
+type deadLetterWriter struct {
 	c *Coordinator
 	key
 	from, to *topics.Partition
 
-	letters []seglog.Record // of the next batch; Offset is that of the original
-	size    int             // their bytes
-	next    int64           // the letters of all offsets before it are appended
+	letters []seglog.Record // the next batch; Offset holds the offset of the original record
+	size    int             // total bytes of letters
+	next    int64           // dead letters for all lower offsets are already appended
 	written int64
-	skipped error // why a letter was left out
+	skipped error // why a dead letter was skipped
 }
 
-func (p *posting) write(ctx context.Context, runs []run) (err error) {
+func (p *deadLetterWriter) write(ctx context.Context, runs []run) (err error) {
 	cfg := p.c.config(p.group)
 	if p.from, err = p.c.find(p.Partition); err != nil {
-		return fmt.Errorf("%w: the topic of the records was deleted", errUnfit)
+		return fmt.Errorf("%w: the topic of the records was deleted", errUnusableTopic)
 	}
 	t, err := p.c.deadLetterTopic(ctx, cfg.DeadLetterTopic)
 	if err != nil {
@@ -99,10 +99,10 @@ func (p *posting) write(ctx context.Context, runs []run) (err error) {
 	if err := p.flush(); err != nil {
 		return err
 	}
-	return p.to.Secure(ctx, p.to.Log.LogEndOffset()) // before the records are done, also after a power cut
+	return p.to.Secure(ctx, p.to.Log.LogEndOffset()) // they must be durable before the records are marked done
 }
 
-// originals yields the records of the batches that runs lie in, as far as they can still be read.
+// originals yields the records of the batches that overlap runs, as far as they can still be read.
 func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 	return func(yield func(seglog.Record) bool) {
 		at := log.LogStartOffset()
@@ -114,11 +114,11 @@ func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 				}
 				err = seglog.EachRecord(batch.Data, func(rec seglog.Record) error {
 					if !yield(rec) {
-						return errEnough
+						return errStopIteration
 					}
 					return nil
 				})
-				if errors.Is(err, errEnough) { // any other error may be why the records were rejected
+				if errors.Is(err, errStopIteration) { // any other error may be why the records were rejected
 					return
 				}
 				at = batch.NextOffset
@@ -127,8 +127,9 @@ func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 	}
 }
 
-// letter returns a dead letter without key and value. Programs know the headers and the two messages from Kafka.
-func (p *posting) letter(r *run, offset int64) seglog.Record {
+// letter returns a dead letter without key and value. The headers and the two messages match Kafka's, because programs
+// rely on them.
+func (p *deadLetterWriter) letter(r *run, offset int64) seglog.Record {
 	why := "Offset rejected by client."
 	if r.state == exhausted {
 		why = "Offset delivery count exceeded the threshold."
@@ -143,11 +144,11 @@ func (p *posting) letter(r *run, offset int64) seglog.Record {
 	}}
 }
 
-func (p *posting) fits(bytes int) bool {
+func (p *deadLetterWriter) fits(bytes int) bool {
 	return recordbatch.HeaderSize+recordOverhead+bytes <= p.to.Topic.Config().MaxMessageBytes
 }
 
-func (p *posting) add(letter seglog.Record) error {
+func (p *deadLetterWriter) add(letter seglog.Record) error {
 	if letter.Key == nil && p.to.Topic.Config().Compact {
 		p.skipped = errors.New("a compacted topic accepts no dead letter without a key")
 		return nil
@@ -161,7 +162,7 @@ func (p *posting) add(letter seglog.Record) error {
 	return nil
 }
 
-func (p *posting) flush() error {
+func (p *deadLetterWriter) flush() error {
 	if len(p.letters) == 0 {
 		return nil
 	}
@@ -171,7 +172,7 @@ func (p *posting) flush() error {
 		_, err = p.to.Append(&batch)
 	}
 	if errors.Is(err, seglog.ErrTooLarge) {
-		return fmt.Errorf("%w: %w", errUnfit, err)
+		return fmt.Errorf("%w: %w", errUnusableTopic, err)
 	}
 	if err != nil {
 		return err
@@ -181,19 +182,19 @@ func (p *posting) flush() error {
 	return nil
 }
 
-// deadLetterTopic returns the topic of a name, which it creates if the broker's configs allow that.
+// deadLetterTopic returns the named topic, creating it if the broker's configs allow that.
 func (c *Coordinator) deadLetterTopic(ctx context.Context, name string) (*topics.Topic, error) {
 	const enable, create = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.auto.create.topics.enable"
 	d, t := c.cfg.Topics.Defaults(), c.cfg.Topics.Named(name)
 	switch prefix := d.Text("errors.deadletterqueue.topic.name.prefix"); {
 	case !strings.HasPrefix(name, prefix):
-		return nil, fmt.Errorf("%w: its name must begin with %q", errUnfit, prefix)
+		return nil, fmt.Errorf("%w: its name must begin with %q", errUnusableTopic, prefix)
 	case t != nil && !t.Config().TakesDeadLetters:
-		return nil, fmt.Errorf("%w: its %s is false", errUnfit, enable)
+		return nil, fmt.Errorf("%w: its %s is false", errUnusableTopic, enable)
 	case t != nil:
 		return t, nil
 	case !strings.EqualFold(d.Text(create), "true"):
-		return nil, fmt.Errorf("%w: it does not exist, and %s is false", errUnfit, create)
+		return nil, fmt.Errorf("%w: it does not exist, and %s is false", errUnusableTopic, create)
 	}
 	t, err := c.cfg.Topics.Create(ctx, topics.NewTopic{
 		Name: name, Partitions: int32(d.Int("num.partitions")), Configs: map[string]string{enable: "true", "message.timestamp.type": "CreateTime"},
@@ -202,7 +203,7 @@ func (c *Coordinator) deadLetterTopic(ctx context.Context, name string) (*topics
 	case errors.Is(err, topics.ErrExists):
 		return c.deadLetterTopic(ctx, name)
 	case errors.Is(err, topics.ErrInvalid) || errors.Is(err, topics.ErrPartitions):
-		return nil, fmt.Errorf("%w: %w", errUnfit, err)
+		return nil, fmt.Errorf("%w: %w", errUnusableTopic, err)
 	}
 	return t, err
 }

@@ -21,20 +21,20 @@ type Fetch struct {
 	MaxWait               time.Duration
 	MinBytes, MaxBytes    int
 	MaxRecords, BatchSize int64
-	Exact                 bool // MaxRecords holds even if it cuts a batch
+	Exact                 bool // MaxRecords applies even if it splits a batch
 	// Charge blocks until the quota of the client allows n bytes of records, or reports false.
 	Charge func(ctx context.Context, n int) bool
 }
 
-// A fetching is a fetch while it is worked on.
-type fetching struct {
+// A fetchCall is a fetch in progress.
+type fetchCall struct {
 	*call
 	req     *Fetch
 	sources []source // in the order in which they are read
 
 	bytes   int // of the response so far
 	records int64
-	failed  bool // the client should hear of an error at once
+	failed  bool // an error must be returned to the client at once
 	waited  time.Duration
 }
 
@@ -44,7 +44,7 @@ type source struct {
 	part *topics.Partition
 }
 
-// Fetch answers a ShareFetch request: it applies the acknowledgements, then waits for records and locks them.
+// Fetch serves a ShareFetch request: it applies the acknowledgements, then waits for records and locks them.
 func (c *Coordinator) Fetch(ctx context.Context, r *Fetch) (Response, error) {
 	if r.Epoch == openingEpoch && r.hasAcks() {
 		return Response{}, fmt.Errorf("a request that opens a share session can't acknowledge: %w", kerr.InvalidRequest)
@@ -52,7 +52,7 @@ func (c *Coordinator) Fetch(ctx context.Context, r *Fetch) (Response, error) {
 	call, err := c.newCall(ctx, &r.Request)
 	if errors.Is(err, kerr.ShareSessionLimitReached) {
 		start := time.Now()
-		machine.Pause(ctx, r.MaxWait) // clients ask again at once
+		machine.Pause(ctx, r.MaxWait) // otherwise clients would retry at once
 		return Response{Waited: time.Since(start)}, err
 	}
 	if err != nil {
@@ -61,7 +61,7 @@ func (c *Coordinator) Fetch(ctx context.Context, r *Fetch) (Response, error) {
 	if r.hasAcks() {
 		call.acknowledge(ctx)
 	}
-	f := fetching{call: call, req: r}
+	f := fetchCall{call: call, req: r}
 	if r.Epoch != closingEpoch {
 		f.findSources()
 	}
@@ -76,7 +76,7 @@ func (c *Coordinator) Fetch(ctx context.Context, r *Fetch) (Response, error) {
 
 // findSources updates the session. A partition that does not exist is reported once and leaves the session, which
 // bounds its size.
-func (f *fetching) findSources() {
+func (f *fetchCall) findSources() {
 	all, first := f.c.update(f.session, f.Parts, f.req.Forget)
 	var missing []Partition
 	for i := range all {
@@ -92,15 +92,15 @@ func (f *fetching) findSources() {
 		}
 	}
 	f.c.update(f.session, nil, missing)
-	if f.Epoch == openingEpoch { // later responses have only the partitions with news
+	if f.Epoch == openingEpoch { // later responses list only partitions with records or errors
 		for _, p := range all {
 			f.result(p)
 		}
 	}
 }
 
-// await tries to acquire records until it has some, or the client's patience ends.
-func (f *fetching) await(ctx context.Context) {
+// await tries to acquire records until it has some or MaxWait has passed.
+func (f *fetchCall) await(ctx context.Context) {
 	patient := f.req.MaxWait > 0 && f.req.MinBytes > 0
 	if f.try(ctx, patient) || !patient {
 		return
@@ -125,17 +125,17 @@ func (f *fetching) await(ctx context.Context) {
 	}
 }
 
-// try acquires the records that there are now, and reports whether the fetch is over. If patient, it leaves records
-// that are fewer than MinBytes.
-func (f *fetching) try(ctx context.Context, patient bool) bool {
-	if ctx.Err() != nil || !f.session.crew.reading.take(ctx) {
+// try acquires the records that are available now, and reports whether the fetch is finished. If patient is set, it
+// acquires nothing until MinBytes are available.
+func (f *fetchCall) try(ctx context.Context, patient bool) bool {
+	if ctx.Err() != nil || !f.session.shared.reading.lock(ctx) {
 		return true
 	}
-	defer f.session.crew.reading.end()
+	defer f.session.shared.reading.unlock()
 	if closed(f.session.ended) {
 		return true
 	}
-	places, err := f.look(ctx)
+	places, err := f.resolvePositions(ctx)
 	if err != nil {
 		for _, s := range f.sources {
 			f.result(s.Partition).Err = err
@@ -153,8 +153,9 @@ func (f *fetching) try(ctx context.Context, patient bool) bool {
 	return f.failed || f.records > 0
 }
 
-// charge waits for the quota of the client. If that takes too long, the records go back and the delivery does not count.
-func (f *fetching) charge(ctx context.Context) {
+// charge waits for the client's quota. If that takes too long, the records are released and the delivery does not
+// count.
+func (f *fetchCall) charge(ctx context.Context) {
 	start := time.Now()
 	allowed := f.bytes == 0 || f.req.Charge(ctx, f.bytes)
 	f.waited += time.Since(start)
@@ -173,7 +174,7 @@ func (f *fetching) charge(ctx context.Context) {
 		res.Acquired = nil
 		res.Err = f.c.do(context.WithoutCancel(ctx), f.Group, func(c *core) {
 			if q := c.queue(key{f.Group, s.Partition}); q != nil {
-				c.change(q, f.cfg, func() { q.takeBack(f.Member, got) })
+				c.change(q, f.cfg, func() { q.undoAcquire(f.Member, got) })
 			}
 		})
 	}

@@ -13,19 +13,19 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-func (c *Coordinator) door(id string) turn {
-	return c.doors[machine.PartitionFor(id, int32(len(c.doors)))]
+func (c *Coordinator) joinLock(id string) ctxLock {
+	return c.joinLocks[machine.PartitionFor(id, int32(len(c.joinLocks)))]
 }
 
-// Heartbeat answers a ShareGroupHeartbeat request. A member hears of a partition only when its share partition is in
+// Heartbeat serves a ShareGroupHeartbeat request. A member learns of a partition only after its share partition is in
 // the log.
 func (c *Coordinator) Heartbeat(ctx context.Context, client group.Client, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
 	unavailable := &kmsg.ShareGroupHeartbeatResponse{Version: req.Version, ErrorCode: machine.CodeNotAvailable}
 	if req.MemberEpoch == 0 {
-		if !c.door(req.GroupID).take(ctx) {
+		if !c.joinLock(req.GroupID).lock(ctx) {
 			return unavailable
 		}
-		defer c.door(req.GroupID).end()
+		defer c.joinLock(req.GroupID).unlock()
 	}
 	resp := c.cfg.Groups.ShareGroupHeartbeat(ctx, client, req)
 	if resp.Assignment == nil || len(resp.Assignment.TopicPartitions) == 0 {
@@ -44,7 +44,7 @@ func (c *Coordinator) Heartbeat(ctx context.Context, client group.Client, req *k
 	return resp
 }
 
-// create is do for a change that may add the first share partition.
+// create is like do, but first opens the state topic, because fn may add the first share partition.
 func (c *Coordinator) create(ctx context.Context, id string, fn event) error {
 	if err := c.Open(ctx); err != nil {
 		c.cfg.Logger.Error("share group can't start", "group", id, "err", err)
@@ -53,13 +53,13 @@ func (c *Coordinator) create(ctx context.Context, id string, fn event) error {
 	return c.do(ctx, id, fn)
 }
 
-// whileEmpty calls fn if id is a share group without members, and lets none join meanwhile. With create, a missing
-// group is made. It returns an error code and its message.
+// whileEmpty calls fn if id is a share group without members, and blocks joins meanwhile. With create, it creates a
+// missing group. It returns an error code and its message.
 func (c *Coordinator) whileEmpty(ctx context.Context, id string, create bool, fn func() error) (int16, *string) {
-	if !c.door(id).take(ctx) {
+	if !c.joinLock(id).lock(ctx) {
 		return machine.CodeNotAvailable, nil
 	}
-	defer c.door(id).end()
+	defer c.joinLock(id).unlock()
 	code, message := c.cfg.Groups.CheckEmptyShareGroup(ctx, id, create)
 	if code == 0 && fn() != nil {
 		code = machine.CodeNotAvailable
@@ -67,8 +67,8 @@ func (c *Coordinator) whileEmpty(ctx context.Context, id string, create bool, fn
 	return code, message
 }
 
-// DeleteGroups answers a DeleteGroups request for groups of all types. A share group loses its share partitions first,
-// so that a crash leaves none for a later group of the same name.
+// DeleteGroups serves a DeleteGroups request for groups of all types. It deletes a share group's share partitions
+// first, so that a crash leaves none behind for a later group of the same name.
 func (c *Coordinator) DeleteGroups(ctx context.Context, client group.Client, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	if c.machines.Load() == nil {
 		return c.cfg.Groups.DeleteGroups(ctx, client, req)

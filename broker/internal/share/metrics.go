@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxSeries     = 2000 // pairs of a group and a topic; above it they are left out
+	maxSeries     = 2000 // pairs of group and topic; with more, the per-topic metrics are omitted
 	scrapeTimeout = time.Second
 )
 
@@ -34,14 +34,14 @@ func (c *Coordinator) Collector() prometheus.Collector {
 	}
 }
 
-// Describe is that of [prometheus.Collector].
+// Describe implements [prometheus.Collector].
 func (m *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.sessions, m.records, m.lag, m.locked} {
 		ch <- d
 	}
 }
 
-// Collect is that of [prometheus.Collector].
+// Collect implements [prometheus.Collector].
 func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	if m.c.machines.Load() == nil {
 		return
@@ -64,7 +64,7 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// sums adds up the progress by group and topic. The groups of a core that loads are missing.
+// sums adds up the progress by group and topic. It omits the groups of a core that is loading.
 func (m *collector) sums() map[[2]string]progress {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// A progress tells how far a group has come in a partition.
+// A progress is the position and lag of a group in a partition.
 type progress struct {
 	key
 	part       *topics.Partition
@@ -22,7 +22,7 @@ type progress struct {
 	locked     int64
 }
 
-// progress returns that of all share partitions of a group, in order. It runs in the core.
+// progress returns the progress of all share partitions of a group, sorted. It must run on the core's goroutine.
 func (c *Coordinator) progress(core *core, group string) (all []progress) {
 	for _, q := range core.queues(group) {
 		part, err := c.find(q.Partition)
@@ -119,7 +119,7 @@ func (c *Coordinator) AlterOffsets(ctx context.Context, req *kmsg.AlterShareGrou
 	return resp
 }
 
-// DeleteOffsets makes a group without members forget topics.
+// DeleteOffsets deletes the share partitions of the given topics from a group without members.
 func (c *Coordinator) DeleteOffsets(ctx context.Context, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	unwanted := make(map[[16]byte]bool)

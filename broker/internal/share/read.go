@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
-// A place is where a fetch goes on in a share partition.
-type place struct {
+// A position is where a fetch continues in a share partition.
+type position struct {
 	next     int64 // the first offset that a member could get; or unset, blocked or unassigned
 	inFlight int64 // the offset after the records in flight
 }
@@ -24,10 +24,10 @@ type place struct {
 // unassigned is the next offset of a partition that the group has never been assigned.
 const unassigned = -2
 
-// look returns the place of each source. It chooses the start offsets of those that have none.
-func (f *fetching) look(ctx context.Context) ([]place, error) {
-	places, err := f.places(ctx, nil)
-	if err != nil || !slices.ContainsFunc(places, func(p place) bool { return p.next == unset }) {
+// resolvePositions returns the position of each source. It first chooses a start offset for sources that have none.
+func (f *fetchCall) resolvePositions(ctx context.Context) ([]position, error) {
+	places, err := f.positions(ctx, nil)
+	if err != nil || !slices.ContainsFunc(places, func(p position) bool { return p.next == unset }) {
 		return places, err
 	}
 	starts := make(map[Partition]int64)
@@ -39,12 +39,12 @@ func (f *fetching) look(ctx context.Context) ([]place, error) {
 			return nil, err
 		}
 	}
-	return f.places(ctx, starts)
+	return f.positions(ctx, starts)
 }
 
-func (f *fetching) places(ctx context.Context, starts map[Partition]int64) ([]place, error) {
-	return ask(ctx, f.c, f.Group, func(c *core) (places []place, after uint64) {
-		places = make([]place, len(f.sources))
+func (f *fetchCall) positions(ctx context.Context, starts map[Partition]int64) ([]position, error) {
+	return ask(ctx, f.c, f.Group, func(c *core) (places []position, after uint64) {
+		places = make([]position, len(f.sources))
 		for i, s := range f.sources {
 			q := c.queue(key{f.Group, s.Partition})
 			if q == nil {
@@ -56,14 +56,14 @@ func (f *fetching) places(ctx context.Context, starts map[Partition]int64) ([]pl
 				q = c.queue(q.key)
 			}
 			c.trim(q, s.part.Log.LogStartOffset())
-			places[i], after = place{q.next(f.cfg), q.end()}, max(after, q.began)
+			places[i], after = position{q.next(f.cfg), q.end()}, max(after, q.startSeq)
 		}
 		return places, after
 	})
 }
 
 // startOf applies share.auto.offset.reset.
-func (f *fetching) startOf(s source) (int64, error) {
+func (f *fetchCall) startOf(s source) (int64, error) {
 	hw := s.part.HighWatermark()
 	switch f.cfg.Rewind {
 	case conf.Latest:
@@ -80,7 +80,7 @@ func (f *fetching) startOf(s source) (int64, error) {
 }
 
 // end returns the offset that the group may read up to.
-func (f *fetching) end(s source) int64 {
+func (f *fetchCall) end(s source) int64 {
 	if f.cfg.Committed {
 		return s.part.Stable()
 	}
@@ -88,7 +88,7 @@ func (f *fetching) end(s source) int64 {
 }
 
 // enough estimates whether the response would have MinBytes, or an error.
-func (f *fetching) enough(places []place) bool {
+func (f *fetchCall) enough(places []position) bool {
 	lack := min(f.req.MinBytes, f.req.MaxBytes)
 	for i, s := range f.sources {
 		next, end := places[i].next, f.end(s)
@@ -109,7 +109,7 @@ func (f *fetching) enough(places []place) bool {
 const maxScan = 10_000
 
 // read acquires records of one partition, as far as the limits of the fetch allow.
-func (f *fetching) read(ctx context.Context, s source, at place) error {
+func (f *fetchCall) read(ctx context.Context, s source, at position) error {
 	switch {
 	case at.next == unassigned || s.part.Gone() != nil:
 		return kerr.UnknownTopicOrPartition
@@ -119,7 +119,7 @@ func (f *fetching) read(ctx context.Context, s source, at place) error {
 	slice, log, err := f.scan(s, at)
 	defer slice.Release()
 	switch {
-	case errors.Is(err, seglog.ErrOffsetOutOfRange): // retention was faster
+	case errors.Is(err, seglog.ErrOffsetOutOfRange): // retention has just deleted the records
 		f.session.waiter.Signal()
 		return nil
 	case errors.Is(err, seglog.ErrClosed):
@@ -132,7 +132,7 @@ func (f *fetching) read(ctx context.Context, s source, at place) error {
 	}
 	got, err := f.acquire(ctx, s, log)
 	if len(got) == 0 {
-		f.session.waiter.Signal() // the window has moved past offsets without records: look again
+		f.session.waiter.Signal() // the window has moved past offsets without records, so try again
 		return err
 	}
 	slice.Narrow(log.batchAt(got[0].FirstOffset), log.batchAt(got[len(got)-1].LastOffset))
@@ -146,13 +146,13 @@ func (f *fetching) read(ctx context.Context, s source, at place) error {
 }
 
 // scan reads the headers of the batches from which the fetch may get records. The caller releases the slice.
-func (f *fetching) scan(s source, at place) (seglog.Slice, stretch, error) {
+func (f *fetchCall) scan(s source, at position) (seglog.Slice, logRange, error) {
 	slice, err := s.part.Log.Slice(at.next, max(0, f.req.MaxBytes-f.bytes), f.end(s), f.bytes == 0)
 	var aborted []seglog.Aborted
 	if err == nil && f.cfg.Committed {
 		aborted, err = s.part.Log.Aborted(at.next, slice.NextOffset)
 	}
-	log := stretch{first: at.next, end: slice.NextOffset}
+	log := logRange{first: at.next, end: slice.NextOffset}
 	if err != nil {
 		return slice, log, err
 	}
@@ -160,14 +160,14 @@ func (f *fetching) scan(s source, at place) (seglog.Slice, stretch, error) {
 	err = slice.Batches(aborted, func(b seglog.Placed) bool {
 		log.batches, log.end = append(log.batches, b), b.End
 		if !b.Hidden {
-			wanted -= max(0, b.End-max(b.First, at.inFlight)) // those in flight may be locked
+			wanted -= max(0, b.End-max(b.First, at.inFlight)) // in-flight records may be locked, so they do not count
 		}
 		return wanted > 0 && len(log.batches) < maxScan
 	})
 	return slice, log, err
 }
 
-func (f *fetching) acquire(ctx context.Context, s source, log stretch) ([]Acquired, error) {
+func (f *fetchCall) acquire(ctx context.Context, s source, log logRange) ([]Acquired, error) {
 	wants := claim{member: f.Member, records: f.req.MaxRecords - f.records, exact: f.req.Exact, batchSize: f.req.BatchSize}
 	return ask(ctx, f.c, f.Group, func(c *core) (got []Acquired, _ uint64) {
 		if q := c.queue(key{f.Group, s.Partition}); q != nil {
@@ -177,7 +177,7 @@ func (f *fetching) acquire(ctx context.Context, s source, log stretch) ([]Acquir
 	})
 }
 
-// batchAt returns the batch that has an offset.
-func (s *stretch) batchAt(offset int64) seglog.Placed {
+// batchAt returns the batch that contains offset.
+func (s *logRange) batchAt(offset int64) seglog.Placed {
 	return s.batches[sort.Search(len(s.batches), func(i int) bool { return s.batches[i].End > offset })]
 }

@@ -36,7 +36,7 @@ func parseKey(b []byte) (key, error) {
 	return key{r.String(), Partition{r.Uuid(), r.Int32()}}, r.Complete()
 }
 
-// stored returns the runs that a restart needs: without locks, and without the records that were never handed back.
+// stored returns the runs to persist. It drops the locks, and omits records that are still on their first delivery.
 func (w *window) stored() (runs []run) {
 	for _, r := range w.runs {
 		r.status = status{state: r.state, deliveries: r.deliveries}
@@ -72,7 +72,7 @@ func (q *queue) snapshot(nowMs int64) []byte {
 	return kbin.AppendInt32(b, int32(min(q.count(done), math.MaxInt32)))
 }
 
-// parseSnapshot is the inverse of snapshot. All records that wait for a dead letter are rejected ones.
+// parseSnapshot is the inverse of snapshot. All records that wait for a dead letter are read as rejected.
 func parseSnapshot(value []byte) (*queue, error) {
 	r := kbin.Reader{Src: value}
 	if version := r.Int16(); version != snapshotVersion {
@@ -103,7 +103,7 @@ func (w *window) restore(deliveryLimit int16) {
 		case r.state == rejected && r.deliveries >= deliveryLimit:
 			r.state = exhausted
 		case r.state == available && r.deliveries > 0:
-			r.company = r.len()
+			r.cohortSize = r.len()
 		}
 	}
 }

@@ -37,14 +37,14 @@ func (r *Request) hasAcks() bool {
 	return slices.ContainsFunc(r.Parts, func(p Part) bool { return len(p.Acks) > 0 })
 }
 
-// A Response answers a [Request].
+// A Response is the result of a [Request].
 type Response struct {
 	LockDuration time.Duration
 	Topics       [][]*Result   // the partitions of each topic
 	Waited       time.Duration // for records, or for the quota
 }
 
-// A Result is the answer for one partition.
+// A Result is the part of a response for one partition.
 type Result struct {
 	Partition
 	Err, AckErr error
@@ -52,14 +52,14 @@ type Result struct {
 	Records     seglog.Slice // the caller releases it
 }
 
-// A call is a request while it is worked on.
+// A call is a request in progress.
 type call struct {
 	*Request
-	c       *Coordinator
-	session *session
-	cfg     *conf.Share
-	results map[Partition]*Result
-	refused map[[16]byte]error // the results of Authorize
+	c        *Coordinator
+	session  *session
+	cfg      *conf.Share
+	results  map[Partition]*Result
+	authErrs map[[16]byte]error // the results of Authorize
 }
 
 func (c *Coordinator) newCall(ctx context.Context, r *Request) (*call, error) {
@@ -70,7 +70,7 @@ func (c *Coordinator) newCall(ctx context.Context, r *Request) (*call, error) {
 	return &call{r, c, s, cfg, make(map[Partition]*Result), make(map[[16]byte]error)}, nil
 }
 
-// Acknowledge answers a ShareAcknowledge request, once the acknowledgements are in the log.
+// Acknowledge serves a ShareAcknowledge request. It returns once the acknowledgements are in the log.
 func (c *Coordinator) Acknowledge(ctx context.Context, r *Request) (Response, error) {
 	if r.Epoch == openingEpoch {
 		return Response{}, kerr.InvalidShareSessionEpoch
@@ -83,7 +83,7 @@ func (c *Coordinator) Acknowledge(ctx context.Context, r *Request) (Response, er
 	return call.finish(ctx), nil
 }
 
-// result returns the answer for p, which the response has from then on.
+// result returns the result for p, adding it to the response if it is missing.
 func (a *call) result(p Partition) *Result {
 	if a.results[p] == nil {
 		a.results[p] = &Result{Partition: p}
@@ -93,10 +93,10 @@ func (a *call) result(p Partition) *Result {
 
 // find returns a partition that the client may read.
 func (a *call) find(p Partition) (*topics.Partition, error) {
-	err, ok := a.refused[p.Topic]
+	err, ok := a.authErrs[p.Topic]
 	if !ok {
 		err = a.Authorize(p.Topic)
-		a.refused[p.Topic] = err
+		a.authErrs[p.Topic] = err
 	}
 	if err != nil {
 		return nil, err

@@ -22,15 +22,15 @@ const (
 	closingEpoch = -1
 )
 
-// A crew has the share sessions of one group.
-type crew struct {
-	// reading is held from a look at the windows to the acquisition, so that two fetches don't read the log for the
-	// same records.
-	reading turn
+// groupSessions holds the share sessions of one group.
+type groupSessions struct {
+	// reading is held from reading the windows' positions until the acquisition, so that two fetches do not read the
+	// log for the same records.
+	reading ctxLock
 
 	// Guarded by the coordinator's mu:
 	sessions map[string]*session // by member
-	cfg      *conf.Share         // kept while the two fields below are true, because it is slow to make
+	cfg      *conf.Share         // cached while the two fields below are current, because it is slow to build
 	set      map[string]string   // the group's own configs
 	letters  bool                // dead-letter topics are switched on
 }
@@ -38,17 +38,17 @@ type crew struct {
 // A session has the partitions that one member fetches. It ends with the connection that opened it.
 type session struct {
 	group, member string
-	crew          *crew
+	shared        *groupSessions
 	waiter        *topics.Waiter
 	ended         chan struct{}
 
 	// Guarded by the coordinator's mu:
 	epoch      int32       // of the next request
 	partitions []Partition // in order; replaced, never changed
-	served     Partition   // the last that gave records: the next fetch begins after it
+	served     Partition   // the last partition that returned records; the next fetch begins after it
 }
 
-// enter finds or opens the session of a request and counts its epoch up. It also returns the configs of the group.
+// enter finds or opens the session of a request and increments its epoch. It also returns the configs of the group.
 func (c *Coordinator) enter(ctx context.Context, r *Request) (*session, *conf.Share, error) {
 	if r.Member == "" || len(r.Member) > group.MaxShareMemberID || len(r.Group) > math.MaxInt16 {
 		return nil, nil, fmt.Errorf("the member id must have 1 to %d bytes, the group id at most %d: %w", group.MaxShareMemberID, math.MaxInt16, kerr.InvalidRequest)
@@ -56,7 +56,7 @@ func (c *Coordinator) enter(ctx context.Context, r *Request) (*session, *conf.Sh
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var s *session
-	if cr := c.crews[r.Group]; cr != nil {
+	if cr := c.byGroup[r.Group]; cr != nil {
 		s = cr.sessions[r.Member]
 	}
 	switch {
@@ -74,7 +74,7 @@ func (c *Coordinator) enter(ctx context.Context, r *Request) (*session, *conf.Sh
 		return nil, nil, kerr.InvalidShareSessionEpoch
 	}
 	s.epoch = s.epoch%math.MaxInt32 + 1
-	cr, set, letters := s.crew, c.cfg.Topics.GroupConfig(r.Group), c.cfg.DeadLetters()
+	cr, set, letters := s.shared, c.cfg.Topics.GroupConfig(r.Group), c.cfg.DeadLetters()
 	if cr.cfg == nil || letters != cr.letters || !maps.Equal(set, cr.set) {
 		cr.cfg, cr.set, cr.letters = c.config(r.Group), set, letters
 	}
@@ -82,11 +82,11 @@ func (c *Coordinator) enter(ctx context.Context, r *Request) (*session, *conf.Sh
 }
 
 func (c *Coordinator) addLocked(ctx context.Context, r *Request) *session {
-	if c.crews[r.Group] == nil {
-		c.crews[r.Group] = &crew{reading: newTurn(), sessions: make(map[string]*session)}
+	if c.byGroup[r.Group] == nil {
+		c.byGroup[r.Group] = &groupSessions{reading: newCtxLock(), sessions: make(map[string]*session)}
 	}
-	s := &session{group: r.Group, member: r.Member, crew: c.crews[r.Group], waiter: topics.NewWaiter(), ended: make(chan struct{})}
-	s.crew.sessions[s.member] = s
+	s := &session{group: r.Group, member: r.Member, shared: c.byGroup[r.Group], waiter: topics.NewWaiter(), ended: make(chan struct{})}
+	s.shared.sessions[s.member] = s
 	c.sessions++
 	gone := r.Gone
 	c.watchers.Go(func() {
@@ -94,7 +94,7 @@ func (c *Coordinator) addLocked(ctx context.Context, r *Request) *session {
 		case <-s.ended:
 		case <-c.cfg.Closing:
 		case <-gone:
-			if !closed(c.cfg.Closing) { // a restart costs no record a delivery
+			if !closed(c.cfg.Closing) { // a broker restart must not count as a delivery attempt
 				c.leave(ctx, s)
 			}
 		}
@@ -105,16 +105,16 @@ func (c *Coordinator) addLocked(ctx context.Context, r *Request) *session {
 func (c *Coordinator) removeLocked(s *session) {
 	close(s.ended)
 	c.sessions--
-	if delete(s.crew.sessions, s.member); len(s.crew.sessions) == 0 {
-		delete(c.crews, s.group)
+	if delete(s.shared.sessions, s.member); len(s.shared.sessions) == 0 {
+		delete(c.byGroup, s.group)
 	}
 }
 
 // leave ends a session and releases the records of its member, unless another session has taken its place.
 func (c *Coordinator) leave(ctx context.Context, s *session) {
 	ctx = context.WithoutCancel(ctx)
-	s.crew.reading.take(ctx)
-	defer s.crew.reading.end()
+	s.shared.reading.lock(ctx)
+	defer s.shared.reading.unlock()
 	if !closed(s.ended) {
 		_ = c.do(ctx, s.group, func(c *core) { c.abandon(s.group, s.member) }) // a core that fails loses all locks
 	}
@@ -151,7 +151,7 @@ func (c *Coordinator) update(s *session, add []Part, forget []Partition) (all []
 		slices.SortFunc(forget, Partition.compare)
 		all = slices.DeleteFunc(slices.Compact(all), func(p Partition) bool { return contains(forget, p) })
 		c.mu.Lock()
-		s.partitions = slices.Clone(all) // without the capacity of a long request
+		s.partitions = slices.Clone(all) // drops the spare capacity of a long request
 		c.mu.Unlock()
 	}
 	served.Index++
@@ -164,11 +164,11 @@ func contains(sorted []Partition, p Partition) bool {
 	return ok
 }
 
-// wake makes the parked fetches of a group look again.
+// wake makes the parked fetches of a group retry.
 func (c *Coordinator) wake(group string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if cr := c.crews[group]; cr != nil {
+	if cr := c.byGroup[group]; cr != nil {
 		for _, s := range cr.sessions {
 			s.waiter.Signal()
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 )
 
-// A state is that of a record in flight.
+// A state is the delivery state of an in-flight record.
 //
 //	           fetched              accepted
 //	available ---------> acquired ------------------------------------------> done
@@ -29,18 +29,18 @@ const (
 	exhausted
 )
 
-// A status is all that is known of a record in flight.
+// A status holds everything that is tracked for an in-flight record.
 type status struct {
 	state      state
 	deliveries int16
-	company    int64     // how many records were first delivered with it
-	member     string    // that has the lock
-	until      time.Time // end of the lock
+	cohortSize int64     // how many records were first delivered with it
+	member     string    // the member that holds the lock
+	until      time.Time // when the lock expires
 }
 
 func (s *status) heldBy(member string) bool { return s.state == acquired && s.member == member }
 
-// A run is the records from first to before end, which have one status.
+// A run is a range of records [first, end) with the same status.
 type run struct {
 	first, end int64
 	status
@@ -51,8 +51,8 @@ func (r *run) len() int64 { return r.end - r.first }
 // unset is the start offset of a window from which nobody has fetched yet.
 const unset = -1
 
-// A window has the records of a partition that a group has in flight. All records before start are done, and none after
-// the runs was ever delivered. After any change, the owner calls tidy.
+// A window holds the records of a partition that a group has in flight. All records before start are done, and no
+// record after the runs has been delivered. The owner must call compact after any change.
 type window struct {
 	start int64
 	runs  []run // from start on, without holes
@@ -73,7 +73,7 @@ const (
 	nExpired   // the lock or the share session has ended
 	nExhausted // given up after the last delivery
 	nDeadLettered
-	nLetterLost // the dead-letter topic could not take the letter
+	nLetterLost // the dead-letter topic did not accept the record
 	outcomes
 )
 
@@ -101,7 +101,7 @@ func (w *window) split(offset int64) int {
 	return i + 1
 }
 
-// each calls fn for the records in flight from first to before end.
+// each calls fn for the in-flight runs in [first, end), splitting runs at both bounds.
 func (w *window) each(first, end int64, fn func(*run)) {
 	from := w.split(first)
 	for i, to := from, w.split(end); i < to; i++ {
@@ -116,8 +116,8 @@ func (w *window) extend(end int64) {
 	}
 }
 
-// tidy joins equal neighbours, and moves the start past the records that are done.
-func (w *window) tidy() {
+// compact merges adjacent runs with equal status, and moves the start past the records that are done.
+func (w *window) compact() {
 	kept := w.runs[:0]
 	for _, r := range w.runs {
 		switch n := len(kept); {
@@ -141,7 +141,7 @@ func (w *window) dropBefore(logStart int64) {
 	}
 }
 
-// dropFrom forgets the records from logEnd on, which the log has lost: other records get their offsets.
+// dropFrom forgets the records from logEnd on. The log has lost them, and new records will reuse their offsets.
 func (w *window) dropFrom(logEnd int64) {
 	if logEnd < w.end() {
 		i := w.split(logEnd)
@@ -161,7 +161,7 @@ func (w *window) giveUp(r *run, why state, cfg *conf.Share) {
 
 // release ends the lock of r.
 func (w *window) release(r *run, cfg *conf.Share) {
-	r.status, w.dirty = status{deliveries: r.deliveries, company: r.company}, true
+	r.status, w.dirty = status{deliveries: r.deliveries, cohortSize: r.cohortSize}, true
 	if r.deliveries >= cfg.DeliveryLimit {
 		w.tally[nExhausted] += r.len()
 		w.giveUp(r, exhausted, cfg)

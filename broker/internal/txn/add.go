@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-// An addEvent says that a transaction writes to partitions. The first begins it. Its reply has an error code for each.
+// An addEvent adds partitions to a transaction. The first one begins the transaction. Its reply has an error code per
+// partition.
 type addEvent struct {
 	token      token
 	id         string
 	by         producer
 	partitions []Partition
-	version    int16 // of the client's transactions: since 2 it does not say so itself
-	verify     bool  // it is only asked whether they are part of the open transaction
+	version    int16 // the client's transaction version; since 2, partitions are added implicitly
+	verify     bool  // only check whether the partitions are part of the open transaction
 }
 
 func (e addEvent) apply(c *core) {
@@ -40,7 +41,7 @@ func (e addEvent) apply(c *core) {
 	}
 }
 
-func (e addEvent) refuse(c *core, code int16) { c.reply(nil, e.token, e.all(code)) }
+func (e addEvent) reject(c *core, code int16) { c.reply(nil, e.token, e.all(code)) }
 
 func (e *addEvent) all(code int16) []int16 { return slices.Repeat([]int16{code}, len(e.partitions)) }
 
@@ -54,13 +55,13 @@ func (c *core) add(t *transaction, e addEvent) {
 	}
 	if t.state != Ongoing {
 		t.state, t.started = Ongoing, c.now.UnixMilli()
-		c.limit(t)
+		c.startTimeout(t)
 	}
 	t.version = e.version
 	c.emit(t)
 }
 
-// limit has the open transaction of t aborted when its time is up.
-func (c *core) limit(t *transaction) {
+// startTimeout sets the timer that aborts the open transaction of t when it times out.
+func (c *core) startTimeout(t *transaction) {
 	c.timers.Set(timerKey{timerEnd, t.id}, time.UnixMilli(t.started).Add(t.timeout))
 }

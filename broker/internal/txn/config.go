@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// A Partition is one that a transaction writes to.
+// A Partition is a topic partition that a transaction writes to.
 type Partition struct {
 	Topic string
 	Index int32
@@ -30,7 +30,7 @@ type Place struct {
 	Before int64 // if above 0, the marker is only for a transaction that began before this offset
 }
 
-// An Open transaction is one that a log has found.
+// An Open is an open transaction found in the log of a partition.
 type Open struct {
 	Partition
 	ProducerID    int64
@@ -40,34 +40,33 @@ type Open struct {
 
 // Logs are the partitions that transactions write to. The coordinator calls them from many goroutines.
 type Logs interface {
-	// Flush makes durable what partitions have, and says up to which offsets. Partitions that are gone are passed over.
+	// Flush makes the records of partitions durable and returns their end offsets. It skips deleted partitions.
 	Flush(ctx context.Context, partitions []Partition) (ends []int64, err error)
-	// Mark writes a marker into partitions. Those that are gone are passed over.
+	// Mark writes a marker to each of places. It skips deleted partitions.
 	Mark(ctx context.Context, m Marker, places []Place) error
 	// Open lists the open transactions of all partitions.
 	Open() []Open
 }
 
-// Config is what a Coordinator needs to know. The zero value of a field means the default in its comment, which is
-// Kafka's own.
+// Config configures a Coordinator. A zero field takes the default in its comment, which matches Kafka's.
 type Config struct {
-	Log        machine.Log // required: __transaction_state
-	Logs       Logs        // required
-	Partitions int32       // 50: of __transaction_state
-	Epoch      int32       // of this coordinator: higher after each start
+	Log        machine.Log // Required. The __transaction_state topic.
+	Logs       Logs        // Required.
+	Partitions int32       // Partitions of __transaction_state. Default: 50.
+	Epoch      int32       // The coordinator epoch, which increases with each start.
 
-	// EpochOf takes the place of Epoch in a cluster: it returns the leader epoch of a partition of Log. The coordinator
-	// then knows only some ids, so it takes no transaction for left over.
+	// EpochOf replaces Epoch in a cluster: it returns the leader epoch of a partition of Log. The coordinator then
+	// knows only some transactional ids, so it never aborts a transaction as orphaned.
 	EpochOf func(partition int32) int32
 
 	// NewProducerID returns an id that no producer had before.
 	NewProducerID func(ctx context.Context) (int64, error)
 
-	MaxTimeout   time.Duration // 15min: transaction.max.timeout.ms
-	IDExpiration time.Duration // 7 days: transactional.id.expiration.ms
+	MaxTimeout   time.Duration // transaction.max.timeout.ms. Default: 15 minutes.
+	IDExpiration time.Duration // transactional.id.expiration.ms. Default: 7 days.
 
-	MaxRecordBytes int          // 1000000: bounds one record and one append
-	Logger         *slog.Logger // slog.Default()
+	MaxRecordBytes int          // Limit for one record and for one append. Default: 1,000,000.
+	Logger         *slog.Logger // Default: slog.Default().
 }
 
 func (c Config) withDefaults() Config {
@@ -89,7 +88,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// The protocol error codes that this package answers with, by Kafka's names.
+// The protocol error codes that this package returns, named as in Kafka.
 const (
 	errNone                    int16 = 0
 	errUnknownServerError      int16 = -1

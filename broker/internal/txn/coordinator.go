@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// A Coordinator is the transaction coordinator of all partitions of __transaction_state. Its methods may be called from
-// many goroutines. A request method blocks until its answer may be sent, and never returns nil.
+// A Coordinator is the transaction coordinator of all partitions of __transaction_state. It is safe for concurrent use.
+// A request method blocks until its response may be sent, and never returns nil.
 type Coordinator struct {
 	cfg      Config
 	machines *machine.Machines
 
-	ready  chan struct{} // closed once what a crash has left is settled
+	ready  chan struct{} // closed once crash recovery has finished
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
@@ -40,9 +40,9 @@ func New(cfg Config) *Coordinator {
 	return c
 }
 
-// Start begins to load all partitions and returns at once. Requests wait until that is done and the transactions are
-// ended that a crash has left. The coordinator stops when ctx ends or at Close. Start is called once, and not at the
-// same time as Close.
+// Start begins to load all partitions and returns at once. Requests wait until loading is done and the transactions
+// interrupted by a crash are ended. The coordinator stops when ctx ends or at Close. Start is called once, and not at
+// the same time as Close.
 func (c *Coordinator) Start(ctx context.Context) {
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.machines.Start(ctx)
@@ -50,7 +50,7 @@ func (c *Coordinator) Start(ctx context.Context) {
 		close(c.ready)
 		return
 	}
-	c.wg.Go(func() { c.settle(ctx) })
+	c.wg.Go(func() { c.recoverTransactions(ctx) })
 }
 
 // Close stops the coordinator and waits for all its goroutines. Calling it twice is safe.
@@ -63,7 +63,7 @@ func (c *Coordinator) Close() {
 // PartitionFor is the partition of __transaction_state that holds a transactional id.
 func (c *Coordinator) PartitionFor(id string) int32 { return c.machines.PartitionFor(id) }
 
-// ask has the core that holds id step an event, once the coordinator is ready.
+// ask sends an event to the core that holds id, once the coordinator is ready, and waits for the reply.
 func (c *Coordinator) ask(ctx context.Context, id string, make func(token) event) machine.Answer {
 	select {
 	case <-c.ready:
@@ -81,17 +81,17 @@ func (c *Coordinator) askPartition(ctx context.Context, partition int32, make fu
 	return c.machines.Ask(ctx, partition, func(t token) machine.Event { return make(t) }).Wait(ctx)
 }
 
-// loadPause is the time between two looks at whether a partition is loaded.
+// loadPause is the polling interval while a partition loads.
 const loadPause = 5 * time.Millisecond
 
-// settle waits until all partitions are loaded, and aborts the transactions that logs have and no id: the records of
-// their beginning were lost in a crash, so nobody will ever end them.
-func (c *Coordinator) settle(ctx context.Context) {
+// recoverTransactions waits until all partitions are loaded, then aborts the open transactions that belong to no
+// transactional id. Their state records were lost in a crash, so nothing else would end them.
+func (c *Coordinator) recoverTransactions(ctx context.Context) {
 	known := make(map[int]bool)
 	var found []Open
 	for p := range c.machines.Len() {
 		for {
-			a := c.askPartition(ctx, p, func(t token) event { return settledEvent{t} })
+			a := c.askPartition(ctx, p, func(t token) event { return awaitRecoveryEvent{t} })
 			if a.Code == 0 {
 				break
 			}
@@ -105,7 +105,7 @@ func (c *Coordinator) settle(ctx context.Context) {
 		a := c.askPartition(ctx, p, func(t token) event { return ownsEvent{t, found} })
 		owned, ok := a.Body.([]int)
 		if !ok {
-			return // it ends, or its log can't be written to: the error is in the broker's log
+			return // the coordinator is stopping, or an append failed and was logged
 		}
 		for _, i := range owned {
 			known[i] = true
@@ -125,7 +125,7 @@ func (c *Coordinator) settle(ctx context.Context) {
 	}
 }
 
-// markUntilDone writes markers without which the coordinator can't begin.
+// markUntilDone writes markers that recovery needs, retrying until it succeeds or ctx ends.
 func (c *Coordinator) markUntilDone(ctx context.Context, m Marker, places []Place) {
 	for {
 		err := c.cfg.Logs.Mark(ctx, m, places)
@@ -162,28 +162,28 @@ func (c *Coordinator) report(ctx context.Context, what, id string, err error) {
 	}
 }
 
-// A runner is a core as its machine knows it.
+// A runner adapts a core to [machine.Core].
 type runner struct {
 	*core
 	c *Coordinator
 }
 
-// Replay is that of [machine.Core].
+// Replay implements [machine.Core].
 func (r *runner) Replay(e machine.Entry) error { return r.core.replay(e.Key, e.Value) }
 
-// Loaded is that of [machine.Core].
-func (r *runner) Loaded(now time.Time) machine.Effects { return r.asked(r.core.loaded(now)) }
+// Loaded implements [machine.Core].
+func (r *runner) Loaded(now time.Time) machine.Effects { return r.machineEffects(r.core.loaded(now)) }
 
-// Step is that of [machine.Core].
+// Step implements [machine.Core].
 func (r *runner) Step(now time.Time, ev machine.Event) machine.Effects {
 	if ev == nil {
-		return r.asked(r.core.step(now, nil))
+		return r.machineEffects(r.core.step(now, nil))
 	}
-	return r.asked(r.core.step(now, ev.(event)))
+	return r.machineEffects(r.core.step(now, ev.(event)))
 }
 
-// asked is fx as a machine takes it.
-func (r *runner) asked(fx effects) machine.Effects {
+// machineEffects converts fx to [machine.Effects].
+func (r *runner) machineEffects(fx effects) machine.Effects {
 	for _, j := range fx.jobs {
 		fx.replies = append(fx.replies, machine.Reply{After: j.after, Body: machine.Task(func(ctx context.Context) machine.Event {
 			return r.c.do(ctx, j)

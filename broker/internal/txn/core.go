@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// expiryInterval is the time between sweeps for ids that nobody uses any more.
+	// expiryInterval is the time between sweeps for expired transactional ids.
 	expiryInterval = time.Hour
-	// markPause is how long after a failure markers are tried again.
+	// markPause is the delay before a failed marker write is retried.
 	markPause = time.Second
 )
 
-// A core holds the transactional ids of one partition of __transaction_state. See [machine.Core].
+// A core is the state machine for the transactional ids of one partition of __transaction_state. See [machine.Core].
 type core struct {
 	cfg    Config
 	byID   map[string]*transaction
@@ -26,10 +26,10 @@ type core struct {
 	now    time.Time // never goes back
 	seq    uint64    // records emitted so far
 
-	restoring int     // transactions of before the restart whose markers are still to be written
-	settling  []token // who waits for that
+	restoring       int     // transactions from before the restart whose markers are still to be written
+	recoveryWaiters []token // requests that wait for restoring to reach 0
 
-	fx effects // of the step under way
+	fx effects // effects of the current step
 }
 
 func newCore(cfg Config) *core { return &core{cfg: cfg, byID: make(map[string]*transaction)} }
@@ -37,16 +37,16 @@ func newCore(cfg Config) *core { return &core{cfg: cfg, byID: make(map[string]*t
 // An event is something that happened to the ids of a partition.
 type event interface{ apply(c *core) }
 
-// A request is an event that can wait.
+// A request is an event that can be queued while a transaction ends.
 type request interface {
 	event
-	refuse(c *core, code int16)
+	reject(c *core, code int16)
 }
 
-// A token names a request that waits for its reply.
+// A token identifies a request that waits for its reply.
 type token = machine.Token
 
-// effects is what a step asks of its machine.
+// effects is the output of a step, which the machine carries out.
 type effects struct {
 	records  []machine.Record
 	replies  []machine.Reply
@@ -55,10 +55,10 @@ type effects struct {
 	deadline time.Time
 }
 
-// A job is work on the logs: see [Coordinator.do]. It begins once the record of number after is committed.
+// A job is I/O on the partition logs: see [Coordinator.do]. It begins once the record numbered after is committed.
 type job struct {
 	id     string
-	of     *ending // what it is for; nil: markers of a commit before the restart
+	of     *ending // nil for the markers of a commit from before the restart
 	flush  []Partition
 	marker Marker
 	places []Place
@@ -97,7 +97,7 @@ func (c *core) step(now time.Time, ev event) effects {
 	return c.fx
 }
 
-// loaded ends the replay: transactions that were about to end go on with that.
+// loaded ends the replay and resumes the transactions that were about to end.
 func (c *core) loaded(now time.Time) effects {
 	c.begin(now)
 	c.timers.Set(timerKey{kind: timerExpiry}, c.now.Add(expiryInterval))
@@ -112,11 +112,11 @@ func (c *core) loaded(now time.Time) effects {
 		case PrepareCommit, PrepareAbort:
 			t.ending = &ending{commit: t.state == PrepareCommit, by: t.owner, restored: true}
 			c.restoring++
-			if !t.restoring { // else its markers would end the transaction before
+			if !t.restoring { // otherwise its markers could end the previous transaction
 				c.mark(t)
 			}
 		case Ongoing:
-			c.limit(t)
+			c.startTimeout(t)
 		default: // nothing to do
 		}
 	}
@@ -124,7 +124,7 @@ func (c *core) loaded(now time.Time) effects {
 	return c.fx
 }
 
-// A restoredEvent says that the markers of a commit before the restart are written.
+// A restoredEvent reports that the markers of a commit from before the restart are written.
 type restoredEvent struct{ id string }
 
 func (e restoredEvent) apply(c *core) {
@@ -136,25 +136,25 @@ func (e restoredEvent) apply(c *core) {
 		}
 	}
 	c.restoring--
-	c.tellSettled()
+	c.notifyRecovered()
 }
 
-// A settledEvent asks to be told when all transactions have ended that were about to before the restart.
-type settledEvent struct{ token token }
+// An awaitRecoveryEvent gets its reply once all transactions that were ending before the restart have ended.
+type awaitRecoveryEvent struct{ token token }
 
-func (e settledEvent) apply(c *core) {
-	c.settling = append(c.settling, e.token)
-	c.tellSettled()
+func (e awaitRecoveryEvent) apply(c *core) {
+	c.recoveryWaiters = append(c.recoveryWaiters, e.token)
+	c.notifyRecovered()
 }
 
-func (c *core) tellSettled() {
+func (c *core) notifyRecovered() {
 	if c.restoring > 0 {
 		return
 	}
-	for _, t := range c.settling {
+	for _, t := range c.recoveryWaiters {
 		c.reply(nil, t, nil)
 	}
-	c.settling = nil
+	c.recoveryWaiters = nil
 }
 
 func (c *core) begin(now time.Time) {
@@ -181,7 +181,7 @@ func (c *core) fire(key timerKey) {
 	}
 }
 
-// expire forgets the ids that nobody has used for long.
+// expire deletes the ids that have been unused for IDExpiration.
 func (c *core) expire() {
 	for _, id := range slices.Sorted(maps.Keys(c.byID)) {
 		t := c.byID[id]
@@ -193,8 +193,8 @@ func (c *core) expire() {
 	}
 }
 
-// emit adds the record of t as it is now. What says that a transaction is committed is on the disk before it is told, and
-// so is a new owner: a power cut must not have the next one use the same epoch.
+// emit emits the current state of t. A commit decision is synced to disk before any client learns of it. So is a new
+// owner, because otherwise the next producer could get the same epoch after a power failure.
 func (c *core) emit(t *transaction) {
 	t.updated = c.now.UnixMilli()
 	c.seq++
@@ -205,8 +205,8 @@ func (c *core) emit(t *transaction) {
 	c.fx.records = append(c.fx.records, r)
 }
 
-// reply answers once the records of t so far, those of this step included, are committed. A nil t stands for those of
-// all ids.
+// reply queues a reply that is sent once all records of t so far, including this step's, are committed. If t is nil, it
+// waits for the records of all ids.
 func (c *core) reply(t *transaction, to token, body any) {
 	after := c.seq
 	if t != nil {

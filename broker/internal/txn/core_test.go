@@ -12,7 +12,7 @@ import (
 func TestMarkersWaitForTheRecordOfTheEnd(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		c, now := newCore(Config{}.withDefaults()), time.UnixMilli(1_700_000_000_000)
-		c.step(now, initEvent{token: 1, id: "x", timeout: time.Minute, expected: noProducer, fresh: 5})
+		c.step(now, initEvent{token: 1, id: "x", timeout: time.Minute, expected: noProducer, newID: 5})
 		x := c.byID["x"]
 		c.step(now, addEvent{token: 2, id: "x", by: x.owner, partitions: []Partition{{"a", 0}, {"b", 1}}})
 		fx := c.step(now, endEvent{token: 3, id: "x", by: x.owner, commit: commit})

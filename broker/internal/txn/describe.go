@@ -40,8 +40,8 @@ func (e describeEvent) apply(c *core) {
 	c.reply(t, e.token, d)
 }
 
-// A listEvent asks for the ids of the partition that a filter leaves. Its reply is a
-// []kmsg.ListTransactionsResponseTransactionState in order of id.
+// A listEvent asks for the ids of the partition that match its filters. Its reply is a
+// []kmsg.ListTransactionsResponseTransactionState sorted by id.
 type listEvent struct {
 	token     token
 	states    []string // none: all
@@ -68,8 +68,8 @@ func (e listEvent) apply(c *core) {
 	c.reply(nil, e.token, list)
 }
 
-// An ownsEvent asks which of the transactions found in logs belong to ids of the partition, as open or about to end.
-// Its reply has their indexes.
+// An ownsEvent asks which of the transactions found in the logs belong to an open or ending transaction of this
+// partition. Its reply lists their indexes.
 type ownsEvent struct {
 	token token
 	found []Open

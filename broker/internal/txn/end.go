@@ -9,29 +9,29 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// An ending is what is done to end the transaction of an id.
+// An ending is a commit or abort in progress.
 type ending struct {
 	commit  bool
-	by      producer // whose markers are written
-	token   token    // of the EndTxn request that asked for it; 0: none did
-	version int16    // of that request
-	after   uint64   // number of the record that says so
+	by      producer // the id and epoch in the markers
+	token   token    // the EndTxn request that asked for it, or 0
+	version int16    // version of that request
+	after   uint64   // number of the record that holds the decision
 
-	restored bool // it was about to end before the restart
+	restored bool // it began before the restart
 }
 
-// An endEvent is an EndTxn request. Its reply is an ended.
+// An endEvent is an EndTxn request. Its reply is a producerReply.
 type endEvent struct {
 	token   token
-	version int16 // of the request: since 5 each transaction has an epoch of its own (KIP-890)
+	version int16 // request version; since 5, each transaction has its own epoch (KIP-890)
 	id      string
 	by      producer
 	commit  bool
-	fresh   int64 // a new producer id, in case that the epochs are used up; 0: to be asked for
+	newID   int64 // a new producer id in case the epochs are used up; 0 if not allocated yet
 }
 
-// An ended is the answer to an EndTxn request, and tells who may begin the next transaction.
-type ended struct {
+// A producerReply holds an error code, or the producer that may begin the next transaction.
+type producerReply struct {
 	code int16
 	next producer
 }
@@ -39,7 +39,7 @@ type ended struct {
 func (e endEvent) apply(c *core) {
 	t := c.byID[e.id]
 	if t == nil {
-		c.reply(nil, e.token, ended{code: errInvalidProducerMapping})
+		c.reply(nil, e.token, producerReply{code: errInvalidProducerMapping})
 		return
 	}
 	if t.busy() {
@@ -47,20 +47,20 @@ func (e endEvent) apply(c *core) {
 		return
 	}
 	perTransaction := e.version >= 5
-	again := perTransaction && e.by == t.before && t.state.complete() && t.state != Empty
+	again := perTransaction && e.by == t.previous && t.state.complete() && t.state != Empty
 	switch {
 	case !again && e.by.id != t.owner.id:
-		c.reply(t, e.token, ended{code: errInvalidProducerMapping})
+		c.reply(t, e.token, producerReply{code: errInvalidProducerMapping})
 	case !again && e.by != t.owner:
-		c.reply(t, e.token, ended{code: errProducerFenced})
+		c.reply(t, e.token, producerReply{code: errProducerFenced})
 	case t.state == Ongoing:
 		c.end(t, e)
-	case (again || !perTransaction) && t.state == e.outcome(): // the answer was lost
-		c.reply(t, e.token, ended{next: t.owner})
+	case (again || !perTransaction) && t.state == e.outcome(): // a retry after a lost response
+		c.reply(t, e.token, producerReply{next: t.owner})
 	case perTransaction && !again && !e.commit: // a transaction that has written nothing
 		c.end(t, e)
 	default:
-		c.reply(t, e.token, ended{code: errInvalidTxnState})
+		c.reply(t, e.token, producerReply{code: errInvalidTxnState})
 	}
 }
 
@@ -75,9 +75,9 @@ func (e *endEvent) outcome() State {
 // needID is the reply to an event that can't be applied without a new producer id.
 type needID struct{}
 
-// end begins to end the transaction of t as a client asks.
+// end begins to commit or abort the transaction of t at a client's request.
 func (c *core) end(t *transaction, e endEvent) {
-	if e.version >= 5 && t.owner.epoch >= lastEpoch && e.fresh == 0 {
+	if e.version >= 5 && t.owner.epoch >= lastEpoch && e.newID == 0 {
 		c.reply(t, e.token, needID{})
 		return
 	}
@@ -85,9 +85,9 @@ func (c *core) end(t *transaction, e endEvent) {
 	if e.version >= 5 {
 		t.next = none
 		if t.owner.epoch >= lastEpoch {
-			t.next = e.fresh
+			t.next = e.newID
 		}
-		t.ending.by.epoch++ // late records of this transaction are refused from then on
+		t.ending.by.epoch++ // fences late records of this transaction
 	}
 	if !e.commit || len(t.partitions) == 0 {
 		c.prepare(t, nil)
@@ -104,21 +104,22 @@ func (c *core) end(t *transaction, e endEvent) {
 	c.fx.jobs = append(c.fx.jobs, job{id: t.id, of: t.ending, flush: flush})
 }
 
-// abort aborts the open transaction of t without being asked by its owner, who is fenced, unless keep lets it go on.
+// abort aborts the open transaction of t on the coordinator's initiative and fences its owner. With keep, the owner may
+// still continue by calling InitProducerId with its old epoch.
 func (c *core) abort(t *transaction, keep bool) {
 	t.ending = &ending{by: producer{t.owner.id, t.owner.epoch}}
 	if t.owner.epoch < math.MaxInt16 {
 		t.ending.by.epoch++
 	}
-	t.before = noProducer
+	t.previous = noProducer
 	if keep {
-		t.before = t.owner
+		t.previous = t.owner
 	}
 	t.owner = t.ending.by
 	c.prepare(t, nil)
 }
 
-// A flushedEvent says that what a transaction has written is on the disk.
+// A flushedEvent reports the result of syncing a transaction's data to disk.
 type flushedEvent struct {
 	id   string
 	of   *ending
@@ -132,21 +133,21 @@ func (e flushedEvent) apply(c *core) {
 		return
 	}
 	if e.err != nil {
-		c.replyAfter(t.lastSeq, e.of.token, ended{code: errCoordinatorNotAvailable}) // the client asks again
-		c.limit(t)
+		c.replyAfter(t.lastSeq, e.of.token, producerReply{code: errCoordinatorNotAvailable}) // the client retries
+		c.startTimeout(t)
 		c.release(t)
 		return
 	}
-	t.unsettled = nil // its markers are among what was flushed
+	t.unsettled = nil // the flush covered the previous commit's markers
 	c.prepare(t, e.ends[:len(t.partitions)])
 }
 
-// prepare writes down how the transaction of t ends: from then on nothing else can happen.
+// prepare records whether the transaction of t commits or aborts. The decision is final.
 func (c *core) prepare(t *transaction, ends []int64) {
 	e := t.ending
 	c.timers.Cancel(timerKey{timerEnd, t.id})
 	if e.version >= 5 {
-		t.before, t.owner = t.owner, e.by
+		t.previous, t.owner = t.owner, e.by
 	}
 	t.ends = ends
 	t.state = PrepareAbort
@@ -166,7 +167,7 @@ func (c *core) marker(by producer, commit bool) Marker {
 	return Marker{ProducerID: by.id, ProducerEpoch: by.epoch, CoordinatorEpoch: c.cfg.Epoch, Commit: commit}
 }
 
-// mark writes the markers, once it is in the log that they are to come.
+// mark schedules the writing of the markers for when the decision is in the log.
 func (c *core) mark(t *transaction) {
 	e := t.ending
 	after := e.after
@@ -176,7 +177,7 @@ func (c *core) mark(t *transaction) {
 	c.fx.jobs = append(c.fx.jobs, job{id: t.id, of: e, marker: c.marker(e.by, e.commit), places: t.places(), after: after})
 }
 
-// A markedEvent says that markers were written.
+// A markedEvent reports the result of writing markers.
 type markedEvent struct {
 	id  string
 	of  *ending
@@ -192,17 +193,17 @@ func (e markedEvent) apply(c *core) {
 		c.complete(t)
 		return
 	}
-	// The outcome stands, so the client is told. What it does next must wait for the markers.
-	c.replyAfter(e.of.after, e.of.token, ended{next: t.successor()})
+	// The decision is final, so reply to the client. Its next request must wait for the markers.
+	c.replyAfter(e.of.after, e.of.token, producerReply{next: t.successor()})
 	e.of.token = 0
 	for _, ev := range t.waiting {
-		ev.refuse(c, errConcurrentTransactions)
+		ev.reject(c, errConcurrentTransactions)
 	}
 	t.waiting = nil
 	c.timers.Set(timerKey{timerMark, t.id}, c.now.Add(markPause))
 }
 
-// successor is who may begin the next transaction.
+// successor returns the producer that may begin the next transaction.
 func (t *transaction) successor() producer {
 	if t.next != none {
 		return producer{t.next, 0}
@@ -214,7 +215,7 @@ func (t *transaction) successor() producer {
 func (c *core) complete(t *transaction) {
 	e := t.ending
 	if e.commit && len(t.partitions) > 0 {
-		t.unsettled = &settled{by: e.by, places: t.places()}
+		t.unsettled = &markedCommit{by: e.by, places: t.places()}
 	}
 	t.state = CompleteAbort
 	if e.commit {
@@ -222,7 +223,7 @@ func (c *core) complete(t *transaction) {
 	}
 	t.owner, t.next = t.successor(), none
 	if e.after > 0 {
-		t.synced = t.owner // the record before this one has told it
+		t.synced = t.owner // the Prepare record already implies this owner
 	}
 	clear(t.partitions)
 	t.ends = nil
@@ -230,15 +231,15 @@ func (c *core) complete(t *transaction) {
 	if e.after == 0 {
 		e.after = c.seq
 	}
-	c.replyAfter(e.after, e.token, ended{next: t.owner})
+	c.replyAfter(e.after, e.token, producerReply{next: t.owner})
 	if e.restored {
 		c.restoring--
-		c.tellSettled()
+		c.notifyRecovered()
 	}
 	c.release(t)
 }
 
-// release lets the requests go on that came while a transaction ended.
+// release resumes the requests that arrived while the transaction was ending.
 func (c *core) release(t *transaction) {
 	waiting := t.waiting
 	t.ending, t.waiting = nil, nil
@@ -247,7 +248,7 @@ func (c *core) release(t *transaction) {
 	}
 }
 
-// attrs tells who t is.
+// attrs returns the log attributes that identify t.
 func (t *transaction) attrs() []slog.Attr {
 	return []slog.Attr{
 		slog.String("transactional_id", t.id), slog.Int64("producer_id", t.owner.id), slog.Int("epoch", int(t.owner.epoch)),

@@ -8,14 +8,14 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// An initEvent is an InitProducerId request with a transactional id. Its reply is an ended: who may begin transactions
-// from then on. Whoever could before is fenced, and its open transaction aborted.
+// An initEvent is an InitProducerId request with a transactional id. Its reply is a producerReply with the new owner.
+// The previous owner is fenced, and its open transaction is aborted.
 type initEvent struct {
 	token    token
 	id       string
 	timeout  time.Duration
-	expected producer // that the client has, and wants to go on from (KIP-360); none: it begins
-	fresh    int64    // a new producer id, in case that one is needed; 0: to be asked for
+	expected producer // the client's current id and epoch (KIP-360), or noProducer for a new client
+	newID    int64    // a new producer id in case one is needed; 0 if not allocated yet
 }
 
 func (e initEvent) apply(c *core) {
@@ -24,18 +24,18 @@ func (e initEvent) apply(c *core) {
 	case t != nil && t.busy():
 		t.waiting = append(t.waiting, e)
 		return
-	case t != nil && e.expected != noProducer && e.expected != t.owner && e.expected != t.before:
-		c.reply(t, e.token, ended{code: errProducerFenced})
+	case t != nil && e.expected != noProducer && e.expected != t.owner && e.expected != t.previous:
+		c.reply(t, e.token, producerReply{code: errProducerFenced})
 		return
 	case t != nil && t.state == Ongoing:
 		c.note("transaction is aborted: its producer has restarted", t)
 		t.waiting = append(t.waiting, e)
 		c.abort(t, e.expected == t.owner)
 		return
-	case t != nil && e.expected != noProducer && e.expected == t.before: // the answer was lost
-		c.reply(t, e.token, ended{next: t.owner})
+	case t != nil && e.expected != noProducer && e.expected == t.previous: // a retry after a lost response
+		c.reply(t, e.token, producerReply{next: t.owner})
 		return
-	case (t == nil || t.owner.epoch >= lastEpoch) && e.fresh == 0:
+	case (t == nil || t.owner.epoch >= lastEpoch) && e.newID == 0:
 		c.reply(t, e.token, needID{})
 		return
 	}
@@ -44,20 +44,20 @@ func (e initEvent) apply(c *core) {
 		t.lastSeq = c.seq
 		c.byID[e.id] = t
 	}
-	t.before = noProducer
+	t.previous = noProducer
 	if e.expected != noProducer {
-		t.before = e.expected
+		t.previous = e.expected
 	}
 	if t.owner.id == none || t.owner.epoch >= lastEpoch {
-		t.owner = producer{e.fresh, 0}
+		t.owner = producer{e.newID, 0}
 	} else if !mutant.On(mutant.ReuseProducerEpoch) {
 		t.owner.epoch++
 	}
 	t.state, t.timeout, t.started, t.next = Empty, e.timeout, none, none
 	c.emit(t)
-	c.reply(t, e.token, ended{next: t.owner})
+	c.reply(t, e.token, producerReply{next: t.owner})
 }
 
-func (e initEvent) refuse(c *core, code int16) { c.reply(nil, e.token, ended{code: code}) }
+func (e initEvent) reject(c *core, code int16) { c.reply(nil, e.token, producerReply{code: code}) }
 
-func (e endEvent) refuse(c *core, code int16) { c.reply(nil, e.token, ended{code: code}) }
+func (e endEvent) reject(c *core, code int16) { c.reply(nil, e.token, producerReply{code: code}) }

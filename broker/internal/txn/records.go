@@ -13,12 +13,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// The record of an id is Kafka's TransactionLogValue, version 1. What Kafka has no place for is in tagged fields, which
-// it passes over:
+// The record of an id is Kafka's TransactionLogValue, version 1. Extra state goes into these tagged fields, which Kafka
+// ignores:
 const (
 	tagEnds      = 1000 // in PrepareCommit: the offset at which the log of each partition ended, int64 each
 	tagUnsettled = 1001 // the last commit, if its markers may not be on the disk: a value with producer, topics and tagEnds
-	tagBefore    = 1002 // producer id int64, epoch int16: that the owner took the place of
+	tagBefore    = 1002 // producer id int64, epoch int16: the previous owner
 
 	recordVersion = 1 // the newest understood, and the one written
 )
@@ -30,7 +30,7 @@ func tombstone(id string) machine.Record {
 	return machine.Record{Key: k.AppendTo(nil)}
 }
 
-// record says what t is now.
+// record encodes the current state of t.
 func (t *transaction) record() machine.Record {
 	v := kmsg.NewTxnMetadataValue()
 	v.Version = recordVersion
@@ -38,7 +38,7 @@ func (t *transaction) record() machine.Record {
 	v.TimeoutMillis = int32(t.timeout.Milliseconds())
 	v.State = kmsg.TransactionState(t.state)
 	v.LastUpdateTimestamp, v.StartTimestamp = t.updated, t.started
-	v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion = t.before.id, t.next, t.version
+	v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion = t.previous.id, t.next, t.version
 	v.Topics = topicsOf(t.sorted())
 	if len(t.ends) > 0 {
 		v.UnknownTags.Set(tagEnds, appendOffsets(nil, t.ends))
@@ -46,9 +46,9 @@ func (t *transaction) record() machine.Record {
 	if u := t.unsettled; u != nil {
 		v.UnknownTags.Set(tagUnsettled, u.encode())
 	}
-	if t.before != noProducer {
-		b := binary.BigEndian.AppendUint64(nil, uint64(t.before.id))
-		v.UnknownTags.Set(tagBefore, binary.BigEndian.AppendUint16(b, uint16(t.before.epoch)))
+	if t.previous != noProducer {
+		b := binary.BigEndian.AppendUint64(nil, uint64(t.previous.id))
+		v.UnknownTags.Set(tagBefore, binary.BigEndian.AppendUint16(b, uint16(t.previous.epoch)))
 	}
 	r := tombstone(t.id)
 	r.Value = v.AppendTo(nil)
@@ -86,7 +86,7 @@ func appendOffsets(b []byte, offsets []int64) []byte {
 	return b
 }
 
-func (u *settled) encode() []byte {
+func (u *markedCommit) encode() []byte {
 	v := kmsg.NewTxnMetadataValue()
 	v.Version = recordVersion
 	v.ProducerID, v.ProducerEpoch = u.by.id, u.by.epoch
@@ -146,9 +146,9 @@ func decode(id string, value []byte) (*transaction, error) {
 		case tag == tagEnds:
 			t.ends = decodeOffsets(b)
 		case tag == tagUnsettled:
-			t.unsettled, err = decodeSettled(b)
+			t.unsettled, err = decodeMarkedCommit(b)
 		case tag == tagBefore && len(b) == 10:
-			t.before = producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}
+			t.previous = producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}
 		}
 	})
 	if err == nil && len(t.ends) != 0 && len(t.ends) != len(t.partitions) {
@@ -162,7 +162,7 @@ func decodeValue(value []byte) (*kmsg.TxnMetadataValue, error) {
 		return nil, errors.New("unknown version")
 	}
 	v := kmsg.NewTxnMetadataValue()
-	if err := v.ReadFrom(append([]byte(nil), value...)); err != nil { // it keeps slices
+	if err := v.ReadFrom(append([]byte(nil), value...)); err != nil { // ReadFrom keeps slices of its input
 		return nil, err
 	}
 	return &v, nil
@@ -176,12 +176,12 @@ func decodeOffsets(b []byte) []int64 {
 	return offsets
 }
 
-func decodeSettled(b []byte) (*settled, error) {
+func decodeMarkedCommit(b []byte) (*markedCommit, error) {
 	v, err := decodeValue(b)
 	if err != nil {
 		return nil, err
 	}
-	u := &settled{by: producer{v.ProducerID, v.ProducerEpoch}}
+	u := &markedCommit{by: producer{v.ProducerID, v.ProducerEpoch}}
 	var ends []int64
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == tagEnds {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var compareAll = cmp.AllowUnexported(transaction{}, producer{}, settled{})
+var compareAll = cmp.AllowUnexported(transaction{}, producer{}, markedCommit{})
 
 // examples are transactions in several states.
 func examples() []*transaction {
@@ -18,9 +18,9 @@ func examples() []*transaction {
 	fresh := newTransaction("fresh")
 	fresh.owner, fresh.timeout, fresh.updated = producer{7, 0}, time.Minute, 5
 	open := newTransaction("open")
-	open.owner, open.before, open.timeout, open.state, open.started, open.version = producer{7, 3}, producer{7, 2}, time.Second, Ongoing, 12, 2
+	open.owner, open.previous, open.timeout, open.state, open.started, open.version = producer{7, 3}, producer{7, 2}, time.Second, Ongoing, 12, 2
 	open.partitions = map[Partition]bool{at("b", 0): true, at("a", 2): true, at("a", 1): true}
-	open.unsettled = &settled{by: producer{7, 2}, places: []Place{{at("a", 1), 100}, {at("c", 0), 7}}}
+	open.unsettled = &markedCommit{by: producer{7, 2}, places: []Place{{at("a", 1), 100}, {at("c", 0), 7}}}
 	ending := newTransaction("ending")
 	ending.owner, ending.next, ending.state, ending.started = producer{8, 32767}, 9, PrepareCommit, 1
 	ending.partitions, ending.ends = map[Partition]bool{at("a", 0): true, at("b", 0): true}, []int64{5, 6}

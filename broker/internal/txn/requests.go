@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// InitProducerID gives a transactional id to the producer that asks, and fences whoever had it before.
+// InitProducerID gives a transactional id to the requesting producer, and fences the previous owner.
 func (c *Coordinator) InitProducerID(ctx context.Context, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = none, none
@@ -29,8 +29,8 @@ func (c *Coordinator) InitProducerID(ctx context.Context, req *kmsg.InitProducer
 		resp.ErrorCode = errInvalidTxnTimeout
 		return resp
 	}
-	a := c.askWithID(ctx, e.id, func(t token, fresh int64) event {
-		e.token, e.fresh = t, fresh
+	a := c.askWithID(ctx, e.id, func(t token, newID int64) event {
+		e.token, e.newID = t, newID
 		return e
 	})
 	resp.ErrorCode = a.code
@@ -40,8 +40,8 @@ func (c *Coordinator) InitProducerID(ctx context.Context, req *kmsg.InitProducer
 	return resp
 }
 
-// EndTxn commits or aborts the open transaction of an id. It answers when that is settled for good, and, but for trouble
-// with the disk, when readers see it.
+// EndTxn commits or aborts the open transaction of an id. When it returns, the outcome is final and, unless a disk
+// error delays the markers, visible to readers.
 func (c *Coordinator) EndTxn(ctx context.Context, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = none, none
@@ -50,8 +50,8 @@ func (c *Coordinator) EndTxn(ctx context.Context, req *kmsg.EndTxnRequest) *kmsg
 		return resp
 	}
 	e := endEvent{version: req.Version, id: req.TransactionalID, by: producer{req.ProducerID, req.ProducerEpoch}, commit: req.Commit}
-	a := c.askWithID(ctx, e.id, func(t token, fresh int64) event {
-		e.token, e.fresh = t, fresh
+	a := c.askWithID(ctx, e.id, func(t token, newID int64) event {
+		e.token, e.newID = t, newID
 		return e
 	})
 	resp.ErrorCode = a.code
@@ -61,27 +61,28 @@ func (c *Coordinator) EndTxn(ctx context.Context, req *kmsg.EndTxnRequest) *kmsg
 	return resp
 }
 
-// askWithID asks for an event that may need a new producer id: most don't, so it is fetched when the core says so.
-func (c *Coordinator) askWithID(ctx context.Context, id string, make func(t token, fresh int64) event) ended {
-	fresh := int64(0)
+// askWithID sends an event that may need a new producer id. Most do not, so it allocates one only when the core replies
+// needID.
+func (c *Coordinator) askWithID(ctx context.Context, id string, make func(t token, newID int64) event) producerReply {
+	newID := int64(0)
 	for {
-		a := c.ask(ctx, id, func(t token) event { return make(t, fresh) })
+		a := c.ask(ctx, id, func(t token) event { return make(t, newID) })
 		if a.Code != 0 {
-			return ended{code: a.Code}
+			return producerReply{code: a.Code}
 		}
-		if e, ok := a.Body.(ended); ok {
+		if e, ok := a.Body.(producerReply); ok {
 			return e
 		}
 		var err error
-		if fresh, err = c.cfg.NewProducerID(ctx); err != nil {
+		if newID, err = c.cfg.NewProducerID(ctx); err != nil {
 			c.cfg.Logger.Error("new producer id", "err", err)
-			return ended{code: errCoordinatorNotAvailable} // retriable, as a full disk may be
+			return producerReply{code: errCoordinatorNotAvailable} // retriable, because the cause may be a full disk
 		}
 	}
 }
 
-// Add says that a transaction writes to partitions, or, with verify, asks whether it is known to. version is that of the
-// client's transactions. The answer has an error code for each.
+// Add adds partitions to a transaction or, with verify, checks that they are already part of it. version is the
+// client's transaction version. Add returns an error code per partition.
 func (c *Coordinator) Add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Partition, version int16, verify bool) []int16 {
 	e := addEvent{id: id, by: producer{producerID, epoch}, partitions: partitions, version: version, verify: verify}
 	if id == "" {
@@ -116,8 +117,8 @@ func (c *Coordinator) DescribeTransactions(ctx context.Context, req *kmsg.Descri
 	return resp
 }
 
-// ListTransactions lists ids, in their order. It fails if one partition is still loading: a part of the list would pass
-// for the whole.
+// ListTransactions lists the transactional ids in sorted order. It fails if any partition is still loading, because a
+// client would mistake a partial list for a complete one.
 func (c *Coordinator) ListTransactions(ctx context.Context, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := NoTransactions(req)
 	e := listEvent{producers: req.ProducerIDFilters, open: -1}
@@ -142,7 +143,7 @@ func (c *Coordinator) ListTransactions(ctx context.Context, req *kmsg.ListTransa
 	return c.list(ctx, e, resp)
 }
 
-// NoTransactions is the answer to req where there are none.
+// NoTransactions returns the response to req for a broker without transactions.
 func NoTransactions(req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}

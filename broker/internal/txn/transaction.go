@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// A State is that of a transactional id, by the numbers of Kafka's records.
+// A State is the state of a transactional id. The values match Kafka's records.
 type State int8
 
-// The states, see the package.
+// The states. The package comment has a diagram.
 const (
 	Empty State = iota
 	Ongoing
@@ -23,21 +23,21 @@ const (
 	CompleteAbort
 )
 
-// stateNames are those of DescribeTransactions.
+// stateNames are the names that DescribeTransactions reports.
 var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"}
 
-// otherStates are names that a filter may have, though no id is ever seen in them.
+// otherStates are valid in a filter, although no id is ever in these states.
 var otherStates = [...]string{"Dead", "PrepareEpochFence"}
 
 func (s State) String() string { return stateNames[s] }
 
-// complete tells whether the last transaction, if there was one, has ended.
+// complete reports whether the last transaction, if there was one, has ended.
 func (s State) complete() bool { return s == Empty || s == CompleteCommit || s == CompleteAbort }
 
-// lastEpoch is the last one that a producer id is used with. The one after it only fences.
+// lastEpoch is the highest epoch that a producer gets. The epoch after it is used only for fencing.
 const lastEpoch = math.MaxInt16 - 1
 
-// none stands for a producer id, or an epoch, that there is not.
+// none marks an absent producer id or epoch.
 const none = -1
 
 // A producer is an id and an epoch.
@@ -48,39 +48,39 @@ type producer struct {
 
 var noProducer = producer{none, none}
 
-// A transaction is what is known of a transactional id.
+// A transaction is the state of a transactional id.
 type transaction struct {
-	id      string
-	owner   producer // who may use it
-	before  producer // that owner took the place of, if who had that may not have heard of it; else none
-	synced  producer // the owner that the disk knows of
-	next    int64    // the producer id that takes over once the transaction has ended, -1: the same
-	timeout time.Duration
-	version int16 // of the transactions that its client speaks: 2 has an epoch for each
+	id       string
+	owner    producer // the producer that may use the id
+	previous producer // the previous owner if it may not know of the change yet, else noProducer
+	synced   producer // the owner as last synced to disk
+	next     int64    // the producer id that takes over once the transaction has ended; -1 if unchanged
+	timeout  time.Duration
+	version  int16 // the client's transaction version; 2 has an epoch per transaction
 
 	state      State
 	partitions map[Partition]bool
-	started    int64 // ms since the Unix epoch, -1: there was none yet
+	started    int64 // ms since the Unix epoch; -1 before the first transaction
 	updated    int64 // ms since the Unix epoch
 
-	ends      []int64  // in PrepareCommit: where the logs of partitions, in their order, ended
-	unsettled *settled // the last commit, if its markers may not be on the disk yet
+	ends      []int64       // in PrepareCommit: the end offset of each partition, in sorted order
+	unsettled *markedCommit // the last commit, if its markers may not be on the disk yet
 
 	restoring bool // the markers of unsettled are being written again, after a restart
 
-	ending  *ending   // what is done to end the transaction; nil: nothing
-	waiting []request // that came meanwhile
+	ending  *ending   // the commit or abort in progress, or nil
+	waiting []request // requests that arrived meanwhile
 	lastSeq uint64    // number of the last record emitted for it
 }
 
-// settled is a commit whose markers are in the logs.
-type settled struct {
+// A markedCommit is a commit whose markers have been appended to the logs.
+type markedCommit struct {
 	by     producer
 	places []Place
 }
 
 func newTransaction(id string) *transaction {
-	return &transaction{id: id, owner: noProducer, before: noProducer, next: none, started: none, partitions: make(map[Partition]bool)}
+	return &transaction{id: id, owner: noProducer, previous: noProducer, next: none, started: none, partitions: make(map[Partition]bool)}
 }
 
 // busy reports whether requests must wait for markers.
@@ -93,7 +93,7 @@ func (t *transaction) sorted() []Partition {
 	})
 }
 
-// places are where the markers of the transaction go.
+// places returns where the markers of the transaction go.
 func (t *transaction) places() []Place {
 	places := make([]Place, 0, len(t.partitions))
 	for i, p := range t.sorted() {
