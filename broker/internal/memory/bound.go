@@ -8,23 +8,21 @@ import (
 	"time"
 )
 
-// A Bound is a bounded amount of memory.
+// A Bound is a memory budget.
 //
-// When all is in use, connections wait. Frames that are half read must then
-// arrive at some speed or their connections end (see hurry). And so that
-// half-read frames that fill the memory do not wait for each other, one at a
-// time may go over the limit, until its request is done.
+// When the budget is used up, connections wait. Half-read frames must then arrive at a minimum speed, or their
+// connections are closed (see [HurryUp]). To keep half-read frames that fill the budget from deadlocking, one charge at
+// a time may exceed the limit until its request is done.
 type Bound struct {
 	mu        sync.Mutex
 	used      int64
 	limit     int64
 	overdraft *Charge                   // may exceed the limit
-	waiters   map[*Charge]chan struct{} // to be closed when something was freed
-	reading   map[*Charge]func()        // waits for its client; called once, it waits no longer than HurryUp
+	waiters   map[*Charge]chan struct{} // each channel is closed when memory is freed
+	reading   map[*Charge]func()        // charges that wait for their client; the func shortens that wait to HurryUp
 }
 
-// HurryUp is how long a chunk of a frame may take to arrive while others wait
-// for memory.
+// HurryUp is how long a chunk of a frame may take to arrive while other connections wait for memory.
 const HurryUp = time.Second
 
 // NewBound returns a bound of limit bytes.
@@ -32,19 +30,19 @@ func NewBound(limit int64) *Bound {
 	return &Bound{limit: limit, waiters: make(map[*Charge]chan struct{}), reading: make(map[*Charge]func())}
 }
 
-// A Charge is what one request uses.
+// A Charge is the memory that one request uses.
 type Charge struct {
 	mem *Bound
 	n   int64
 }
 
-// Charge returns a new one, of nothing.
+// Charge returns a new charge of zero bytes.
 func (m *Bound) Charge() Charge { return Charge{mem: m} }
 
-// Bytes is how much it is.
+// Bytes returns the size of the charge.
 func (c *Charge) Bytes() int64 { return c.n }
 
-// Add takes n more bytes, and waits for them if need be.
+// Add adds n bytes to the charge, blocking until they are available.
 func (c *Charge) Add(ctx context.Context, n int64) error {
 	for {
 		freed := c.tryAdd(n)
@@ -60,8 +58,7 @@ func (c *Charge) Add(ctx context.Context, n int64) error {
 	}
 }
 
-// tryAdd returns nil if it could take the bytes, else a channel that is closed
-// when it should be tried again.
+// tryAdd returns nil if it added the bytes. Otherwise it returns a channel that is closed when the caller should retry.
 func (c *Charge) tryAdd(n int64) <-chan struct{} {
 	m := c.mem
 	m.mu.Lock()
@@ -86,7 +83,7 @@ func (c *Charge) tryAdd(n int64) <-chan struct{} {
 	return nil
 }
 
-// Set makes it n bytes, without a wait.
+// Set sets the charge to n bytes without blocking, even if that exceeds the limit.
 func (c *Charge) Set(n int64) {
 	if n < c.n {
 		c.Release()
@@ -103,8 +100,8 @@ func (c *Charge) giveUp() {
 	delete(c.mem.waiters, c)
 }
 
-// Waits notes that the request waits for its client, and tells whether others
-// wait for memory already. If they come to do so later, hurry is called.
+// Waits records that the request is waiting for its client, and reports whether other requests are already waiting for
+// memory. If one starts waiting later, hurry is called.
 func (c *Charge) Waits(hurry func()) (pressed bool) {
 	c.mem.mu.Lock()
 	defer c.mem.mu.Unlock()
@@ -115,14 +112,14 @@ func (c *Charge) Waits(hurry func()) (pressed bool) {
 	return false
 }
 
-// Came ends Waits.
+// Came ends the wait that Waits recorded.
 func (c *Charge) Came() {
 	c.mem.mu.Lock()
 	defer c.mem.mu.Unlock()
 	delete(c.mem.reading, c)
 }
 
-// Release gives all back. It may be called twice.
+// Release returns all bytes to the budget. It may be called twice.
 func (c *Charge) Release() {
 	m := c.mem
 	m.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// Buffers of frames below [LongFrame] are reused, those of short frames by themselves: a fetch that is parked
-// holds its frame, and is not to hold what a long produce has left behind.
+// Buffers for frames below [LongFrame] are pooled. Frames of up to shortBytes have their own pool, so that a parked
+// fetch, which holds its frame, does not pin a large buffer left by a produce request.
 const shortBytes = 2 << 10
 
 var (
@@ -29,10 +29,10 @@ func GetBuffer(n int) *[]byte {
 	return longBuffers.Get().(*[]byte)
 }
 
-// PutBuffer takes back a buffer that nobody looks at any more.
+// PutBuffer returns a buffer to its pool. The caller must not use it again.
 func PutBuffer(b *[]byte) {
 	if invariant.Enabled {
-		clear(*b) // what still aliases it fails at once
+		clear(*b) // makes a use after release fail at once
 	}
 	*b = (*b)[:0]
 	if cap(*b) <= shortBytes {

@@ -10,37 +10,34 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// LongFrame is from where on frames have buffers of their own kind. A frame of a
-// producer is some megabytes long: made anew, its buffer costs more, in memory that
-// the system takes back and gives again page by page, than all else that is done
-// with it.
+// LongFrame is the size from which a frame gets its buffer from [Frames]. A produce frame can be several megabytes.
+// Allocating a new buffer for it costs more than all other work on it, because the operating system reclaims the memory
+// and faults it back in page by page.
 const LongFrame = 64 << 10
 
-// framesKept is the part of the memory for requests, one in so many bytes, that buffers
-// of long frames may take beside it.
-const framesKept = 16
+// poolDivisor sizes the pool of long-frame buffers: it may use 1/poolDivisor of the request memory limit, on top of
+// that limit.
+const poolDivisor = 16
 
-// Frames lends buffers for long frames, and keeps those that come back for
-// the next ones. The collector never takes them, as it would those of a sync.Pool:
-// what is kept is bounded instead. Safe for concurrent use.
+// Frames is a bounded pool of buffers for long frames. Unlike with a sync.Pool, the garbage collector never reclaims
+// its buffers. It is safe for concurrent use.
 //
-// A buffer for a whole frame is lent before the frame has arrived. What is lent
-// ahead and what is free are at most limit bytes together: so much can all clients
-// hold that claim long frames and do not send them, over what their charges say.
+// A buffer for a whole frame is lent before the frame has arrived. These buffers and the free ones total at most limit
+// bytes. Clients that announce long frames and never send them can therefore hold at most limit bytes beyond their
+// charges.
 type Frames struct {
 	limit int
 
 	mu   sync.Mutex
-	used int      // guarded by mu: capacity of free, and of those lent whose frames have not arrived
-	free [][]byte // guarded by mu: the one longest unused first
+	used int      // guarded by mu: capacity of the free buffers, and of lent ones whose frames have not arrived
+	free [][]byte // guarded by mu: least recently used first
 }
 
-// NewFrames returns buffers beside requests that may take limit bytes.
-func NewFrames(limit int64) *Frames { return &Frames{limit: int(limit / framesKept)} }
+// NewFrames returns a pool sized for a request memory limit of limit bytes.
+func NewFrames(limit int64) *Frames { return &Frames{limit: int(limit / poolDivisor)} }
 
-// Lend returns an empty buffer for a frame of n bytes, or nil if the limit has no
-// room for it. The caller tells by Arrived that it has all n bytes, or that it gives
-// up, and returns the buffer by Keep after that.
+// Lend returns an empty buffer for a frame of n bytes, or nil if that would exceed the limit. The caller must call
+// Arrived once it has read all n bytes or has given up, and later return the buffer with Keep.
 func (p *Frames) Lend(n int) []byte {
 	p.mu.Lock()
 	if i := p.fitLocked(n); i >= 0 {
@@ -49,7 +46,7 @@ func (p *Frames) Lend(n int) []byte {
 		p.mu.Unlock()
 		return b
 	}
-	room := frameRoom(n)
+	room := frameCapacity(n)
 	ok := p.makeRoomLocked(room)
 	if ok {
 		p.used += room
@@ -61,10 +58,9 @@ func (p *Frames) Lend(n int) []byte {
 	return make([]byte, 0, room)
 }
 
-// fitLocked finds the shortest free buffer that a frame of n bytes fits in, -1 if
-// there is none. Much longer ones are left: a frame that is charged n bytes is not
-// to hold a multiple of them. Among equal ones it takes the one used last, which the
-// processor's cache may still have.
+// fitLocked returns the index of the smallest free buffer that holds n bytes, or -1. It skips buffers above 2n bytes,
+// so that a frame does not hold many times its charge. Among equal buffers it picks the most recently used, which may
+// still be in the CPU cache.
 func (p *Frames) fitLocked(n int) int {
 	best := -1
 	for i, b := range p.free {
@@ -93,19 +89,18 @@ func (p *Frames) makeRoomLocked(n int) bool {
 	return true
 }
 
-// Arrived says that the charge of b's frame covers it now, or that its client has
-// given up. b was lent.
+// Arrived stops counting the lent buffer b against the pool, because the charge of its frame now covers it or the
+// client has given up.
 func (p *Frames) Arrived(b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.used -= cap(b)
 }
 
-// Keep takes a buffer that nobody looks at any more, lent or not, if there is room
-// for it.
+// Keep adds an unused buffer to the pool if it fits within the limit. The buffer need not come from Lend.
 func (p *Frames) Keep(b []byte) {
 	if invariant.Enabled {
-		clear(b) // what still aliases it fails at once
+		clear(b) // makes a use after release fail at once
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -116,14 +111,13 @@ func (p *Frames) Keep(b []byte) {
 	p.free = append(p.free, b[:0])
 }
 
-// frameRoom is n, rounded up by an eighth at most: frames of about the same length
-// share buffers.
-func frameRoom(n int) int {
+// frameCapacity rounds n up by at most an eighth, so that frames of similar length share buffers.
+func frameCapacity(n int) int {
 	step := 1 << max(0, bits.Len(uint(n))-4)
 	return (n + step - 1) / step * step
 }
 
-// InUse is how many bytes are free or lent ahead, and how many of them are free.
+// InUse returns the bytes in buffers that are free or lent to incomplete frames, and how many of these bytes are free.
 func (p *Frames) InUse() (used, free int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -83,7 +83,7 @@ func TestFrameBuffersAreLentAgain(t *testing.T) {
 
 func TestFrameRoom(t *testing.T) {
 	for _, n := range []int{1, 15, 16, LongFrame, LongFrame + 1, 1_000_000, 1<<20 + 1, 100 << 20} {
-		if room := frameRoom(n); room < n || room > n+n/8+1 {
+		if room := frameCapacity(n); room < n || room > n+n/8+1 {
 			t.Errorf("%d bytes for a frame of %d", room, n)
 		}
 	}

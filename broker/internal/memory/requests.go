@@ -4,15 +4,14 @@ package memory
 
 import "context"
 
-// Requests bounds the bytes of all requests that are being read or
-// handled. A frame is charged as its bytes arrive, never by what its length
-// claims: who sends little can hold little. The beginnings of frames have a part of
-// the memory for themselves: however much waits in long frames, the short requests
-// of others (heartbeats, fetches) go on.
-type Requests struct{ beginnings, rests *Bound }
+// Requests limits the bytes of all requests that are being read or handled. A frame is charged as its bytes arrive,
+// never by its announced length, so a client that sends little can hold little. The first bytes of each frame (its
+// head) are charged to a separate budget. Short requests such as heartbeats and fetches therefore proceed even while
+// long frames wait for memory.
+type Requests struct{ heads, tails *Bound }
 
-// beginning is how much of a frame is charged to the beginnings.
-const beginning = 64 << 10
+// headBytes is how many bytes of a frame are charged to the budget for heads.
+const headBytes = 64 << 10
 
 // NewRequests returns a bound of limit bytes.
 func NewRequests(limit int64) *Requests {
@@ -21,41 +20,40 @@ func NewRequests(limit int64) *Requests {
 }
 
 // InUse is the sum of all charges.
-func (b *Requests) InUse() int64 { return b.beginnings.InUse() + b.rests.InUse() }
+func (b *Requests) InUse() int64 { return b.heads.InUse() + b.tails.InUse() }
 
-// A FrameCharge is what one frame uses of both parts.
-type FrameCharge struct{ beginning, rest Charge }
+// A FrameCharge is the memory that one frame uses in both budgets.
+type FrameCharge struct{ head, tail Charge }
 
-// Charge returns that of a new frame.
+// Charge returns an empty charge for a new frame.
 func (b *Requests) Charge() *FrameCharge {
-	return &FrameCharge{b.beginnings.Charge(), b.rests.Charge()}
+	return &FrameCharge{b.heads.Charge(), b.tails.Charge()}
 }
 
-// Add takes n more bytes behind those that the frame has, and waits for them if
-// need be. Who waits for the rest holds a beginning, never the other way round:
-// nobody waits for himself.
+// Add charges n more bytes to a frame that already holds has bytes, blocking until they are available. A frame may hold
+// head memory while it waits for tail memory, but never the reverse, so the two budgets cannot deadlock.
 func (c *FrameCharge) Add(ctx context.Context, has, n int) error {
-	if has+n <= beginning {
-		return c.beginning.Add(ctx, int64(n))
+	if has+n <= headBytes {
+		return c.head.Add(ctx, int64(n))
 	}
-	return c.rest.Add(ctx, int64(n))
+	return c.tail.Add(ctx, int64(n))
 }
 
-// Waits notes that the request waits for its client, and tells whether others
-// wait for memory that it holds. If they come to do so later, hurry is called.
+// Waits records that the request is waiting for its client, and reports whether other requests are already waiting for
+// memory. If one starts waiting later, hurry is called.
 func (c *FrameCharge) Waits(hurry func()) (pressed bool) {
-	pressed = c.beginning.Waits(hurry)
-	return c.rest.Waits(hurry) || pressed
+	pressed = c.head.Waits(hurry)
+	return c.tail.Waits(hurry) || pressed
 }
 
-// Came ends Waits.
+// Came ends the wait that Waits recorded.
 func (c *FrameCharge) Came() {
-	c.beginning.Came()
-	c.rest.Came()
+	c.head.Came()
+	c.tail.Came()
 }
 
-// Release gives all back. It may be called twice.
+// Release returns all bytes to the budgets. It may be called twice.
 func (c *FrameCharge) Release() {
-	c.beginning.Release()
-	c.rest.Release()
+	c.head.Release()
+	c.tail.Release()
 }

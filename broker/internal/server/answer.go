@@ -22,42 +22,43 @@ import (
 	"github.com/millrace/millrace/internal/sys/socket"
 )
 
-// An Answer is a response with its length in front. It consists of bytes in memory and of pieces of logs, which
-// stay on the disk until they are sent: a long answer to a slow client takes little memory.
+// An Answer is a length-prefixed response. It consists of bytes in memory and of log slices (pieces) that stay on disk
+// until they are sent, so a long response to a slow client takes little memory.
 type Answer struct {
 	Buf     []byte
-	room    *room         // where Buf and pieces come from; nil: none yet
+	pooled  *answerBuffer // the source of Buf and pieces; nil until first needed
 	pieces  []piece       // in order
-	outside int           // bytes of all pieces
-	inline  int           // bytes of slices that were read into buf
-	charge  memory.Charge // of the memory of all answers, for a buf that is longer than inlineBytes
+	outside int           // total bytes of pieces
+	inline  int           // bytes of log slices that were copied into Buf
+	charge  memory.Charge // counts a Buf longer than inlineBytes against the response memory
 }
 
-// A piece goes out before buf[at].
+// A piece is a log slice that is sent before Buf[at].
 type piece struct {
 	at    int
 	slice seglog.Slice
 }
 
-// A room is the memory of an answer, kept for the next one. Frames have their own, or they would hold buffers that
-// answers have grown.
-type room struct {
+// An answerBuffer is the reusable memory of an Answer. Request frames use a separate pool, or they would pin buffers
+// that responses have grown.
+type answerBuffer struct {
 	buf    []byte
 	pieces []piece
 }
 
-var rooms = sync.Pool{New: func() any { return &room{buf: make([]byte, 0, 16<<10)} }}
+var answerBuffers = sync.Pool{New: func() any { return &answerBuffer{buf: make([]byte, 0, 16<<10)} }}
 
-// keptRoom is the length of the longest buffer that is kept. It bounds the pieces too: each has its head there.
-const keptRoom = 1 << 20
+// maxPooledBytes is the capacity of the largest buffer that is pooled. It also bounds the pooled pieces, because each
+// piece has a header in the buffer.
+const maxPooledBytes = 1 << 20
 
-// A pieceResponse appends itself to an answer, with pieces of logs.
+// A pieceResponse is a response that contains log slices and appends itself to an Answer.
 type pieceResponse interface {
 	AppendPieces(a *Answer)
 }
 
-// inlineBytes is how much of an answer's slices is read into memory at once. For short slices that is cheaper
-// than sending them from the file.
+// inlineBytes is how many bytes of log slices an Answer copies into memory. For short slices, copying is cheaper than
+// sending from the file.
 const inlineBytes = 64 << 10
 
 // TakeSlice appends a slice of a log. From then on the answer owns it, unless there is an error.
@@ -82,8 +83,8 @@ func (a *Answer) TakeSlice(s *seglog.Slice) error {
 	return nil
 }
 
-// Reserve blocks until there is memory for a response of n bytes, if that is long. It is called before the
-// response is built, because waiting afterwards would save no memory.
+// Reserve blocks until memory is available for a response of n bytes. Short responses need no reservation. Call it
+// before building the response, because waiting afterwards would save no memory.
 func (a *Answer) Reserve(ctx context.Context, n int64) error {
 	if n <= inlineBytes {
 		return nil
@@ -94,7 +95,7 @@ func (a *Answer) Reserve(ctx context.Context, n int64) error {
 // size is the number of bytes to send.
 func (a *Answer) size() int { return len(a.Buf) + a.outside }
 
-// Settle replaces what [Answer.Reserve] has taken by what the answer takes, and raises longest to its length.
+// Settle replaces the reservation of [Answer.Reserve] with the actual length of Buf, and raises longest to that length.
 func (a *Answer) Settle(longest *atomic.Int64) {
 	n := int64(len(a.Buf))
 	for old := longest.Load(); n > old && !longest.CompareAndSwap(old, n); old = longest.Load() {
@@ -111,19 +112,19 @@ func (a *Answer) release() {
 	for i := range a.pieces {
 		a.pieces[i].slice.Release()
 	}
-	if a.room != nil && cap(a.Buf) <= keptRoom {
-		*a.room = room{a.Buf[:0], a.pieces[:0]}
-		rooms.Put(a.room)
+	if a.pooled != nil && cap(a.Buf) <= maxPooledBytes {
+		*a.pooled = answerBuffer{a.Buf[:0], a.pieces[:0]}
+		answerBuffers.Put(a.pooled)
 	}
-	a.room, a.Buf, a.pieces, a.outside, a.inline = nil, nil, nil, 0, 0
+	a.pooled, a.Buf, a.pieces, a.outside, a.inline = nil, nil, nil, 0, 0
 }
 
 // AppendResponse appends a response with its length and header. The header of an ApiVersions response never
 // has tagged fields, because the client may not know them yet.
 func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) error {
-	if a.Buf == nil { // not before: a request may be parked for long
-		a.room = rooms.Get().(*room)
-		a.Buf, a.pieces = a.room.buf, a.room.pieces
+	if a.Buf == nil { // allocated late, because a request may be parked for a long time
+		a.pooled = answerBuffers.Get().(*answerBuffer)
+		a.Buf, a.pieces = a.pooled.buf, a.pooled.pieces
 	}
 	at := a.size()
 	start := len(a.Buf)
@@ -144,7 +145,7 @@ func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) error {
 	return nil
 }
 
-// send writes an answer. It fails if the client makes no progress for RequestTimeout.
+// send writes a response. It fails if the client makes no progress for RequestTimeout.
 func (c *Conn) send(ctx context.Context, a *Answer) error {
 	c.sending = &a.charge
 	defer func() { c.sending = nil }()
@@ -169,7 +170,7 @@ func (c *Conn) send(ctx context.Context, a *Answer) error {
 		if err := w.slice(ctx, &p.slice); err != nil {
 			return err
 		}
-		p.slice.Release() // what was sent need not be kept
+		p.slice.Release() // release each slice as soon as it is sent
 	}
 	if err := w.bytes(ctx, a.Buf[at:]); err != nil {
 		return err
@@ -196,8 +197,8 @@ func (w *pieceWriter) flush(ctx context.Context) error {
 	return w.c.write(ctx, (*w.chunk)[:n])
 }
 
-// room returns the free part of the chunk, after a flush if there is none.
-func (w *pieceWriter) room(ctx context.Context) ([]byte, error) {
+// free returns the unused part of the chunk, flushing first if the chunk is full.
+func (w *pieceWriter) free(ctx context.Context) ([]byte, error) {
 	if w.n == len(*w.chunk) {
 		if err := w.flush(ctx); err != nil {
 			return nil, err
@@ -208,7 +209,7 @@ func (w *pieceWriter) room(ctx context.Context) ([]byte, error) {
 
 func (w *pieceWriter) bytes(ctx context.Context, b []byte) error {
 	for len(b) > 0 {
-		room, err := w.room(ctx)
+		room, err := w.free(ctx)
 		if err != nil {
 			return err
 		}
@@ -235,7 +236,7 @@ func (w *pieceWriter) slice(ctx context.Context, s *seglog.Slice) error {
 		}
 	}
 	for at := 0; at < s.Len(); {
-		room, err := w.room(ctx)
+		room, err := w.free(ctx)
 		if err != nil {
 			return err
 		}
@@ -254,7 +255,7 @@ func (c *Conn) write(ctx context.Context, b []byte) error {
 	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.nc.Write(b[at : at+least]) })
 }
 
-// A sender sends at least so many bytes from a position on, and returns how many it has sent.
+// A sender sends at least least bytes, starting at position at, and returns how many it sent.
 type sender func(at, least int) (int, error)
 
 // inChunks calls send until n bytes are sent. Each chunk of writeChunk must be sent within RequestTimeout.
@@ -269,8 +270,8 @@ func (c *Conn) inChunks(ctx context.Context, n int, send sender) error {
 	return nil
 }
 
-// chunk sends one chunk. While others wait for the memory of a long answer, it must be sent within
-// memory.HurryUp.
+// chunk sends one chunk. If the response holds memory that other connections are waiting for, the chunk must be sent
+// within memory.HurryUp.
 func (c *Conn) chunk(ctx context.Context, at, n int, send sender) (int, error) {
 	c.writeWithin(ctx, c.s.cfg.RequestTimeout)
 	if c.sending != nil && c.sending.Bytes() > 0 {
@@ -283,12 +284,12 @@ func (c *Conn) chunk(ctx context.Context, at, n int, send sender) (int, error) {
 	return send(at, n)
 }
 
-// writeWithin sets the deadline of writes to d from now, or to farewell once ctx has ended.
+// writeWithin sets the write deadline to d from now, or to shutdownGrace from now once ctx has ended.
 func (c *Conn) writeWithin(ctx context.Context, d time.Duration) {
 	if ctx.Err() == nil {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(d))
 	}
-	if ctx.Err() != nil { // perhaps just now: then its deadline was overwritten
-		_ = c.nc.SetWriteDeadline(time.Now().Add(farewell))
+	if ctx.Err() != nil { // ctx may have ended just now, and the line above may have overwritten the deadline set by run
+		_ = c.nc.SetWriteDeadline(time.Now().Add(shutdownGrace))
 	}
 }

@@ -23,54 +23,54 @@ import (
 	"github.com/millrace/millrace/broker/internal/sasl"
 )
 
-// A Conn is the connection of one client. Its goroutine reads requests and answers them in order, one at a time, as
-// Kafka does: a fetch that waits for data delays the requests behind it on this connection only. Beside a request
-// that takes time, a [lookahead] reads the next frame. It cancels the request if the client disconnects.
+// A Conn is the connection of one client. Its goroutine reads and handles requests in order, one at a time, as Kafka
+// does: a fetch that waits for data delays only the later requests on this connection. During a slow request, a
+// [lookahead] reads the next frame and cancels the request if the client disconnects.
 type Conn struct {
 	Listener  *Listener
 	Principal string        // "User:NAME", [Anonymous] or [Program]
-	Addr      netip.Addr    // of the client; 127.0.0.1 within the process
-	Host      string        // of the client, as groups show it: "/127.0.0.1"
+	Addr      netip.Addr    // the client's address; 127.0.0.1 within the process
+	Host      string        // the client's address as group descriptions show it: "/127.0.0.1"
 	SASL      *sasl.Session // nil on a listener without SASL
 
-	Software, SoftwareVersion string // as the client has told them
+	Software, SoftwareVersion string // as reported by the client
 
-	Timing metrics.Timing // of the request that is being answered
-	State  any            // the handler's own, kept from one request to the next
+	Timing metrics.Timing // of the current request
+	State  any            // owned by the handler, and kept between requests
 
 	s       *Server
 	socket  net.Conn // below TLS; never changes
 	nc      net.Conn
 	quota   quota.Conn
 	log     *slog.Logger
-	in      *bufio.Reader // of nc, after the login
-	ahead   *lookahead    // after the login
+	in      *bufio.Reader // reads nc; set after the login
+	ahead   *lookahead    // set after the login
 	gone    chan struct{}
-	sending *memory.Charge // of the answer that is being sent, nil: none
+	sending *memory.Charge // charge of the response being sent, or nil
 
 	loggedIn bool
 	answered int // requests since the login
 }
 
-// A frame is read in chunks of a length between these, and its memory is charged chunk by chunk. A chunk is no
-// longer than what has arrived before it: a frame that claims 100 MiB and sends nothing costs 16 KiB.
+// A frame is read, and its memory charged, in chunks between these two sizes. Beyond firstChunk, a chunk is no longer
+// than the data received before it, so a frame that announces 100 MiB and sends nothing costs 16 KiB.
 const (
 	firstChunk   = 16 << 10
 	longestChunk = 128 << 10
 )
 
-// shortFrame is the length up to which one system call reads a frame together with its head.
+// shortFrame is the length up to which one system call reads a frame together with its length prefix.
 const shortFrame = 4 << 10
 
-// writeChunk is how much of an answer must be sent within RequestTimeout.
+// writeChunk is how much of a response must be sent within RequestTimeout.
 const writeChunk = 256 << 10
 
 var longAgo = time.Unix(1, 0)
 
-// farewell is how long the last answer may take once the server stops.
-const farewell = time.Second
+// shutdownGrace is how long the last response may take once the server stops.
+const shutdownGrace = time.Second
 
-// head is the length of a frame.
+// head is the length prefix of a frame.
 type head [4]byte
 
 func (h head) size(most int) (int, error) {
@@ -99,7 +99,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *Conn {
 	}
 	addr, _ := netip.ParseAddr(host)
 	principal := Anonymous
-	if v, ok := nc.(*vouched); ok {
+	if v, ok := nc.(*preauthenticated); ok {
 		nc, principal, addr = v.Conn, v.principal, netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
 	return &Conn{
@@ -122,8 +122,8 @@ func (c *Conn) IsProgram() bool { return c.Principal == Program || c.Principal =
 // Gone returns a channel that is closed when the connection has ended, after its last request was handled.
 func (c *Conn) Gone() <-chan struct{} { return c.gone }
 
-// Reset ends the connection as a broken one, after which clients try again. franz-go takes the orderly end of a new
-// connection for a lack of TLS or SASL, and gives up.
+// Reset closes the connection with a TCP reset, after which clients retry. franz-go interprets a graceful close of a
+// new connection as missing TLS or SASL, and gives up.
 func (c *Conn) Reset() {
 	if tcp, ok := c.socket.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)
@@ -145,12 +145,12 @@ func (c *Conn) run(ctx context.Context) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	c.in = bufio.NewReaderSize(c.nc, shortFrame)
-	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) }, c.s.untilLook)
+	c.ahead = newLookahead(func() (frame, error) { return c.readOrCancel(ctx, cancel) }, c.s.untilCheck)
 	freed := make(chan struct{})
-	context.AfterFunc(ctx, func() { // frees the reader at once, the writer soon
+	context.AfterFunc(ctx, func() { // unblocks the reader at once, and the writer after shutdownGrace
 		defer close(freed)
 		_ = c.nc.SetReadDeadline(longAgo)
-		_ = c.nc.SetWriteDeadline(time.Now().Add(farewell))
+		_ = c.nc.SetWriteDeadline(time.Now().Add(shutdownGrace))
 	})
 	c.endedBecause(c.answerFrames(ctx))
 	close(c.gone)
@@ -162,7 +162,7 @@ func (c *Conn) run(ctx context.Context) {
 // endedBecause logs why a connection has ended: as a warning if the client broke the protocol.
 func (c *Conn) endedBecause(err error) {
 	switch {
-	case err == nil, hasLeft(err), errors.Is(err, context.Canceled), errors.Is(err, errRefused):
+	case err == nil, isDisconnect(err), errors.Is(err, context.Canceled), errors.Is(err, errLoginFailed):
 		c.log.Debug("connection ended", "err", err)
 	case errors.Is(err, errIdle):
 		c.log.Debug("idle connection closed")
@@ -173,8 +173,8 @@ func (c *Conn) endedBecause(err error) {
 
 var errIdle = errors.New("idle")
 
-// hasLeft reports whether an error only says that the connection is closed.
-func hasLeft(err error) bool {
+// isDisconnect reports whether err only means that the connection is closed.
+func isDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
@@ -206,11 +206,11 @@ func (c *Conn) readRest(ctx context.Context, start []byte, size int) (frame, err
 		f.done()
 		return frame{}, fmt.Errorf("read frame of %d bytes: %w", size, err)
 	}
-	f.whole()
+	f.markArrived()
 	return f, nil
 }
 
-// readBody reads size bytes within RequestTimeout. The time in which it waits for memory does not count.
+// readBody reads size bytes within RequestTimeout, not counting time spent waiting for memory.
 func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
 	if len(f.buf) > 0 {
 		if err := f.charge.Add(ctx, 0, len(f.buf)); err != nil {
@@ -232,8 +232,8 @@ func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
 	return nil
 }
 
-// readChunk reads n bytes of a frame of size within the time that is left, or if others wait for
-// memory within memory.HurryUp.
+// readChunk reads n more bytes of a frame of size bytes. It must finish within left, or within memory.HurryUp if other
+// connections are waiting for memory.
 func (c *Conn) readChunk(ctx context.Context, f *frame, n, size int, left time.Duration) error {
 	if c.in.Buffered() < n {
 		if err := c.deadline(ctx, left); err != nil {
@@ -259,7 +259,7 @@ func (c *Conn) deadline(ctx context.Context, d time.Duration) error {
 		return ctx.Err()
 	}
 	_ = c.nc.SetReadDeadline(time.Now().Add(d))
-	if ctx.Err() != nil { // perhaps just before: then the deadline of run was overwritten
+	if ctx.Err() != nil { // ctx may have ended just now, and the line above may have overwritten the deadline set by run
 		_ = c.nc.SetReadDeadline(longAgo)
 	}
 	return ctx.Err()
@@ -271,7 +271,7 @@ func (c *Conn) answerFrames(ctx context.Context) error {
 		if err != nil {
 			return nil //nolint:nilerr // the read has logged it
 		}
-		c.ahead.beside(f.buf)
+		c.ahead.allow(f.buf)
 		c.Timing.Arrive(f.arrived, len(head{})+len(f.buf))
 		a := Answer{charge: c.s.answers.Charge()}
 		err = c.answer(ctx, f.buf, &a)
@@ -283,7 +283,7 @@ func (c *Conn) answerFrames(ctx context.Context) error {
 	}
 }
 
-// finish sends and releases the answer of a handler that has returned err. An error ends the connection.
+// finish sends and releases the response of a handler that returned err. An error ends the connection.
 func (c *Conn) finish(ctx context.Context, a *Answer, err error) error {
 	size := a.size()
 	if err == nil && size > 0 {
@@ -295,7 +295,7 @@ func (c *Conn) finish(ctx context.Context, a *Answer, err error) error {
 	case err != nil:
 		return err
 	case c.SASL.Over():
-		return errRefused
+		return errLoginFailed
 	default:
 		return ctx.Err()
 	}

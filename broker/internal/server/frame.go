@@ -8,18 +8,18 @@ import (
 	"github.com/millrace/millrace/broker/internal/memory"
 )
 
-// A frame is a request as it came, without its length. done must be called when buf is no longer used.
+// A frame is a raw request without its length prefix. Call done when buf is no longer needed.
 type frame struct {
 	buf     []byte
-	pooled  *[]byte // of memory.GetBuffer, whose buf was at first; nil: buf was lent
-	ahead   bool    // buf was lent before the frame has arrived
+	pooled  *[]byte // the memory.GetBuffer result that buf started from; nil if buf was lent by buffers
+	ahead   bool    // buf was lent and the frame is still incomplete
 	buffers *memory.Frames
 	charge  *memory.FrameCharge
-	arrived time.Time // its length
+	arrived time.Time // when its length prefix arrived
 }
 
-// whole notes that the frame has arrived, or never will.
-func (f *frame) whole() {
+// markArrived records that the frame has arrived completely, or never will.
+func (f *frame) markArrived() {
 	if f.ahead {
 		f.buffers.Arrived(f.buf)
 	}
@@ -27,7 +27,7 @@ func (f *frame) whole() {
 }
 
 func (f *frame) done() {
-	f.whole()
+	f.markArrived()
 	f.giveBack()
 	f.buf, f.pooled = nil, nil
 	f.charge.Release()

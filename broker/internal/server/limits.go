@@ -9,24 +9,24 @@ import (
 	"sync"
 )
 
-// Limits apply to new connections, except those of the program. Those that are open stay as they are.
+// Limits apply to new connections, except those of the embedding program. Open connections are not affected.
 type Limits struct {
 	Total       int            // connections
 	PerListener map[string]int // by name
 	PerAddress  int
-	// Addresses have a limit of their own in place of PerAddress. They may connect up to
-	// [Config.MaxConnections] whatever Total and PerListener are, so that an operator can undo a limit that is too low.
+	// Addresses overrides PerAddress for single addresses. These may connect up to [Config.MaxConnections] regardless
+	// of Total and PerListener, so that an administrator can undo a limit that is too low.
 	Addresses map[netip.Addr]int
 
-	SendBuffer, ReceiveBuffer int // bytes; below 1: the operating system adapts them
+	SendBuffer, ReceiveBuffer int // bytes; below 1, the operating system tunes them
 }
 
-// A census counts the open connections.
-type census struct {
+// connCounts counts the open connections.
+type connCounts struct {
 	mu         sync.Mutex
 	total      int
 	byListener map[string]int
-	byAddress  map[netip.Addr]int // without those of the program
+	byAddress  map[netip.Addr]int // excludes the embedding program
 }
 
 // SetLimits replaces the limits. It must be called before the first [Server.Serve].
@@ -39,11 +39,11 @@ func (s *Server) Connections() int {
 	return s.open.total
 }
 
-// admit counts a connection until [census.leave] and sizes the buffers of its socket. If a limit is reached, it closes
-// the socket and returns false.
+// admit counts a connection until [connCounts.leave] and sizes the buffers of its socket. If a limit is reached, it
+// closes the socket and returns false.
 func (s *Server) admit(c *Conn, socket net.Conn) bool {
 	l := s.limits.Load()
-	if config, limit := s.open.enter(c, l, s.cfg.MaxConnections, &s.lobby); config != "" {
+	if config, limit := s.open.enter(c, l, s.cfg.MaxConnections, &s.pending); config != "" {
 		s.cfg.Refused.Add(1)
 		c.log.Warn("connection refused: too many", "limit", limit, "config", config, "listener", c.Listener.Name)
 		_ = socket.Close()
@@ -55,9 +55,9 @@ func (s *Server) admit(c *Conn, socket net.Conn) bool {
 	return true
 }
 
-// enter counts a connection, or returns the limit that forbids it. At the limit of the broker or of the
-// listener it takes the place of a stranger. The lobby's lock is taken inside the census's.
-func (n *census) enter(c *Conn, l *Limits, reserved int, strangers *lobby) (config string, limit int) {
+// enter counts a connection, or returns the limit that forbids it. At the broker's or the listener's limit, it evicts
+// an unauthenticated connection if there is one. The lock of pendingLogins is taken while n.mu is held.
+func (n *connCounts) enter(c *Conn, l *Limits, reserved int, pending *pendingLogins) (config string, limit int) {
 	ofListener, limited := l.PerListener[c.Listener.Name]
 	ofAddress, named := l.Addresses[c.Addr]
 	if !named {
@@ -71,23 +71,23 @@ func (n *census) enter(c *Conn, l *Limits, reserved int, strangers *lobby) (conf
 		return "max.connections.per.ip", ofAddress
 	case named && n.total < reserved:
 	case limited && n.byListener[c.Listener.Name] >= ofListener:
-		if !strangers.makeRoom(c.Listener) {
+		if !pending.makeRoom(c.Listener) {
 			return "max.connections of the listener", ofListener
 		}
-	case n.total >= l.Total && !strangers.makeRoom(nil):
+	case n.total >= l.Total && !pending.makeRoom(nil):
 		return "max.connections", l.Total
 	}
 	n.add(c, 1)
 	return "", 0
 }
 
-func (n *census) leave(c *Conn) {
+func (n *connCounts) leave(c *Conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.add(c, -1)
 }
 
-func (n *census) add(c *Conn, delta int) {
+func (n *connCounts) add(c *Conn, delta int) {
 	if n.total += delta; c.IsProgram() {
 		return
 	}

@@ -12,16 +12,16 @@ import (
 
 // The principals of clients that have not authenticated.
 const (
-	// Anonymous is a client of a listener that asks for no name.
+	// Anonymous is a client of a listener without authentication.
 	Anonymous = "User:ANONYMOUS"
-	// Program is the program that has opened the broker. Authentication yields only the type "User", so
-	// nobody else can get this name.
+	// Program is the program that embeds the broker. Authentication yields only principals of type "User", so no other
+	// client can get this name.
 	Program = "Program:self"
 	// Peer is another broker of the cluster.
 	Peer = "Broker:peer"
 )
 
-// A Listener is one way into the broker. Only its counters change while it is served.
+// A Listener is one endpoint of the broker. Only its counters change while it is served.
 type Listener struct {
 	Name     string
 	Protocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
@@ -30,15 +30,15 @@ type Listener struct {
 
 	TLS           *certs.Store // nil: no encryption
 	SASL          *sasl.Server // nil: no login
-	LoginMaxBytes int          // of a frame before the login
+	LoginMaxBytes int          // maximum frame size before the login
 
 	logins [len(outcomes)]atomic.Uint64
 }
 
-// As marks a connection within the process: its client is principal, without authentication.
-func As(nc net.Conn, principal string) net.Conn { return &vouched{nc, principal} }
+// As marks an in-process connection as belonging to principal, without authentication.
+func As(nc net.Conn, principal string) net.Conn { return &preauthenticated{nc, principal} }
 
-type vouched struct {
+type preauthenticated struct {
 	net.Conn
 	principal string
 }

@@ -19,11 +19,11 @@ import (
 // maxLoginFrames is twice what a client needs: ApiVersions in two versions, the handshake, two messages.
 const maxLoginFrames = 10
 
-// errRefused closes a connection whose failure is logged already.
-var errRefused = errors.New("authentication failed")
+// errLoginFailed closes a connection whose authentication failure is already logged.
+var errLoginFailed = errors.New("authentication failed")
 
-// login does the TLS handshake and SASL within RequestTimeout, and reports whether the client may stay. It
-// uses none of the memory for requests, and ends early if the lobby needs the room.
+// login performs the TLS handshake and SASL within RequestTimeout, and reports whether they succeeded. It uses no
+// request memory, and ends early if pendingLogins evicts the connection.
 func (c *Conn) login(ctx context.Context) bool {
 	if c.Listener.TLS == nil && c.Listener.SASL == nil {
 		return true
@@ -32,7 +32,7 @@ func (c *Conn) login(ctx context.Context) bool {
 	defer cancel()
 	ctx, evict := context.WithCancelCause(ctx)
 	defer evict(nil)
-	c.s.lobby.enter(c, evict)
+	c.s.pending.enter(c, evict)
 	socket := c.nc
 	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
 
@@ -40,10 +40,10 @@ func (c *Conn) login(ctx context.Context) bool {
 	if err == nil {
 		err = c.loginSASL(ctx)
 	}
-	if err != nil && ctx.Err() == nil && !hasLeft(err) && !errors.Is(err, errRefused) {
+	if err != nil && ctx.Err() == nil && !isDisconnect(err) && !errors.Is(err, errLoginFailed) {
 		observer{c}.Failed(ctx, err)
 	}
-	c.s.lobby.leave(c)
+	c.s.pending.leave(c)
 	if keep() && ctx.Err() == nil {
 		return err == nil
 	}
@@ -107,7 +107,7 @@ func (c *Conn) loginStep(ctx context.Context) error {
 	return c.finish(ctx, &a, c.answer(ctx, frame, &a))
 }
 
-// answer gives a frame to the handler, if the state of SASL allows it.
+// answer passes a frame to the handler if the SASL state allows it.
 func (c *Conn) answer(ctx context.Context, frame []byte, out *Answer) error {
 	if c.SASL == nil {
 		return c.s.cfg.Handler(ctx, c, frame, out)
@@ -133,10 +133,10 @@ func (c *Conn) answer(ctx context.Context, frame []byte, out *Answer) error {
 	}
 }
 
-// close closes the connection. The last message of TLS may take as long as the last answer.
+// close closes the connection. The TLS close_notify alert may take up to shutdownGrace.
 func (c *Conn) close() {
 	if secured, ok := c.nc.(*tls.Conn); ok {
-		defer time.AfterFunc(farewell, func() { _ = secured.NetConn().Close() }).Stop()
+		defer time.AfterFunc(shutdownGrace, func() { _ = secured.NetConn().Close() }).Stop()
 	}
 	_ = c.nc.Close()
 }

@@ -4,11 +4,11 @@ package server
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// What becomes of logins.
+// The outcomes of logins.
 const (
 	succeeded = iota
 	failed
-	dropped // too slow, or evicted from the lobby
+	dropped // too slow, or evicted from pendingLogins
 	renewed
 	expired
 )

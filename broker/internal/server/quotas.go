@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/wire"
 )
 
-// withinRate applies the limits on new connections. The broker's limit blocks the caller, so that further clients
-// wait in the listener's backlog. That of the address yields a delay for this connection, or closes it.
+// withinRate applies the connection rate limits. The broker-wide limit blocks the caller, so that further clients wait
+// in the listener's backlog. The per-address limit delays this connection or closes it.
 func (c *Conn) withinRate(ctx context.Context) (delay time.Duration, ok bool) {
 	if c.IsProgram() {
 		return 0, true
@@ -34,12 +34,13 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// mayHaveQuotas is false before a login: all strangers would share one quota.
+// mayHaveQuotas reports whether request quotas can apply. They never do before a login, because all unauthenticated
+// clients would share one quota.
 func (c *Conn) mayHaveQuotas() bool {
 	return c.s.cfg.Quotas.LimitsRequests() && !c.IsProgram() && (c.SASL == nil || c.loggedIn)
 }
 
-// BeginUsage returns the usage of a request, nil if no quota can apply, and the context for its handler.
+// BeginUsage returns the context for a request's handler and the request's usage, which is nil if no quota can apply.
 func (c *Conn) BeginUsage(ctx context.Context, h wire.Header) (context.Context, *quota.Usage) {
 	if !c.mayHaveQuotas() {
 		return ctx, nil
@@ -48,8 +49,8 @@ func (c *Conn) BeginUsage(ctx context.Context, h wire.Header) (context.Context, 
 	return client.Begin(ctx, h)
 }
 
-// readAdmitted reads a frame of size bytes once its client's quotas allow. Until then it reads only the header,
-// and takes none of the memory for requests.
+// readAdmitted reads a frame of size bytes once the client's quotas allow it. Until then it reads only the header and
+// uses no request memory.
 func (c *Conn) readAdmitted(ctx context.Context, size int) (frame, error) {
 	if !c.mayHaveQuotas() {
 		return c.readRest(ctx, nil, size)
@@ -77,7 +78,7 @@ func (c *Conn) readAdmitted(ctx context.Context, size int) (frame, error) {
 func (c *Conn) readStart(ctx context.Context, size int) ([]byte, error) {
 	const (
 		usual      = 256 // holds most headers, and short requests whole
-		clientIDAt = 10  // its length comes right before
+		clientIDAt = 10  // position of the client id, which follows its length
 	)
 	if err := c.deadline(ctx, c.s.cfg.RequestTimeout); err != nil {
 		return nil, err

@@ -12,9 +12,9 @@ import (
 
 const canSendFile = true
 
-// sendFile sends bytes of a file from an offset on by sendfile(2): from the page cache, through no memory of ours.
-// It waits for the socket until least bytes are sent, and sends up to most if the socket has room. The file's own
-// position is neither used nor moved, so that any number may send from it. The connection's write deadline holds.
+// sendFile uses sendfile(2) to send f from offset, straight from the page cache. It blocks until least bytes are sent,
+// and sends up to most if the socket buffer has space. It neither uses nor moves the file position, so concurrent sends
+// from one file are safe. The connection's write deadline applies.
 func sendFile(to *net.TCPConn, f *os.File, offset int64, least, most int) (sent int, err error) {
 	out, err := to.SyscallConn()
 	if err != nil {

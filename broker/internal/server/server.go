@@ -16,19 +16,19 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Config is what a server needs to know. All fields are required.
+// Config configures a server. All fields are required.
 type Config struct {
 	Handler Handler
 	Quotas  *quota.Manager
 
-	IdleTimeout     time.Duration // without a request
+	IdleTimeout     time.Duration // how long a connection may stay without a request
 	RequestTimeout  time.Duration // for a whole request to arrive, and for progress in sending a response
-	FailureDelay    time.Duration // before a client hears that its login has failed
+	FailureDelay    time.Duration // delay before a failed login is reported to the client
 	RequestMaxBytes int
-	RequestMemory   int64 // of all requests, and as much of all long responses
+	RequestMemory   int64 // limit for all requests, and separately for all long responses
 	MaxConnections  int   // see [Limits.Addresses]
 
-	Accepted, Refused *atomic.Uint64 // count connections
+	Accepted, Refused *atomic.Uint64 // connection counters
 	Logger            *slog.Logger
 }
 
@@ -42,12 +42,12 @@ type Server struct {
 	cfg      Config
 	requests *memory.Requests
 	frames   *memory.Frames
-	answers  *memory.Bound // of long answers, until they are sent
-	lobby    lobby
+	answers  *memory.Bound // memory of long responses, until they are sent
+	pending  pendingLogins
 	limits   atomic.Pointer[Limits]
-	open     census
+	open     connCounts
 	wg       sync.WaitGroup
-	conns    sync.Map // has the connections that are open as its keys
+	conns    sync.Map // the set of open connections
 }
 
 // New returns a server without listeners: see [Server.Serve].
@@ -57,12 +57,12 @@ func New(cfg Config) *Server {
 		requests: memory.NewRequests(cfg.RequestMemory),
 		frames:   memory.NewFrames(cfg.RequestMemory),
 		answers:  memory.NewBound(cfg.RequestMemory),
-		open:     census{byListener: make(map[string]int), byAddress: make(map[netip.Addr]int)},
+		open:     connCounts{byListener: make(map[string]int), byAddress: make(map[netip.Addr]int)},
 	}
 }
 
-// Respond returns the whole response to one frame, as if a client at the other end of nc had sent it. Tests use
-// it: a response that goes to a client is never in memory as a whole.
+// Respond returns the whole response to one frame, as if a client at the other end of nc had sent it. It exists for
+// tests: a response to a real client is never assembled in memory.
 func (s *Server) Respond(ctx context.Context, l *Listener, nc net.Conn, frame []byte) ([]byte, error) {
 	a := Answer{charge: s.answers.Charge()}
 	defer a.release()
@@ -97,7 +97,7 @@ func (s *Server) Wait() { s.wg.Wait() }
 // RequestMemory returns the bytes that requests hold.
 func (s *Server) RequestMemory() int64 { return s.requests.InUse() }
 
-// AnswerMemory returns the bytes that long answers hold.
+// AnswerMemory returns the bytes that long responses hold.
 func (s *Server) AnswerMemory() int64 { return s.answers.InUse() }
 
 // FrameBuffers returns the bytes of the buffers for long frames, and how many of them are unused.
@@ -105,7 +105,7 @@ func (s *Server) FrameBuffers() (used, free int) { return s.frames.InUse() }
 
 var acceptBackoff = backoff.Exponential{First: 5 * time.Millisecond, Max: time.Second}
 
-// Serve serves the connections of a listener until ctx ends. The caller closes socket then.
+// Serve serves the connections of a listener until ctx ends. The caller must then close socket.
 func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 	for failures := 0; ; {
 		nc, err := socket.Accept()
@@ -115,7 +115,7 @@ func (s *Server) Serve(ctx context.Context, l *Listener, socket net.Listener) {
 			}
 			return
 		}
-		if err != nil { // out of file descriptors, say: it may pass
+		if err != nil { // may be temporary, such as running out of file descriptors
 			s.cfg.Logger.Error("accept", "addr", socket.Addr().String(), "err", err)
 			failures++
 			_ = acceptBackoff.Wait(ctx, failures) // the next round sees the end of ctx

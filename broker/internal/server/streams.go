@@ -19,7 +19,8 @@ func NewStreams() *Streams {
 	return &Streams{make(chan net.Conn), make(chan struct{})}
 }
 
-// Take blocks until the connection of a principal is accepted. If the listener is closed, it closes the connection.
+// Take hands nc to Accept as a connection of principal, and blocks until it is accepted. If the listener is closed,
+// Take closes nc.
 func (l *Streams) Take(nc net.Conn, principal string) {
 	select {
 	case l.conns <- As(nc, principal):
@@ -28,7 +29,7 @@ func (l *Streams) Take(nc net.Conn, principal string) {
 	}
 }
 
-// Accept is that of [net.Listener].
+// Accept implements [net.Listener].
 func (l *Streams) Accept() (net.Conn, error) {
 	select {
 	case nc := <-l.conns:
@@ -38,11 +39,11 @@ func (l *Streams) Accept() (net.Conn, error) {
 	}
 }
 
-// Close is that of [net.Listener]. It is called once.
+// Close implements [net.Listener]. It must be called only once.
 func (l *Streams) Close() error {
 	close(l.closed)
 	return nil
 }
 
-// Addr is that of [net.Listener].
+// Addr implements [net.Listener].
 func (l *Streams) Addr() net.Addr { return vnet.Addr("other brokers") }

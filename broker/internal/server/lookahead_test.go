@@ -25,7 +25,7 @@ func TestOfManyFetchesOnlyOneThatLastsIsReadBeside(t *testing.T) {
 		a := counting(&reads)
 		defer a.end()
 		for i, tenths := range []time.Duration{7, 7, 7, 7, 20} {
-			a.beside([]byte{0, byte(kmsg.Fetch)})
+			a.allow([]byte{0, byte(kmsg.Fetch)})
 			<-time.After(tenths * aheadAfter / 10)
 			if ahead := int(reads.Load()) > i; ahead != (tenths == 20) {
 				t.Errorf("fetch %d: read beside it: %v", i, ahead)
@@ -52,7 +52,7 @@ func TestTheNextFrameIsReadOnceAndBesideSlowRequestsOnly(t *testing.T) {
 			a := counting(&reads)
 			defer a.end()
 			for range 2 {
-				a.beside([]byte{0, byte(c.key)})
+				a.allow([]byte{0, byte(c.key)})
 				<-time.After(c.takes)
 				synctest.Wait()
 				ahead := reads.Load()

@@ -16,30 +16,31 @@ import (
 	"github.com/millrace/millrace/broker/internal/memory"
 )
 
-// fewConnections is the number up to which lookaheads are timed by the beat. More at once would hold requests up.
+// fewConnections is the number of connections up to which lookahead timers are aligned to the shared tick of package
+// beat. More timers firing together would delay requests.
 const fewConnections = 128
 
-// untilLook returns the time until a lookahead looks at its connection's request.
-func (s *Server) untilLook() time.Duration {
+// untilCheck returns the time until a lookahead next checks its connection's request.
+func (s *Server) untilCheck() time.Duration {
 	if s.Connections() > fewConnections {
 		return beat.Period
 	}
 	return beat.Until(beat.Period)
 }
 
-// A lookahead reads a connection's next frame while a request is being answered, and so notices a client that
-// leaves. Most produce and fetch requests go without: the second goroutine costs the wake-up of a thread, and
-// leaves the frame in the cache of another processor.
+// A lookahead reads a connection's next frame while a request is being handled, and so notices a client that
+// disconnects. Most produce and fetch requests finish before it starts. This is deliberate: the second goroutine costs
+// a thread wake-up and leaves the frame in another CPU's cache.
 type lookahead struct {
-	read      func() (frame, error)
-	untilLook func() time.Duration
-	next      chan readResult
+	read       func() (frame, error)
+	untilCheck func() time.Duration
+	next       chan readResult
 
 	mu      sync.Mutex
-	allowed bool        // guarded by mu: the connection's own goroutine does not read
+	allowed bool        // guarded by mu: the connection's own goroutine is not reading
 	started bool        // guarded by mu: next will get a result
-	timer   *time.Timer // guarded by mu; nil: none runs
-	newer   bool        // guarded by mu: a request has come since the timer was set
+	timer   *time.Timer // guarded by mu; nil if no timer is running
+	newer   bool        // guarded by mu: a request has arrived since the timer was set
 }
 
 type readResult struct {
@@ -48,12 +49,13 @@ type readResult struct {
 }
 
 func newLookahead(read func() (frame, error), untilLook func() time.Duration) *lookahead {
-	return &lookahead{read: read, untilLook: untilLook, next: make(chan readResult, 1)}
+	return &lookahead{read: read, untilCheck: untilLook, next: make(chan readResult, 1)}
 }
 
-// beside lets the next frame be read while request is answered: at once, or by the second look. A timer that runs
-// is left alone, because setting one may wake a thread too.
-func (a *lookahead) beside(request []byte) {
+// allow lets the next frame be read while request is handled. For a produce or fetch request, the read starts by the
+// second timer check at the latest; for other requests it starts at once. A running timer is not reset, because setting
+// a timer may also wake a thread.
+func (a *lookahead) allow(request []byte) {
 	if len(request) >= memory.LongFrame {
 		WakePoller()
 	}
@@ -63,17 +65,17 @@ func (a *lookahead) beside(request []byte) {
 	if !movesRecords(request) {
 		a.startLocked()
 	} else if a.timer == nil {
-		a.timer = time.AfterFunc(a.untilLook(), a.look)
+		a.timer = time.AfterFunc(a.untilCheck(), a.check)
 	}
 }
 
-// look starts the read beside a request that has lasted since the timer was set.
-func (a *lookahead) look() {
+// check starts the read if the same request has been running since the timer was set.
+func (a *lookahead) check() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.allowed && a.newer {
 		a.newer = false
-		a.timer.Reset(a.untilLook())
+		a.timer.Reset(a.untilCheck())
 		return
 	}
 	a.timer = nil
@@ -92,7 +94,8 @@ func (a *lookahead) startLocked() {
 	}()
 }
 
-// forbid lets no read start any more, and reports whether one has. The caller must then receive from next.
+// forbid prevents further reads from starting and reports whether one has started. If so, the caller must receive from
+// next.
 func (a *lookahead) forbid() (started bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -100,7 +103,7 @@ func (a *lookahead) forbid() (started bool) {
 	return started
 }
 
-// take returns the next frame: the one that was read ahead, or else it reads one.
+// take returns the frame that was read ahead, or else reads the next frame itself.
 func (a *lookahead) take() (frame, error) {
 	if !a.forbid() {
 		return a.read()
@@ -123,8 +126,9 @@ func (a *lookahead) end() {
 	}
 }
 
-// WakePoller has another thread watch the network, if one is idle. A connection's goroutine calls it before long work.
-// It may run on the thread that has watched so far, and Go's runtime replaces that one only after 10 ms.
+// WakePoller lets an idle thread, if there is one, take over network polling. A connection's goroutine calls it before
+// long work, because it may be running on the thread that polled last, and the Go runtime replaces that thread only
+// after 10 ms.
 func WakePoller() { runtime.Gosched() }
 
 // movesRecords reports whether a request is a produce or a fetch.
@@ -136,8 +140,8 @@ func movesRecords(request []byte) bool {
 	return key == kmsg.Produce || key == kmsg.Fetch
 }
 
-// readOrCancel reads a frame. If that fails it logs why, and calls cancel: nobody will read the answer to a request
-// that waits.
+// readOrCancel reads a frame. On failure it logs the cause and calls cancel, because no client is left to read the
+// response to a waiting request.
 func (c *Conn) readOrCancel(ctx context.Context, cancel context.CancelFunc) (frame, error) {
 	f, err := c.readFrame(ctx)
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 )
 
 func TestAFullLobbyEvictsTheOldestOfTheMostCrowdedAddress(t *testing.T) {
-	var l lobby
+	var l pendingLogins
 	var evicted []int
 	l.enter(&Conn{Addr: netip.MustParseAddr("192.0.2.1")}, func(error) { t.Error("the only one of its address is evicted") })
-	for i := range maxStrangers + 2 {
+	for i := range maxPendingLogins + 2 {
 		l.enter(&Conn{Addr: netip.MustParseAddr("192.0.2.2")}, func(error) { evicted = append(evicted, i) })
 	}
 	if l.makeRoom(new(Listener)) || !slices.Equal(evicted, []int{0, 1, 2}) {
