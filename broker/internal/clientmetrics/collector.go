@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// descs are the receiver's metrics. Names that clients choose are values of labels, so that no client can
-// make a scrape fail or pose as the broker.
+// descs describes the receiver's metrics. Client-chosen names appear only as label values, so a client can neither
+// break a scrape nor impersonate the broker's metrics.
 type descs struct{ gauge, counter, clients, dropped *prometheus.Desc }
 
 func newDescs() descs {

@@ -16,10 +16,10 @@ const (
 	maxBytes     = 32 << 20
 )
 
-// shortestLife is how long a silent client is remembered at least, so that a scrape finds its last push.
-const shortestLife = time.Minute
+// minRetention is the minimum time for which a silent client is kept, so that a scrape finds its last push.
+const minRetention = time.Minute
 
-// An instanceKey has the principal, so that no user can replace the metrics of another.
+// An instanceKey includes the principal, so that one user cannot replace the metrics of another.
 type instanceKey struct{ principal, id string }
 
 // An instance is one running client.
@@ -31,15 +31,15 @@ type instance struct {
 	pace
 }
 
-// A pace holds a client to the interval of its order.
+// A pace enforces the push interval of a client's plan.
 type pace struct {
-	order         int32
-	askAt, pushAt time.Time // the earliest
+	planID        int32
+	askAt, pushAt time.Time // earliest allowed times
 	hasTerminated bool
 }
 
-// ask returns an error if the client asks for its order too soon.
-func (p *pace) ask(now time.Time, o order) *kerr.Error {
+// ask returns an error if the client asks for its subscription too soon.
+func (p *pace) ask(now time.Time, o plan) *kerr.Error {
 	if now.Before(p.askAt) {
 		return kerr.ThrottlingQuotaExceeded
 	}
@@ -48,7 +48,7 @@ func (p *pace) ask(now time.Time, o order) *kerr.Error {
 }
 
 // push returns an error if the client may not push req now.
-func (p *pace) push(now time.Time, o order, req *kmsg.PushTelemetryRequest) *kerr.Error {
+func (p *pace) push(now time.Time, o plan, req *kmsg.PushTelemetryRequest) *kerr.Error {
 	switch {
 	case p.hasTerminated:
 		return kerr.InvalidRequest
@@ -66,17 +66,17 @@ func (p *pace) push(now time.Time, o order, req *kmsg.PushTelemetryRequest) *ker
 	return nil
 }
 
-// instances are the clients that were heard of lately. At a limit, the one that was silent longest goes.
+// instances holds the recently active clients. At a limit, the least recently active one is evicted.
 type instances struct {
 	byKey  map[instanceKey]*list.Element
-	recent list.List // of *instance, the latest first
-	bytes  int       // of all reports
+	recent list.List // of *instance, most recent first
+	bytes  int       // total of all reports
 
-	dropped uint64 // values, at any limit
+	dropped uint64 // values dropped at any limit
 }
 
-// touch returns the instance of a client, which it makes if it is missing.
-func (s *instances) touch(now time.Time, c *Client, o order) *instance {
+// touch marks a client as active and returns its instance, creating it if it is missing.
+func (s *instances) touch(now time.Time, c *Client, o plan) *instance {
 	key := instanceKey{validText(c.Principal), c.instance}
 	e := s.byKey[key]
 	if e == nil {
@@ -85,9 +85,9 @@ func (s *instances) touch(now time.Time, c *Client, o order) *instance {
 	}
 	s.recent.MoveToFront(e)
 	in := e.Value.(*instance)
-	in.expires = now.Add(max(shortestLife, 3*o.interval))
-	if in.order != o.id {
-		in.pace = pace{order: o.id}
+	in.expires = now.Add(max(minRetention, 3*o.interval))
+	if in.planID != o.id {
+		in.pace = pace{planID: o.id}
 		s.keep(in, report{})
 	}
 	s.trim(now)

@@ -27,8 +27,8 @@ const (
 
 const cumulative = 2 // of the enum AggregationTemporality
 
-// A parser reads OpenTelemetry's MetricsData. Generated code would add to the start of every program that
-// links the broker, and allocate for all that a client sends before any limit applies.
+// A parser reads OpenTelemetry's MetricsData. It is hand-written because generated code would slow the startup of every
+// program that links the broker, and would allocate for a whole push before any limit applies.
 type parser struct {
 	report
 	wants func(metric string) bool
@@ -70,7 +70,7 @@ func (p *parser) metric(msg []byte, common string) {
 	}
 }
 
-// attributes returns those in a field of msg as one text, sorted by key.
+// attributes returns the attributes in field id of msg as one string, sorted by key.
 func (p *parser) attributes(msg []byte, id protowire.Number) string {
 	var all []string
 	for a := range p.fields(msg, id) {
@@ -116,7 +116,7 @@ func (p *parser) fields(msg []byte, ids ...protowire.Number) iter.Seq[field] {
 	}
 }
 
-// last returns the last of such fields, which is the one that counts, or the zero field.
+// last returns the last field with one of the ids, since the last one wins in protobuf, or the zero field.
 func (p *parser) last(msg []byte, ids ...protowire.Number) (last field) {
 	for f := range p.fields(msg, ids...) {
 		last = f

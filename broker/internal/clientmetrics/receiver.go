@@ -17,22 +17,23 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// codecs are those that a push may be compressed with, the best first.
+// codecs lists the compression codecs accepted for a push, best first.
 var codecs = []int8{int8(recordbatch.CodecZstd), int8(recordbatch.CodecLZ4), int8(recordbatch.CodecGzip), int8(recordbatch.CodecSnappy)}
 
-// A Receiver answers the requests of KIP-714 and is the Prometheus collector of the pushed values. Its methods
-// may be called from many goroutines.
+// A Receiver serves the requests of KIP-714 and is the Prometheus collector of the pushed values. It is safe for
+// concurrent use.
 type Receiver struct {
 	maxPushBytes  int
 	subscriptions atomic.Pointer[[]Subscription]
 	descs
-	unpacking sync.Mutex // one push at a time: a short one may take megabytes while it is unpacked
+	unpacking sync.Mutex // one push at a time, because a small push may decompress to megabytes
 
 	mu        sync.Mutex
 	instances instances
 }
 
-// NewReceiver returns a receiver without subscriptions. maxPushBytes bounds a push, also when it is unpacked.
+// NewReceiver returns a receiver without subscriptions. maxPushBytes limits a push, both before and after
+// decompression.
 func NewReceiver(maxPushBytes int) *Receiver {
 	r := &Receiver{maxPushBytes: maxPushBytes, descs: newDescs()}
 	r.instances.byKey = make(map[instanceKey]*list.Element)
@@ -46,8 +47,8 @@ func (r *Receiver) Subscribe(all []Subscription) { r.subscriptions.Store(&all) }
 // HasSubscriptions reports whether there is any.
 func (r *Receiver) HasSubscriptions() bool { return len(*r.subscriptions.Load()) > 0 }
 
-// Ask tells a client which metrics to push. It asks for cumulative sums, which are Prometheus's counters and
-// stay right when a push is lost.
+// Ask returns the metrics that a client must push. It requests cumulative sums, which map to Prometheus counters and
+// stay correct when a push is lost.
 func (r *Receiver) Ask(now time.Time, c Client, req *kmsg.GetTelemetrySubscriptionsRequest) *kmsg.GetTelemetrySubscriptionsResponse {
 	resp := req.ResponseKind().(*kmsg.GetTelemetrySubscriptionsResponse)
 	id := req.ClientInstanceID
@@ -55,7 +56,7 @@ func (r *Receiver) Ask(now time.Time, c Client, req *kmsg.GetTelemetrySubscripti
 		id = uuid.New()
 	}
 	c.instance = instanceText(id)
-	o := orderFor(&c, *r.subscriptions.Load())
+	o := planFor(&c, *r.subscriptions.Load())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.instances.touch(now, &c, o).ask(now, o); err != nil {
@@ -74,12 +75,12 @@ func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest)
 		return kerr.InvalidRequest
 	}
 	c.instance = instanceText(req.ClientInstanceID)
-	o := orderFor(&c, *r.subscriptions.Load())
+	o := planFor(&c, *r.subscriptions.Load())
 	r.mu.Lock()
-	refused := r.instances.touch(now, &c, o).push(now, o, req)
+	rejected := r.instances.touch(now, &c, o).push(now, o, req)
 	r.mu.Unlock()
-	if refused != nil {
-		return refused
+	if rejected != nil {
+		return rejected
 	}
 	values, err := r.unpack(req, o)
 	switch {
@@ -92,7 +93,7 @@ func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest)
 	defer r.mu.Unlock()
 	in := r.instances.touch(now, &c, o) // again: it may have been evicted meanwhile
 	if req.Terminating {
-		in.expires = now.Add(shortestLife)
+		in.expires = now.Add(minRetention)
 	}
 	values.inherit(in.report)
 	r.instances.keep(in, values)
@@ -100,7 +101,7 @@ func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest)
 	return nil
 }
 
-func (r *Receiver) unpack(req *kmsg.PushTelemetryRequest, o order) (report, error) {
+func (r *Receiver) unpack(req *kmsg.PushTelemetryRequest, o plan) (report, error) {
 	switch {
 	case len(req.Metrics) > r.maxPushBytes:
 		return report{}, seglog.ErrTooLarge

@@ -12,7 +12,7 @@ type series struct {
 // A report has the values of one client.
 type report struct {
 	values  map[series]float64
-	bytes   int // that it takes in memory, roughly
+	bytes   int // approximate memory use
 	dropped int // values beyond the limits
 }
 
@@ -25,7 +25,7 @@ const (
 
 func newReport() report { return report{values: make(map[series]float64)} }
 
-// reserve takes the room for a series with so many bytes of text, and reports whether there was any.
+// reserve accounts for a series with text bytes of name and attributes, and reports whether it is within the limits.
 func (r *report) reserve(text int) bool {
 	if text > maxSeriesText || r.bytes+text+seriesOverhead > maxReportBytes {
 		r.dropped++
@@ -35,7 +35,7 @@ func (r *report) reserve(text int) bool {
 	return true
 }
 
-// inherit adds the counters of an earlier report that r lacks: franz-go leaves out those that have not grown.
+// inherit adds the counters of an earlier report that r lacks, because franz-go omits counters that have not grown.
 func (r *report) inherit(earlier report) {
 	for s, v := range earlier.values {
 		if _, has := r.values[s]; s.counter && !has && r.reserve(len(s.name)+len(s.attributes)) {

@@ -15,7 +15,7 @@ import (
 // A Client is the sender of a request.
 type Client struct {
 	Principal, ID             string
-	Software, SoftwareVersion string // as told in ApiVersions
+	Software, SoftwareVersion string // as reported in ApiVersions
 	Address, Port             string
 
 	instance string
@@ -23,7 +23,7 @@ type Client struct {
 
 func instanceText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// selectors are the properties of clients by which a subscription chooses them.
+// selectors are the client properties that a subscription can match.
 var selectors = map[string]func(*Client) string{
 	"client_instance_id":      func(c *Client) string { return c.instance },
 	"client_id":               func(c *Client) string { return c.ID },
@@ -50,7 +50,7 @@ func ParsePattern(text string) (p Pattern, ok bool) {
 	return Pattern{property, whole}, err == nil
 }
 
-// A Subscription asks some clients for some metrics.
+// A Subscription selects clients and the metrics that they must push.
 type Subscription struct {
 	Metrics  []string // prefixes of names; "*": all
 	Interval time.Duration
@@ -67,15 +67,15 @@ func (s *Subscription) matches(c *Client) bool {
 	return !slices.ContainsFunc(s.Match, func(p Pattern) bool { return !p.whole.MatchString(p.property(c)) })
 }
 
-// An order is the union of the subscriptions that match a client.
-type order struct {
-	id       int32 // changes with the order, and stays the same over restarts
+// A plan is the union of the subscriptions that match a client.
+type plan struct {
+	id       int32 // changes with the plan, and is stable across restarts
 	metrics  []string
 	interval time.Duration
 }
 
-func orderFor(c *Client, all []Subscription) order {
-	o := order{interval: longestInterval}
+func planFor(c *Client, all []Subscription) plan {
+	o := plan{interval: longestInterval}
 	for _, s := range all {
 		if s.matches(c) {
 			o.metrics, o.interval = append(o.metrics, s.Metrics...), min(o.interval, s.Interval)
@@ -89,6 +89,6 @@ func orderFor(c *Client, all []Subscription) order {
 	return o
 }
 
-func (o order) wants(metric string) bool {
+func (o plan) wants(metric string) bool {
 	return slices.ContainsFunc(o.metrics, func(prefix string) bool { return prefix == allMetrics || strings.HasPrefix(metric, prefix) })
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Text, Int, Float and Duration return the value that holds for an option of the broker. The table must have the
-// name. They search and parse, so a hot path keeps the result until the configs change.
+// Text, Int, Float and Duration return the effective value of a broker option, whose name must be in the table. They
+// search and parse on each call, so a hot path should cache the result until the configs change.
 
 func (d *Defaults) values() *values {
 	return &values{Layers{Defaults: d}, kmsg.ConfigResourceTypeBroker}
@@ -40,7 +40,7 @@ func (d *Defaults) Cordoned() bool {
 
 func (d *Defaults) isDataDir(dir string) bool { return dir == "*" || dir == d.Text("log.dirs") }
 
-// maxSet bounds the configs that are set on a broker, which names of listeners could multiply without end.
+// maxSet limits the number of configs set on a broker. Listener prefixes would otherwise allow unlimited names.
 const maxSet = 1000
 
 // Check returns an error if configs of the broker contradict each other.

@@ -14,8 +14,8 @@ import (
 // maxValueBytes is the longest string that all versions of the protocol can describe.
 const maxValueBytes = math.MaxInt16
 
-// Check returns an error if the option can't have the value. name is the name that the client has used for it.
-// The error is an [ErrInvalid], unless Kafka has another code for it.
+// Check returns an error if value is not valid for the option. name is the name that the client used for it. The error
+// is an [ErrInvalid], unless Kafka uses another code for the case.
 func (o *Option) Check(name, value string) error {
 	if len(value) > maxValueBytes {
 		return refusal.New(ErrInvalid, "The value of %s is longer than %d bytes.", name, maxValueBytes)
@@ -38,7 +38,7 @@ func (o *Option) Check(name, value string) error {
 	}
 }
 
-// parse checks the type of a value. It returns the value of a number, and else 0.
+// parse checks the type of a value. It returns the value of a numeric option, and 0 for other types.
 func (o *Option) parse(name, value string) (float64, error) {
 	var n int64
 	var err error

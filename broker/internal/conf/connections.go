@@ -14,14 +14,13 @@ const (
 	hostLimits = "max.connections.per.ip.overrides"
 )
 
-// HostLimits returns how many connections may be open from the hosts that have a limit of their own, by name or
-// address.
+// HostLimits returns the per-host connection limits, keyed by host name or address.
 func (d *Defaults) HostLimits() map[string]int {
 	limits, _ := parseHostLimits(d.Text(hostLimits))
 	return limits
 }
 
-// parseHostLimits parses "localhost:100,[::1]:5". An IPv6 address may also stand without brackets.
+// parseHostLimits parses "localhost:100,[::1]:5". The brackets around an IPv6 address are optional.
 func parseHostLimits(value string) (_ map[string]int, ok bool) {
 	limits := make(map[string]int)
 	for _, e := range Elements(value) {

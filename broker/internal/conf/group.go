@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// A Group has the configs that hold for a group of the consumer protocol (KIP-848).
+// A Group holds the effective configs of a consumer group (KIP-848).
 type Group struct {
 	SessionTimeout    time.Duration
 	HeartbeatInterval time.Duration
@@ -23,19 +23,19 @@ const (
 	heartbeatInterval = "consumer.heartbeat.interval.ms"
 )
 
-// ForGroup returns the configs of a group on which set is set.
+// ForGroup returns the effective configs of a group whose overrides are set.
 func (d *Defaults) ForGroup(set map[string]string) Group {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	return Group{SessionTimeout: v.duration(sessionTimeout), HeartbeatInterval: v.duration(heartbeatInterval)}
 }
 
-// CheckGroup returns an [ErrInvalid] if the broker does not allow a group on which set is set.
+// CheckGroup returns an [ErrInvalid] if the broker does not allow the group overrides in set.
 func (d *Defaults) CheckGroup(set map[string]string) error {
 	g, broker := d.ForGroup(set), &values{Layers{Defaults: d}, kmsg.ConfigResourceTypeBroker}
 	for _, b := range []struct {
 		name        string
 		value       time.Duration
-		least, most string // the options of the broker with the bounds
+		least, most string // the broker options that hold the bounds
 	}{
 		{sessionTimeout, g.SessionTimeout, "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
 		{heartbeatInterval, g.HeartbeatInterval, "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},

@@ -13,22 +13,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Setting is a value of an option, with the name and the place that it has it from.
+// A Setting is a value of an option, with the name under which it was set and its source.
 type Setting struct {
 	Name, Value string
 	Source      kmsg.ConfigSource
 }
 
-// Defaults are the configs of the broker: they hold for all topics and groups that set no value of
-// their own. The maps are never changed.
+// Defaults are the configs of the broker, which apply to all topics and groups that do not override them. The maps are
+// never modified.
 type Defaults struct {
 	Node    map[string]string // set by clients on this broker
 	Cluster map[string]string // set by clients on all brokers
-	Static  map[string]string // what the broker's Config says, by the options' names on the broker
+	Static  map[string]string // from the broker's Config, keyed by the options' broker names
 }
 
-// Layers are the places where a value can come from: the first that has one wins. The maps are never
-// changed.
+// Layers are the sources of a value, in order of precedence. The maps are never modified.
 type Layers struct {
 	Topic        map[string]string // set on one topic
 	Group        map[string]string // set on one group
@@ -36,7 +35,7 @@ type Layers struct {
 	*Defaults
 }
 
-// Settings lists the settings of an option, the one that holds first.
+// Settings lists the settings of an option in order of precedence, the effective one first.
 func (l *Layers) Settings(o *Option) []Setting {
 	var all []Setting
 	add := func(from map[string]string, name string, source kmsg.ConfigSource) {
@@ -63,7 +62,7 @@ func (l *Layers) Settings(o *Option) []Setting {
 	return all
 }
 
-// Value returns the value that holds, and where it comes from.
+// Value returns the effective value of an option and its source.
 func (l *Layers) Value(o *Option) (string, kmsg.ConfigSource) {
 	if all := l.Settings(o); len(all) > 0 {
 		return all[0].Value, all[0].Source
@@ -71,8 +70,8 @@ func (l *Layers) Value(o *Option) (string, kmsg.ConfigSource) {
 	return o.Default, kmsg.ConfigSourceDefaultConfig
 }
 
-// Listed returns the options that the description of a resource has: those of its kind, and those that are set on
-// single listeners.
+// Listed returns the options to include when describing a resource: the options of its kind, plus any that are set on
+// individual listeners.
 func (l *Layers) Listed(kind kmsg.ConfigResourceType) []*Option {
 	all := slices.Collect(Options(kind))
 	if kind == kmsg.ConfigResourceTypeBroker {
@@ -92,15 +91,14 @@ func (l *Layers) Listed(kind kmsg.ConfigResourceType) []*Option {
 	})
 }
 
-// StaticValue returns the value that an option has while clients have set none.
+// StaticValue returns the value of an option without the overrides set by clients.
 func (d *Defaults) StaticValue(o *Option) string {
 	v, _ := (&Layers{Defaults: &Defaults{Static: d.Static}}).Value(o)
 	return v
 }
 
-// valid returns the first value that makes sense. Values are checked when clients set them, but the
-// metadata file may have been edited by hand: a bad value there is skipped. The broker's Config has
-// bounds of its own.
+// valid returns the first valid value of an option. Values are checked when clients set them, but the metadata file may
+// have been edited by hand, so an invalid value is skipped. Values from the broker's Config are validated elsewhere.
 func (l *Layers) valid(o *Option) string {
 	for _, s := range l.Settings(o) {
 		if s.Source == kmsg.ConfigSourceDefaultConfig {
@@ -113,7 +111,7 @@ func (l *Layers) valid(o *Option) string {
 	return o.Default
 }
 
-// values reads options of one kind of resource by name. The table must have them.
+// values reads the options of one kind of resource by name. The names must be in the table.
 type values struct {
 	Layers
 	kind kmsg.ConfigResourceType
@@ -131,12 +129,12 @@ func (v *values) float(name string) float64 {
 	return f
 }
 
-// duration returns the value of an option in ms, as long as a Duration can be.
+// duration returns an option in ms as a Duration, capped at the longest Duration.
 func (v *values) duration(name string) time.Duration {
 	return time.Duration(min(v.number(name), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
-// With returns a copy of set in which name has the value. Without a value (nil) it lacks the name.
+// With returns a copy of set in which name has the given value. A nil value removes name.
 func With(set map[string]string, name string, value *string) map[string]string {
 	set = maps.Clone(set)
 	if set == nil {

@@ -26,9 +26,9 @@ var mirrorOptions = []Option{
 // OfMirror reports whether only mirror topics have a config.
 func OfMirror(name string) bool { return strings.HasPrefix(name, "mirror.") }
 
-// ofSite reports whether a config of topics is about the brokers and disks of a cluster. A mirror topic has its own
-// value of it.
-func ofSite(name string) bool {
+// clusterLocal reports whether a topic config concerns the brokers and disks of one cluster. A mirror topic keeps its
+// own value of such a config.
+func clusterLocal(name string) bool {
 	switch name {
 	case "min.insync.replicas", "unclean.leader.election.enable", "flush.messages", "flush.ms",
 		"leader.replication.throttled.replicas", "follower.replication.throttled.replicas":
@@ -37,19 +37,20 @@ func ofSite(name string) bool {
 	return false
 }
 
-// Mirrored returns the configs to set on a mirror topic that has old, given the description of its source. A value
-// that the source inherits from its brokers is set too if this broker has another one: after the promotion,
-// retention must not delete what the source would have kept. Values that this broker can't take are left out.
+// Mirrored returns the configs to set on a mirror topic, given its current configs old and the description of its
+// source. A value that the source inherits from its brokers is also set if this broker's default differs, so that after
+// a promotion retention does not delete records that the source would have kept. Values that this broker rejects are
+// omitted.
 func (d *Defaults) Mirrored(old map[string]string, source []kmsg.DescribeConfigsResponseResourceConfig) map[string]string {
 	set := make(map[string]string)
 	for name, value := range old {
-		if OfMirror(name) || ofSite(name) {
+		if OfMirror(name) || clusterLocal(name) {
 			set[name] = value
 		}
 	}
 	for _, c := range source {
 		o := find(kmsg.ConfigResourceTypeTopic, c.Name)
-		if o == nil || o.Inert || OfMirror(c.Name) || ofSite(c.Name) || c.Value == nil || o.Check(c.Name, *c.Value) != nil {
+		if o == nil || o.Inert || OfMirror(c.Name) || clusterLocal(c.Name) || c.Value == nil || o.Check(c.Name, *c.Value) != nil {
 			continue
 		}
 		if here, _ := (&Layers{Defaults: d}).Value(o); c.Source == kmsg.ConfigSourceDynamicTopicConfig || *c.Value != here {
@@ -60,12 +61,12 @@ func (d *Defaults) Mirrored(old map[string]string, source []kmsg.DescribeConfigs
 }
 
 // ClientChange returns the configs of a topic after a client has asked to change them from old to next. A mirror topic
-// stays one even if next lacks the configs that say so.
+// remains a mirror even if next omits the mirror configs.
 func ClientChange(old, next map[string]string) (map[string]string, error) {
 	before, set := mirrors.State(old[mirrors.StateConfig]), make(map[string]string)
 	for name, value := range next {
 		switch was, ok := old[name]; {
-		case ok && was == value, before == "" && !OfMirror(name), ofSite(name):
+		case ok && was == value, before == "" && !OfMirror(name), clusterLocal(name):
 		case before == "":
 			return nil, refusal.New(ErrInvalid, "The topic is not a mirror topic, and only the broker creates those: %s can't be set.", name)
 		case name != mirrors.StateConfig:
@@ -75,7 +76,7 @@ func ClientChange(old, next map[string]string) (map[string]string, error) {
 		}
 	}
 	for name, value := range old {
-		if before != "" && !ofSite(name) {
+		if before != "" && !clusterLocal(name) {
 			set[name] = value
 		}
 	}

@@ -13,33 +13,33 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// ErrInvalid says that a config does not exist, or can't have the value.
+// ErrInvalid means that a config does not exist or that its value is not allowed.
 var ErrInvalid = errors.New("invalid config")
 
-// An Option is one configuration key, with Kafka's name and meaning. A key that is not in the table
-// of options is refused: no client may believe that it has set a key that the broker ignores.
+// An Option is one configuration key, with Kafka's name and meaning. A key that is not in the table of options is
+// rejected, so that no client believes it has set a key that the broker ignores.
 type Option struct {
 	Topic        string // its name on a topic; "" if only the broker has it
 	Broker       string // its name on the broker, whose value is the default of topics and groups
 	Group        string // its name on a group; "" if groups have none
-	Subscription string // its name on a subscription to the metrics of clients
+	Subscription string // its name on a client metrics subscription
 	Type         kmsg.ConfigType
 	Default      string
 	Fixed        bool // it can't be changed while the broker runs
 	Doc          string
 
-	Inert       bool // it has no effect on this broker, and Doc says why
+	Inert       bool // it has no effect on this broker; Doc gives the reason
 	Unlisted    bool // it is described only while it is set
 	perListener bool // a listener may have a value of its own, under listener.name.NAME.
 
-	// elsewhere is a default that Kafka has under another name, in hours. It is listed after
-	// the values that are set. On the broker itself the option is null then.
+	// elsewhere is a default that Kafka defines under another name, such as log.retention.hours. It is listed after the
+	// values that are set. The broker option itself is then described as null.
 	elsewhere Setting
 	none      bool // it has no default: the broker's Config gives the value
 
-	min, max float64                        // of numbers
-	allowed  []string                       // of strings and of list elements; nil: any
-	rule     func(name, value string) error // if set, it takes the place of the bounds and of allowed
+	min, max float64                        // bounds for numbers
+	allowed  []string                       // valid strings or list elements; nil allows any
+	rule     func(name, value string) error // if set, it replaces the checks of min, max and allowed
 }
 
 // NameOn returns the name of the option on a kind of resource, "" if that has no such option.

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// A Share has the configs that hold for a share group (KIP-932).
+// A Share holds the effective configs of a share group (KIP-932).
 type Share struct {
 	SessionTimeout    time.Duration
 	HeartbeatInterval time.Duration
@@ -28,17 +28,17 @@ type Share struct {
 	Committed     bool          // share.isolation.level is read_committed
 	Rewind        time.Duration // share.auto.offset.reset: how long before now the group begins, or Latest or Earliest
 
-	DeadLetterTopic string // "": none
-	CopyRecords     bool   // into their dead letters
+	DeadLetterTopic string // "" if there is none
+	CopyRecords     bool   // copy keys and values into dead letters
 }
 
-// Values of [Share.Rewind] that are no duration.
+// The special values of [Share.Rewind].
 const (
 	Latest   time.Duration = -1
 	Earliest time.Duration = -2
 )
 
-// ForShare returns the configs of a share group on which set is set.
+// ForShare returns the effective configs of a share group whose overrides are set.
 func (d *Defaults) ForShare(set map[string]string) *Share {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	rewind, _ := parseRewind(v.string("share.auto.offset.reset"))
@@ -57,7 +57,7 @@ func (d *Defaults) ForShare(set map[string]string) *Share {
 	}
 }
 
-// CheckShare returns an [ErrInvalid] if the broker does not allow a share group on which set is set.
+// CheckShare returns an [ErrInvalid] if the broker does not allow the share group overrides in set.
 func (d *Defaults) CheckShare(set map[string]string) error {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	for _, name := range []string{"delivery.count.limit", "heartbeat.interval.ms", "partition.max.record.locks", "record.lock.duration.ms", "session.timeout.ms"} {
@@ -85,7 +85,7 @@ func (d *Defaults) CheckShare(set map[string]string) error {
 // byDuration matches a duration of ISO 8601 without years, months and weeks.
 var byDuration = regexp.MustCompile(`^by_duration:(?i)P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?$`)
 
-// parseRewind parses a value of share.auto.offset.reset. A wrong one gives Latest and false.
+// parseRewind parses a value of share.auto.offset.reset. It returns Latest and false for an invalid value.
 func parseRewind(s string) (_ time.Duration, ok bool) {
 	if s == "earliest" {
 		return Earliest, true

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Streams has the configs that hold for a streams group (KIP-1071).
+// Streams holds the effective configs of a streams group (KIP-1071).
 type Streams struct {
 	SessionTimeout     time.Duration
 	HeartbeatInterval  time.Duration
@@ -23,10 +23,10 @@ type Streams struct {
 	Standbys           int      // per stateful task
 	Warmups            int      // per group
 	AcceptableLag      int64    // records
-	Tags               []string // of clients, by which standby tasks are placed
+	Tags               []string // the client tags by which standby tasks are placed
 }
 
-// ForStreams returns the configs of a streams group on which set is set.
+// ForStreams returns the effective configs of a streams group whose overrides are set.
 func (d *Defaults) ForStreams(set map[string]string) Streams {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	return Streams{
@@ -43,8 +43,8 @@ func (d *Defaults) ForStreams(set map[string]string) Streams {
 	}
 }
 
-// CheckStreams returns an [ErrInvalid] if the broker does not allow a streams group on which set is set. The bounds hold
-// for the group's own values, not for the broker's defaults.
+// CheckStreams returns an [ErrInvalid] if the broker does not allow the streams group overrides in set. The bounds
+// apply to the group's own values, not to the broker's defaults.
 func (d *Defaults) CheckStreams(set map[string]string) error {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	bound := func(name string) int64 { return d.Int("group.streams." + name) }

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// subscriptionOptions are those of the metrics that clients push (KIP-714).
+// subscriptionOptions are the options for the metrics that clients push (KIP-714).
 var subscriptionOptions = []Option{
 	{
 		Subscription: "interval.ms", Type: typeInt, Default: "300000", rule: pushInterval,
@@ -32,12 +32,12 @@ var subscriptionOptions = []Option{
 	},
 }
 
-// ForSubscription returns the subscription on which set is set.
+// ForSubscription returns the subscription that the configs in set define.
 func ForSubscription(set map[string]string) clientmetrics.Subscription {
 	v := &values{Layers{Subscription: set, Defaults: &Defaults{}}, kmsg.ConfigResourceTypeClientMetrics}
 	s := clientmetrics.Subscription{Metrics: Elements(v.string("metrics")), Interval: v.duration("interval.ms")}
 	for _, text := range Elements(v.string("match")) {
-		p, _ := clientmetrics.ParsePattern(text) // values are checked
+		p, _ := clientmetrics.ParsePattern(text) // already validated
 		s.Match = append(s.Match, p)
 	}
 	return s

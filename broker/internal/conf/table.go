@@ -35,7 +35,7 @@ var options = slices.Concat(
 	mirrorOptions,
 )
 
-// basicOptions are those of topics by name, then those that only the broker has.
+// basicOptions lists the topic options by name, followed by the broker-only options.
 var basicOptions = []Option{
 	{
 		Topic: "cleanup.policy", Broker: "log.cleanup.policy", Type: typeList, Default: "delete", allowed: []string{"compact", "delete"},

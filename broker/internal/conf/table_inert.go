@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// inertOptions are those that Kafka changes at run time and that have nothing to act on here. They are checked,
-// stored and described, because tools set them in passing and fail if they can't.
+// inertOptions are dynamic Kafka options that have no effect on this broker. They are validated, stored and described,
+// because tools set them along with other options and fail if they cannot.
 var inertOptions = slices.Concat(
 	inert("there are no thread pools, and GOMAXPROCS limits the CPUs in use", []Option{
 		{Broker: "background.threads", Type: typeInt, Default: "10", min: 1, max: maxInt32},

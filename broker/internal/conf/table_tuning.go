@@ -4,7 +4,7 @@ package conf
 
 import "math"
 
-// tuningOptions are those of the cleaner, of connections and of logs that change while the broker runs.
+// tuningOptions are the cleaner, connection and log options that can change while the broker runs.
 var tuningOptions = []Option{
 	{
 		Broker: cordonedDirs, Type: typeList,

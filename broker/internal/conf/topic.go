@@ -17,22 +17,21 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A Topic has the configs that hold for a topic, its own and the broker's, by type. It never changes: a
-// topic whose configs change gets a new one.
+// A Topic holds the effective configs of a topic as typed fields. It is immutable: a config change creates a new Topic.
 type Topic struct {
-	Set map[string]string // on the topic itself
+	Set map[string]string // the topic's own overrides
 
 	Compact, Delete  bool          // what cleanup.policy lists
 	MaxCompactionLag time.Duration // 0: no limit
 	MinDirtyRatio    float64       // 0 to 1
 
 	MaxMessageBytes         int
-	MaxRecordBytes          int   // of one record, unpacked; 0: no limit
+	MaxRecordBytes          int   // limit for one decompressed record; 0: no limit
 	FlushMessages           int64 // math.MaxInt64: no limit
 	LogAppendTime           bool
 	MaxBeforeMs, MaxAfterMs int64 // message.timestamp.before.max.ms and after.max.ms
 	Packing                 seglog.Packing
-	TakesDeadLetters        bool // of share groups
+	TakesDeadLetters        bool // share groups may write dead letters to it
 
 	LeaderThrottled, FollowerThrottled Throttled
 
@@ -43,11 +42,11 @@ type Topic struct {
 	minCompactionLag  time.Duration
 	tombstoneLifetime time.Duration // delete.retention.ms
 	fileDeleteDelay   time.Duration
-	producerExpiry    time.Duration // the broker's
+	producerExpiry    time.Duration // a broker config
 
 	segmentBytes  int64
 	segmentAge    time.Duration // segment.ms
-	segmentJitter time.Duration // at most what segmentAge is shortened by
+	segmentJitter time.Duration // the most by which segmentAge is shortened
 	indexBytes    int           // segment.index.bytes
 	indexInterval int           // bytes
 	flushAfter    time.Duration // flush.ms
@@ -56,14 +55,14 @@ type Topic struct {
 // noRecordLimit is the longest array that Kafka can allocate.
 const noRecordLimit = "2147483639"
 
-// forever is a duration of so many ms that it means no limit.
+// forever is the longest Duration in whole ms, and means no limit.
 const forever = time.Duration(math.MaxInt64/int64(time.Millisecond)) * time.Millisecond
 
 func (d *Defaults) valuesOfTopic(set map[string]string) *values {
 	return &values{Layers{Topic: set, Defaults: d}, kmsg.ConfigResourceTypeTopic}
 }
 
-// ForTopic returns the configs of a topic on which set is set.
+// ForTopic returns the effective configs of a topic whose overrides are set.
 func (d *Defaults) ForTopic(set map[string]string) *Topic {
 	v := d.valuesOfTopic(set)
 	policy := Elements(v.string("cleanup.policy"))
@@ -105,7 +104,8 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 	return t
 }
 
-// CheckTopic returns an [ErrInvalid] if values of a topic on which set is set contradict each other.
+// CheckTopic returns an [ErrInvalid] if the effective configs of a topic with the overrides in set contradict each
+// other.
 func (d *Defaults) CheckTopic(set map[string]string) error {
 	v := d.valuesOfTopic(set)
 	if least, most := v.number("min.compaction.lag.ms"), v.number("max.compaction.lag.ms"); least > most {
@@ -132,8 +132,8 @@ func (v *values) packing() seglog.Packing {
 	}
 }
 
-// Tuning returns the part of a log's configuration that can change while the log is open. flush is the
-// policy of the broker: it holds together with that of the topic.
+// Tuning returns the part of a log's configuration that can change while the log is open. flush is the broker's policy,
+// which applies in addition to the topic's.
 func (t *Topic) Tuning(flush seglog.FlushPolicy) seglog.Tuning {
 	if flush.Mode != seglog.FlushBatch && t.flushAfter < forever {
 		if flush.Mode != seglog.FlushInterval || t.flushAfter < flush.Interval {

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package meta has all that a broker knows beside its logs: topics, configs, users, ACLs, quotas, features and
-// producer ids.
+// Package meta holds a broker's metadata: topics, configs, users, ACLs, quotas, features and producer ids.
 //
-// The core is [Image.Apply]: an image and records go in, the next image comes out. It has no clock, randomness
-// or I/O, so the same records give the same image everywhere. Images never change, and share the rows that
-// they have in common.
+// [Image.Apply] is a pure function from an image and records to the next image. It uses no clock, randomness or I/O, so
+// the same records give the same image on every broker. Images are immutable and share their unchanged rows.
 //
-// The [Store] is the shell. It makes one change at a time durable in the metadata file
-// (docs/reference/metadata.md), and then shows the new image to readers, who take no lock. In a cluster a
-// [Proposer] takes the place of the file, and the metadata has brokers and the states of partitions too.
+// The [Store] does the I/O. It makes one change at a time durable in the metadata file (docs/reference/metadata.md),
+// and then publishes the new image to readers, which take no lock. In a cluster a [Proposer] replaces the file, and the
+// metadata also includes brokers and partition states.
 package meta

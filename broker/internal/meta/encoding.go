@@ -8,7 +8,7 @@ import (
 	"reflect"
 )
 
-// kinds has the types of records by their names in the file.
+// kinds maps the type names in the file to record types.
 var kinds = map[string]reflect.Type{
 	"started":      reflect.TypeFor[started](),
 	"producerIds":  reflect.TypeFor[ProducerIDs](),

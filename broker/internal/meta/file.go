@@ -21,35 +21,36 @@ const FileName = "metadata"
 const (
 	maxSnapshot = 256 << 20
 	maxFile     = 2 * maxSnapshot
-	// shortSnapshot is the length up to which each change writes a snapshot. That costs little beside its syncs.
+	// shortSnapshot is the snapshot size up to which every change rewrites the snapshot. That costs little compared
+	// with the syncs.
 	shortSnapshot = 64 << 10
-	// indentation is how many times as long as its line a change may be in a snapshot.
+	// indentation is the factor by which a change may grow when it becomes part of the indented snapshot.
 	indentation = 3
-	spareSize   = 64 << 10 // so much longer than twice the snapshot a spare is
-	leastSpare  = 4 << 10  // so much longer than the snapshot it must be
-	private     = 0o600    // the file has what is derived from passwords
+	spareSize   = 64 << 10 // a new spare file has twice the snapshot's size plus this
+	leastSpare  = 4 << 10  // a spare file must exceed the snapshot by at least this
+	private     = 0o600    // the file holds keys derived from passwords
 )
 
-// ErrNotDurable says that a change has happened, but that a power cut may take it back.
+// ErrNotDurable means that a change was applied but may be lost in a power failure.
 var ErrNotDurable = errors.New("metadata is not durable")
 
-// Failed reports whether an error of [Store.Change] says that the change has not happened.
+// Failed reports whether an error from [Store.Change] means that the change was not applied.
 func Failed(err error) bool { return err != nil && !errors.Is(err, ErrNotDurable) }
 
-// A file is the metadata file. Changes are appended until they are as long as its snapshot, so the cost of
-// a change does not grow with the metadata.
+// A file is the metadata file. Changes are appended until their total size reaches the size of the snapshot, so the
+// amortized cost of a change does not grow with the metadata.
 type file struct {
 	fs   vfs.FS
 	name string
 	log  *slog.Logger
 
-	snapshot, changes int // bytes of both parts
+	snapshot, changes int // size of each part, in bytes
 	appendable        bool
 }
 
 func (f *file) spare() string { return f.name + ".spare" }
 
-// loadOrNew returns the image in the file, or that of a new cluster if there is no file.
+// loadOrNew returns the image in the file, or the image of a new cluster if there is no file.
 func (f *file) loadOrNew() (*Image, error) {
 	m, err := f.load()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -89,7 +90,7 @@ func (f *file) load() (*Image, error) {
 	return m, nil
 }
 
-// save makes records durable, of which m is the result.
+// save makes records durable. m is the image after applying them.
 func (f *file) save(m *Image, records []Record) error {
 	change, err := encodeChange(records)
 	if err != nil {
@@ -156,7 +157,7 @@ func (f *file) replace(m *Image, appendAbove int) error {
 
 func (f *file) temp() string { return f.name + ".tmp" }
 
-// keepSpare reserves space for the next snapshot, by a file of zeros: so topics can be deleted, and their
+// keepSpare reserves space for the next snapshot with a file of zeros, so that topics can still be deleted, or their
 // retention shortened, when the disk is full.
 func (f *file) keepSpare() {
 	size := f.snapshot + indentation*f.changes
@@ -172,7 +173,7 @@ func (f *file) keepSpare() {
 	}
 }
 
-// dropPublic removes a file that others may read, as earlier releases made them.
+// dropPublic removes a file that other users can read. Earlier releases created such files.
 func (f *file) dropPublic(name string) error {
 	if info, err := f.fs.Stat(name); err == nil && info.Mode().Perm()&^private != 0 {
 		return f.fs.Remove(name)
@@ -180,7 +181,7 @@ func (f *file) dropPublic(name string) error {
 	return nil
 }
 
-// overwrite puts b in the place of the bytes of a file that is longer.
+// overwrite writes b over an existing file that is at least as long, and truncates it.
 func overwrite(fsys vfs.FS, name string, b []byte) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {

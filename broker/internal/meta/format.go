@@ -17,7 +17,7 @@ import (
 //	<CRC-32C of the records, hex> <JSON of the records of one change>\n
 //	...
 //
-// A line end is written with the change behind it, so the file ends without one.
+// Each newline is written with the change that follows it, so the file does not end with one.
 const (
 	magic         = "millrace-metadata"
 	headerFormat  = magic + " %d %08x %d"
@@ -29,14 +29,14 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // ClusterHeader begins the metadata file of a member of a cluster, which is version 3: see package quorum.
 const ClusterHeader = magic + " 3 cluster\n"
 
-// ErrClustered says that a data directory is not that of a single broker.
+// ErrClustered means that a data directory belongs to a cluster, not to a single broker.
 var ErrClustered = errors.New("it belongs to a cluster: start the broker with --cluster (Config.Cluster)")
 
-// errNewer says that the data directory is whole, and not for this program.
+// errNewer means that the data directory is intact but has a newer format.
 var errNewer = errors.New("it was written by a newer millrace: start that one")
 
-// encodeSnapshot returns a file that holds m, in the lowest version that can. If the snapshot is longer than
-// appendAbove, changes may be appended to the file.
+// encodeSnapshot returns the content of a file that holds m, in the lowest version that can represent it. If the
+// snapshot is longer than appendAbove, changes may be appended to the file.
 func encodeSnapshot(m *Image, appendAbove int) (b []byte, appendable bool, err error) {
 	s := snapshotOf(m)
 	body, err := json.MarshalIndent(s, "", " ")
@@ -57,8 +57,8 @@ func encodeChange(records []Record) ([]byte, error) {
 	return fmt.Appendf(nil, "\n%08x %s", crc32.Checksum(b, castagnoli), b), err
 }
 
-// decodeFile returns the image that a file holds, and the number of bytes at its end that a crash has left
-// of a change.
+// decodeFile returns the image that a file holds, and the number of trailing bytes that belong to a change torn by a
+// crash.
 func decodeFile(b []byte) (m *Image, torn int, err error) {
 	body, changes, err := cutSnapshot(b)
 	if err != nil {
@@ -87,7 +87,7 @@ func decodeFile(b []byte) (m *Image, torn int, err error) {
 	return m, len(changes), nil
 }
 
-// cutSnapshot checks the header, and returns the JSON of the snapshot and the bytes behind it.
+// cutSnapshot checks the header, and returns the JSON of the snapshot and the bytes after it.
 func cutSnapshot(b []byte) (body, rest []byte, err error) {
 	if bytes.HasPrefix(b, []byte(ClusterHeader)) {
 		return nil, nil, ErrClustered
@@ -113,13 +113,13 @@ func cutSnapshot(b []byte) (body, rest []byte, err error) {
 	return rest[:length], rest[length:], nil
 }
 
-// cutChange returns the JSON of the first change and the bytes behind it, if that change is whole.
+// cutChange returns the JSON of the first change and the bytes after it. ok is false if that change is incomplete.
 func cutChange(b []byte) (records, rest []byte, ok bool) {
 	const head = len("\n01234567 ")
 	if len(b) <= head {
 		return nil, nil, false
 	}
-	// The JSON says where it ends: a crash may have left anything in place of the next line end.
+	// Let the JSON decoder find the end, because a crash may have left garbage in place of the next newline.
 	var raw json.RawMessage
 	if json.NewDecoder(bytes.NewReader(b[head:])).Decode(&raw) != nil {
 		return nil, nil, false
@@ -127,7 +127,7 @@ func cutChange(b []byte) (records, rest []byte, ok bool) {
 	return raw, b[head+len(raw):], string(b[:head]) == fmt.Sprintf("\n%08x ", crc32.Checksum(raw, castagnoli))
 }
 
-// OfSingleBroker reports whether the content of a metadata file begins as that of a single broker.
+// OfSingleBroker reports whether b begins like the metadata file of a single broker.
 func OfSingleBroker(b []byte) bool {
 	return len(b) > len(ClusterHeader) && bytes.HasPrefix(b, []byte(magic)) && !bytes.HasPrefix(b, []byte(ClusterHeader))
 }

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// ErrInvalid says that a record makes no sense, or none in the image that it was applied to.
+// ErrInvalid means that a record is invalid, either in itself or for the image it was applied to.
 var ErrInvalid = errors.New("invalid metadata record")
 
 // An Image is the metadata after a number of records. Callers must not modify it.
@@ -16,14 +16,14 @@ type Image struct {
 	Offset         int64 // the number of records that were applied
 	ClusterID      string
 	Incarnation    int32  // grows with each start, see [Image.nextStart]
-	NextProducerID int64  // ids below it may have been given out
+	NextProducerID int64  // lower ids may have been handed out
 	DecoyKey       []byte // a secret: see the record [DecoyKey]
 
 	Topics   Table[Topic]   // by name
 	Users    Table[User]    // by name
 	ACLs     Table[ACL]     // by [ACL.Key]
 	Quotas   Table[Quota]   // by [Entity.Key]
-	Features Table[Feature] // by name: those whose level was set
+	Features Table[Feature] // by name; only features whose level was set
 
 	NodeConfigs    map[string]string
 	ClusterConfigs map[string]string
@@ -40,7 +40,7 @@ type Image struct {
 
 // A Record is one change of the metadata. [kinds] lists the types.
 type Record interface {
-	// apply changes an image that nobody else has yet.
+	// apply modifies an image that is not shared yet.
 	apply(m *Image) error
 }
 
@@ -56,7 +56,7 @@ func (m *Image) Apply(records ...Record) (*Image, error) {
 	return &next, nil
 }
 
-// checkNames refuses names that the file could not give back as they are.
+// checkNames rejects names that are not UTF-8, because JSON would not preserve them.
 func checkNames(names ...string) error {
 	for _, name := range names {
 		if !utf8.ValidString(name) {

@@ -16,7 +16,7 @@ type User struct {
 	Credentials []Credential `json:"credentials,omitempty"`
 }
 
-// A Credential is what a server keeps of a password for one SCRAM mechanism (RFC 5802).
+// A Credential is the server-side form of a password for one SCRAM mechanism (RFC 5802).
 type Credential struct {
 	Mechanism  string `json:"mechanism"` // "SCRAM-SHA-256" or "SCRAM-SHA-512"
 	Iterations int32  `json:"iterations"`
@@ -30,8 +30,8 @@ func (r User) apply(m *Image) error {
 	return checkNames(r.Name)
 }
 
-// DecoyKey is the record that sets the secret from which SCRAM derives the salts of users that don't exist.
-// Salts that changed with a restart would tell them from real ones.
+// DecoyKey is the record that sets the secret from which SCRAM derives the salts of nonexistent users. If these salts
+// changed with a restart, an attacker could tell such users from real ones.
 type DecoyKey struct {
 	Key []byte `json:"key"`
 }
@@ -41,7 +41,7 @@ func (r DecoyKey) apply(m *Image) error {
 	return nil
 }
 
-// ACL is the record that adds an access rule, unless it is there.
+// ACL is the record that adds an access rule, unless it already exists.
 type ACL struct {
 	Resource   kmsg.ACLResourceType
 	Pattern    kmsg.ACLResourcePatternType
@@ -51,10 +51,10 @@ type ACL struct {
 	Operation  kmsg.ACLOperation
 	Permission kmsg.ACLPermissionType
 
-	Mirrored bool // it was copied from the source of the mirror topics; no part of the key
+	Mirrored bool // copied from the source cluster of the mirror topics; not part of the key
 }
 
-// storedACL has the numbers of the protocol. kmsg would write names, and has none for the newest operation.
+// storedACL stores the protocol's numeric codes. kmsg would write names, and has none for the newest operation.
 type storedACL struct {
 	Resource   int8   `json:"resource"`
 	Pattern    int8   `json:"pattern"`
@@ -66,12 +66,12 @@ type storedACL struct {
 	Mirrored   bool   `json:"mirrored,omitempty"`
 }
 
-// MarshalJSON writes the rule as the file has it.
+// MarshalJSON encodes the rule for the metadata file.
 func (r ACL) MarshalJSON() ([]byte, error) {
 	return json.Marshal(storedACL{int8(r.Resource), int8(r.Pattern), r.Name, r.Principal, r.Host, int8(r.Operation), int8(r.Permission), r.Mirrored})
 }
 
-// UnmarshalJSON reads a rule of the file.
+// UnmarshalJSON decodes a rule from the metadata file.
 func (r *ACL) UnmarshalJSON(b []byte) error {
 	var s storedACL
 	err := json.Unmarshal(b, &s)
@@ -115,14 +115,14 @@ type Quota struct {
 	Values map[string]float64 `json:"values,omitempty"` // by Kafka's names, such as producer_byte_rate
 }
 
-// An Entity says whom quotas are for.
+// An Entity identifies the clients that quotas apply to.
 type Entity struct {
 	User     EntityPart `json:"user,omitzero"`
 	ClientID EntityPart `json:"clientId,omitzero"`
 	IP       EntityPart `json:"ip,omitzero"`
 }
 
-// An EntityPart is one name, or the default for all names. The zero value says that an entity has no such part.
+// An EntityPart is one name, or the default for all names. The zero value means that the entity lacks this part.
 type EntityPart struct {
 	Name    string `json:"name,omitempty"`
 	Default bool   `json:"default,omitempty"`

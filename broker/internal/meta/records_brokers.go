@@ -13,16 +13,16 @@ type Broker struct {
 	ID        int32  `json:"id"`
 	Directory uint64 `json:"directory"`       // the random id of its data directory, and its id in Raft
 	Start     int64  `json:"start"`           // how often the directory was opened
-	Nonce     uint32 `json:"nonce,omitempty"` // random: it tells this start from that of a copy of the directory
+	Nonce     uint32 `json:"nonce,omitempty"` // random; distinguishes this start from a start of a copy of the directory
 	Epoch     int64  `json:"epoch"`           // the offset at which this start was registered
 
 	Addr      string     `json:"addr"` // of the listener for other brokers
 	Rack      string     `json:"rack,omitempty"`
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 
-	Fenced   bool  `json:"fenced,omitempty"`   // it is starting, stopped or silent
+	Fenced   bool  `json:"fenced,omitempty"`   // it is starting, stopped or unreachable
 	FencedAt int64 `json:"fencedAt,omitempty"` // the offset at which it was fenced last
-	Draining bool  `json:"draining,omitempty"` // it is stopping, or its disk fails: others take over where they can
+	Draining bool  `json:"draining,omitempty"` // it is stopping or its disk is failing, so other brokers take over where they can
 }
 
 // An Endpoint is the advertised address of a listener for clients.

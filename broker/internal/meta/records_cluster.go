@@ -23,16 +23,15 @@ func (r started) apply(m *Image) error {
 }
 
 const (
-	incarnationsSince = 1_767_225_600 // 2026-01-01 in Unix seconds: where the clock's incarnations begin
-	incarnationsLeft  = 1 << 24       // starts that a clock far ahead leaves room for
-	producerIDBits    = 20            // log2 of the producer ids of an incarnation
+	incarnationsSince = 1_767_225_600 // 2026-01-01 in Unix seconds, the origin of clock-based incarnations
+	incarnationsLeft  = 1 << 24       // incarnations kept in reserve when the clock is far ahead
+	producerIDBits    = 20            // log2 of the number of producer ids per incarnation
 )
 
-// nextStart returns the records of a start at now. The incarnation is the time in seconds, not a
-// count of starts: a data directory that was restored from a backup does not know of the starts after the
-// backup. If leader epochs were used again, clients could not see that the log was cut; if producer ids were,
-// records of one producer would be taken for those of another. If the clock stands still, goes back or is far
-// ahead, the incarnation grows by one.
+// nextStart returns the records for a broker start at now. The incarnation is the time in seconds, not a count of
+// starts, because a data directory restored from a backup does not know of later starts. Reused leader epochs would
+// hide the log's truncation from clients, and reused producer ids would mix up the records of two producers. If the
+// clock stands still, goes back or is far ahead, the incarnation grows by one.
 func (m *Image) nextStart(now time.Time) []Record {
 	incarnation := m.Incarnation + 1
 	if s := now.Unix() - incarnationsSince; s > int64(incarnation) && s < math.MaxInt32-incarnationsLeft {
@@ -68,10 +67,10 @@ func (r Feature) apply(m *Image) error {
 	return checkNames(r.Name)
 }
 
-// A Scope is the kind of thing that has [Configs]. Topics have theirs in their own record.
+// A Scope is the kind of resource that [Configs] apply to. Topic configs are in the Topic record instead.
 type Scope string
 
-// The scopes. The first two have no names.
+// The scopes. Configs of the first two have no Name.
 const (
 	ScopeNode          Scope = "node"
 	ScopeCluster       Scope = "cluster"
@@ -80,7 +79,7 @@ const (
 	ScopeClientMetrics Scope = "clientMetrics"
 )
 
-// Configs is the record that replaces all configs that are set on one thing.
+// Configs is the record that replaces all configs that are set on one resource.
 type Configs struct {
 	Scope Scope             `json:"scope"`
 	Name  string            `json:"name,omitempty"`

@@ -37,15 +37,16 @@ type Partition struct {
 
 	Replicas []int32 `json:"replicas"`           // the preferred leader first
 	Adding   []int32 `json:"adding,omitempty"`   // replicas that a reassignment has added
-	Removing []int32 `json:"removing,omitempty"` // replicas that go when the reassignment ends
+	Removing []int32 `json:"removing,omitempty"` // replicas that are removed when the reassignment ends
 
-	// ISR are the in-sync replicas. The high watermark stands still while they are fewer than MinISR.
+	// ISR lists the in-sync replicas. The high watermark does not advance while there are fewer than MinISR.
 	ISR    []int32 `json:"isr"`
 	MinISR int32   `json:"minIsr"`
 	// ELR are the eligible leader replicas (KIP-966). They have left the ISR while it was below MinISR, so they
 	// have all committed records.
 	ELR []int32 `json:"elr,omitempty"`
-	// LastKnownELR have left the ELR by an unclean stop. Each may have lost the end of its log.
+	// LastKnownELR lists the replicas that left the ELR through an unclean shutdown. Each may have lost the end of its
+	// log.
 	LastKnownELR []int32 `json:"lastKnownElr,omitempty"`
 }
 

@@ -14,7 +14,7 @@ type Topic struct {
 	Partitions int32             `json:"partitions"`
 	Born       int32             `json:"born"` // the incarnation that created it
 	Internal   bool              `json:"internal,omitempty"`
-	Configs    map[string]string `json:"configs,omitempty"` // those that differ from the broker's
+	Configs    map[string]string `json:"configs,omitempty"` // overrides of the broker's defaults
 }
 
 func (r Topic) apply(m *Image) error {
@@ -62,10 +62,10 @@ func (m *Image) HasTopic(id ID) bool {
 	return ok
 }
 
-// ID is random, never zero and never used twice.
+// An ID is a topic id. It is random, never zero and never reused.
 type ID [16]byte
 
-// String is the id in hex, as in the name of the topic's folder.
+// String returns the id in hex, as in the name of the topic's directory.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
 // MarshalText writes the id in hex.

@@ -16,22 +16,22 @@ import (
 
 // A Proposer commits changes in a cluster.
 type Proposer interface {
-	// Propose commits records if no others were committed since base, and else returns [ErrConflict]. In both cases
-	// it returns once the store has a later image than base.
+	// Propose commits records if no others were committed since base, and otherwise returns [ErrConflict]. In both
+	// cases it returns once the store has a later image than base.
 	Propose(ctx context.Context, base *Image, records []Record) error
 }
 
-// ErrConflict says that another change was faster.
+// ErrConflict means that a concurrent change was committed first.
 var ErrConflict = errors.New("the metadata has changed meanwhile")
 
-// Replicated returns a store whose changes go through p, and whose images come by [Store.Publish].
+// Replicated returns a store whose changes go through p, and whose images arrive through [Store.Publish].
 func Replicated(m *Image, p Proposer) *Store {
-	s := &Store{turn: make(chan struct{}, 1), proposer: p}
+	s := &Store{changeLock: make(chan struct{}, 1), proposer: p}
 	s.image.Store(m)
 	return s
 }
 
-// propose is [Store.Change] in a cluster. The caller holds the turn.
+// propose implements [Store.Change] in a cluster. The caller holds changeLock.
 func (s *Store) propose(ctx context.Context, decide func(*Image) ([]Record, error)) error {
 	for {
 		s.watching.Lock()
@@ -51,7 +51,7 @@ func (s *Store) propose(ctx context.Context, decide func(*Image) ([]Record, erro
 }
 
 // Found returns the first image of a cluster, whose only broker is founder. If a single broker has used the data
-// directory, the image has all its metadata, and founder has all partitions, each in a new leader epoch.
+// directory, the image keeps all its metadata, and founder leads all partitions, each in a new leader epoch.
 func Found(fsys vfs.FS, dir string, founder Broker, now time.Time, log *slog.Logger) (*Image, error) {
 	m, err := (&file{fs: fsys, name: filepath.Join(dir, FileName), log: log}).loadOrNew()
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A snapshot is an image as the file has it.
+// A snapshot is the serialized form of an image.
 type snapshot struct {
 	ClusterID      string  `json:"clusterId"`
 	Incarnation    int32   `json:"incarnation"`
@@ -54,13 +54,13 @@ func setsByName(t Table[Configs]) map[string]map[string]string {
 	return sets
 }
 
-// fitsVersion1 reports whether a release that knows only version 1 would keep all of the snapshot.
-// Without users the decoy key hides nothing.
+// fitsVersion1 reports whether a release that knows only version 1 would preserve the whole snapshot. The decoy key
+// does not count, because it protects nothing without users.
 func (s *snapshot) fitsVersion1() bool {
 	return len(s.ClientMetrics)+len(s.Users)+len(s.ACLs)+len(s.Quotas)+len(s.Features) == 0
 }
 
-// image builds the image from records, which checks it.
+// image rebuilds the image by applying records, which also validates it.
 func (s *snapshot) image() (*Image, error) {
 	records := slices.Concat([]Record{
 		started{ClusterID: s.ClusterID, Incarnation: s.Incarnation},

@@ -15,32 +15,33 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A Store has the metadata of one data directory. Its methods may be called from many goroutines.
+// A Store holds the metadata of one data directory. It is safe for concurrent use.
 type Store struct {
 	image atomic.Pointer[Image]
 
-	// turn is a lock that is held during a change, and guards file. Waiting for it can be cancelled.
-	turn     chan struct{}
-	file     file
-	proposer Proposer // in a cluster, in place of file
+	// changeLock is held during a change, and guards file. It is a channel so that waiting for it can be canceled.
+	changeLock chan struct{}
+	file       file
+	proposer   Proposer // in a cluster, in place of file
 
-	watching sync.Mutex // taken after turn; held while the watchers are behind the image
+	watching sync.Mutex // taken after changeLock; held until the watchers have seen the current image
 	watchers []Watcher
 }
 
-// A Watcher is told of each change, in order, before [Store.Change] returns. m is the image after the records.
-// Without records, anything may have changed. It must not change the metadata.
+// A Watcher is called for each change, in order, before [Store.Change] returns. m is the image after the records. If
+// there are no records, anything may have changed. A Watcher must not change the metadata.
 type Watcher func(m *Image, records []Record)
 
-// Open loads the metadata of a data directory, or makes that of a new cluster, and begins an incarnation at now.
+// Open loads the metadata of a data directory, or creates metadata for a new cluster, and begins an incarnation at now.
 func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, error) {
-	s := &Store{turn: make(chan struct{}, 1), file: file{fs: fsys, name: filepath.Join(dir, FileName), log: log}}
+	s := &Store{changeLock: make(chan struct{}, 1), file: file{fs: fsys, name: filepath.Join(dir, FileName), log: log}}
 	m, err := s.file.loadOrNew()
 	if err != nil {
 		return nil, err
 	}
 	s.image.Store(m)
-	// Both may become the metadata file. The space of the spare is free for the snapshot then.
+	// Either file may be renamed to the metadata file, so neither may be readable by other users. Removing the spare
+	// frees its space for the snapshot.
 	if err := errors.Join(s.file.dropPublic(s.file.temp()), s.file.dropPublic(s.file.spare())); err != nil {
 		return nil, err
 	}
@@ -54,7 +55,7 @@ func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, err
 // Image returns the metadata as it is now.
 func (s *Store) Image() *Image { return s.image.Load() }
 
-// Watch calls w with the present image and no records, and from then on after each change.
+// Watch calls w with the current image and no records, and then again after each change.
 func (s *Store) Watch(w Watcher) {
 	s.watching.Lock()
 	defer s.watching.Unlock()
@@ -62,14 +63,14 @@ func (s *Store) Watch(w Watcher) {
 	w(s.Image(), nil)
 }
 
-// Change applies the records that decide returns for the present image: all or none, and with no other change
-// in between. If it returns nil, they are durable. After an error, [Failed] says whether they were applied.
+// Change atomically applies the records that decide returns for the current image, with no other change in between. If
+// Change returns nil, the records are durable. After an error, [Failed] reports whether they were not applied.
 //
 // In a cluster decide may be called several times, and a change that has timed out may still be applied.
 func (s *Store) Change(ctx context.Context, decide func(*Image) ([]Record, error)) error {
 	select {
-	case s.turn <- struct{}{}:
-		defer s.endTurn()
+	case s.changeLock <- struct{}{}:
+		defer s.unlockChanges()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -91,7 +92,7 @@ func (s *Store) Apply(ctx context.Context, records ...Record) error {
 	return s.Change(ctx, func(*Image) ([]Record, error) { return records, nil })
 }
 
-func (s *Store) endTurn() { <-s.turn }
+func (s *Store) unlockChanges() { <-s.changeLock }
 
 func (s *Store) commit(records []Record) error {
 	m, err := s.Image().Apply(records...)
@@ -108,7 +109,7 @@ func (s *Store) commit(records []Record) error {
 	return err
 }
 
-// Publish shows readers and watchers the image after records.
+// Publish makes m, the image after records, visible to readers and calls the watchers.
 func (s *Store) Publish(m *Image, records []Record) {
 	s.watching.Lock()
 	defer s.watching.Unlock()
@@ -118,18 +119,18 @@ func (s *Store) Publish(m *Image, records []Record) {
 	}
 }
 
-// KeepRoom reserves space on the disk for the next change, if there was none after the last.
+// KeepRoom reserves disk space for the next change, in case the disk was too full for that after the last change.
 func (s *Store) KeepRoom() {
-	s.turn <- struct{}{}
-	defer s.endTurn()
+	s.changeLock <- struct{}{}
+	defer s.unlockChanges()
 	s.file.keepSpare()
 }
 
 // Close leaves a file of the lowest version that can hold the metadata, so that an earlier release can open
 // it. If that fails, the file stays as it is, with all changes.
 func (s *Store) Close() {
-	s.turn <- struct{}{}
-	defer s.endTurn()
+	s.changeLock <- struct{}{}
+	defer s.unlockChanges()
 	if s.file.snapshot <= shortSnapshot {
 		return
 	}

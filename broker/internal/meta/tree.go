@@ -35,7 +35,7 @@ func (t tree) scan(yield func(key string, row any) bool) {
 	}
 }
 
-// with returns a tree in which key has a row, or none if that is nil.
+// with returns a copy of t in which key maps to row. A nil row removes key.
 //
 //go:noinline
 func (t tree) with(key string, row any) tree {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package metrics has what a broker counts while it works: atomic counters and
-// histograms that cost a few nanoseconds a request or a batch, nothing a record,
-// and allocate nothing after the topic or the request key was set up. A scrape
-// reads them as Prometheus metrics; nothing is written for a scrape's sake.
+// Package metrics holds the broker's atomic counters and histograms. They cost a few nanoseconds per request or batch
+// and nothing per record, and they do not allocate once a topic or request key is set up. A scrape reads them as
+// Prometheus metrics, so the request path does no extra work for scrapes.
 //
-// The names, units and labels that a user sees are in docs/reference/metrics.md,
-// and package broker, which knows the gauges, puts them together.
+// docs/reference/metrics.md lists the names, units and labels. Package broker adds the gauges and assembles the
+// metrics.
 package metrics

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// bounds are the upper ends of a histogram's buckets, each within a factor of
-// 2.5 of the one before: from an append to the page cache to a parked join.
+// bounds are the upper bounds of a histogram's buckets, each at most three times the previous one. They range from an
+// append to the page cache to a parked JoinGroup.
 var bounds = [...]time.Duration{
 	50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond,
@@ -21,12 +21,11 @@ var bounds = [...]time.Duration{
 // A Histogram counts durations by size. The zero value is empty. It is safe for
 // concurrent use.
 type Histogram struct {
-	counts [len(bounds) + 1]atomic.Uint64 // the last is of all that is longer
+	counts [len(bounds) + 1]atomic.Uint64 // the last bucket counts all longer durations
 	sum    atomic.Int64                   // ns
 }
 
-// Observe counts one duration. A negative one, of a clock that was set back,
-// counts as 0.
+// Observe counts one duration. A negative duration, from a clock that was set back, counts as 0.
 func (h *Histogram) Observe(d time.Duration) {
 	d = max(d, 0)
 	i := 0
@@ -46,8 +45,8 @@ func (h *Histogram) Count() uint64 {
 	return n
 }
 
-// Metric is the histogram as of now, in seconds. What is observed meanwhile may
-// be in the buckets and not yet in the sum.
+// Metric returns a snapshot of the histogram, in seconds. A concurrent observation may be in the buckets but not yet in
+// the sum.
 func (h *Histogram) Metric(desc *prometheus.Desc, labels ...string) prometheus.Metric {
 	buckets := make(map[float64]uint64, len(bounds))
 	sum, n := h.sum.Load(), uint64(0)

@@ -10,14 +10,14 @@ import (
 // A Stage is a part of a request's time in the broker.
 type Stage int
 
-// The stages of a request, in their order. Wait is what Handle would have in it
-// otherwise: for data, for an fsync, for replicas or for a group.
+// The stages of a request, in order. Wait is the part of the handler's time spent waiting for data, an fsync, replicas
+// or a group.
 const (
-	Queue  Stage = iota // from the arrival of its length: reading, waiting for memory and for the requests before it
+	Queue  Stage = iota // from the arrival of the length prefix: reading, and waiting for memory and earlier requests
 	Handle              // in the handler, without Wait
 	Wait                // parked
-	Write               // sending the answer
-	Total               // of all stages
+	Write               // sending the response
+	Total               // the sum of all stages
 	stages
 )
 
@@ -29,15 +29,14 @@ func (s Stage) String() string {
 // Stages are all stages.
 func Stages() []Stage { return []Stage{Queue, Handle, Wait, Write, Total} }
 
-// A Request counts the requests of one key.
+// A Request holds the counters of one API key.
 type Request struct {
 	Count             atomic.Uint64
-	InBytes, OutBytes atomic.Uint64 // of frames, lengths included
+	InBytes, OutBytes atomic.Uint64 // frame bytes, including length prefixes
 	took              [stages]Histogram
 }
 
-// A Timing is one request's way through the broker. It belongs to its
-// connection and is used for one request after the other.
+// A Timing tracks one request through the broker. It belongs to a connection and is reused for each request.
 type Timing struct {
 	of                    *Request
 	arrived, began, ended time.Time
@@ -45,22 +44,19 @@ type Timing struct {
 	bytes                 int
 }
 
-// Arrive starts a request that began to arrive at a time and has come in whole,
-// with some bytes.
+// Arrive starts timing a fully received request of the given size, whose first bytes arrived at the time at.
 func (t *Timing) Arrive(at time.Time, bytes int) { *t = Timing{arrived: at, bytes: bytes} }
 
-// Begin says whose handler runs from now on.
+// Begin records that the handler starts, and which counters the request goes to.
 func (t *Timing) Begin(of *Request) { t.of, t.began = of, time.Now() }
 
-// Waited says that the handler was parked since a time. With defer it takes one
-// line.
+// Waited adds the time since since to the handler's waiting time. Use it as defer t.Waited(time.Now()).
 func (t *Timing) Waited(since time.Time) { t.waited += time.Since(since) }
 
-// Parked returns the sum of the times that Waited was told.
+// Parked returns the total waiting time recorded by Waited.
 func (t *Timing) Parked() time.Duration { return t.waited }
 
-// End says that the handler is done, and whether it has done nothing but wait for
-// another's answer.
+// End records that the handler is done. If waited is set, the handler's whole time counts as waiting.
 func (t *Timing) End(waited bool) {
 	t.ended = time.Now()
 	if waited {
@@ -68,8 +64,8 @@ func (t *Timing) End(waited bool) {
 	}
 }
 
-// Finish counts the request, once its answer of some bytes has been sent. It
-// does nothing for a request that no handler took.
+// Finish counts the request once its response of the given size has been sent. It does nothing for a request that
+// reached no handler.
 func (t *Timing) Finish(bytes int) {
 	if t.of == nil {
 		return
@@ -87,5 +83,5 @@ func (t *Timing) Finish(bytes int) {
 	t.of = nil
 }
 
-// Took is how long a stage took.
+// Took returns the histogram of a stage.
 func (r *Request) Took(s Stage) *Histogram { return &r.took[s] }

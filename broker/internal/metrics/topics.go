@@ -13,14 +13,13 @@ import (
 // can have this name.
 const Rest = "*"
 
-// A Topic counts what goes in and out of one topic. Its fields may be added to
-// at any time; a nil Topic counts nothing.
+// A Topic counts the traffic of one topic. Its fields may be incremented concurrently. A nil Topic counts nothing.
 type Topic struct {
 	name string
 
-	InBytes, InRecords   atomic.Uint64 // appended: duplicates and what was refused are not
-	OutBytes, OutRecords atomic.Uint64 // in answers to Fetch, as stored
-	Refused              atomic.Uint64 // batches answered with an error
+	InBytes, InRecords   atomic.Uint64 // appended, excluding duplicates and rejected batches
+	OutBytes, OutRecords atomic.Uint64 // in Fetch responses, as stored
+	Refused              atomic.Uint64 // rejected batches
 }
 
 // Name is the topic's name, or Rest.
@@ -34,7 +33,7 @@ func (t *Topic) Appended(bytes int, records int64) {
 	}
 }
 
-// Fetched counts the answer for one partition.
+// Fetched counts the response for one partition.
 func (t *Topic) Fetched(bytes int, records int64) {
 	if t != nil && bytes > 0 {
 		t.OutBytes.Add(uint64(bytes))
@@ -42,15 +41,14 @@ func (t *Topic) Fetched(bytes int, records int64) {
 	}
 }
 
-// RefusedBatch counts a batch that was answered with an error.
+// RefusedBatch counts a rejected batch.
 func (t *Topic) RefusedBatch() {
 	if t != nil {
 		t.Refused.Add(1)
 	}
 }
 
-// Topics hands out counters for topics, to so many that a scrape stays short.
-// It is safe for concurrent use.
+// Topics hands out per-topic counters, up to a limit that keeps a scrape small. It is safe for concurrent use.
 type Topics struct {
 	rest Topic
 
@@ -59,21 +57,20 @@ type Topics struct {
 	all   map[*Topic]struct{}
 }
 
-// NewTopics returns counters for limit topics; those that come later share one,
-// Rest.
+// NewTopics returns a Topics with individual counters for limit topics. Further topics share the counters named Rest.
 func NewTopics(limit int) *Topics {
 	return &Topics{limit: limit, rest: Topic{name: Rest}, all: make(map[*Topic]struct{})}
 }
 
-// Limit changes the limit, for topics to come.
+// Limit changes the limit. It affects only topics added later.
 func (t *Topics) Limit(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.limit = n
 }
 
-// Add returns the counters of a new topic. A topic keeps them for as long as it
-// lives: a counter that moves from one label to another would run backwards.
+// Add returns the counters of a new topic. A topic keeps them for its lifetime, because a counter that moved from one
+// label to another would run backwards.
 func (t *Topics) Add(name string) *Topic {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,8 +82,7 @@ func (t *Topics) Add(name string) *Topic {
 	return c
 }
 
-// Forget ends the counters of a topic that was deleted. What the shared ones
-// have of it stays.
+// Forget removes the counters of a deleted topic. Its contribution to the shared counters stays.
 func (t *Topics) Forget(c *Topic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

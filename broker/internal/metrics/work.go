@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// Work corrects the time of a request's handler to the time that the broker has worked for it. It travels in the
-// request's context to the coordinators. A nil Work counts nothing.
+// Work converts a handler's elapsed time to the time that the broker spent working on the request. It subtracts waits
+// and adds work on other goroutines. It travels to the coordinators in the request's context. A nil Work counts
+// nothing.
 type Work struct{ waited, elsewhere atomic.Int64 }
 
 type workKey struct{}
@@ -34,21 +35,21 @@ func (w *Work) Now() time.Time {
 	return time.Now()
 }
 
-// Waited notes that the handler has waited since a time.
+// Waited records that the handler has been waiting from since until now.
 func (w *Work) Waited(since time.Time) {
 	if w != nil {
 		w.waited.Add(int64(time.Since(since)))
 	}
 }
 
-// Helped notes that another goroutine has worked for the request since a time.
+// Helped records that another goroutine has worked on the request from since until now.
 func (w *Work) Helped(since time.Time) {
 	if w != nil {
 		w.elsewhere.Add(int64(time.Since(since)))
 	}
 }
 
-// Of returns the work of a handler that has taken a time.
+// Of returns the working time of a handler whose elapsed time is took.
 func (w *Work) Of(took time.Duration) time.Duration {
 	return max(took-time.Duration(w.waited.Load()), 0) + time.Duration(w.elsewhere.Load())
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// An account is the bucket of the clients that share a quota, and their requests that wait for it.
+// An account is the token bucket of the clients that share a quota, and the queue of requests that wait for it.
 type account struct {
 	id accountID
 	bucket
@@ -16,7 +16,7 @@ type account struct {
 	queued float64   // the tokens that the waiters want
 }
 
-// backlog returns how long a request that came now would wait.
+// backlog returns how long a request arriving now would wait.
 func (a *account) backlog(now time.Time) time.Duration { return a.debt(now) + a.cost(a.queued) }
 
 func (a *account) wakeFirst() {
@@ -31,23 +31,23 @@ func (a *account) wakeAll() {
 	}
 }
 
-// A claim is what a request wants of an account.
+// A claim is a request for tokens from an account.
 type claim struct {
 	kind   kind
 	tokens int
-	// The request waits until from or until the end of its connection's throttle time, whichever is later, and
-	// then for patience.
+	// The request gives up maxWait after from, or maxWait after the end of its connection's throttle time if that is
+	// later.
 	from     time.Time
-	patience time.Duration
-	maxAhead int // it does not wait behind so many others; 0: any number
+	maxWait  time.Duration
+	maxAhead int // give up at once if this many requests are queued; 0 means no limit
 }
 
 // A waiter is a claim in a queue.
 type waiter struct {
 	claim
-	account *account // nil: it is in no queue
+	account *account // nil if it is in no queue
 	place   *list.Element
-	wake    chan struct{} // room for one signal
+	wake    chan struct{} // buffered for one signal
 }
 
 func (w *waiter) wakeUp() {
@@ -57,7 +57,7 @@ func (w *waiter) wakeUp() {
 	}
 }
 
-// moveTo takes w out of its queue and puts it at the end of that of a, which may be nil.
+// moveTo removes w from its queue and appends it to the queue of a, unless a is nil.
 func (w *waiter) moveTo(a *account) {
 	if w.account == a {
 		return
@@ -73,10 +73,10 @@ func (w *waiter) moveTo(a *account) {
 	}
 }
 
-// await blocks until it is the claim's turn and the account has no debt, and takes the tokens. It reports false,
-// with nothing taken, if the claim's patience or ctx ends first.
+// await blocks until the claim is first in the queue and the account has no debt, then takes the tokens. It takes
+// nothing and reports false if the claim times out or ctx ends first.
 func (c *Client) await(ctx context.Context, cl claim) bool {
-	if c.m.rate(cl.kind, c.who) == 0 {
+	if c.m.rate(cl.kind, c.identity) == 0 {
 		return true
 	}
 	w := &waiter{claim: cl, wake: make(chan struct{}, 1)}
@@ -99,10 +99,10 @@ func (c *Client) await(ctx context.Context, cl claim) bool {
 	}
 }
 
-// try serves a waiter, or returns how long it waits before the next try. It finds the account anew, because
-// the quotas may have changed. The caller holds the lock.
+// try serves a waiter, or returns how long to wait before the next try. It looks up the account again each time,
+// because the quotas may have changed. The caller holds the lock.
 func (c *Client) try(now time.Time, w *waiter) (wait time.Duration, served bool) {
-	a := c.m.account(now, w.kind, c.who)
+	a := c.m.account(now, w.kind, c.identity)
 	if a == nil {
 		return 0, true
 	}
@@ -110,7 +110,7 @@ func (c *Client) try(now time.Time, w *waiter) (wait time.Duration, served bool)
 		return 0, false
 	}
 	w.moveTo(a)
-	wait = max(w.from.Sub(now), c.conn.told[w.kind].Sub(now)) + w.patience
+	wait = max(w.from.Sub(now), c.conn.throttledUntil[w.kind].Sub(now)) + w.maxWait
 	if a.queue.Front() != w.place {
 		return wait, false
 	}
@@ -118,6 +118,6 @@ func (c *Client) try(now time.Time, w *waiter) (wait time.Duration, served bool)
 		return min(wait, debt), false
 	}
 	a.take(now, float64(w.tokens))
-	a.secure(float64(w.tokens))
+	a.prepay(float64(w.tokens))
 	return 0, true
 }

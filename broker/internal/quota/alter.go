@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// ErrInvalid says that an entity, a quota or a filter makes no sense.
+// ErrInvalid means that an entity, a quota or a filter is invalid.
 var ErrInvalid = errors.New("invalid quota request")
 
 const maxEntities = 100_000
@@ -33,7 +33,7 @@ func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
-// An Outcome says whether the change of one entity is valid.
+// An Outcome is the validation result for the change of one entity.
 type Outcome struct {
 	Entity []kmsg.AlterClientQuotasRequestEntryEntity
 	Err    error
@@ -56,7 +56,7 @@ func Alter(quotas meta.Table[meta.Quota], entries []kmsg.AlterClientQuotasReques
 		switch {
 		case err != nil:
 		case times[e] == 0:
-			continue // answered
+			continue // a duplicate that already has an outcome
 		case times[e] > 1:
 			times[e], err = 0, invalid("the entity is named more than once")
 		default:
@@ -131,7 +131,7 @@ func checkValue(e meta.Entity, name string, v float64) error {
 		return invalid("this entity can have %s, not %.100q", strings.Join(allowed, ", "), name)
 	case v <= 0 || math.IsNaN(v) || math.IsInf(v, 0):
 		return invalid("%s must be a number greater than 0, not %v", name, v)
-	case name == kindNames[worked] || name == kindNames[mutated]:
+	case name == kindNames[requestTime] || name == kindNames[mutated]:
 		return nil
 	case v > float64(most) || math.Abs(v-math.Round(v)) > 1e-6:
 		return invalid("%s must be a whole number up to %d, not %v", name, most, v)

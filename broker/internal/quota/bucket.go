@@ -7,54 +7,54 @@ import (
 	"time"
 )
 
-// A bucket is a token bucket that may go into debt. It counts in the time that its rate needs for the tokens.
-// A full bucket equals a new one.
+// A bucket is a token bucket that may go into debt. It stores its balance as the time needed to earn the tokens at its
+// rate. A full bucket is equivalent to a new one.
 type bucket struct {
 	rate    float64       // tokens per second
-	burst   time.Duration // for how long it saves tokens
-	even    time.Time     // when it has neither debt nor tokens
-	deposit time.Duration // see secure
+	burst   time.Duration // it saves up at most this much time's worth of tokens
+	zeroAt  time.Time     // the time at which the balance is zero
+	deposit time.Duration // see prepay
 }
 
 const (
-	// longest is the longest throttle time that the protocol can tell.
-	longest    = math.MaxInt32 * time.Millisecond
-	maxDeposit = 3 * time.Second
+	// maxThrottle is the longest throttle time that the protocol can express.
+	maxThrottle = math.MaxInt32 * time.Millisecond
+	maxDeposit  = 3 * time.Second
 )
 
-// cost returns the time in which n tokens come.
+// cost returns the time needed to earn n tokens.
 func (b *bucket) cost(n float64) time.Duration {
-	return time.Duration(min(n/b.rate*float64(time.Second), float64(longest)))
+	return time.Duration(min(n/b.rate*float64(time.Second), float64(maxThrottle)))
 }
 
-func (b *bucket) debt(now time.Time) time.Duration { return max(b.even.Sub(now), 0) }
+func (b *bucket) debt(now time.Time) time.Duration { return max(b.zeroAt.Sub(now), 0) }
 
-func (b *bucket) full(now time.Time) bool { return now.Sub(b.even) >= b.burst }
+func (b *bucket) full(now time.Time) bool { return now.Sub(b.zeroAt) >= b.burst }
 
-// take takes n tokens, whether they are there or not.
+// take takes n tokens, going into debt if necessary.
 func (b *bucket) take(now time.Time, n float64) {
 	if b.full(now) {
-		b.even, b.deposit = now.Add(-b.burst), 0
+		b.zeroAt, b.deposit = now.Add(-b.burst), 0
 	}
-	b.even = b.even.Add(b.cost(n))
+	b.zeroAt = b.zeroAt.Add(b.cost(n))
 }
 
 // refund undoes take.
-func (b *bucket) refund(n float64) { b.even = b.even.Add(-b.cost(n)) }
+func (b *bucket) refund(n float64) { b.zeroAt = b.zeroAt.Add(-b.cost(n)) }
 
-// secure follows take. A client that pays after each request stays ahead of its quota by up to one request, which
-// shows in a minute's average if requests are larger than the burst. Such a client pays the excess in advance,
-// once until the bucket is full again.
-func (b *bucket) secure(n float64) {
+// prepay is called after take. A client that pays after each request stays ahead of its quota by up to one request,
+// which shows in a one-minute average if requests are larger than the burst. So such a client pays the excess in
+// advance, once until the bucket is full again.
+func (b *bucket) prepay(n float64) {
 	if more := min(b.cost(n)-b.burst, maxDeposit) - b.deposit; more > 0 {
-		b.even, b.deposit = b.even.Add(more), b.deposit+more
+		b.zeroAt, b.deposit = b.zeroAt.Add(more), b.deposit+more
 	}
 }
 
-// forgive cuts the debt to most.
+// forgive caps the debt at most.
 func (b *bucket) forgive(now time.Time, most time.Duration) {
 	if b.debt(now) > most {
-		b.even = now.Add(most)
+		b.zeroAt = now.Add(most)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // would be longer than a window, ok is false and nothing is charged: the caller closes the connection.
 func (m *Manager) Connect(addr netip.Addr) (wait time.Duration, ok bool) {
 	window := m.cfg.Load().Window
-	wait = m.with(connected, who{ip: addr.String()}, func(a *account, now time.Time) time.Duration {
+	wait = m.with(connected, identity{ip: addr.String()}, func(a *account, now time.Time) time.Duration {
 		a.take(now, 1)
 		debt := a.debt(now)
 		if debt > window {

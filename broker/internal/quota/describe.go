@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A filter has the components of a request by entity type.
+// A filter holds the components of a request, by entity type.
 type filter map[string]kmsg.DescribeClientQuotasRequestComponent
 
 // Describe returns the quotas of the entities that a request matches (KIP-546).

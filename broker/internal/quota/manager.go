@@ -12,31 +12,31 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// Config has the configs of the broker that concern quotas.
+// Config holds the broker configs that concern quotas.
 type Config struct {
-	Window         time.Duration // the longest delay for request time and for a connection of an address
-	Burst          time.Duration // for how long an unused quota is saved
+	Window         time.Duration // the longest delay imposed by a request time quota or a per-address connection quota
+	Burst          time.Duration // how long unused quota accumulates
 	MutationBurst  time.Duration // the same for topic changes
-	ConnectionRate float64       // per second, of all clients; 0: no limit
+	ConnectionRate float64       // connections per second, over all clients; 0: no limit
 }
 
 const (
-	// maxAccounts bounds the accounts under defaults. Further clients share one account per default.
+	// maxAccounts limits the number of accounts under default quotas. Further clients share one account per default.
 	maxAccounts   = 50_000
 	sweepInterval = 5 * time.Second
 )
 
-// A Manager has the accounts of one broker. Its methods may be called from many goroutines.
+// A Manager holds the accounts of one broker. It is safe for concurrent use.
 type Manager struct {
 	cfg       atomic.Pointer[Config]
 	rules     atomic.Pointer[rules]  // stored under mu
-	source    meta.Table[meta.Quota] // of rules; only Follow uses it
+	source    meta.Table[meta.Quota] // the table that rules was built from; only Follow uses it
 	throttled throttled
 
-	mu          sync.Mutex // also guards all accounts, and Conn.told
+	mu          sync.Mutex // also guards all accounts, and Conn.throttledUntil
 	accounts    map[accountID]*account
 	swept       time.Time
-	connections bucket // of all clients
+	connections bucket // new connections of all clients
 }
 
 // New returns a manager without quotas.
@@ -50,7 +50,7 @@ func New(log *slog.Logger) *Manager {
 // Configure replaces the configs.
 func (m *Manager) Configure(cfg Config) { m.cfg.Store(&cfg) }
 
-// Follow is a [meta.Watcher]. New quotas hold at once, also for requests that wait.
+// Follow is a [meta.Watcher]. New quotas apply at once, even to waiting requests.
 func (m *Manager) Follow(image *meta.Image, _ []meta.Record) {
 	if image.Quotas == m.source {
 		return
@@ -72,14 +72,14 @@ func (m *Manager) Follow(image *meta.Image, _ []meta.Record) {
 }
 
 // rate returns a client's quota, 0 if it has none. It takes no lock.
-func (m *Manager) rate(k kind, client who) float64 {
+func (m *Manager) rate(k kind, client identity) float64 {
 	_, rate := m.rules.Load().find(k, client)
 	return rate
 }
 
-// with calls fn under the lock if the client has a quota of the kind. fn returns for how long the client is
-// throttled, which with reports and returns.
-func (m *Manager) with(k kind, client who, fn func(a *account, now time.Time) time.Duration) (d time.Duration) {
+// with calls fn under the lock if the client has a quota of kind k. fn returns the client's throttle time, which with
+// records in the metrics and returns.
+func (m *Manager) with(k kind, client identity, fn func(a *account, now time.Time) time.Duration) (d time.Duration) {
 	if m.rate(k, client) == 0 {
 		return 0
 	}
@@ -97,7 +97,7 @@ func (m *Manager) with(k kind, client who, fn func(a *account, now time.Time) ti
 }
 
 // account returns a client's account, nil if it has no quota of the kind. The caller holds mu.
-func (m *Manager) account(now time.Time, k kind, client who) *account {
+func (m *Manager) account(now time.Time, k kind, client identity) *account {
 	id, rate := m.rules.Load().find(k, client)
 	if rate == 0 {
 		return nil
@@ -120,7 +120,7 @@ func (m *Manager) account(now time.Time, k kind, client who) *account {
 	return a
 }
 
-// sweep drops the accounts that equal new ones, if it is time to. The caller holds mu.
+// sweep drops idle accounts with full buckets, at most once per sweepInterval. The caller holds mu.
 func (m *Manager) sweep(now time.Time) {
 	if now.Sub(m.swept) >= sweepInterval {
 		m.swept = now

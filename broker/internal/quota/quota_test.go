@@ -24,7 +24,7 @@ import (
 
 func TestTheMostSpecificLevelDecidesRateAndAccount(t *testing.T) {
 	shop, web, each := meta.EntityPart{Name: "shop"}, meta.EntityPart{Name: "web"}, meta.EntityPart{Default: true}
-	both, user, id := who{user: "shop", clientID: "web"}, who{user: "shop"}, who{clientID: "web"}
+	both, user, id := identity{user: "shop", clientID: "web"}, identity{user: "shop"}, identity{clientID: "web"}
 	var quotas []meta.Quota
 	for i, e := range []meta.Entity{
 		{User: shop, ClientID: web},
@@ -39,10 +39,10 @@ func TestTheMostSpecificLevelDecidesRateAndAccount(t *testing.T) {
 		quotas = append(quotas, meta.Quota{Entity: e, Values: map[string]float64{"producer_byte_rate": float64(i + 1)}})
 	}
 	quotas[7].Values["consumer_byte_rate"] = 9
-	for i, want := range []who{both, both, user, both, both, user, id, id} {
+	for i, want := range []identity{both, both, user, both, both, user, id, id} {
 		r := newRules(slices.Values(quotas[i:]))
-		if got, rate := r.find(produced, both); got.who != want || rate != float64(i+1) {
-			t.Errorf("level %d: account %+v with rate %v, want %+v", i+1, got.who, rate, want)
+		if got, rate := r.find(produced, both); got.identity != want || rate != float64(i+1) {
+			t.Errorf("level %d: account %+v with rate %v, want %+v", i+1, got.identity, rate, want)
 		}
 		if _, rate := r.find(fetched, user); rate != 9 {
 			t.Errorf("level %d: another quota of a client without an id is %v, want the default", i+1, rate)
@@ -94,7 +94,7 @@ func TestAccountsSeriesAndLogLinesAreBoundedAndIdleOnesGo(t *testing.T) {
 func TestProducersWithoutAcksTakeABoundedNumberOfConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withDefault(t, produced, 1)
-		ended := make(chan error, maxUnanswered+5)
+		ended := make(chan error, maxNoAcksQueue+5)
 		for range cap(ended) {
 			go func() {
 				c := m.Client(new(Conn), "User:shop", "web")
@@ -102,15 +102,15 @@ func TestProducersWithoutAcksTakeABoundedNumberOfConnections(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if waiting := cap(ended) - len(ended); waiting != maxUnanswered {
-			t.Errorf("%d requests wait, want %d", waiting, maxUnanswered)
+		if waiting := cap(ended) - len(ended); waiting != maxNoAcksQueue {
+			t.Errorf("%d requests wait, want %d", waiting, maxNoAcksQueue)
 		}
 	})
 }
 
 func TestRequestTimeIsTheWorkOfHandlerAndCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, _ := withDefault(t, worked, 10)
+		m, _ := withDefault(t, requestTime, 10)
 		c := m.Client(new(Conn), "User:shop", "web")
 		ctx, u := c.Begin(t.Context(), wire.Header{Key: kmsg.Heartbeat.Int16()})
 		asked := time.Now()

@@ -15,7 +15,7 @@ type kind uint8
 const (
 	produced       kind = iota // bytes
 	fetched                    // bytes
-	worked                     // hundredths of a second, so that the rate is a percentage
+	requestTime                // hundredths of a second, so that the rate is a percentage
 	mutated                    // partitions
 	connected                  // connections of one address
 	allConnections             // a config of the broker, not the quota of an entity
@@ -27,10 +27,11 @@ var kindNames = [kinds]string{
 	"connection_creation_rate", "max.connection.creation.rate",
 }
 
-// A who names a client, or the clients that share an account: then the names that they need not share are empty.
-type who struct{ user, clientID, ip string }
+// An identity names a client, or the clients that share an account. In the latter case, the fields in which these
+// clients may differ are empty.
+type identity struct{ user, clientID, ip string }
 
-// A match is the way in which an entity has one of its parts.
+// A match is how an entity specifies one of its parts.
 type match uint8
 
 const (
@@ -53,7 +54,7 @@ func matchOf(p meta.EntityPart) match {
 // A level is the shape of an entity.
 type level struct{ user, clientID, ip match }
 
-// levels has Kafka's order: the first level with a quota for a client decides.
+// levels is in Kafka's order of precedence: the first level with a quota for a client applies.
 var levels = [...]level{
 	{user: byName, clientID: byName},
 	{user: byName, clientID: byDefault},
@@ -67,8 +68,8 @@ var levels = [...]level{
 	{ip: byDefault},
 }
 
-// without returns w without the names that the level matches in one way.
-func (l level) without(m match, w who) who {
+// without returns w with the fields cleared for which the level has match m.
+func (l level) without(m match, w identity) identity {
 	if l.user == m {
 		w.user = ""
 	}
@@ -81,20 +82,20 @@ func (l level) without(m match, w who) who {
 	return w
 }
 
-// An accountID names an account. Under a default, each name has its own.
+// An accountID identifies an account. Under a default quota, each name gets its own account.
 type accountID struct {
 	kind  kind
 	level level
-	who
+	identity
 }
 
 // rule returns the key of the account's quota in [rules].
 func (id accountID) rule() accountID {
-	id.who = id.level.without(byDefault, id.who)
+	id.identity = id.level.without(byDefault, id.identity)
 	return id
 }
 
-// rules are all quotas, indexed for the look-up by client. They never change.
+// rules holds all quotas, indexed for lookup by client. It is immutable.
 type rules struct {
 	rates    map[accountID]float64 // per second
 	used     [kinds][]level        // in the order of levels
@@ -106,7 +107,7 @@ func newRules(quotas iter.Seq[meta.Quota]) *rules {
 	used := make(map[accountID]bool)
 	for q := range quotas {
 		e := q.Entity
-		l, w := level{matchOf(e.User), matchOf(e.ClientID), matchOf(e.IP)}, who{user: e.User.Name, clientID: e.ClientID.Name}
+		l, w := level{matchOf(e.User), matchOf(e.ClientID), matchOf(e.IP)}, identity{user: e.User.Name, clientID: e.ClientID.Name}
 		if addr, err := netip.ParseAddr(e.IP.Name); err == nil {
 			w.ip = addr.Unmap().WithZone("").String()
 		}
@@ -128,7 +129,7 @@ func newRules(quotas iter.Seq[meta.Quota]) *rules {
 }
 
 // find returns the account and the rate of a client. The rate is 0 if it has no quota of the kind.
-func (r *rules) find(k kind, client who) (accountID, float64) {
+func (r *rules) find(k kind, client identity) (accountID, float64) {
 	for _, l := range r.used[k] {
 		id := accountID{k, l, l.without(absent, client)}
 		if rate, ok := r.rates[id.rule()]; ok {

@@ -40,7 +40,7 @@ type series struct {
 
 func label(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxLabel)], "?") }
 
-// note counts that an account with a rate is throttled for d.
+// note records that an account with the given rate is throttled for d.
 func (t *throttled) note(now time.Time, id accountID, rate float64, d time.Duration) {
 	l := labels{kindNames[id.kind], label(id.user), label(id.clientID), label(id.ip)}
 	if !t.count(now, l, d) {
@@ -55,7 +55,7 @@ func (t *throttled) note(now time.Time, id accountID, rate float64, d time.Durat
 	t.log.Warn("throttled by a quota", append(attrs, "limit", rate, "throttle", d)...)
 }
 
-// count reports whether it is time for a log line.
+// count updates the series of l and reports whether a log line is due.
 func (t *throttled) count(now time.Time, l labels, d time.Duration) (log bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,44 +17,44 @@ import (
 )
 
 const (
-	// networkTime is charged per request for reading and sending, whose work can't be told from waiting.
+	// networkTime is a flat charge per request for reading and sending, where work cannot be told apart from waiting.
 	networkTime = 20 * time.Microsecond
 	// maxWorkDebt bounds the debt of a client that is over its quota even with one request per window.
 	maxWorkDebt = 10 * time.Second
 
-	// fetchShare is the part of a second's quota that one response may have.
+	// fetchShare is the fraction of one second's quota that a single response may use.
 	fetchShare = 0.5
-	// fetchPatience is the least time for which a fetch waits for its turn.
-	fetchPatience = 2 * time.Second
+	// fetchMaxWait is how long a fetch may wait in the queue, before jitter is added.
+	fetchMaxWait = 2 * time.Second
 	// maxFetchThrottle is short because some clients send no heartbeats while they are throttled.
 	maxFetchThrottle = time.Second
 )
 
 // A Usage counts one request while it is handled. A nil Usage has no quotas.
 type Usage struct {
-	client  Client
-	key     kmsg.Key
-	version int16
-	refused bool // a topic change
+	client   Client
+	key      kmsg.Key
+	version  int16
+	rejected bool // a topic change was rejected
 
-	work  *metrics.Work // nil: request time has no quota
-	since time.Time     // the work before it is charged
+	work  *metrics.Work // nil if request time has no quota
+	since time.Time     // work before this time is already charged
 }
 
 // Begin returns the usage of a request whose handling begins, and the context for its handler.
 func (c *Client) Begin(ctx context.Context, h wire.Header) (context.Context, *Usage) {
 	u := &Usage{client: *c, key: kmsg.Key(h.Key), version: h.Version}
-	if c.m.rate(worked, c.who) > 0 {
+	if c.m.rate(requestTime, c.identity) > 0 {
 		ctx, u.work = metrics.WithWork(ctx)
 		u.since = time.Now()
 	}
 	return ctx, u
 }
 
-// FetchBytes returns the most bytes of records for one response.
+// FetchBytes returns the maximum bytes of records for one response.
 func (u *Usage) FetchBytes() int {
 	if u != nil {
-		if rate := u.client.m.rate(fetched, u.client.who); rate > 0 {
+		if rate := u.client.m.rate(fetched, u.client.identity); rate > 0 {
 			return int(min(math.Ceil(rate*fetchShare), math.MaxInt32))
 		}
 	}
@@ -67,8 +67,8 @@ func (u *Usage) Fetch(ctx context.Context, n int) bool {
 	if u == nil {
 		return true
 	}
-	// With equal patience, consumers could fall into a rhythm in which the same one always gives up.
-	return u.client.await(ctx, claim{kind: fetched, tokens: n, from: time.Now(), patience: fetchPatience + rand.N(fetchPatience)})
+	// Without jitter, consumers could fall into a pattern in which the same one always times out.
+	return u.client.await(ctx, claim{kind: fetched, tokens: n, from: time.Now(), maxWait: fetchMaxWait + rand.N(fetchMaxWait)})
 }
 
 // Mutate charges partitions that are about to be created or deleted, or returns THROTTLING_QUOTA_EXCEEDED.
@@ -76,9 +76,9 @@ func (u *Usage) Mutate(partitions int) (err error) {
 	if u == nil {
 		return nil
 	}
-	u.client.m.with(mutated, u.client.who, func(a *account, now time.Time) time.Duration {
+	u.client.m.with(mutated, u.client.identity, func(a *account, now time.Time) time.Duration {
 		if a.debt(now) > 0 && !permissive(u.key, u.version) {
-			u.refused = true
+			u.rejected = true
 			err = fmt.Errorf("%s is %v partitions per second: %w", kindNames[mutated], a.rate, kerr.ThrottlingQuotaExceeded)
 		} else {
 			a.take(now, float64(partitions))
@@ -88,8 +88,8 @@ func (u *Usage) Mutate(partitions int) (err error) {
 	return err
 }
 
-// Throttle charges the handler's work and sets the throttle time of resp, which may be nil. parked is the time
-// for which the handler has waited by itself.
+// Throttle charges the handler's work and sets the throttle time of resp, which may be nil. parked is the waiting time
+// that the handler recorded itself.
 func (u *Usage) Throttle(resp kmsg.Response, parked time.Duration) {
 	if u == nil {
 		return
@@ -98,19 +98,19 @@ func (u *Usage) Throttle(resp kmsg.Response, parked time.Duration) {
 		u.chargeWork(networkTime + u.work.Of(time.Since(u.since)-parked))
 	}
 	window := u.client.m.cfg.Load().Window
-	d := u.tell(worked, window)
+	d := u.throttleTime(requestTime, window)
 	switch {
 	case u.key == kmsg.Produce:
-		d = max(d, u.tell(produced, longest))
+		d = max(d, u.throttleTime(produced, maxThrottle))
 	case u.key == kmsg.Fetch || u.key == kmsg.ShareFetch:
-		d = max(d, u.tell(fetched, maxFetchThrottle))
-	case u.key == kmsg.Metadata && u.refused: // the connection also serves topics that exist
-		d = max(d, u.tell(mutated, window))
-	case u.refused || permissive(u.key, u.version):
-		d = max(d, u.tell(mutated, longest))
+		d = max(d, u.throttleTime(fetched, maxFetchThrottle))
+	case u.key == kmsg.Metadata && u.rejected: // the connection also serves topics that exist
+		d = max(d, u.throttleTime(mutated, window))
+	case u.rejected || permissive(u.key, u.version):
+		d = max(d, u.throttleTime(mutated, maxThrottle))
 	}
 	if r, ok := resp.(kmsg.SetThrottleResponse); ok && d > 0 {
-		r.SetThrottle(int32((min(d, longest) + time.Millisecond - 1) / time.Millisecond))
+		r.SetThrottle(int32((min(d, maxThrottle) + time.Millisecond - 1) / time.Millisecond))
 	}
 }
 
@@ -122,7 +122,7 @@ func (u *Usage) End() {
 }
 
 func (u *Usage) chargeWork(d time.Duration) {
-	u.client.m.with(worked, u.client.who, func(a *account, now time.Time) time.Duration {
+	u.client.m.with(requestTime, u.client.identity, func(a *account, now time.Time) time.Duration {
 		a.take(now, 100*d.Seconds())
 		a.forgive(now, maxWorkDebt)
 		u.since = now
@@ -130,11 +130,11 @@ func (u *Usage) chargeWork(d time.Duration) {
 	})
 }
 
-// tell returns the throttle time for one kind, and notes that the connection knows it.
-func (u *Usage) tell(k kind, most time.Duration) time.Duration {
-	return u.client.m.with(k, u.client.who, func(a *account, now time.Time) time.Duration {
+// throttleTime returns the throttle time for one kind, capped at most, and records it on the connection.
+func (u *Usage) throttleTime(k kind, most time.Duration) time.Duration {
+	return u.client.m.with(k, u.client.identity, func(a *account, now time.Time) time.Duration {
 		d := min(a.backlog(now), most)
-		u.client.conn.told[k] = now.Add(d)
+		u.client.conn.throttledUntil[k] = now.Add(d)
 		return d
 	})
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/millrace/millrace/broker/internal/sasl"
 )
 
-// A check refuses a value that makes no sense. The value is not empty.
+// A check rejects an invalid value. The value is not empty.
 type check func(value string) error
 
 var protocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// ignored are the starts of names without a meaning here. Most are about a broker as the client of others.
+// ignored lists the prefixes of names that have no effect here. Most configure a broker as a client of other brokers.
 var ignored = []string{
 	"sasl.client.", "sasl.kerberos.", "sasl.login.", "sasl.mechanism", "sasl.oauthbearer.assertion.", "sasl.oauthbearer.client.",
 	"sasl.oauthbearer.jwks.endpoint.retry.", "sasl.oauthbearer.scope", "sasl.oauthbearer.token.", "security.inter.broker.protocol",
 	"ssl.allow.", "ssl.endpoint.identification.", "ssl.keymanager.", "ssl.protocol", "ssl.secure.random.", "ssl.trustmanager.",
 }
 
-// checkOf returns nil for a name that is none of this package's.
+// checkOf returns the check for k, or nil if this package does not handle the name.
 func checkOf(k key) check {
 	switch k {
 	case key{name: "listeners"}, key{name: "advertised.listeners"}:
@@ -52,7 +52,7 @@ func tlsCheck(name string) check {
 		return gives(nil)
 	case "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.truststore.certificates":
 		return checkPEM
-	case "ssl.keystore.type", "ssl.truststore.type": // the contents decide: what keytool makes is PKCS12, even if called JKS
+	case "ssl.keystore.type", "ssl.truststore.type": // the file's content decides: keytool writes PKCS12 even if the type is JKS
 		return oneOf("PEM", "PKCS12", "JKS")
 	case "ssl.client.auth":
 		return oneOf("required", "requested", "none")
@@ -108,7 +108,7 @@ func oneOf(values ...string) check {
 	}
 }
 
-// class accepts the classes of Kafka whose work this broker does.
+// class accepts the Kafka classes whose behaviour this broker implements.
 func class(names ...string) check {
 	return func(v string) error {
 		if !strings.HasPrefix(v, "org.apache.kafka.") || !slices.Contains(names, v[strings.LastIndex(v, ".")+1:]) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package secconf has the lines of server.properties about listeners, TLS and SASL. They come in any order
-// and refer to each other, so they are checked one by one and read together. No error quotes a secret.
+// Package secconf holds the server.properties settings for listeners, TLS and SASL. They come in any order and refer to
+// each other, so they are validated one by one and interpreted together. No error quotes a secret.
 package secconf
 
 import (
@@ -21,11 +21,11 @@ var (
 	ErrIgnored = errors.New("ignored")
 )
 
-// Properties are values that have passed their checks. They are never changed.
+// Properties holds validated values. It is never modified.
 type Properties map[key]string
 
-// A key is a name taken apart: listener.name.LISTENER.MECHANISM.name. Listener and mechanism are in upper
-// case, and may be empty.
+// A key is a parsed name of the form listener.name.LISTENER.MECHANISM.name. Listener and mechanism are in upper case,
+// and may be empty.
 type key struct{ listener, mechanism, name string }
 
 func keyOf(name string) key {
@@ -70,7 +70,7 @@ func (p Properties) Listeners() (names []string) {
 	return slices.Compact(names)
 }
 
-// Addresses returns "listeners" or "advertised.listeners", without those of controllers.
+// Addresses returns the addresses in "listeners" or "advertised.listeners", except the controller listeners.
 func (p Properties) Addresses(name string) []Address {
 	all, _ := parseAddresses(p[key{name: name}])
 	return slices.DeleteFunc(all, func(a Address) bool { return p.IsController(a.Listener) })
@@ -86,12 +86,12 @@ func (p Properties) Address(name, listener string) string {
 	return ""
 }
 
-// IsController reports whether a listener is for Kafka's controllers, which this broker does without.
+// IsController reports whether a listener is for Kafka's controllers. This broker does not use such listeners.
 func (p Properties) IsController(listener string) bool {
 	return listener == "CONTROLLER" || slices.Contains(list(strings.ToUpper(p[key{name: "controller.listener.names"}])), listener)
 }
 
-// Protocol returns the protocol of a listener: that of listener.security.protocol.map, or its own name.
+// Protocol returns the protocol of a listener from listener.security.protocol.map, or else the listener's own name.
 func (p Properties) Protocol(listener string) (protocol string, ok bool) {
 	mapped, _ := parseProtocols(p[key{name: "listener.security.protocol.map"}])
 	if protocol, ok = mapped[listener]; ok {
@@ -100,7 +100,7 @@ func (p Properties) Protocol(listener string) (protocol string, ok bool) {
 	return listener, slices.Contains(protocols, listener)
 }
 
-// A View has the values for one listener and mechanism: the most particular one wins.
+// A View holds the values for one listener and mechanism. The most specific value wins.
 type View struct {
 	all                 Properties
 	listener, mechanism string
@@ -109,7 +109,7 @@ type View struct {
 // For returns the view of a listener and a mechanism. Either may be empty.
 func (p Properties) For(listener, mechanism string) View { return View{p, listener, mechanism} }
 
-// Text returns the most particular value of names that say the same, or "".
+// Text returns the most specific value of any of names, which are synonyms, or "".
 func (v View) Text(names ...string) string {
 	for _, k := range []key{{listener: v.listener, mechanism: v.mechanism}, {listener: v.listener}, {}} {
 		for _, k.name = range names {
@@ -121,10 +121,10 @@ func (v View) Text(names ...string) string {
 	return ""
 }
 
-// Own returns the value that is set for this very listener, or "".
+// Own returns the value that is set for exactly this listener and mechanism, or "".
 func (v View) Own(name string) string { return v.all[key{v.listener, v.mechanism, name}] }
 
-// List returns the elements of a value with commas.
+// List returns the elements of a comma-separated value.
 func (v View) List(name string) []string { return list(v.Text(name)) }
 
 // Int returns a number, or 0.
