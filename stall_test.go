@@ -42,7 +42,7 @@ func (l *sharedLog) String() string {
 
 func TestAnApplicationThatCommitsNothingSaysWhy(t *testing.T) {
 	for cause, hold := range map[string]func(c *brokertest.Cluster, mended <-chan struct{}){
-		"a step does not return": func(_ *brokertest.Cluster, mended <-chan struct{}) { <-mended },
+		"an operator does not return": func(_ *brokertest.Cluster, mended <-chan struct{}) { <-mended },
 		"its commit waits for the brokers": func(c *brokertest.Cluster, mended <-chan struct{}) {
 			end := c.Inject(brokertest.Frozen, 2) // it has the only replica of the output
 			go func() {

@@ -52,7 +52,7 @@ func TestOtherCluster(t *testing.T) {
 	_, addr := startBroker(t, t.TempDir(), "127.0.0.1:0")
 	counts, text = p.count(addr, there)
 	sameCounts(t, "on another broker", counts, there.counts)
-	wantLine(t, text, "left aside", "another cluster")
+	wantLine(t, text, "is ignored", "another cluster")
 
 	t.Run("Apache Kafka", func(t *testing.T) {
 		testkit.OnlyLong(t)
@@ -60,7 +60,7 @@ func TestOtherCluster(t *testing.T) {
 		reach(t, k.Addr).clean(t)
 		counts, text := p.count(k.Addr, kafka)
 		sameCounts(t, "on Apache Kafka", counts, kafka.counts)
-		wantLine(t, text, "left aside", "another cluster")
+		wantLine(t, text, "is ignored", "another cluster")
 	})
 
 	// What was left aside is still good where it belongs: nothing is rebuilt.

@@ -22,35 +22,8 @@ import (
 // ErrStarting reports that the application does not know its topics yet.
 var ErrStarting error = &ElsewhereError{Starting: true}
 
-// An ElsewhereError reports that this instance cannot serve queries for a task at the moment.
-type ElsewhereError struct {
-	Task assign.TaskID
-	// Starting means that the instance does not know its topics and tasks yet. Task is not set.
-	Starting bool
-	// Restoring means that the instance will serve the task once its stores are restored. It has read Restored of
-	// ToRestore changelog records. Left estimates the remaining time, or is 0 without an estimate.
-	Restoring bool
-	// Unsure means that the group coordinator has not responded for a session timeout, and may have reassigned the
-	// task.
-	Unsure              bool
-	Restored, ToRestore int64
-	Left                time.Duration
-}
-
-// Error names the task and the reason.
-func (e *ElsewhereError) Error() string {
-	switch {
-	case e.Starting:
-		return "the application is starting"
-	case e.Unsure:
-		return fmt.Sprintf("task %s may be elsewhere: the group coordinator has not responded to this instance for a session timeout", e.Task)
-	case !e.Restoring:
-		return fmt.Sprintf("task %s is not here", e.Task)
-	case e.Left > 0:
-		return fmt.Sprintf("task %s is being restored: %d of %d records, about %s left", e.Task, e.Restored, e.ToRestore, e.Left.Round(time.Second))
-	}
-	return fmt.Sprintf("task %s is being restored: %d of %d records", e.Task, e.Restored, e.ToRestore)
-}
+// ElsewhereError is declared in package observe, where programs can look it up.
+type ElsewhereError = observe.UnavailableError
 
 // A Part gives queries access to the stores of one task on this instance, or to those of a global table.
 type Part struct {

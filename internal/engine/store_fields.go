@@ -46,7 +46,7 @@ func (su *topicSetup) checkFields(ctx context.Context, was *layout.Layout, topic
 			su.log.Info("a store continues with changed fields", "store", s.Store, "changes", lost)
 			earlier = nil
 		case len(lost) > 0:
-			errs = append(errs, &StoreChangedError{App: su.plan.App, Store: s.Store, Changelog: s.Changelog, fields: lost})
+			errs = append(errs, &StoreChangedError{App: su.plan.App, Store: s.Store, Changelog: s.Changelog, Fields: lost})
 		}
 		earlier = slices.DeleteFunc(earlier, func(old plan.EncodingDescription) bool {
 			return slices.ContainsFunc(s.Encodings, func(now plan.EncodingDescription) bool { return now.Name == old.Name })
@@ -140,7 +140,7 @@ func (fc *formatChecker) checkKeyZones(t *assignedTask, st *taskstore.Store, was
 		return err
 	}
 	for key := range zoned {
-		return &StoreChangedError{App: fc.plan.App, Store: st.Name(), Changelog: st.Partition().Topic, Task: t.id, Is: is, zonedKey: key}
+		return &StoreChangedError{App: fc.plan.App, Store: st.Name(), Changelog: st.Partition().Topic, Task: t.id, Is: is, ZonedKey: key}
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -31,38 +30,8 @@ const (
 	RebuildStore
 )
 
-// A StoreChangedError reports that a store in the topology does not match the data that was written for it.
-type StoreChangedError struct {
-	App, Store, Changelog string
-	Task                  assign.TaskID
-	Was, Is               string // kind and encodings; Was is "" if unknown
-
-	later    bool     // the store has had upgrades that the program lacks
-	fields   []string // the changes to its types, if the encodings are the same
-	zonedKey string   // a stored key that lookups would miss
-}
-
-// Error names the store, the cause and the remedies.
-func (e *StoreChangedError) Error() string {
-	if e.fields != nil {
-		return fmt.Sprintf("store %q would lose data from its rows: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, so that it starts empty; or, if the lost data is not needed, start once with OnStoreChange = RebuildStore",
-			e.Store, strings.Join(e.fields, "; "))
-	}
-	if e.zonedKey != "" {
-		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; otherwise give the store another name, so that it starts empty, or reset the application (millrace app reset %s)",
-			e.Store, e.Task, e.zonedKey, e.App)
-	}
-	was := "in another format"
-	if e.Was != "" {
-		was = "as " + e.Was
-	}
-	if e.later {
-		return fmt.Sprintf("store %q was upgraded by a later version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade), or give the store another name, so that it starts empty",
-			e.Store, e.Task, was, e.Is)
-	}
-	return fmt.Sprintf("store %q was written %s and is %s now, and so is its changelog %s (task %s): if the values have another type, add a serde.Upgrade and keep the earlier ones as they are; otherwise give the store another name, so that it starts empty, or reset the application (millrace app reset %s; to do so with the bundled broker, start it with millrace broker --data <data>/broker), or, if the bytes are the same, start it once with OnStoreChange = RebuildStore",
-		e.Store, was, e.Is, e.Changelog, e.Task, e.App)
-}
+// StoreChangedError is declared in package observe, where programs can look it up.
+type StoreChangedError = observe.StoreChangedError
 
 // A formatChecker stops a program from opening stores that were written with other kinds or encodings.
 type formatChecker struct {
@@ -80,7 +49,7 @@ func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want 
 		return nil
 	}
 	return &StoreChangedError{
-		App: fc.plan.App, Store: store, Changelog: want.Changelog, Task: id, Was: was, Is: is, later: storeformat.Upgrades(was) > storeformat.Upgrades(is),
+		App: fc.plan.App, Store: store, Changelog: want.Changelog, Task: id, Was: was, Is: is, Newer: storeformat.Upgrades(was) > storeformat.Upgrades(is),
 	}
 }
 
@@ -95,7 +64,7 @@ func (fc *formatChecker) checkFormat(id assign.TaskID, store state.Core, was tas
 	if _, ok := storeformat.Find(was.Hash, is); ok {
 		return nil
 	}
-	return &StoreChangedError{App: fc.plan.App, Store: store.Name(), Changelog: fc.plan.Changelog(store.Name()), Task: id, Is: is, later: later}
+	return &StoreChangedError{App: fc.plan.App, Store: store.Name(), Changelog: fc.plan.Changelog(store.Name()), Task: id, Is: is, Newer: later}
 }
 
 // checkTask compares the stores of a task with their committed formats. It returns the stores whose format changes

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 )
@@ -63,7 +63,7 @@ func (m *rowMover) begin(partition int32) {
 
 // move handles the next record of the current old partition.
 func (m *rowMover) move(r *plan.Raw) error {
-	m.commit, r.Headers = max(m.commit, engine.CommitNumber(r.Headers)), nil // the headers hold the offsets of the old task
+	m.commit, r.Headers = max(m.commit, taskstore.CommitNumber(r.Headers)), nil // the headers hold the offsets of the old task
 	switch {
 	case m.format.timeAt > 0 && string(r.Key) == clockKey:
 		if m.clock.Value, m.clock.OK = parseClock(r.Value); !m.clock.OK {

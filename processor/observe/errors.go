@@ -82,22 +82,22 @@ type StoreChangedError struct {
 
 func (e *StoreChangedError) Error() string {
 	if e.Fields != nil {
-		return fmt.Sprintf("store %q would not read its rows whole: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, which begins it empty; or, if what the rows lose is not needed, start once with OnStoreChange = RebuildStore",
+		return fmt.Sprintf("store %q would lose data from its rows: %s. Keep the old type as it was, under another name, and convert it with serde.Upgrade; or give the store another name, so that it starts empty; or, if the lost data is not needed, start once with OnStoreChange = RebuildStore",
 			e.Store, strings.Join(e.Fields, "; "))
 	}
 	if e.ZonedKey != "" {
-		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; else give the store another name, which begins it empty, or reset the application (millrace app reset %s)",
+		return fmt.Sprintf("store %q (task %s) has the key %.200q, which it would not find: the times in JSON keys are written in UTC. To keep such rows, with one key for each zone, give the topic .Keys(serde.JSON[K]()) and start once with OnStoreChange = RebuildStore; otherwise give the store another name, so that it starts empty, or reset the application (millrace app reset %s)",
 			e.Store, e.Task, e.ZonedKey, e.App)
 	}
-	was := "in another form"
+	was := "in another format"
 	if e.Was != "" {
 		was = "as " + e.Was
 	}
 	if e.Newer {
-		return fmt.Sprintf("store %q was upgraded by a later version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade), or give the store another name, which begins it empty",
+		return fmt.Sprintf("store %q was upgraded by a later version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade), or give the store another name, so that it starts empty",
 			e.Store, e.Task, was, e.Is)
 	}
-	return fmt.Sprintf("store %q was written %s and is %s now, and so is its changelog %s (task %s): if the values have another type, add a serde.Upgrade and keep the earlier ones as they are; else give the store another name, which begins it empty, or reset the application (millrace app reset %s; the bundled broker is started for that by millrace broker --data <data>/broker), or, if the bytes are the same, start it once with OnStoreChange = RebuildStore",
+	return fmt.Sprintf("store %q was written %s and is %s now, and so is its changelog %s (task %s): if the values have another type, add a serde.Upgrade and keep the earlier ones as they are; otherwise give the store another name, so that it starts empty, or reset the application (millrace app reset %s; to do so with the bundled broker, start it with millrace broker --data <data>/broker), or, if the bytes are the same, start it once with OnStoreChange = RebuildStore",
 		e.Store, was, e.Is, e.Changelog, e.Task, e.App)
 }
 
@@ -122,7 +122,7 @@ func (e *UnavailableError) Error() string {
 	case e.Starting:
 		return "the application is starting"
 	case e.Unsure:
-		return fmt.Sprintf("task %s may be elsewhere: the group has not answered this instance for a session", e.Task)
+		return fmt.Sprintf("task %s may be elsewhere: the group coordinator has not responded to this instance for a session timeout", e.Task)
 	case !e.Restoring:
 		return fmt.Sprintf("task %s is not here", e.Task)
 	case e.Left > 0:

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
@@ -139,7 +139,7 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 		return nil, err
 	}
 	if r.state != "" {
-		if report.State, err = engine.RemoveState(r.state, r.app, cluster, true); err != nil {
+		if report.State, err = taskstore.RemoveState(r.state, r.app, cluster, true); err != nil {
 			return nil, err
 		}
 	}
@@ -174,7 +174,7 @@ func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, r
 		return err
 	}
 	if r.state != "" {
-		if _, err := engine.RemoveState(r.state, r.app, cluster, false); err != nil {
+		if _, err := taskstore.RemoveState(r.state, r.app, cluster, false); err != nil {
 			return err
 		}
 	}
