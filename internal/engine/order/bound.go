@@ -7,21 +7,21 @@ import (
 	"slices"
 )
 
-// A Bound gives the highest key that a record may have to be processed. That depends on when the record was first seen on
-// the broker: a source that was read to its end after that holds the record back no longer, whatever its key.
+// A Bound is the highest key that may be processed, as a function of a record's seen time. The seen time matters
+// because a source that was read to its end after a record was seen cannot hold that record back, whatever its key.
 //
-// Such times are ms on a monotonic clock of the instance. The zero value lets only MinKey pass.
+// Seen times are ms on a monotonic clock of the instance. The zero value lets only MinKey pass.
 type Bound struct {
-	steps []step // by rising times, with falling keys
+	steps []step // by rising seen time, with falling keys
 }
 
-// A step is the key for records that were seen up to a time.
+// A step is one piece of the step function: the highest key for records seen up to a time.
 type step struct {
 	seen int64
 	key  Key
 }
 
-// Always is later than every time at which a record is seen.
+// Always is later than every seen time.
 const Always int64 = math.MaxInt64
 
 // UpTo returns the bound that lets records pass up to a key.
@@ -30,7 +30,7 @@ func UpTo(k Key) Bound { return Bound{[]step{{Always, k}}} }
 // SeenBy returns the bound that lets records pass that were seen by a time.
 func SeenBy(seen int64) Bound { return Bound{[]step{{seen, MaxKey}}} }
 
-// At returns the key for a record that was seen at a time.
+// At returns the highest key that may pass for a record with the given seen time.
 func (b Bound) At(seen int64) Key {
 	for i := range b.steps {
 		if seen <= b.steps[i].seen {
@@ -40,7 +40,8 @@ func (b Bound) At(seen int64) Key {
 	return MinKey
 }
 
-// Settled returns the time up to which records pass whatever their keys, the lowest int64 if there is none.
+// Settled returns the seen time up to which records pass whatever their keys, or math.MinInt64 if there is no such
+// time.
 func (b Bound) Settled() int64 {
 	if len(b.steps) == 0 || b.steps[0].key != MaxKey {
 		return math.MinInt64
@@ -48,13 +49,13 @@ func (b Bound) Settled() int64 {
 	return b.steps[0].seen
 }
 
-// Unsettled returns the key for the records that were seen right after that time.
+// Unsettled returns the highest key for records that were seen just after [Bound.Settled].
 func (b Bound) Unsettled() Key { return b.At(min(b.Settled(), Always-1) + 1) }
 
-// And returns the bound that lets pass what both do.
+// And returns the bound that lets a record pass if both bounds do.
 func (b Bound) And(other Bound) Bound { return b.combine(other, Lower) }
 
-// Or returns the bound that lets pass what either does.
+// Or returns the bound that lets a record pass if either bound does.
 func (b Bound) Or(other Bound) Bound { return b.combine(other, Higher) }
 
 func (b Bound) combine(other Bound, choose func(a, b Key) Key) Bound {

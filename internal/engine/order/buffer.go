@@ -9,20 +9,21 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Buffer holds the records of one partition that were read and wait for their turn. It belongs to one goroutine at a
-// time. After an error it can only be closed.
+// A Buffer holds the records of one partition that are read but may not be processed yet. Only one goroutine may use it
+// at a time. After an error it can only be closed.
 type Buffer struct {
 	store   store
-	queues  []*queue // by writer, from NoWriter on
-	waiting []*queue // those that have records, in the order of their first ones
+	queues  []*queue // indexed by writer + 1, so that NoWriter is first
+	waiting []*queue // the non-empty queues, sorted by their first records
 	count   int
-	number  int64 // of the next record that is taken
+	number  int64 // the [Entry.Number] of the next record that is taken
 
-	// Foreign is set if other producers may write the partition. Their records get this key, with their timestamps and offsets.
+	// Foreign is set if other producers may write to the partition. Their records get keys with its Source and
+	// Partition, and with their own timestamps and offsets.
 	Foreign *Key
 }
 
-// NewBuffer returns an empty buffer that goes on behind a cursor.
+// NewBuffer returns an empty buffer that resumes after a cursor.
 func NewBuffer(space *Space, from *Cursor) *Buffer {
 	return &Buffer{store: store{space: space}, number: from.Count}
 }
@@ -30,7 +31,8 @@ func NewBuffer(space *Space, from *Cursor) *Buffer {
 // Len returns the number of records.
 func (b *Buffer) Len() int { return b.count }
 
-// Add copies records that were seen at a time, except for those that a cursor has. It takes their stamps off.
+// Add copies records with the given seen time into the buffer, skipping those that done marks as processed. It removes
+// the stamp header from each record.
 func (b *Buffer) Add(records []plan.Raw, seen int64, done *Cursor) error {
 	var stamp Stamp
 	for i := range records {
@@ -61,7 +63,7 @@ func (b *Buffer) queueOf(writer int32) *queue {
 	return b.queues[writer+1]
 }
 
-// sink moves a queue back to its place among the waiting ones.
+// sink moves waiting[i] towards the end until the list is sorted again.
 func (b *Buffer) sink(i int) {
 	q, rest := b.waiting[i], b.waiting[i+1:]
 	if len(rest) == 0 || q.before(rest[0]) { // a writer often has several records in a row
@@ -72,7 +74,8 @@ func (b *Buffer) sink(i int) {
 	b.waiting[i+n] = q
 }
 
-// Promised returns the key that each of so many writers has reached with the records that were read.
+// Promised returns the highest key that all writers have reached in the records read so far. writers is the number of
+// writers.
 func (b *Buffer) Promised(writers int32) Key {
 	if writers == 0 || b.Foreign != nil || int(writers) >= len(b.queues) {
 		return MinKey
@@ -84,8 +87,8 @@ func (b *Buffer) Promised(writers int32) Key {
 	return key
 }
 
-// First returns the lowest of the writers' next records that were seen by a time, nil if there is none. It is valid until
-// the buffer changes.
+// First returns the entry with the lowest key among the writers' next records that were seen by seenBy, or nil if there
+// is none. The entry is valid until the buffer changes.
 func (b *Buffer) First(seenBy int64) *Entry {
 	for _, q := range b.waiting {
 		if q.head.Seen <= seenBy {
@@ -112,12 +115,12 @@ func (b *Buffer) Take(first, e *Entry, r *plan.Raw) error {
 	return nil
 }
 
-// Recycle says that the records that were taken are processed. With reuse, nothing points to their bytes any more, and
-// their memory is used again. Until this call the buffer holds on to it.
+// Recycle reports that the taken records are processed. Until this call the buffer holds on to their memory. Set reuse
+// only if nothing references their bytes any more; the memory is then used again.
 func (b *Buffer) Recycle(reuse bool) { b.store.recycle(reuse) }
 
-// Oldest returns the lowest offset of the records, and the earliest time at which one was seen. Both are the highest
-// int64 if there is none.
+// Oldest returns the lowest offset and the earliest seen time of the buffered records. Both are math.MaxInt64 if the
+// buffer is empty.
 func (b *Buffer) Oldest() (offset, seen int64) {
 	offset, seen = Always, Always
 	for _, q := range b.waiting {
@@ -126,7 +129,7 @@ func (b *Buffer) Oldest() (offset, seen int64) {
 	return offset, seen
 }
 
-// Close gives back the memory and the files.
+// Close frees the memory and deletes the files.
 func (b *Buffer) Close() {
 	for _, q := range b.queues {
 		for i := range q.chunks {

@@ -4,15 +4,16 @@ package order
 
 import "encoding/binary"
 
-// A Cursor says which records of a partition are processed. It is committed with the offset of the first one that is not.
+// A Cursor records which records of a partition are processed. An offset alone cannot, because records are processed in
+// key order. The cursor is committed with the offset of the first unprocessed record.
 type Cursor struct {
 	Last  Key   // of the record that was processed last
 	Count int64 // see [Entry.Number]
-	// Next has for each writer, from NoWriter on, the offset behind its last processed record.
+	// Next holds, for each writer, the offset after its last processed record. The index is writer + 1.
 	Next []int64
 }
 
-// NewCursor returns the cursor of a partition whose records are processed up to an offset, and none behind it.
+// NewCursor returns the cursor of a partition in which exactly the records before an offset are processed.
 func NewCursor(offset int64) Cursor { return Cursor{Last: MinKey, Count: max(offset, 0)} }
 
 // Has reports whether a record is processed.
@@ -20,7 +21,7 @@ func (c *Cursor) Has(writer int32, offset int64) bool {
 	return int(writer+1) < len(c.Next) && offset < c.Next[writer+1]
 }
 
-// Pass notes that a record is processed.
+// Pass marks a record as processed.
 func (c *Cursor) Pass(e *Entry) {
 	for int(e.Writer+1) >= len(c.Next) {
 		c.Next = append(c.Next, 0)
@@ -31,7 +32,8 @@ func (c *Cursor) Pass(e *Entry) {
 // IsAhead reports whether any record from an offset on is processed.
 func (c *Cursor) IsAhead(offset int64) bool { return c.writersAhead(offset) > 0 }
 
-// writersAhead returns the length of Next without the writers at its end that have no processed record from an offset on.
+// writersAhead returns the length of Next after trimming the trailing writers that have no processed record from an
+// offset on.
 func (c *Cursor) writersAhead(offset int64) int {
 	n := len(c.Next)
 	for n > 0 && c.Next[n-1] <= offset {
@@ -40,7 +42,7 @@ func (c *Cursor) writersAhead(offset int64) int {
 	return n
 }
 
-// Append appends the cursor as it is committed with an offset.
+// Append appends the encoding of the cursor, for a commit of the given offset.
 func (c *Cursor) Append(dst []byte, offset int64) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(appendKey(dst, &c.Last, 0), uint64(c.Count)), uint64(offset))
 	for _, next := range c.Next[:c.writersAhead(offset)] {
@@ -49,8 +51,8 @@ func (c *Cursor) Append(dst []byte, offset int64) []byte {
 	return dst
 }
 
-// ReadCursor reads what [Cursor.Append] has written, for a partition that is read from an offset on. It returns a new
-// cursor for anything else.
+// ReadCursor decodes the output of [Cursor.Append], for a partition that is read from an offset on. If b is not a valid
+// cursor, it returns NewCursor(offset).
 func ReadCursor(b []byte, offset int64) Cursor {
 	in := reader{from: b}
 	var c Cursor
@@ -69,7 +71,8 @@ func ReadCursor(b []byte, offset int64) Cursor {
 	return c
 }
 
-// Cut notes that the partition has lost its records from an offset on, so that others get their offsets.
+// Cut handles a truncation of the partition at an offset. New records will reuse the offsets from there on, so they are
+// marked as unprocessed.
 func (c *Cursor) Cut(offset int64) {
 	for i, next := range c.Next {
 		c.Next[i] = min(next, offset)

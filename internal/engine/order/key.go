@@ -7,14 +7,15 @@ import (
 	"math"
 )
 
-// A Key is the place of a record in the merge of all source partitions: that of the source record that has caused it.
+// A Key is the position of a record in the merge of all source partitions. A derived record has the position of the
+// source record that caused it.
 type Key struct {
 	Time      int64 // the highest event time of the source partition, up to that record
 	Source    int32 // see [plan.Sub.PlaceOf]
 	Partition int32
 	Offset    int64
-	// Path orders the records that one source record causes. It has a code for each repartition topic on the way, from
-	// the highest bits down.
+	// Path orders the records that one source record causes. It holds one code for each repartition topic that the
+	// record has passed, starting at the highest bits.
 	Path uint64
 }
 
@@ -24,8 +25,8 @@ var (
 	MaxKey = Key{Time: math.MaxInt64}
 )
 
-// DueKey returns the key of results that a step sends in the task of a partition when they fall due. They come before the
-// records of that time, and before those of later steps.
+// DueKey returns the key of the results that an operator emits at their due time, in the task for a partition. They
+// sort before the records of that time, and before the results of operators with higher ids.
 func DueKey(at int64, step int, partition int32) Key {
 	return Key{Time: at, Source: -1, Partition: int32(step), Offset: int64(partition)}
 }
@@ -35,7 +36,7 @@ func (k *Key) Set(from *Key) {
 	k.Time, k.Source, k.Partition, k.Offset, k.Path = from.Time, from.Source, from.Partition, from.Offset, from.Path
 }
 
-// IsFirst reports whether k is the key of a record of a table that is read first.
+// IsFirst reports whether k belongs to a table that is read before all other inputs.
 func (k *Key) IsFirst() bool { return k.Time == math.MinInt64 && k.Source >= 0 }
 
 // AppendSorted appends 32 bytes that sort like the key.
@@ -76,8 +77,9 @@ func Higher(a, b Key) Key {
 	return a
 }
 
-// ChildPath returns the path of the nth record that the record of k causes, counted from 1. With last it comes after all
-// those without. Keys that the path has no room to tell apart are equal; the number of their writer orders them.
+// ChildPath returns the path of the nth record that the record of k causes, counted from 1. A path built with last
+// sorts after all paths built without it. If the 64 bits run out, keys become equal and are ordered by their writer's
+// number.
 func (k *Key) ChildPath(n int, last bool) uint64 {
 	used := uint(0)
 	for k.Path<<used != 0 {
@@ -90,11 +92,11 @@ func (k *Key) ChildPath(n int, last bool) uint64 {
 	return k.Path | code>>used
 }
 
-// A path is a sequence of codes, which sort like their numbers. Most records have few results, so small numbers have short
-// codes. codeBits has the length of a code by its first four bits.
+// A path is a sequence of codes that sort like the numbers they encode. Most records have few results, so small numbers
+// have short codes. codeBits maps the first four bits of a code to its length.
 var codeBits = [16]uint8{4, 4, 4, 4, 4, 4, 4, 4, 8, 8, 8, 8, 12, 12, 24, 4}
 
-// lastMark is a code above those of all numbers.
+// lastMark is a code that sorts after the codes of all numbers.
 const lastMark = 0b1111 << 60
 
 // codeOf returns the code of a number, in the highest bits.

@@ -9,28 +9,28 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An Entry is what a buffer knows of a record beside its contents.
+// An Entry is the metadata that a buffer keeps for a record.
 type Entry struct {
 	Stamp
 	Offset, Timestamp int64
 	Seen              int64 // when the record was first known to be on the broker: see [Bound]
-	// Number counts the records of the partition in the order in which they are processed. It stands in for the offset
-	// where an operator has to recognize a record that is processed again.
+	// Number counts the records of the partition in processing order. It replaces the offset where an operator must
+	// recognize a record that is processed again.
 	Number int64
 }
 
-// A queue has the records of one writer, encoded in chunks. The first and the last chunk are in memory.
+// A queue holds the records of one writer, encoded in chunks. The first and the last chunk are always in memory.
 type queue struct {
 	head  Entry // of the first record
 	count int
-	last  Key // of the record that was read last, processed or not
+	last  Key // the key of the record that was read last, whether processed or not
 
 	chunks []chunk
-	read   int // bytes of the first chunk: up to the contents of the first record
+	read   int // read position in the first chunk, just after the first record's entry
 }
 
-// leastChunk is the size of the first chunk of a queue. Each further one has twice that of the last, up to [Space.Chunk].
-const leastChunk = 512
+// minChunk is the size of the first chunk of a queue. Each further chunk doubles the size, up to [Space.Chunk].
+const minChunk = 512
 
 // entryBytes is the size of the [Entry] before each record. Varints would be shorter, but cost a sixth of the
 // buffer's time. The layout is private to a process: spilled chunks do not outlive it.
@@ -57,13 +57,13 @@ func (e *Entry) read(b *[entryBytes]byte) {
 	e.setFlags(uint64(b[56]))
 }
 
-// mostFraming is the most that a record takes beside its key, value and headers, and a header beside its own.
-const mostFraming, mostHeaderFraming = entryBytes + 3*binary.MaxVarintLen32, 2 * binary.MaxVarintLen32
+// maxFraming and maxHeaderFraming are the most bytes that the encoding adds to a record and to a header.
+const maxFraming, maxHeaderFraming = entryBytes + 3*binary.MaxVarintLen32, 2 * binary.MaxVarintLen32
 
 func (q *queue) push(s *store, r *plan.Raw, stamp *Stamp, seen int64) error {
-	size := mostFraming + len(r.Key) + len(r.Value)
+	size := maxFraming + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
-		size += mostHeaderFraming + len(h.Key) + len(h.Value)
+		size += maxHeaderFraming + len(h.Key) + len(h.Value)
 	}
 	if err := q.reserve(s, size); err != nil {
 		return err
@@ -83,9 +83,9 @@ func (q *queue) push(s *store, r *plan.Raw, stamp *Stamp, seen int64) error {
 	return nil
 }
 
-// reserve makes room for so many bytes in the last chunk.
+// reserve ensures that the last chunk has size free bytes.
 func (q *queue) reserve(s *store, size int) error {
-	n, next := len(q.chunks), leastChunk
+	n, next := len(q.chunks), minChunk
 	if n > 0 {
 		tail := &q.chunks[n-1]
 		if len(tail.bytes)+size <= cap(tail.bytes) {
@@ -133,7 +133,7 @@ func (q *queue) pop(s *store, r *plan.Raw) error {
 	return nil
 }
 
-// before reports whether the first record of q comes before that of another queue.
+// before reports whether the first record of q comes before the first record of other.
 func (q *queue) before(other *queue) bool {
 	a, b := &q.head, &other.head
 	return a.Key.Before(&b.Key) || a.Writer < b.Writer && !b.Key.Before(&a.Key)

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// A Space is the memory and the directory that the buffers of an instance share. Writers never wait for readers, so a
-// buffer may have to hold all that the fastest writer is ahead of the slowest.
+// A Space is the memory budget and the spill directory that the buffers of an instance share. Writers never wait for
+// readers, so a buffer may have to hold the fastest writer's whole lead over the slowest.
 type Space struct {
-	Limit int64  // bytes of memory from which chunks go to files
-	Chunk int    // the size of a chunk, a power of two, unless a record needs more. Each queue keeps two in memory
+	Limit int64  // memory use, in bytes, above which chunks spill to files
+	Chunk int    // chunk size, a power of two; a large record may exceed it. Each queue keeps two chunks in memory
 	Dir   string // "": the system's directory for temporary files
 
 	memory, disk atomic.Int64
@@ -33,7 +33,8 @@ type chunk struct {
 	size  int
 }
 
-// A segment is a temporary file of chunks, which goes with the last of them. A crash loses nothing: they are fetched again.
+// A segment is a temporary file of chunks. It is deleted when its last chunk is released. A crash loses nothing,
+// because the records are fetched again.
 type segment struct {
 	*os.File
 	size   int64
@@ -45,8 +46,8 @@ const segmentBytes = 64 << 20
 // A store is one buffer's part of a space.
 type store struct {
 	space *Space
-	open  *segment  // the one that is written, if any
-	spent []*[]byte // blocks whose records are all taken, and may still be in use
+	open  *segment  // the segment being written, if any
+	spent []*[]byte // blocks whose records are all taken, but may still be referenced
 }
 
 func (s *store) allocate(size int) chunk {
@@ -55,11 +56,11 @@ func (s *store) allocate(size int) chunk {
 	return chunk{bytes: *block, block: block}
 }
 
-// recycle gives the spent blocks to other users, or else to the garbage collector.
+// recycle returns the spent blocks to the pool if reuse is set, and otherwise leaves them to the garbage collector.
 func (s *store) recycle(reuse bool) {
 	if reuse {
 		for _, block := range s.spent {
-			if invariant.Enabled { // a test notices who still reads it
+			if invariant.Enabled { // lets tests catch a use after recycling
 				clear((*block)[:cap(*block)])
 			}
 			bufpool.Give(block)
@@ -69,7 +70,7 @@ func (s *store) recycle(reuse bool) {
 	s.spent = s.spent[:0]
 }
 
-// release gives up a chunk's memory, and its place in a file.
+// release frees a chunk's memory and its part of a segment.
 func (s *store) release(c *chunk) {
 	s.space.memory.Add(-int64(cap(c.bytes)))
 	f := c.file
@@ -86,7 +87,7 @@ func (s *store) release(c *chunk) {
 }
 
 func (f *segment) discard() {
-	_ = f.Close() // nothing of it is needed
+	_ = f.Close() // the contents are not needed
 	_ = os.Remove(f.Name())
 }
 
@@ -100,7 +101,7 @@ func (s *store) spillIfFull(c *chunk) error {
 		if err != nil {
 			return fmt.Errorf("make a file for records that wait for their turn: %w", err)
 		}
-		_ = os.Remove(file.Name()) // so that a crash leaves nothing behind; Windows removes no open file
+		_ = os.Remove(file.Name()) // so that a crash leaves nothing behind; fails on Windows, where an open file cannot be removed
 		f = &segment{File: file}
 	}
 	if _, err := f.WriteAt(c.bytes, f.size); err != nil {

@@ -9,19 +9,19 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Header names the last header of a record in an ordered repartition topic. Its value is a [Stamp]. The formats of this
-// file are in docs/reference/repartition.md.
+// Header is the name of the last header of a record in an ordered repartition topic. Its value is a [Stamp].
+// docs/reference/repartition.md specifies the encodings in this file.
 const Header = "mr.o"
 
-// A Stamp says who has written a record, and where it stands in the order.
+// A Stamp holds the writer and the key of a record.
 type Stamp struct {
-	Writer int32 // the number of the task and its stage, or NoWriter
+	Writer int32 // identifies the writing task and its stage; or NoWriter
 	Key    Key
 	// See [plan.Instant].
 	Ahead, Retimed bool
 }
 
-// The bits of the last byte of a stamp, which is left out if it has none.
+// The flags in the last byte of a stamp. The byte is omitted if no flag is set.
 const aheadFlag, retimedFlag = 1, 2
 
 func (s *Stamp) flags() (flags byte) {
@@ -38,11 +38,11 @@ func (s *Stamp) setFlags(flags uint64) {
 	s.Ahead, s.Retimed = flags&aheadFlag != 0, flags&retimedFlag != 0
 }
 
-// NoWriter is the writer of records that a rescale has moved, and of those without a stamp.
+// NoWriter is the writer of records that a rescale has moved, and of records without a stamp.
 const NoWriter = -1
 
-// mostWriters bounds what a damaged stamp or cursor can allocate.
-const mostWriters = 1 << 20
+// maxWriters limits the memory that a corrupt stamp or cursor can make the reader allocate.
+const maxWriters = 1 << 20
 
 // Append appends the header's value for a record with that timestamp.
 func (s *Stamp) Append(dst []byte, timestamp int64) []byte {
@@ -52,7 +52,8 @@ func (s *Stamp) Append(dst []byte, timestamp int64) []byte {
 	return dst
 }
 
-// Unstamp takes the header off a record. One without it has the lowest key, and so is taken in the order of arrival.
+// Unstamp removes the stamp header from a record and returns the stamp. A record without one gets MinKey, so such
+// records are processed in arrival order.
 func Unstamp(r *plan.Raw) (s Stamp) {
 	s.takeFrom(r)
 	return s
@@ -67,7 +68,7 @@ func (s *Stamp) takeFrom(r *plan.Raw) {
 		if in.left() == 1 {
 			flags = in.uvarint()
 		}
-		if in.isSpent() && writer <= mostWriters {
+		if in.isAtEnd() && writer <= maxWriters {
 			if r.Headers = r.Headers[:n:n]; n == 0 {
 				r.Headers = nil
 			}
@@ -80,15 +81,15 @@ func (s *Stamp) takeFrom(r *plan.Raw) {
 }
 
 func appendKey(dst []byte, k *Key, timestamp int64) []byte {
-	dst = binary.AppendVarint(dst, k.Time-timestamp) // it may wrap around, and so does the sum
+	dst = binary.AppendVarint(dst, k.Time-timestamp) // may overflow; the decoder's addition overflows back
 	dst = binary.AppendUvarint(dst, uint64(k.Source+1))
 	dst = binary.AppendUvarint(dst, uint64(k.Partition))
 	dst = binary.AppendUvarint(dst, uint64(k.Offset))
 	return binary.AppendUvarint(dst, bits.ReverseBytes64(k.Path))
 }
 
-// A reader takes varints and bytes apart. After a failure it returns zeros. It moves an index, since slicing for each
-// number would cost as much as all else that a buffer does.
+// A reader decodes varints and byte strings. After a failure it returns zeros. It advances an index, because reslicing
+// for each number would cost as much as all other work of a buffer.
 type reader struct {
 	from   []byte
 	at     int
@@ -98,8 +99,8 @@ type reader struct {
 // left returns the number of unread bytes.
 func (r *reader) left() int { return len(r.from) - r.at }
 
-// isSpent reports whether all was read, and no more.
-func (r *reader) isSpent() bool { return !r.failed && r.left() == 0 }
+// isAtEnd reports whether exactly all bytes were read without a failure.
+func (r *reader) isAtEnd() bool { return !r.failed && r.left() == 0 }
 
 func (r *reader) fail() { r.at, r.failed = len(r.from), true }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Linger is how long, in ms, a record waits for older ones that producers have yet to send to other partitions.
+// Linger is how long, in ms, a record waits for older records that producers have yet to send to other partitions.
 const Linger = 100
 
 // A Hop is an ordered repartition topic, with the partitions whose records reach it.
@@ -19,33 +19,35 @@ type Hop struct {
 	Timers  []*plan.Node // see [plan.Hop]
 }
 
-// A Commit is how far an input is processed. All that follows from that is in the repartition topics.
+// A Commit is the committed progress of an input. All results of the records before Offset are in the repartition
+// topics.
 type Commit struct {
 	Offset int64
 	Floor  Key // no later record of the input causes a lower key
 	// Reached is the highest event time of a source partition, NoTime if it has none.
 	Reached int64
-	// Due has for the timers of the task the time at which they may send their next results.
+	// Due holds, for each timer of the task, the time at which it may emit its next results.
 	Due map[*plan.Node]int64
 }
 
-// A Round is one look at the cluster. The commits are read first, so the ends lie behind all that they cover.
+// A Round is one snapshot of the cluster. The commits are read before the end offsets, so the end offsets cover all
+// results of the committed records.
 type Round struct {
 	Commits map[assign.Partition]Commit // of all inputs
-	At      int64                       // a time before the ends were read
-	Ends    map[assign.Partition]int64  // high watermarks of all inputs and hops
-	Latest  int64                       // an event time beyond it is that of a wrong clock
+	At      int64                       // a seen time before the end offsets were read
+	Ends    map[assign.Partition]int64  // high watermarks of all inputs and ordered topics
+	Latest  int64                       // a later event time comes from a wrong clock
 	Reaches map[*plan.Node]Reach        // of all timers
 }
 
-// A Reach is how far the source partitions of an operator are.
+// A Reach is the event-time progress of the source partitions of an operator.
 type Reach struct {
-	Time    int64 // the highest event time of any, NoTime if none has one
-	Seen    int64 // when that was known: see [Bound]
+	Time    int64 // the highest event time of any partition, or NoTime
+	Seen    int64 // the seen time at which Time was known: see [Bound]
 	Settled int64 // Time covers all records that were on the broker by this time
 }
 
-// A Watermark bounds the records of a repartition topic that lie behind the ends of its round.
+// A Watermark bounds the records that a repartition topic may still receive after the end offsets of a round.
 type Watermark struct {
 	Bound   Bound
 	Writers int32
@@ -63,14 +65,15 @@ type mark struct {
 	heldBy assign.Partition
 }
 
-// An input inherits the bound of what comes into it, once it has committed all that was there at the time of that bound.
+// An input tracks the bound of one input partition. It notes the bound of its incoming records as goal, with the
+// partition's end offset at that moment. Once the commits reach that offset, the goal becomes the reached bound.
 type input struct {
 	reached mark
 	goal    mark
 	goalEnd int64
 }
 
-// Observe returns the watermarks of a round, by topic. A hop comes after those that it reads.
+// Observe returns the watermarks of a round, by topic. Each element of hops must come after the topics that feed it.
 func (t *Tracker) Observe(hops []Hop, r *Round) map[string]Watermark {
 	marks := make(map[string]Watermark, len(hops))
 	for _, h := range hops {
@@ -95,8 +98,8 @@ func (t *Tracker) Observe(hops []Hop, r *Round) map[string]Watermark {
 	return marks
 }
 
-// boundOfTimer returns the bound of the results that an operator holds back in the task of an input. Like an input that is
-// read to its end, they hold nothing back while they are not due.
+// boundOfTimer returns the bound of the pending results of an operator, in the task that reads p. Results that are not
+// due yet hold nothing back, like an input that is read to its end.
 func (r *Round) boundOfTimer(p assign.Partition, n *plan.Node) Bound {
 	due, ok := r.Commits[p].Due[n]
 	if !ok || mutant.On(mutant.IdleWithResultsDue) {
@@ -109,7 +112,7 @@ func (r *Round) boundOfTimer(p assign.Partition, n *plan.Node) Bound {
 	return bound
 }
 
-// Reach returns how far source partitions are in a round.
+// Reach returns the progress of source partitions in a round.
 func (t *Tracker) Reach(sources []assign.Partition, r *Round) Reach {
 	reach := Reach{Time: plan.NoTime, Seen: r.At, Settled: r.At - Linger}
 	for _, p := range sources {
@@ -120,7 +123,7 @@ func (t *Tracker) Reach(sources []assign.Partition, r *Round) Reach {
 	return reach
 }
 
-// Settled returns the time by which a record must have been seen for a source partition to have no unprocessed one before it.
+// Settled returns the latest seen time at which a record is held back by no unprocessed record of a source partition.
 func (t *Tracker) Settled(source assign.Partition, r *Round) int64 {
 	return t.advance(source, mark{SeenBy(r.At - Linger), source}, r).Settled()
 }
@@ -142,14 +145,14 @@ func (t *Tracker) advance(p assign.Partition, coming mark, r *Round) mark {
 	if done.Offset >= in.goalEnd {
 		in.reached, in.goal, in.goalEnd = in.goal, coming, end
 		m.heldBy = in.reached.heldBy
-	} else if coming.Settled() <= in.reached.Settled() { // it waits too
+	} else if coming.Settled() <= in.reached.Settled() { // the upstream topic is stuck too
 		m.heldBy = coming.heldBy
 	}
 	m.Bound = in.reached.Or(UpTo(done.Floor))
 	return m
 }
 
-// isBehind reports whether m has held records back for longer than other, or as long and from a lower key on.
+// isBehind reports whether m has held records back for longer than other, or equally long but from a lower key.
 func (m mark) isBehind(other mark) bool {
 	if a, b := m.Settled(), other.Settled(); a != b {
 		return a < b
