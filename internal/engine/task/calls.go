@@ -12,41 +12,42 @@ import (
 )
 
 const (
-	// horizon is how much work a step accepts, by the pace of its last calls. A commit waits for that work.
-	horizon = 2 * time.Second
-	// firstGuess is how long calls are assumed to take before one has ended.
-	firstGuess = horizon / 4
-	// jobTime is how long a batch of quick calls is to take, so that handing it over costs little.
+	// workHorizon is how much work an operator accepts, estimated from the duration of its recent calls. A commit waits
+	// for that work.
+	workHorizon = 2 * time.Second
+	// firstGuess is the assumed duration of a call until the first call has ended.
+	firstGuess = workHorizon / 4
+	// jobTime is the target duration of a batch of quick calls, long enough to amortize the handoff to a goroutine.
 	jobTime = 500 * time.Microsecond
-	// slowCall is the time from which a goroutine loses little by waiting for its next job.
+	// slowCall is the call duration above which a goroutine loses little by waiting for its next job.
 	slowCall = 10 * time.Millisecond
 	maxBatch = 256 // calls
 	minDepth = 3   // calls of one key
 	maxDepth = 64  // batches of one key
 )
 
-// A step deals the calls of a concurrent node out to jobs. Its bookkeeping is on the task's goroutine, so
-// that goroutines synchronize once per job.
-type step struct {
+// A concurrentOp distributes the calls of a concurrent operator over jobs. All bookkeeping is done on the task's
+// goroutine, so goroutines synchronize only once per job.
+type concurrentOp struct {
 	t      *Task
 	node   *plan.Node
 	policy *plan.Policy
 	level  int
-	loose  bool // results may overtake each other
+	unordered  bool // results may overtake each other
 
 	seeds   [2]maphash.Seed
 	chains  map[keyHash]*keyChain
-	ready   fifo[keyChain] // chains that have calls, and none in a job
-	crowded *keyChain      // the last one that has reached depth
+	ready   fifo[keyChain] // chains with waiting calls and no call in a job
+	fullChain *keyChain      // the chain that most recently reached depth
 	added   int            // calls since the last dispatch
 	open    int            // calls that have not ended
 	jobs    int            // in the pool
-	made    int64          // all calls that were added
+	made    int64          // all calls ever added
 
-	mean  time.Duration // of the last calls
+	mean  time.Duration // moving average of the duration of a call
 	batch int           // calls per job
 	depth int           // open calls per key and per goroutine
-	ahead int           // jobs that the pool gets
+	maxJobs int           // the most jobs to have in the pool
 
 	spareChains plan.Spares[keyChain]
 	spareJobs   plan.Spares[Job]
@@ -54,50 +55,51 @@ type step struct {
 	running, ended, retries, ns atomic.Int64 // for CallUse
 }
 
-// A keyHash stands for an encoded key. With 128 bits and random seeds, two open keys do not collide.
+// A keyHash identifies an encoded key. With 128 bits and random seeds, two keys with open calls do not collide in
+// practice.
 type keyHash [2]uint64
 
-// A keyChain is the open calls of one key, or a single call without a key.
+// A keyChain lists the open calls of one key, or holds a single call without a key.
 type keyChain struct {
 	key         keyHash
-	first, last *entry // of those that are in no job
+	first, last *entry // the calls that are not in a job yet
 	open        int
 }
 
-func newStep(t *Task, n *plan.Node, level int) *step {
-	s := &step{
-		t: t, node: n, policy: t.policyOf(n, plan.Processing), level: level, loose: slices.Contains(t.cfg.Sub.Loose, n),
+func newConcurrentOp(t *Task, n *plan.Node, level int) *concurrentOp {
+	s := &concurrentOp{
+		t: t, node: n, policy: t.policyOf(n, plan.Processing), level: level, unordered: slices.Contains(t.cfg.Sub.Loose, n),
 		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, chains: map[keyHash]*keyChain{},
 	}
-	s.pace(firstGuess)
+	s.setLimits(firstGuess)
 	return s
 }
 
-// pace sets the bounds for calls that take so long.
-func (s *step) pace(mean time.Duration) {
-	s.mean, s.batch, s.ahead = max(mean, 1), 1, s.node.Calls.Limit
+// setLimits derives batch, depth and maxJobs from the mean duration of a call.
+func (s *concurrentOp) setLimits(mean time.Duration) {
+	s.mean, s.batch, s.maxJobs = max(mean, 1), 1, s.node.Calls.Limit
 	if s.node.Calls.Batched {
 		s.batch = min(max(int(jobTime/s.mean), 1), maxBatch)
 	}
-	s.depth = min(max(int(horizon/s.mean), minDepth), maxDepth*s.batch)
+	s.depth = min(max(int(workHorizon/s.mean), minDepth), maxDepth*s.batch)
 	if s.mean < slowCall {
-		s.ahead *= JobsAhead
+		s.maxJobs *= JobsAhead
 	}
 }
 
-// full reports whether the step has enough to do.
-func (s *step) full() bool {
-	return s.jobs >= s.ahead || s.open >= s.depth*s.node.Calls.Limit || s.crowded != nil && s.crowded.open >= s.depth
+// full reports whether the operator should get no more calls for now.
+func (s *concurrentOp) full() bool {
+	return s.jobs >= s.maxJobs || s.open >= s.depth*s.node.Calls.Limit || s.fullChain != nil && s.fullChain.open >= s.depth
 }
 
-// add takes a call for the record in hand. A call with a nil key waits for no other.
-func (s *step) add(call plan.Call, key []byte) error {
-	l := s.t.lines
+// add queues a call for the current record. A call with a nil key waits for no other call.
+func (s *concurrentOp) add(call plan.Call, key []byte) error {
+	l := s.t.queues
 	e := l.newEntry(s.node, s.level+1, call)
 	e.call = call
 	s.link(e, key)
-	l.all[s.level].add(e, !s.loose)
-	// Calls that stay here are dispatched when a job ends, at the latest.
+	l.all[s.level].add(e, !s.unordered)
+	// Calls that are not dispatched here are dispatched at the latest when a job ends.
 	if s.added++; s.added >= s.batch || s.jobs == 0 {
 		if err := s.dispatch(); err != nil {
 			return err
@@ -110,7 +112,7 @@ func (s *step) add(call plan.Call, key []byte) error {
 }
 
 // link appends a call to the chain of its key.
-func (s *step) link(e *entry, key []byte) {
+func (s *concurrentOp) link(e *entry, key []byte) {
 	var c *keyChain
 	var hash keyHash
 	if key != nil {
@@ -132,18 +134,18 @@ func (s *step) link(e *entry, key []byte) {
 	}
 	c.last, e.chain = e, c
 	if c.open++; c.open >= s.depth {
-		s.crowded = c
+		s.fullChain = c
 	}
 	s.open++
 	s.made++
 }
 
-// dispatch starts jobs while there are calls that need not wait.
-func (s *step) dispatch() error {
+// dispatch starts jobs while calls are ready and the pool has capacity.
+func (s *concurrentOp) dispatch() error {
 	s.added = 0
-	for s.ready.len > 0 && s.jobs < s.ahead {
+	for s.ready.len > 0 && s.jobs < s.maxJobs {
 		j := s.spareJobs.Get()
-		*j = Job{step: s, calls: j.calls[:0]}
+		*j = Job{op: s, calls: j.calls[:0]}
 		for s.ready.len > 0 && len(j.calls) < s.batch {
 			s.fill(j, s.ready.pop())
 		}
@@ -151,22 +153,22 @@ func (s *step) dispatch() error {
 			return err
 		}
 		s.jobs++
-		s.t.lines.pool.Start(j)
+		s.t.queues.pool.Start(j)
 	}
 	s.running.Store(int64(min(s.jobs, s.node.Calls.Limit)))
 	return nil
 }
 
 // fill moves calls from a chain to a job.
-func (s *step) fill(j *Job, c *keyChain) {
+func (s *concurrentOp) fill(j *Job, c *keyChain) {
 	for ; c.first != nil && len(j.calls) < s.batch; c.first = c.first.next {
 		j.calls = append(j.calls, c.first)
 	}
 }
 
-// load gives the calls of a job the rows of their keys, if the step has rows.
-func (s *step) load(j *Job) (err error) {
-	defer s.ofStore(&err)
+// load reads the stored row for each key of a job, if the operator has state.
+func (s *concurrentOp) load(j *Job) (err error) {
+	defer s.wrapStoreError(&err)
 	var first plan.RowCall
 	for i, e := range j.calls {
 		call, ok := e.call.(plan.RowCall)
@@ -186,8 +188,8 @@ func (s *step) load(j *Job) (err error) {
 }
 
 // save writes the rows that a job has changed.
-func (s *step) save(j *Job) (err error) {
-	defer s.ofStore(&err)
+func (s *concurrentOp) save(j *Job) (err error) {
+	defer s.wrapStoreError(&err)
 	for _, e := range j.calls {
 		call, ok := e.call.(plan.RowCall)
 		if !ok {
@@ -200,30 +202,31 @@ func (s *step) save(j *Job) (err error) {
 	return nil
 }
 
-// ofStore is deferred. It turns an error of the store, or a panic of its serdes, into one that ends the task.
-func (s *step) ofStore(err *error) {
+// wrapStoreError must be deferred. It turns a store error, or a panic in the store's serdes, into an error that ends
+// the task.
+func (s *concurrentOp) wrapStoreError(err *error) {
 	if v := recover(); v != nil {
 		*err = s.t.panics.describe(v)
 	}
 	if *err != nil {
-		*err = s.t.stepError(s.node, *err)
+		*err = s.t.operatorError(s.node, *err)
 	}
 }
 
-// stepError is a failure of n that belongs to no record. No policy applies to it.
-func (t *Task) stepError(n *plan.Node, err error) error {
+// operatorError wraps a failure of n that belongs to no record. No error policy applies to it.
+func (t *Task) operatorError(n *plan.Node, err error) error {
 	return &RecordError{Task: t.id, Partition: t.id.Partition, Offset: -1, Node: Describe(n), Stage: plan.Processing, Err: err}
 }
 
-// finish takes back a job that has run. Its results wait in the line for their turn.
-func (s *step) finish(j *Job) error {
+// finish handles a job that has run. Its results stay in the ordering queue until all earlier entries have left.
+func (s *concurrentOp) finish(j *Job) error {
 	if err := s.save(j); err != nil {
 		return err
 	}
-	l, each := s.t.lines, j.Took/time.Duration(len(j.calls))
+	l, each := s.t.queues, j.Took/time.Duration(len(j.calls))
 	for i, e := range j.calls {
 		if e.err != nil && s.policy.Action == plan.Fail {
-			return l.deliver(e) // at once, so that no later call of its key starts
+			return l.deliver(e) // fail immediately, so that no later call for this key starts
 		}
 		if e.weight > 0 {
 			s.t.watch.times.steps[s.node.ID].ns.Add(e.weight * int64(each))
@@ -236,13 +239,13 @@ func (s *step) finish(j *Job) error {
 			s.ready.push(c)
 		}
 		e.call = nil
-		if s.loose {
-			l.all[s.level].loose.push(e)
+		if s.unordered {
+			l.all[s.level].unordered.push(e)
 		}
 	}
 	s.jobs--
 	s.open -= len(j.calls)
-	s.pace(s.mean + (each-s.mean)/8)
+	s.setLimits(s.mean + (each-s.mean)/8)
 	s.ended.Add(int64(len(j.calls)))
 	s.retries.Add(j.retries)
 	s.ns.Add(int64(j.Took))
@@ -250,21 +253,22 @@ func (s *step) finish(j *Job) error {
 	return nil
 }
 
-// CallUse is what a concurrent step has done in a task.
+// CallUse holds the call statistics of a concurrent operator in one task.
 type CallUse struct {
-	Step    string        // what it does, its name and its place
-	Running int64         // calls at this moment
-	Records int64         // whose calls have ended
-	Retries int64         // tries after the first
-	Time    time.Duration // of all Records together, with the waits between tries
+	Step    string        // the operator: its kind, its name and its source location
+	Running int64         // calls in flight
+	Records int64         // records whose calls have ended
+	Retries int64         // attempts after the first
+	Time    time.Duration // total for all Records, including the waits between attempts
 }
 
-// Calls returns the use of each concurrent step; steps that are described alike are one. Any goroutine may call it.
+// Calls returns the statistics of each concurrent operator. Operators with the same description are summed. Any
+// goroutine may call it.
 func (t *Task) Calls() (uses []CallUse) {
-	if t.lines == nil {
+	if t.queues == nil {
 		return nil
 	}
-	for _, s := range t.lines.steps {
+	for _, s := range t.queues.ops {
 		name := Describe(s.node)
 		i := slices.IndexFunc(uses, func(u CallUse) bool { return u.Step == name })
 		if i < 0 {
@@ -279,6 +283,6 @@ func (t *Task) Calls() (uses []CallUse) {
 }
 
 func (e env) Calls(n *plan.Node) func(plan.Call, []byte) error {
-	steps := e.t.lines.steps
-	return steps[slices.IndexFunc(steps, func(s *step) bool { return s.node == n })].add
+	steps := e.t.queues.ops
+	return steps[slices.IndexFunc(steps, func(s *concurrentOp) bool { return s.node == n })].add
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// listen has an input move the clocks and timers of the steps behind its sources.
-func (t *Task) listen(in *input) {
+// attachClocks makes an input advance the clocks and timers of the operators downstream of its sources.
+func (t *Task) attachClocks(in *input) {
 	in.clocks, in.later = nil, nil
 	in.timers = slices.DeleteFunc(slices.Clone(t.merge.timers), func(x *timer) bool { return x.stage != in.stage || !in.feeds(x.node) })
 	in.awaitsCalls = slices.ContainsFunc(in.stage.timers, func(x *timer) bool { return t.mayOvertake(in, x) })
@@ -27,15 +27,15 @@ func (t *Task) listen(in *input) {
 	}
 }
 
-// feeds reports whether the records of an input come to a node.
+// feeds reports whether the records of an input reach a node.
 func (in *input) feeds(n *plan.Node) bool { return slices.ContainsFunc(n.Upstream(), in.hasSource) }
 
 func (in *input) hasSource(n *plan.Node) bool {
 	return slices.ContainsFunc(in.sources, func(s source) bool { return s.node == n })
 }
 
-// ring runs what is due by a clock, after a record of the input that moves it.
-func (t *Task) ring(c *plan.Clock, in *input, r *plan.Raw) error {
+// runClock runs the due work of a clock after a record of the input that advances the clock.
+func (t *Task) runClock(c *plan.Clock, in *input, r *plan.Raw) error {
 	return t.afterRecord(in, r, func() error {
 		return t.run(c.Node, func() error { return c.Run(c.Now) })
 	})

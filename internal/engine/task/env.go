@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// env is what nodes see of their task.
+// env is the view that operators have of their task.
 type env struct{ t *Task }
 
 var _ plan.Env = env{}
@@ -26,11 +26,11 @@ func (e env) Output(sink *plan.Node) plan.Output {
 	if sink.Stays {
 		return e.OutputAt(sink, e.t.id.Partition)
 	}
-	return e.t.interceptedWay(sink, sink.Topic, AnyPartition)
+	return e.t.interceptedOutput(sink, sink.Topic, AnyPartition)
 }
 
 func (e env) OutputTo(sink *plan.Node, topic string) plan.Output {
-	return e.t.interceptedWay(sink, topic, AnyPartition)
+	return e.t.interceptedOutput(sink, topic, AnyPartition)
 }
 
 func (e env) Partitions(sink *plan.Node) int32 {
@@ -41,20 +41,20 @@ func (e env) Partitions(sink *plan.Node) int32 {
 }
 
 func (e env) OutputAt(sink *plan.Node, partition int32) plan.Output {
-	return e.t.interceptedWay(sink, sink.Topic, partition)
+	return e.t.interceptedOutput(sink, sink.Topic, partition)
 }
 
-// way is where a sink's records go.
-func (t *Task) way(sink *plan.Node, topic string, partition int32) plan.Output {
+// sinkOutput opens the output that a sink writes to, without interceptors.
+func (t *Task) sinkOutput(sink *plan.Node, topic string, partition int32) plan.Output {
 	out, ok := t.cfg.Out.(SinkOutputs)
 	if !ok {
 		return t.cfg.Out.Output(topic)
 	}
-	return t.redating(sink, t.stamping(sink, topic, t.output(out, Way{
+	return t.clampFutureTimestamps(sink, t.stamping(sink, topic, t.output(out, Way{
 		Topic: topic, Partition: partition, KeySuffix: sink.KeySuffix,
 		Refused: func(r Refused) (func() error, error) {
 			order.Unstamp(&r.Record)
-			return t.turnedDown(sink, r)
+			return t.rejectedByBroker(sink, r)
 		},
 	})))
 }
@@ -72,8 +72,8 @@ func (e env) DropMany(n *plan.Node, reason string, count int) { e.t.drop(n, reas
 func (e env) DropLate(n *plan.Node, by int64) { e.t.drop(n, Late, 1).lateness.add(by) }
 
 func (e env) Aside(n *plan.Node) {
-	e.t.asides[n]++
-	e.t.aside++
+	e.t.lateRouted[n]++
+	e.t.lateRoutedTotal++
 }
 
 func (e env) AtCommit(n *plan.Node, fn func() error) {

@@ -9,54 +9,54 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// BorrowsHeaders reports whether nothing points to the headers of the input's records once they are processed.
-func (in Input) BorrowsHeaders() bool { return in.of.borrowsHeaders || in.of.hop != nil }
+// BorrowsHeaders reports whether the headers of the input's records are unreferenced once the records are processed.
+func (in Input) BorrowsHeaders() bool { return in.of.borrowsHeaders || in.of.ordered != nil }
 
-// planHeaders decides that, when the sources of an input are built.
+// planHeaders sets in.borrowsHeaders. It is called after the sources of the input are built.
 func (t *Task) planHeaders(in *input) {
 	in.borrowsHeaders = !t.readsAgain(in) && len(t.cfg.Interceptors) == 0 &&
 		!slices.ContainsFunc(in.sources, func(s source) bool { return !s.in.BorrowsHeaders })
 	if invariant.Enabled && in.borrowsHeaders {
 		for i := range in.sources {
-			t.spoilHeaders(&in.sources[i].in)
+			t.poisonHeaders(&in.sources[i].in)
 		}
 	}
 }
 
-// spoilHeaders has a source wipe the headers of each record after its steps, so that tests show a step that keeps them
-// against its [plan.Use].
-func (t *Task) spoilHeaders(source *plan.Input) {
+// poisonHeaders makes a source overwrite the headers of each record after processing it. Tests then expose an operator
+// that retains headers although its [plan.Use] says that it does not.
+func (t *Task) poisonHeaders(source *plan.Input) {
 	run := source.Run
 	source.Run = func() error {
-		defer lend(t.current.Raw).spoil()
+		defer copyHeaders(t.current.Raw).poison()
 		return run()
 	}
 	if take := source.Take; take != nil {
 		source.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-			defer lend(r).spoil()
+			defer copyHeaders(r).poison()
 			return take(r, partitionTime, streamTime)
 		}
 	}
 }
 
-// A headerLoan is a copy that stands in for the headers of a record.
-type headerLoan struct {
+// A headerCopy temporarily replaces the headers of a record with a copy that can be overwritten.
+type headerCopy struct {
 	record    *plan.Raw
-	own, lent []plan.Header
+	own, copied []plan.Header
 }
 
-func lend(r *plan.Raw) headerLoan {
+func copyHeaders(r *plan.Raw) headerCopy {
 	own := r.Headers
 	plan.OwnHeaders(r, true)
-	return headerLoan{r, own, r.Headers}
+	return headerCopy{r, own, r.Headers}
 }
 
-func (l headerLoan) spoil() {
-	for i, h := range l.lent {
+func (l headerCopy) poison() {
+	for i, h := range l.copied {
 		clear(h.Value)
-		l.lent[i].Key = "spoiled"
+		l.copied[i].Key = "spoiled"
 	}
-	if len(l.lent) > 0 && &l.record.Headers[0] == &l.lent[0] { // else the source has put its copy there
+	if len(l.copied) > 0 && &l.record.Headers[0] == &l.copied[0] { // otherwise the source has installed its own copy
 		l.record.Headers = l.own
 	}
 }

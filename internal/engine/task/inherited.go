@@ -2,14 +2,15 @@
 
 package task
 
-// Inherited is what a task knows of time when another engine has processed its inputs so far.
+// Inherited holds the times with which a task starts when another engine, such as Kafka Streams, has processed its
+// inputs so far.
 type Inherited struct {
 	Stream int64
-	Steps  map[string]int64 // by the names that steps give to plan.Env.Observed
-	Stores map[string]int64 // observed times, by the names of the stores
+	Steps  map[string]int64 // observed times of operators, by the node names used in plan.Env.Observed
+	Stores map[string]int64 // observed times of stores, by store name
 }
 
-// Metadata returns what is committed with the offset of one of the task's inputs.
+// Metadata returns the metadata to commit with the offset of one of the task's inputs.
 func (h Inherited) Metadata(partitionTime int64) string {
 	m := committedTimes{partition: partitionTime, stream: h.Stream, observed: map[uint64]int64{}}
 	for name, at := range h.Steps {

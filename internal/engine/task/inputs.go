@@ -11,17 +11,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// wait is what an input without records is waited for by.
+// wait is the state that decides whether the task waits for an input that has no records.
 type wait struct {
-	behind   bool  // the broker has records that were not fetched, or may have
-	deadline int64 // until when the task waits for more, 0 if it does not yet
+	behind   bool  // the broker has, or may have, records that are not fetched yet
+	deadline int64 // when the task stops waiting for more records; 0: it has not started to wait
 
-	idleSince int64 // when its end was confirmed first, without a doubt since; 0: it is not
-	confirmed int64 // when last
+	idleSince int64 // the first confirmation of the log end in an unbroken series; 0: none
+	confirmed int64 // the latest confirmation
 }
 
-// Offer gives the task a batch of one of its topics, in the order of offsets. What
-// was offered before of that topic must be processed, or for a hop read.
+// Offer gives the task a batch of records of one of its topics, in offset order. The previous batch of that topic must
+// be fully processed or, for an ordered input, buffered.
 func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	in := t.byTopic[topic]
 	if in == nil {
@@ -30,8 +30,8 @@ func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	if (Input{in}).Pending() > 0 {
 		return fmt.Errorf("task %s: a batch of %q was offered before the last one was processed", t.id, topic)
 	}
-	if in.wait = (wait{}); in.hop != nil {
-		in.hop.offered, in.hop.starved = batch, false
+	if in.wait = (wait{}); in.ordered != nil {
+		in.ordered.offered, in.ordered.starved = batch, false
 		return nil
 	}
 	in.unstamp(batch)
@@ -39,65 +39,66 @@ func (t *Task) Offer(topic string, batch []plan.Raw) error {
 	return nil
 }
 
-// Seen says when the batch that was offered last was first known to be on the broker: see [order.Bound].
+// Seen sets the seen time of the batch that was offered last: when it was first known to be on the broker. See
+// [order.Bound].
 func (t *Task) Seen(topic string, at int64) {
 	t.byTopic[topic].seen, t.merge.latest = at, max(t.merge.latest, at)
 }
 
-// fill makes records the next ones to be processed.
+// fill makes a batch the next records to process.
 func (in *input) fill(batch []plan.Raw) {
-	if in.reading != nil {
-		in.fetched, batch = batch, in.reading.intercept(batch)
+	if in.readChain != nil {
+		in.fetched, batch = batch, in.readChain.intercept(batch)
 	}
-	in.buf, in.done, in.warmed, in.decoded = batch, 0, 0, false
+	in.buf, in.done, in.prefetched, in.decoded = batch, 0, 0, false
 	in.isLast = false
 	in.prependCarried()
 }
 
-// KeepsBytes reports whether something may still point to the keys and values of a topic's processed records.
+// KeepsBytes reports whether the keys and values of a topic's processed records may still be referenced.
 func (t *Task) KeepsBytes(topic string) bool {
 	in := t.byTopic[topic]
-	return in.hop == nil && t.keepsBytes(in) // a hop has copied them
+	return in.ordered == nil && t.keepsBytes(in) // an ordered input has copied them
 }
 
-// keepsBytes reports whether something may still point to the keys and values that an input's sources have got.
+// keepsBytes reports whether the keys and values that were passed to an input's sources may still be referenced.
 func (t *Task) keepsBytes(in *input) bool {
 	return t.readsAgain(in) ||
 		slices.ContainsFunc(in.sources, func(s source) bool { return s.node.HasSchemas() || s.in.Keeps == nil || s.in.Keeps() })
 }
 
-// readsAgain reports whether concurrent steps, a trace or interceptors see the fetched records of an input.
+// readsAgain reports whether concurrent operators, a trace or interceptors access the fetched records of an input.
 func (t *Task) readsAgain(in *input) bool {
-	return t.lines != nil || t.cfg.Trace != nil || in.reading != nil
+	return t.queues != nil || t.cfg.Trace != nil || in.readChain != nil
 }
 
-// An Input shows how far a task is with one of its topics, as long as the task lasts.
+// An Input reports a task's progress on one of its topics. It is valid for the lifetime of the task.
 type Input struct{ of *input }
 
-// Input returns that of a topic.
+// Input returns the [Input] for a topic.
 func (t *Task) Input(topic string) Input { return Input{t.byTopic[topic]} }
 
 // Pending is the number of records of the last batch that the task still needs.
 func (in Input) Pending() int { return len(in.of.offered()) }
 
-// Wants reports whether the task should get the next batch. A hop reads no further ahead than it must.
-func (in Input) Wants() bool { return in.Pending() == 0 && (in.of.hop == nil || in.of.hop.starved) }
+// Wants reports whether the task should get the next batch. An ordered input reads no further ahead than it must.
+func (in Input) Wants() bool { return in.Pending() == 0 && (in.of.ordered == nil || in.of.ordered.starved) }
 
 func (in *input) offered() []plan.Raw {
-	if in.hop != nil {
-		return in.hop.offered
+	if in.ordered != nil {
+		return in.ordered.offered
 	}
 	return in.buf[in.done:]
 }
 
-// Read is the offset behind the records that the task has taken, -1 if there are none.
+// Read is the offset after the last record that the task has consumed, or -1 if it has consumed none.
 func (in Input) Read() int64 { return in.of.next.Offset }
 
 // Position is the first offset that is not processed, -1 if nothing was read yet.
 func (in Input) Position() int64 { return in.of.position().Offset }
 
-// Pass says that a topic has no records from an offset to another: those of markers, of aborted transactions, or
-// that compaction has removed. false: the task does not stand there.
+// Pass advances an input over a range of offsets without records: transaction markers, aborted transactions, or records
+// removed by compaction. It returns false if the input is not positioned at from.
 func (t *Task) Pass(topic string, from int64, to Position) bool {
 	in := t.byTopic[topic]
 	if in.carried != nil {
@@ -107,12 +108,12 @@ func (t *Task) Pass(topic string, from int64, to Position) bool {
 	if len(in.offered()) > 0 || in.next.Offset >= 0 && in.next.Offset != from {
 		return false
 	}
-	in.next = Position{to.Offset, max(in.next.Epoch, to.Epoch)} // an older epoch would end before the offset, like a log that was cut
+	in.next = Position{to.Offset, max(in.next.Epoch, to.Epoch)} // with an older epoch, the log would look truncated before this offset
 	return true
 }
 
-// Behind says of a topic without records whether the broker has, or may have, some
-// that were not fetched yet.
+// Behind tells the task whether the broker has, or may have, unfetched records for a topic whose offered records are
+// all processed.
 func (t *Task) Behind(topic string, behind bool) {
 	in := t.byTopic[topic]
 	switch in.behind = behind; {
@@ -120,30 +121,31 @@ func (t *Task) Behind(topic string, behind bool) {
 	case in.carried != nil:
 		in.fill(nil)
 		in.isLast = true
-	case in.backlog && !in.spent:
-		in.spent = true
+	case in.backlog && !in.exhausted:
+		in.exhausted = true
 		t.findLive()
 	}
 }
 
-// Run processes up to limit records at the time of day now, in ms since the Unix
-// epoch: the input whose next record is the oldest comes first. It stops when an
-// input has run dry that may have more: n < limit means that the task needs another
-// batch, or until to wait for one, which NextRun tells, or that it waits for calls or is unfinished.
+// Run processes up to limit records, always from the input whose next record is the oldest. now is the wall-clock time
+// in ms since the Unix epoch.
+//
+// Run stops when an input that may have more records runs empty. n < limit means that the task needs another batch,
+// waits for one until [Task.NextRun], waits for calls, or is [Task.Unfinished].
 func (t *Task) Run(now int64, limit int) (n int, err error) {
-	t.tell(now)
+	t.setWallTime(now)
 	t.heads = t.heads[:0]
-	for _, in := range t.merge.hops {
-		if t.held != 0 { // the owner looks at the offered records again
+	for _, in := range t.merge.ordered {
+		if t.held != 0 { // the owner will inspect the offered records again
 			break
 		}
-		if err := t.takeIn(in); err != nil {
+		if err := t.bufferOffered(in); err != nil {
 			return 0, err
 		}
 	}
 	most := limit
-	if t.lines != nil {
-		most = 1 // any record may fill a concurrent step
+	if t.queues != nil {
+		most = 1 // any record may fill a concurrent operator
 	}
 	for n < limit && !t.blocked() && t.held == 0 {
 		in, run, err := t.pick(now, min(most, limit-n))
@@ -157,18 +159,18 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 			continue
 		}
 		done, err := t.runRecords(in, run)
-		if n += done; err != nil || in.buf == nil && in.hop == nil { // the owner may have more of it
+		if n += done; err != nil || in.buf == nil && in.ordered == nil { // the owner may have another batch of this input
 			return n, err
 		}
 	}
 	return n, nil
 }
 
-// runRecords processes up to so many records of an input that was picked, and returns their number.
+// runRecords processes up to run records of the picked input, and returns how many it processed.
 func (t *Task) runRecords(in *input, run int) (n int, err error) {
 	from, all := in.done, len(in.buf)
 	t.activeAt = t.now
-	if in.screens && run > 1 && from+run == all { // the last one is peeked at
+	if in.checksOutliers && run > 1 && from+run == all { // the last record needs the outlier check in peek first
 		run--
 	}
 	if t.watch != nil {
@@ -182,9 +184,9 @@ func (t *Task) runRecords(in *input, run int) (n int, err error) {
 	return in.done - from, unlessStopped(err)
 }
 
-// Peek returns the time by which the next offered record of a topic is merged with other inputs, false if there is none.
-// It is for an owner that merges the inputs of several tasks, and calls Take instead of Run. beyond is the record that follows
-// the offered ones, or nil.
+// Peek returns the time by which the next offered record of a topic is merged with other inputs, or false if there is
+// no record. It is for an owner that merges the inputs of several tasks itself, and calls Take instead of Run. beyond
+// is the record that follows the offered ones, or nil.
 func (t *Task) Peek(topic string, beyond *plan.Raw) (at int64, ok bool, err error) {
 	in := t.byTopic[topic]
 	in.beyond, in.isLast = beyond, beyond == nil
@@ -198,20 +200,20 @@ func (t *Task) Take(topic string) error {
 	return unlessStopped(t.drain(in, in.done+1))
 }
 
-// peek gives the time by which an input's next record is merged, and notes it in in.at.
+// peek returns the time by which an input's next record is merged, and stores it in in.at.
 func (t *Task) peek(in *input) (_ int64, ok bool, err error) {
 	if in.at, ok, err = t.timeOfHead(in); ok && !in.order.First && in.jumps(in.at) {
-		if in.judged != in.buf[in.done].Offset+1 && in.lacksNeighbor() {
+		if in.checkedTo != in.buf[in.done].Offset+1 && in.lacksNeighbor() {
 			in.carry()
 			return 0, false, nil
 		}
-		in.at = t.judge(in, in.at)
+		in.at = t.checkOutlier(in, in.at)
 	}
 	return in.at, ok, err
 }
 
-// timeOfHead gives the time of an input's next record. Records that cannot be decoded are
-// dealt with on the way, where the time is in what is decoded.
+// timeOfHead returns the time of an input's next record. If the time must be extracted from the decoded record, records
+// that fail to decode are handled by the error policy and skipped.
 func (t *Task) timeOfHead(in *input) (int64, bool, error) {
 	for len(in.buf) > 0 {
 		if in.order.First {
@@ -226,12 +228,12 @@ func (t *Task) timeOfHead(in *input) (int64, bool, error) {
 		ok, err := t.extract(in)
 		if err != nil {
 			if t.cfg.Trace != nil {
-				t.begin(in)(err)
+				t.beginTrace(in)(err)
 			}
 			return 0, false, err
 		}
 		if !ok {
-			t.src = 1 // the first source is done with it
+			t.src = 1 // the first source has already handled the record
 			if err := t.drain(in, in.done+1); err != nil && !errors.Is(err, errDue) {
 				return 0, false, err
 			}
@@ -240,7 +242,7 @@ func (t *Task) timeOfHead(in *input) (int64, bool, error) {
 	return 0, false, nil
 }
 
-// extract decodes an input's next record for its time. false: it was dropped.
+// extract decodes an input's next record to get its time. It returns false if the record was dropped.
 func (t *Task) extract(in *input) (ok bool, err error) {
 	t.current = t.currentOf(in, &in.buf[in.done])
 	s := &in.sources[0]
@@ -258,16 +260,15 @@ func (t *Task) extract(in *input) (ok bool, err error) {
 	return true, nil
 }
 
-// waits tells whether an input without records is to be waited for: one that has
-// some on the broker, or, with MaxIdle, one that had its last a short while ago
-// (PartitionGroup.readyToProcess).
+// waits reports whether the task must wait for an input that has no records: either the broker has more for that input,
+// or the input ran empty less than MaxIdle ago (as in PartitionGroup.readyToProcess).
 func (t *Task) waits(now int64) bool {
 	if t.cfg.MaxIdle < 0 {
 		return false
 	}
 	all := true
 	for _, in := range t.live {
-		if len(in.buf) > 0 || in.hop != nil {
+		if len(in.buf) > 0 || in.ordered != nil {
 			continue
 		}
 		all = false
@@ -291,8 +292,8 @@ func (t *Task) waits(now int64) bool {
 	return false
 }
 
-// NextRun is until when the task waits for an input, in ms since the Unix epoch, a
-// time without end if it does not, or for as long as the broker has more.
+// NextRun returns when the task stops waiting for an input, in ms since the Unix epoch. It returns [Never] if the task
+// does not wait, or waits without a deadline because the broker has more records.
 func (t *Task) NextRun() int64 {
 	if t.held != 0 {
 		return t.held
@@ -309,22 +310,22 @@ func (t *Task) NextRun() int64 {
 	return next
 }
 
-// A spell is a time in which all inputs are idle.
-type spell struct {
-	since  int64 // the time of day; 0: there is none
-	stream int64 // stream time then
+// An idlePeriod is a period in which all inputs are idle.
+type idlePeriod struct {
+	since  int64 // wall-clock time of its start; 0: no such period
+	stream int64 // stream time at its start
 }
 
 func (t *Task) isIdle(in *input) bool {
 	return t.cfg.SourceIdleness > 0 && in.idleSince > 0 && in.confirmed-in.idleSince >= t.cfg.SourceIdleness
 }
 
-// Confirm says that at the time of day now the broker has answered that a topic's
-// log ends where the task stands. When all inputs have been so for SourceIdleness,
-// stream time goes on by the time elapsed. Confirmations further apart than
-// ConfirmEvery say nothing of the time between: the broker may have been away.
+// Confirm tells the task that, at the wall-clock time now, the broker reported that a topic's log ends at the task's
+// position. Once all inputs have been idle in this sense for SourceIdleness, stream time advances by the elapsed time.
+// The time between two confirmations that are more than ConfirmEvery apart does not count, because the broker may have
+// been unreachable.
 func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
-	t.tell(now)
+	t.setWallTime(now)
 	in := t.byTopic[topic]
 	if len(in.offered()) > 0 || in.carried != nil || (Input{in}).Buffered() > 0 || t.blocked() {
 		return false, nil
@@ -341,7 +342,7 @@ func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 		since, until = max(since, in.idleSince), min(until, in.confirmed)
 	}
 	if since != t.idle.since {
-		t.idle = spell{since, t.StreamTime()}
+		t.idle = idlePeriod{since, t.StreamTime()}
 	}
 	if t.idle.stream == plan.NoTime || t.idle.stream+until-since <= t.StreamTime() {
 		return false, nil
@@ -349,7 +350,7 @@ func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	return true, t.advance(t.idle.stream + until - since)
 }
 
-// Doubt says that the broker did not answer for a topic: its idle time begins anew.
+// Doubt restarts the idle time of a topic. The owner calls it when the broker did not respond for that topic.
 func (t *Task) Doubt(topic string) { t.byTopic[topic].idleSince = 0 }
 
 // advance moves stream time without a record.
@@ -363,22 +364,22 @@ func (t *Task) advance(to int64) error {
 	return t.runTimed(t.timed)
 }
 
-// runTimed tells steps the stream time, and then runs the punctuations.
+// runTimed passes the stream time to the given operators, and then runs the due punctuations.
 func (t *Task) runTimed(steps []timed) error {
 	for i, h := range steps {
 		if err := t.runStoppable(h.node, func() error { return h.run(h.Limit(t.stream.now)) }); err != nil {
 			return err
 		}
 		if t.Unfinished() {
-			t.portions.idle, t.portions.then = true, func() error { return t.runTimed(steps[i+1:]) }
+			t.chunks.idle, t.chunks.then = true, func() error { return t.runTimed(steps[i+1:]) }
 			return nil
 		}
 	}
-	if err := t.punctuateStreams(); err != nil || t.lines == nil {
+	if err := t.punctuateStreams(); err != nil || t.queues == nil {
 		return err
 	}
 	for _, in := range t.inputs {
-		if err := t.lines.tick(0, in, in.time); err != nil {
+		if err := t.queues.tick(0, in, in.time); err != nil {
 			return err
 		}
 	}

@@ -14,8 +14,17 @@ import (
 // Interceptor is declared in package observe, where programs can look it up.
 type Interceptor = observe.Interceptor
 
-// Intercepted is declared in package observe, where programs can look it up.
-type Intercepted = observe.Intercepted
+// An Intercepted is a record that is passed to an [Interceptor].
+type Intercepted struct {
+	Topic     string
+	Partition int32 // -1 in Write, and for a global table
+	Offset    int64 // -1 in Write
+	Internal  bool  // Topic is a repartition topic of the application
+
+	Key, Value []byte // nil is a null
+	Timestamp  int64  // ms since the Unix epoch
+	Headers    plan.Headers
+}
 
 // CheckInterceptors returns an error for an interceptor that does nothing.
 func CheckInterceptors(list []Interceptor) error {
@@ -28,12 +37,12 @@ func CheckInterceptors(list []Interceptor) error {
 // A chain runs the interceptors of one direction for one topic.
 type chain struct {
 	calls  []func(*Intercepted) error
-	place  Intercepted // without a record
+	place  Intercepted // template with the topic and partition set
 	record Intercepted // kept here, so that a call allocates nothing
 	panics *panics
 }
 
-// run changes r, unless an interceptor fails.
+// run applies the interceptors to r. It leaves r unchanged if one fails.
 func (c *chain) run(r *plan.Raw) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -45,7 +54,7 @@ func (c *chain) run(r *plan.Raw) (err error) {
 	}()
 	x := &c.record
 	*x = c.place
-	// Clipped, since the next record's bytes may lie behind these.
+	// Clipped, so that an append cannot overwrite the next record's bytes.
 	x.Key, x.Value, x.Headers = slices.Clip(r.Key), slices.Clip(r.Value), slices.Clip(r.Headers)
 	x.Offset, x.Timestamp = r.Offset, r.Timestamp
 	for _, call := range c.calls {
@@ -65,10 +74,10 @@ func (c *chain) run(r *plan.Raw) (err error) {
 	return nil
 }
 
-// interceptedWay is way behind the interceptors. The last one comes first, so that layers are put on in the reverse order
-// of that in which Read takes them off.
-func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) plan.Output {
-	out := t.way(sink, topic, partition)
+// interceptedOutput is sinkOutput preceded by the Write interceptors. They run in reverse order, so that wrappings such
+// as compression and encryption are applied in the opposite order to the one in which Read removes them.
+func (t *Task) interceptedOutput(sink *plan.Node, topic string, partition int32) plan.Output {
+	out := t.sinkOutput(sink, topic, partition)
 	c := &chain{panics: &t.panics, place: Intercepted{Topic: topic, Partition: -1, Internal: sink.Internal}}
 	for _, x := range slices.Backward(t.cfg.Interceptors) {
 		if x.Write != nil {
@@ -80,7 +89,8 @@ func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) pl
 	}
 	var room []byte
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		// Interceptors may change key and value in place, and the sink's may be the memory of the program's values.
+		// Copied, because interceptors may change key and value in place, and the sink's bytes may alias values of user
+		// code.
 		room = append(append(slices.Grow(room[:0], 1), key...), value...)
 		if key != nil {
 			key = room[:len(key)]
@@ -97,15 +107,15 @@ func (t *Task) interceptedWay(sink *plan.Node, topic string, partition int32) pl
 	}
 }
 
-// A reading runs the interceptors over the batches of one input. A whole batch is intercepted when it is offered, so that
-// changed timestamps count for the order of inputs. A failure waits for its record's turn.
-type reading struct {
+// A readChain runs the Read interceptors on the batches of one input. A whole batch is intercepted when it is offered,
+// so that changed timestamps affect the merge of inputs. A failure is reported only when its record is processed.
+type readChain struct {
 	chain
 	failures map[int64]error // in the last batch, by offset
 }
 
-// newReading returns nil if no interceptor reads.
-func (t *Task) newReading(source *plan.Node, topic string) *reading {
+// newReadChain returns nil if no interceptor has a Read function.
+func (t *Task) newReadChain(source *plan.Node, topic string) *readChain {
 	c := chain{panics: &t.panics, place: Intercepted{Topic: topic, Partition: t.id.Partition, Internal: source.Internal}}
 	if source.Global {
 		c.place.Partition = -1 // one task reads all partitions
@@ -118,11 +128,11 @@ func (t *Task) newReading(source *plan.Node, topic string) *reading {
 	if c.calls == nil {
 		return nil
 	}
-	return &reading{c, map[int64]error{}}
+	return &readChain{c, map[int64]error{}}
 }
 
 // intercept returns a changed copy of a batch.
-func (r *reading) intercept(batch []plan.Raw) []plan.Raw {
+func (r *readChain) intercept(batch []plan.Raw) []plan.Raw {
 	clear(r.failures)
 	batch = slices.Clone(batch)
 	for i := range batch {
@@ -133,8 +143,8 @@ func (r *reading) intercept(batch []plan.Raw) []plan.Raw {
 	return batch
 }
 
-// guard returns a source that cannot decode the records at which an interceptor has failed.
-func (r *reading) guard(in plan.Input) plan.Input {
+// guard wraps a source so that decoding fails for each record at which an interceptor has failed.
+func (r *readChain) guard(in plan.Input) plan.Input {
 	guarded := in
 	guarded.Decode = func(raw *plan.Raw, before plan.PartitionTime) (int64, error) {
 		if err := r.failures[raw.Offset]; err != nil {

@@ -10,35 +10,35 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// JobsAhead is the most jobs that a step has in its [Pool], per goroutine.
+// JobsAhead is the most jobs that an operator has in its [Pool], per goroutine.
 const JobsAhead = 4
 
-// A Pool runs the jobs of a task's concurrent steps, at most Calls.Limit of a step at a time.
+// A Pool runs the jobs of a task's concurrent operators, at most Calls.Limit jobs of one operator at a time.
 type Pool interface {
-	// Start has [Job.Run] called. It does not block.
+	// Start arranges for [Job.Run] to be called. It does not block.
 	Start(*Job)
 	// Poll returns a job that has run, or nil. It returns no job whose context has ended.
 	Poll() *Job
-	// Wait blocks until Poll has a job. It fails if the task is to end.
+	// Wait blocks until Poll has a job to return. It fails if the task is being stopped.
 	Wait() error
 }
 
-// A Job is calls of one step that one goroutine makes in turn. Calls of one key are adjacent.
+// A Job is a list of calls of one operator that one goroutine makes in sequence. Calls for the same key are adjacent.
 type Job struct {
 	Took time.Duration // how long Run took; set by the pool
 
-	step    *step
+	op    *concurrentOp
 	calls   []*entry
 	retries int64
 }
 
-// Node returns the job's step.
-func (j *Job) Node() *plan.Node { return j.step.node }
+// Node returns the job's operator.
+func (j *Job) Node() *plan.Node { return j.op.node }
 
-// Run makes the calls, with the retries of the step's policy. pause waits for so many ms. Run stops at a
-// failure that ends the task, and when ctx ends.
+// Run makes the calls, retrying as the operator's error policy allows. pause must wait for the given number of ms. Run
+// stops at a failure that ends the task, and when ctx ends.
 func (j *Job) Run(ctx context.Context, pause func(ms int64) error) {
-	p := j.step.policy
+	p := j.op.policy
 	for _, e := range j.calls {
 		for try := 1; ; try++ {
 			if ctx.Err() != nil {
@@ -63,7 +63,7 @@ func (j *Job) Run(ctx context.Context, pause func(ms int64) error) {
 func (j *Job) try(ctx context.Context, c plan.Call) (panicked bool, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			panicked, err = true, j.step.t.panics.describe(v)
+			panicked, err = true, j.op.t.panics.describe(v)
 		}
 	}()
 	timeout := j.Node().Calls.Timeout

@@ -19,19 +19,22 @@ type KeyRule struct {
 	Group      *plan.KeyedGroup
 	Topics     []string // of the group
 	Partitions int32
-	// Agree returns the schemes that remain for the whole group. known are those that the task has not ruled out, and fits are
-	// those that fit the record in hand. The result has none of fits if that record is misplaced.
+	// Agree returns the partitioning schemes that are still possible for the whole group. known is the set that the
+	// task has not ruled out, and fits is the set that fits the current record. The result is disjoint from fits if the
+	// record is in the wrong partition.
 	Agree func(known, fits partitioning.Set) (partitioning.Set, error)
-	// Misplaced is called for each misplaced record.
+	// Misplaced is called for each record in the wrong partition.
 	Misplaced func()
 }
 
 const (
-	// Where topics meet, keys are encoded again to compare the bytes: the first ones, and then one in so many.
+	// In a group of several topics, keys are encoded again to compare the bytes: the first reencodeFirst keys, and then
+	// one in reencodeEvery.
 	reencodeFirst, reencodeEvery = 100, 256
-	// tellingKeys is how many distinct keys show how the producers of a topic format theirs.
-	tellingKeys = 8
-	// manyMisplaced is how many misplaced records show, if they are over a quarter of all, that they are no exceptions.
+	// formatSampleKeys is the number of distinct keys needed to conclude how the producers of a topic format keys.
+	formatSampleKeys = 8
+	// manyMisplaced is the number of misplaced records that stops the application, if they are also over a quarter of
+	// all records.
 	manyMisplaced = 100
 )
 
@@ -43,15 +46,17 @@ type keyCheck struct {
 	topic  string
 	at     partitioning.Position
 	set    partitioning.Set // the schemes that are not ruled out
-	agreed bool             // the group knows set
-	quick  int              // how many more records may pass by their hash alone
+	agreed bool             // set has been agreed with the group
+	quick  int              // how many more records are checked by their hash alone
 
 	placed, misplaced int
-	// Distinct keys, as bits chosen by a hash, whose bytes are those that the application would write, and others.
+	// Hashed bit sets of the distinct keys whose bytes equal the application's own encoding, and of the keys whose
+	// bytes differ.
 	sameFormat, otherFormat uint64
 }
 
-// newKeyCheck returns nil if the keys of a source are not checked. Those of a backlog were placed by the rescale.
+// newKeyCheck returns nil if the keys of a source are not checked. A backlog is not checked, because the rescale chose
+// its partitions.
 func (t *Task) newKeyCheck(in *input, n *plan.Node) *keyCheck {
 	if t.cfg.Keys == nil || in.backlog {
 		return nil
@@ -68,7 +73,7 @@ func (t *Task) newKeyCheck(in *input, n *plan.Node) *keyCheck {
 	return c
 }
 
-// guard returns an input that fails to decode misplaced records.
+// guard wraps a source so that decoding fails for misplaced records.
 func (c *keyCheck) guard(in plan.Input) plan.Input {
 	decode := in.Decode
 	in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) {
@@ -82,7 +87,7 @@ func (c *keyCheck) guard(in plan.Input) plan.Input {
 	return in
 }
 
-// guardTake leaves the records that need a closer look to Decode.
+// guardTake wraps the fast path so that it leaves records that need the full check to Decode.
 func (c *keyCheck) guardTake(take plan.Take) plan.Take {
 	if take == nil {
 		return nil
@@ -107,11 +112,12 @@ func (c *keyCheck) passes(key []byte) bool {
 	return true
 }
 
-// check returns an error for a misplaced key. A [*RecordError] ends the application whatever its policy.
+// check returns an error for a misplaced key. If the error is a [*RecordError], it ends the application regardless of
+// the error policy.
 func (c *keyCheck) check(r *plan.Raw) error {
 	key := r.Key
 	intercepted := c.t.current.Fetched != nil
-	if intercepted { // the fetched bytes have chosen the partition
+	if intercepted { // the partition was chosen from the bytes as fetched
 		key = c.t.current.AsFetched().Key
 	}
 	if c.passes(key) {
@@ -148,8 +154,9 @@ func (c *keyCheck) check(r *plan.Raw) error {
 
 func (c *keyCheck) stop(err error) error { return c.t.recordError(c.node, plan.Decoding, err) }
 
-// compareFormat returns the bytes whose hash must fit the partition. Equal keys can have different bytes, as JSON with and
-// without spaces, or with two schema ids. A repartition topic has the application's bytes; named topics must agree with each other.
+// compareFormat returns the bytes whose hash must match the partition. Equal keys can have different bytes, such as
+// JSON with and without spaces, or with two schema ids. If the group has a repartition topic, the application's own
+// encoding decides. Otherwise the group's topics must agree with each other.
 func (c *keyCheck) compareFormat(r *plan.Raw) (hashed []byte, _ error) {
 	key, own := r.Key, c.node.WrittenKey(r)
 	seen := &c.sameFormat
@@ -173,16 +180,17 @@ func (c *keyCheck) compareFormat(r *plan.Raw) (hashed []byte, _ error) {
 	return key, nil
 }
 
-// differs reports whether c has seen the application's format of keys, and peer another one. Without a schema that takes
-// several keys, since one producer may agree with the application on some keys only, as in escaping characters.
+// differs reports whether c has seen keys in the application's format and peer has seen another format. Without a
+// schema this takes several keys, because a producer may match the application on some keys only, for example when it
+// escapes characters differently.
 func (c *keyCheck) differs(peer *keyCheck) bool {
 	if c.node.KeySchema != nil {
 		return c.sameFormat != 0 && peer.otherFormat != 0
 	}
-	return c.otherFormat|peer.sameFormat == 0 && min(bits.OnesCount64(c.sameFormat), bits.OnesCount64(peer.otherFormat)) >= tellingKeys
+	return c.otherFormat|peer.sameFormat == 0 && min(bits.OnesCount64(c.sameFormat), bits.OnesCount64(peer.otherFormat)) >= formatSampleKeys
 }
 
-// explain gives the cause of a misplaced key, and the cures.
+// explain returns an error with the cause of a misplaced key and the possible fixes.
 func (c *keyCheck) explain(key, hashed []byte) error {
 	const shown = 100
 	text := fmt.Sprintf("key %q is in the wrong partition, where it would miss the other records of its key: ", key[:min(len(key), shown)])
@@ -210,8 +218,8 @@ func (c *keyCheck) explain(key, hashed []byte) error {
 		"(kcat and other librdkafka clients use crc32 unless they have partitioner=murmur2_random). Declare a partitioner of your own with PartitionedBy(topic.Custom)")
 }
 
-// schemesName is the name under which the schemes that a source has ruled out are committed. Their number only grows, so
-// the highest value counts, as with times.
+// schemesName is the name under which a source commits the bit set of the schemes that it has ruled out. The set only
+// grows, so the highest value wins, as it does for times.
 func schemesName(source *plan.Node) string {
 	if source.Pattern != nil {
 		return "partitioners " + source.Pattern.Expr
@@ -219,7 +227,8 @@ func schemesName(source *plan.Node) string {
 	return "partitioners " + source.Topic
 }
 
-// schemes returns the allowed schemes that a source has not ruled out. If that is none, the topology overrules it.
+// schemes returns the allowed schemes that a source has not ruled out. If it has ruled out all of them, the topology's
+// declaration wins and all allowed schemes are returned.
 func (n namedTimes) schemes(source *plan.Node, allowed partitioning.Set) partitioning.Set {
 	if left := allowed &^ partitioning.Set(max(n.of(schemesName(source)), 0)); left != 0 {
 		return left
@@ -233,11 +242,11 @@ func CommittedSchemes(metadata string, source *plan.Node, allowed partitioning.S
 	return namedTimes(m.observed).schemes(source, allowed)
 }
 
-// setSchemes notes the schemes that sources have ruled out, as far as there is room.
+// setSchemes adds the schemes that sources have ruled out, as far as they fit.
 func (m committedTimes) setSchemes(checks []*keyCheck) {
 	for _, c := range checks {
 		if name := schemesName(c.node); c.set != c.Group.Allowed {
-			m.setIfRoom(name, m.observed[HashName(name)]|int64(c.Group.Allowed&^c.set))
+			m.setIfFits(name, m.observed[HashName(name)]|int64(c.Group.Allowed&^c.set))
 		}
 	}
 }

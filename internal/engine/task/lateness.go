@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Late is the reason for which windows drop records.
+// Late is the drop reason for records that arrive too late for a window.
 const Late = "late"
 
-// A Lateness counts late records by the number of bits of the ms that they were late.
+// A Lateness is a histogram of late records. The index is the bit length of the delay in ms.
 type Lateness [64]int64
 
 func (l *Lateness) add(ms int64) { l[bits.Len64(uint64(max(ms, 0)))]++ }
@@ -22,7 +22,7 @@ func (l *Lateness) Merge(other *Lateness) {
 	}
 }
 
-// Most is a time by which nine in ten of the records were late at most, up to twice the least one.
+// Most returns an upper bound on the 90th percentile of the delay. The bound is at most twice the exact value.
 func (l *Lateness) Most() time.Duration {
 	var all, sum int64
 	for _, n := range l {
@@ -30,7 +30,7 @@ func (l *Lateness) Most() time.Duration {
 	}
 	for i, n := range l {
 		if sum += n; sum*10 >= all*9 {
-			return time.Millisecond << min(i, 43) // the longest that a Duration holds
+			return time.Millisecond << min(i, 43) // a larger shift overflows a Duration
 		}
 	}
 	return 0

@@ -13,11 +13,30 @@ import (
 	"github.com/millrace/millrace/processor/observe"
 )
 
-// PanicError is declared in package observe, where programs can look it up.
-type PanicError = observe.PanicError
+// A PanicError is a panic of user code.
+type PanicError struct {
+	Value any
+	Site  string // file:line of the innermost call outside of this module and Go's runtime
+	// Stack is the output of [debug.Stack]. If the same call stack panics again, the goroutine id and arguments may be
+	// from the first panic.
+	Stack []byte
+}
 
-// panics remembers where the last panics were. Printing a stack takes as long as hundreds of records, and a mistake that
-// panics once mostly does so for many. Any goroutine may use it.
+func (e *PanicError) Error() string {
+	if e.Site == "" {
+		return fmt.Sprintf("panic: %v", e.Value)
+	}
+	return fmt.Sprintf("panic at %s: %v", e.Site, e.Value)
+}
+
+// Unwrap returns the value of the panic, if that is an error.
+func (e *PanicError) Unwrap() error {
+	err, _ := e.Value.(error)
+	return err
+}
+
+// panics caches the stacks of recent panics. Printing a stack takes as long as processing hundreds of records, and a
+// bug that panics for one record usually does so for many. Any goroutine may use it.
 type panics struct {
 	traces [8]atomic.Pointer[trace]
 	made   atomic.Uint32
@@ -29,9 +48,9 @@ type trace struct {
 	stack []byte
 }
 
-// describe describes a panic; it is called by the deferred function that recovered it.
+// describe builds the error for a panic. It must be called by the deferred function that recovered the panic.
 func (p *panics) describe(v any) *PanicError {
-	var room [100]uintptr // as many as a stack is printed with in full
+	var room [100]uintptr // the deepest stack that the runtime prints in full
 	calls := room[:runtime.Callers(3, room[:])]
 	t := p.find(calls)
 	if t == nil || len(calls) == len(room) {
@@ -64,7 +83,7 @@ func siteOf(calls []uintptr) (site string) {
 			return fmt.Sprintf("%s:%d", f.File, f.Line)
 		}
 		if site == "" {
-			site = fmt.Sprintf("%s:%d", f.File, f.Line) // at least where it began
+			site = fmt.Sprintf("%s:%d", f.File, f.Line) // fall back to the innermost frame of the library
 		}
 	}
 	return site
@@ -72,7 +91,7 @@ func siteOf(calls []uintptr) (site string) {
 
 const module = "github.com/millrace/millrace/"
 
-// ours tells the library's own frames from those of programs, tests among them.
+// ours reports whether a frame belongs to the library rather than to user code. Tests count as user code.
 func ours(f runtime.Frame) bool {
 	rest, ok := strings.CutPrefix(f.Function, module)
 	if !ok || strings.HasSuffix(f.File, "_test.go") {

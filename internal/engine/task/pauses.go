@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A pauseHook is a step that stops waiting for earlier records when the input pauses. A task that waits for a backlog, of its
-// own or before its hops, has no pause.
+// A pauseHook belongs to an operator that stops waiting for earlier records when the input pauses. The input has not
+// paused while unprocessed records remain, in this task's inputs or upstream of its ordered inputs.
 type pauseHook struct {
 	hook
 	waits func() bool
@@ -25,7 +25,7 @@ func (t *Task) WaitsForPause() bool {
 	return slices.ContainsFunc(t.pauseHooks, func(h pauseHook) bool { return h.waits() })
 }
 
-// pauseAt returns the time of day from which a pause has something to do, or Never.
+// pauseAt returns the wall-clock time at which the input counts as paused, or Never if no operator waits for a pause.
 func (t *Task) pauseAt() int64 {
 	if !t.WaitsForPause() {
 		return Never
@@ -41,12 +41,12 @@ func (t *Task) pauseIfDue() error {
 	return t.Pause()
 }
 
-// Pause has the steps do some more of what waits for a pause of the input. Run calls it by itself, unless
-// the owner merges the inputs of several tasks.
+// Pause makes the operators do the next part of the work that waits for a pause in the input. Run calls it, unless the
+// owner merges the inputs of several tasks itself.
 func (t *Task) Pause() error {
 	t.current, t.merge.moved = plan.Current{Partition: t.id.Partition}, true
 	for _, h := range t.pauseHooks {
-		if err := t.inTurn(h.node, h.run); err != nil {
+		if err := t.runInOrder(h.node, h.run); err != nil {
 			return err
 		}
 	}

@@ -8,17 +8,18 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// pick chooses the input to go on with, and for how many records at most. None:
-// there is nothing, or something that is waited for.
+// pick chooses the next input and the most records to take from it. It returns nil if there are no records, or if the
+// task must wait for an input.
 //
-// A task may read hundreds of topics. Within a call of Run, only the input that was picked last has changed.
+// A task may read hundreds of topics, so their heads are kept in a heap. Within one call of Run, only the head of the
+// input that was picked last can have changed.
 func (t *Task) pick(now int64, limit int) (*input, int, error) {
-	if len(t.merge.hops) > 0 || len(t.merge.timers) > 0 {
+	if len(t.merge.ordered) > 0 || len(t.merge.timers) > 0 {
 		return t.pickByKey(now, limit)
 	}
 	if len(t.live) == 1 {
 		in := t.live[0]
-		if in.done == len(in.buf)-1 && in.screens {
+		if in.done == len(in.buf)-1 && in.checksOutliers {
 			if _, _, err := t.peek(in); err != nil {
 				return nil, 0, err
 			}
@@ -44,7 +45,7 @@ func (t *Task) pick(now int64, limit int) (*input, int, error) {
 	return in, in.until(t.heads[0].input, t.heads.second(), limit), nil
 }
 
-// peekAll makes the heads anew.
+// peekAll rebuilds the heap of heads.
 func (t *Task) peekAll() error {
 	t.heads = t.heads[:0]
 	for i, in := range t.live {
@@ -62,7 +63,8 @@ func (t *Task) peekAll() error {
 	return nil
 }
 
-// until is how many records of in, which has that index in Task.live, come before another input's head: at least one.
+// until returns how many records of in come before the head of another input: at least one. index is the position of in
+// in Task.live.
 func (in *input) until(index int, other head, limit int) int {
 	if in.extracts {
 		return 1
@@ -79,7 +81,7 @@ func (in *input) until(index int, other head, limit int) int {
 // A head is the time of an input's next record.
 type head struct {
 	at    int64
-	input int // index in Task.live, which decides between equal times
+	input int // index in Task.live, which breaks ties
 }
 
 func (h head) before(other head) bool {
@@ -104,7 +106,7 @@ func (hs heads) sink(i int) {
 	hs[i] = h
 }
 
-// second returns the earliest of the heads behind the first.
+// second returns the second earliest head.
 func (hs heads) second() head {
 	second := head{math.MaxInt64, math.MaxInt}
 	for _, h := range hs[1:min(len(hs), 3)] {

@@ -13,22 +13,23 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// failedReason begins the reason for which a policy drops a record; the stage follows.
+// failedReason is the prefix of the drop reason for records that an error policy skips. The processing stage follows
+// it.
 const failedReason = "failed: "
 
-// Failed reports whether records failed, and a policy went on without them.
+// Failed reports whether the records were dropped by an error policy after a failure.
 func (d Drop) Failed() bool { return strings.HasPrefix(d.Reason, failedReason) }
 
 // maxBackoff bounds the wait before a record is tried again.
 const maxBackoff = 30 * time.Second
 
-// failed applies the policy of a node, or the application's for the stage.
+// failed applies the error policy to a failure of n. It reports whether to try the record again.
 func (t *Task) failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
 	if e, ok := errors.AsType[*RecordError](cause); ok {
-		return false, e // a policy has seen it
+		return false, e // a policy has already been applied
 	}
 	if errors.Is(cause, schemabinding.ErrUnavailable) {
-		return false, t.recordError(n, stage, cause) // the record may be good
+		return false, t.recordError(n, stage, cause) // the record itself may be valid
 	}
 	p := t.policyOf(n, stage)
 	if try > 0 && try <= p.Retries {
@@ -43,18 +44,18 @@ func (t *Task) failed(n *plan.Node, stage plan.Stage, try int, cause error) (aga
 	switch p.Action {
 	case plan.Skip:
 	case plan.DeadLetter:
-		if err := t.bury(p.Topic, e); err != nil {
+		if err := t.sendDeadLetter(p.Topic, e); err != nil {
 			e.Err = errors.Join(e.Err, fmt.Errorf("write the dead letter: %w", err))
 			return false, e
 		}
 	default:
 		return false, e
 	}
-	t.wentOn(n, p, e)
+	t.noteSkipped(n, p, e)
 	return false, nil
 }
 
-// policyOf is the policy for failures of n.
+// policyOf returns the error policy of n, or else the application's policy for the processing stage.
 func (t *Task) policyOf(n *plan.Node, stage plan.Stage) *plan.Policy {
 	if n.Policy != nil {
 		return n.Policy
@@ -62,7 +63,7 @@ func (t *Task) policyOf(n *plan.Node, stage plan.Stage) *plan.Policy {
 	return &t.cfg.Policies[stage]
 }
 
-// LongestWait is how long, in ms, a record may wait between its tries, up to a limit.
+// LongestWait returns the total time, in ms, that a record may wait between its attempts, capped at limit.
 func LongestWait(p *plan.Policy, limit int64) int64 {
 	wait := int64(0)
 	for try := 1; p != nil && p.BackoffMs > 0 && try <= p.Retries && wait < limit; try++ {
@@ -82,15 +83,15 @@ func (t *Task) pause(p *plan.Policy, try int) error {
 	return t.cfg.Pause(backoffMs(p, try))
 }
 
-// panicked applies the policy to a panic at the node that t.at tells. A panic is not
-// tried again: what was done before it would be done twice.
+// panicked applies the error policy to a panic in the running node, t.at. A panic is not retried, because the work
+// before it would be done twice.
 func (t *Task) panicked(v any) error {
 	n := t.nodes[t.at.Node]
 	_, err := t.failed(n, t.stageOf(n), 0, t.panics.describe(v))
 	return err
 }
 
-// stageOf is what a node does while a function of the program runs in it.
+// stageOf returns the processing stage that applies when user code fails in a node.
 func (t *Task) stageOf(n *plan.Node) plan.Stage {
 	switch n.Kind {
 	case plan.Source:
@@ -102,8 +103,7 @@ func (t *Task) stageOf(n *plan.Node) plan.Stage {
 	}
 }
 
-// asRecordError makes an error that no policy has seen, such as that of a store, one that
-// tells its place.
+// asRecordError adds the record and the operator to an error that no policy has handled, such as a store error.
 func (t *Task) asRecordError(err error) error {
 	if _, ok := errors.AsType[*RecordError](err); ok {
 		return err
@@ -125,10 +125,10 @@ func (t *Task) recordError(n *plan.Node, stage plan.Stage, err error) *RecordErr
 	return e
 }
 
-// turnedDown applies the policy for records that cannot be written to one that a broker has
-// refused. The record that it was made from is not known any more, so that the dead letter is
-// the refused one. It runs on any goroutine, and what it gives on the task's.
-func (t *Task) turnedDown(n *plan.Node, r Refused) (then func() error, _ error) {
+// rejectedByBroker applies the error policy for writes to a record that a broker has rejected. The input record is
+// unknown by then, so the rejected record becomes the dead letter. It may run on any goroutine; the returned function
+// must run on the task's goroutine.
+func (t *Task) rejectedByBroker(n *plan.Node, r Refused) (then func() error, _ error) {
 	p := &t.cfg.Policies[plan.Producing]
 	if n.Policy != nil {
 		p = n.Policy
@@ -143,18 +143,18 @@ func (t *Task) turnedDown(n *plan.Node, r Refused) (then func() error, _ error) 
 	}
 	return func() error {
 		if p.Action == plan.DeadLetter {
-			if err := t.buryRaw(p.Topic, &r.Record, e); err != nil {
+			if err := t.sendRawDeadLetter(p.Topic, &r.Record, e); err != nil {
 				e.Err = errors.Join(e.Err, fmt.Errorf("write the dead letter: %w", err))
 				return e
 			}
 		}
-		t.wentOn(n, p, e)
+		t.noteSkipped(n, p, e)
 		return nil
 	}, nil
 }
 
-// wentOn counts and tells a record that a policy goes on without.
-func (t *Task) wentOn(n *plan.Node, p *plan.Policy, e *RecordError) {
+// noteSkipped counts and reports a record that an error policy has skipped.
+func (t *Task) noteSkipped(n *plan.Node, p *plan.Policy, e *RecordError) {
 	t.failure = e
 	t.drop(n, failedReason+e.Stage.String(), 1)
 	if p.Action == plan.DeadLetter {

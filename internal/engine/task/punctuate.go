@@ -10,22 +10,21 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Never is when a clock without punctuations brings the next one.
+// Never is the due time when nothing is scheduled.
 const Never int64 = math.MaxInt64
 
-// punctuations are those of one clock. A step may have one for each key.
+// punctuations holds the punctuations of one clock. An operator may schedule one for each key, so they form a heap.
 type punctuations struct {
 	list byDue
-	due  int64 // of the first; meaningless if there is none
+	due  int64 // due time of the first; meaningless if the list is empty
 	seq  int
 }
 
-// A punctuation is a function that runs whenever time passes a point of its grid,
-// as Kafka Streams' PunctuationSchedule has it: once, however many points were
-// passed, with the time as it is now.
+// A punctuation is a function that runs whenever time passes a point of its schedule. As in Kafka Streams'
+// PunctuationSchedule, it runs once with the current time, however many points were passed.
 type punctuation struct {
 	node      *plan.Node
-	seq       int // of registration: who is due at one time runs in this order
+	seq       int // registration order, which breaks ties between equal due times
 	due       int64
 	every     int64
 	run       func(at int64) error
@@ -83,7 +82,7 @@ func (p *punctuations) remove(x *punctuation) {
 	}
 }
 
-// after is the first point of the grid after now.
+// after returns the first point of the schedule after now.
 func (x *punctuation) after(now int64) int64 {
 	if now < x.due {
 		return x.due
@@ -103,10 +102,10 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 		x.due = 0
 	}
 	if level := t.level(n); level > 0 && s.Wall {
-		x.run = t.lines.atLevel(level, fn)
+		x.run = t.queues.atLevel(level, fn)
 	}
 	if c := t.streamOf(n); !s.Wall && t.building && c.now != plan.NoTime {
-		x.due = x.after(Earlier(c.now, c.punctuated)) // what was due has run before the task was restored
+		x.due = x.after(Earlier(c.now, c.punctuated)) // earlier points ran before the task was restored
 	}
 	x.seq = clock.seq
 	clock.seq++
@@ -117,7 +116,7 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 	}
 }
 
-// punctuate runs what is due.
+// punctuate runs the punctuations that are due.
 func (t *Task) punctuate(clock *punctuations, now int64) error {
 	for len(clock.list) > 0 && clock.due <= now && !t.Unfinished() {
 		if err := t.fire(clock, clock.list[0], now); err != nil {
@@ -130,11 +129,11 @@ func (t *Task) punctuate(clock *punctuations, now int64) error {
 // fire runs one punctuation, and schedules its next run.
 func (t *Task) fire(clock *punctuations, x *punctuation, now int64) error {
 	clock.remove(x)
-	if clock == &t.wallPuncts { // a restart could not tell which of the others have run
-		t.portions.called = x.node
+	if clock == &t.wallPuncts { // no chunks in stream-time punctuations: a restart could not tell which of them have run
+		t.chunks.called = x.node
 	}
 	err := t.run(x.node, func() error { return x.run(now) })
-	t.portions.called = nil
+	t.chunks.called = nil
 	if !x.cancelled {
 		x.due = x.after(now)
 		clock.add(x)
@@ -142,10 +141,10 @@ func (t *Task) fire(clock *punctuations, x *punctuation, now int64) error {
 	return err
 }
 
-// Punctuate tells the task the time of day, in ms since the Unix epoch, and runs
-// what is due by it. ran tells whether anything was.
+// Punctuate gives the task the wall-clock time, in ms since the Unix epoch, and runs the wall-clock punctuations that
+// are due. ran reports whether any was due.
 func (t *Task) Punctuate(now int64) (ran bool, err error) {
-	t.tell(now)
+	t.setWallTime(now)
 	if t.NextWall() > t.now {
 		return false, nil
 	}
@@ -162,7 +161,7 @@ func (t *Task) NextWall() int64 {
 	return t.wallPuncts.next()
 }
 
-// run calls a function of a node outside of a record: a panic is the node's.
+// run calls a function of a node outside of a record. A panic is attributed to that node.
 func (t *Task) run(n *plan.Node, fn func() error) (err error) {
 	t.at.Resume(int32(n.ID))
 	stream := t.stream

@@ -12,20 +12,20 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// ErrNoReplay says that a dead letter can't be processed again, and why.
+// ErrNoReplay is wrapped by errors for a dead letter that cannot be processed again.
 var ErrNoReplay = errors.New("the dead letter can't be replayed")
 
-// Replay processes a dead letter again, from the step that failed on: the steps before it run once more, and all other
-// steps behind them get nothing. Time does not move. If it fails again, the policies apply as they did.
-// The task must be neither sealing nor unfinished.
+// Replay processes a dead letter again. Only the operators on the path from the source to the failed operator, and the
+// operators downstream of the failed one, receive the record. Event time does not advance. If the record fails again,
+// the same error policies apply. The task must be neither [Task.Sealing] nor [Task.Unfinished].
 func (t *Task) Replay(l Letter) error {
-	n, err := t.stepOf(l.Step)
+	n, err := t.findOperator(l.Step)
 	if err != nil {
 		return err
 	}
 	if n.Kind == plan.Sink && l.Record.Offset < 0 {
 		r := &l.Record
-		return t.way(n, l.From.Topic, l.From.Num)(r.Key, r.Value, r.Timestamp, r.Headers)
+		return t.sinkOutput(n, l.From.Topic, l.From.Num)(r.Key, r.Value, r.Timestamp, r.Headers)
 	}
 	in, source, err := t.inputTo(n, l.From.Topic)
 	if err != nil {
@@ -36,7 +36,7 @@ func (t *Task) Replay(l Letter) error {
 			in = c.guard(in)
 		}
 	}
-	if err := t.settle(); err != nil { // the letter overtakes no record
+	if err := t.settle(); err != nil { // the dead letter must not overtake queued records
 		return err
 	}
 	if err := t.rerun(in, source, l); err != nil {
@@ -45,10 +45,10 @@ func (t *Task) Replay(l Letter) error {
 	return t.settle()
 }
 
-// rerun has one record taken by an input that was built for it.
+// rerun runs a dead letter through an input that was built for it.
 func (t *Task) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
 	t.current = plan.Current{Topic: l.From.Topic, Partition: l.From.Num, Raw: &l.Record, Again: true}
-	if r := t.newReading(source, l.From.Topic); r != nil {
+	if r := t.newReadChain(source, l.From.Topic); r != nil {
 		t.current.Fetched = []plan.Raw{l.Record}
 		l.Record, in = r.intercept(t.current.Fetched)[0], r.guard(in)
 	}
@@ -58,7 +58,7 @@ func (t *Task) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
 		}
 		t.current = plan.Current{Partition: t.id.Partition}
 	}()
-	defer t.enterAnew()()
+	defer t.leaveOrder()()
 	t.at.Resume(int32(source.ID))
 	before := plan.PartitionTime{Event: -1, Stamp: -1}
 	if own := t.byTopic[l.From.Topic]; own != nil {
@@ -75,13 +75,14 @@ func (t *Task) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
 	return nil
 }
 
-// Describes reports whether a description is that of n, in whichever topology n was then.
+// Describes reports whether a description from [Describe] refers to n, ignoring the name of the topology.
 func Describes(description string, n *plan.Node) bool {
 	return plan.WithoutTopology(description) == plan.WithoutTopology(Describe(n))
 }
 
-// stepOf finds a step by its description. In another version of the program it may stand in another line.
-func (t *Task) stepOf(description string) (*plan.Node, error) {
+// findOperator finds an operator by its description. If none matches exactly, it ignores the source location, which may
+// have changed in another version of the program.
+func (t *Task) findOperator(description string) (*plan.Node, error) {
 	var found []*plan.Node
 	for _, same := range []func(n *plan.Node) bool{
 		func(n *plan.Node) bool { return Describes(description, n) },
@@ -106,7 +107,7 @@ func (t *Task) stepOf(description string) (*plan.Node, error) {
 	return nil, fmt.Errorf("%w: the program has no step %s any more", ErrNoReplay, description)
 }
 
-// inputTo builds an input whose records reach one node alone.
+// inputTo builds an input whose records follow only the path to n.
 func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.Node, err error) {
 	path, err := t.pathTo(n, topic)
 	if err != nil {
@@ -120,7 +121,7 @@ func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.
 		if len(step.Stores) > 0 {
 			return in, nil, fmt.Errorf("%s stands before the step that failed, and its state has the record already", Describe(step))
 		}
-		if step.Op == "peek" { // which has seen the record
+		if step.Op == "peek" { // it has already seen the record
 			continue
 		}
 		if next, err = step.Make(env, t.only(step, path[i+1:], next)); err != nil {
@@ -138,7 +139,7 @@ func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.
 	return in, source, err
 }
 
-// only gives a step's ways out, all of which end but that to the next step of a path.
+// only returns edges for the children of a node that discard everything, except the edge to the next node of a path.
 func (t *Task) only(step *plan.Node, path []*plan.Node, next any) []any {
 	outs := make([]any, len(step.Children))
 	for i, c := range step.Children {
@@ -150,7 +151,7 @@ func (t *Task) only(step *plan.Node, path []*plan.Node, next any) []any {
 	return outs
 }
 
-// pathTo finds the steps from the source of a topic to a node, with both.
+// pathTo returns the nodes from the source of a topic to n, both included.
 func (t *Task) pathTo(n *plan.Node, topic string) ([]*plan.Node, error) {
 	var paths [][]*plan.Node
 	var walk func(path []*plan.Node)
@@ -178,7 +179,7 @@ func (t *Task) pathTo(n *plan.Node, topic string) ([]*plan.Node, error) {
 	return nil, fmt.Errorf("records of %s come to %s in several ways", topic, Describe(n))
 }
 
-// replayEnv notes steps that register what lasts longer than a record.
+// replayEnv detects operators that register callbacks which outlive a record.
 type replayEnv struct {
 	env
 	lasting *bool

@@ -11,25 +11,28 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// ErrExpiredResult says that a result is older than the retention of its topic, which could delete it before anyone reads it.
+// ErrExpiredResult reports a result that is older than the retention of its topic. The broker could delete it before
+// anyone reads it.
 var ErrExpiredResult = errors.New("a result is older than the retention of its topic, which would delete it at once")
 
 // A Retention is how long after its timestamp a topic keeps a record.
 type Retention struct {
 	Ms     int64
-	Hidden bool // the user may not see the topic's configs; Ms is 0
+	Hidden bool // the user lacks permission to read the topic's configs; Ms is 0
 }
 
 // Unlimited is the Ms of a topic that does not delete records by their timestamps.
 const Unlimited = math.MaxInt64
 
-// RetentionOf returns the retention of a topic. Unless it may wait for the cluster, that may not be known.
+// RetentionOf returns the retention of a topic. If wait is false, it does not wait for the cluster, and known may be
+// false.
 type RetentionOf = func(topic string, wait bool) (r Retention, known bool, err error)
 
-// leastRetentionMs is the age up to which a record is written without waiting for the retention of its topic.
-const leastRetentionMs = 60_000
+// minRetentionMs is the age up to which a record is written without waiting to learn the retention of its topic.
+const minRetentionMs = 60_000
 
-// output opens a way that fails at a record older than its topic's retention. No policy applies: the topic is at fault, not the record.
+// output opens an output that fails for a record older than its topic's retention. No error policy applies, because the
+// topic's configuration is at fault, not the record.
 func (t *Task) output(outputs SinkOutputs, to Way) plan.Output {
 	out := outputs.OutputOf(to)
 	if t.cfg.Retention == nil {
@@ -37,7 +40,7 @@ func (t *Task) output(outputs SinkOutputs, to Way) plan.Output {
 	}
 	retention, known, _ := t.cfg.Retention(to.Topic, false) // only waiting can fail
 	if !known {
-		retention.Ms = leastRetentionMs
+		retention.Ms = minRetentionMs
 	} else if retention.Ms == Unlimited {
 		return out
 	}

@@ -10,11 +10,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// retiming has what a task knows of [plan.Instant.Retimed]. Each stage learns it for itself, since a higher one runs ahead by
-// as much as the backlog is long. So does each level behind a concurrent step, in turn.
+// retiming tracks where a task is retimed, meaning that an operator has chosen a timestamp of its own (see
+// [plan.Instant.Retimed]). Each stage has its own flag, because a higher stage can run ahead by the whole consumer lag.
+// So does each level, because it sees records later than the level before it.
 type retiming struct {
-	stages []retimedStage // by number; nil: no rule of the task depends on that
-	level  int            // that runs
+	stages []retimedStage // by stage number; nil: no time rule of the task depends on retiming
+	level  int            // the level that is running
 }
 
 type retimedStage struct {
@@ -22,7 +23,7 @@ type retimedStage struct {
 	levels    []bool
 }
 
-// retimedName is the name under which a stage commits that.
+// retimedName is the name under which a stage commits that it is retimed.
 func retimedName(stage int) string {
 	if stage == 0 {
 		return "retimed at"
@@ -30,7 +31,8 @@ func retimedName(stage int) string {
 	return fmt.Sprint("retimed at stage ", stage)
 }
 
-// watchRetiming has a task with a provisional rule commit whether it is retimed. One that has run without doing so may be.
+// watchRetiming makes a task with a provisional time rule commit whether it is retimed. A task that has run before
+// without committing the flag is assumed to be retimed.
 func (t *Task) watchRetiming(nodes []*plan.Node) {
 	depends := func(n *plan.Node) bool {
 		return t.cfg.Sub.TimeRule(n).Provisional && (n.HasWatermark() || n.Expires || t.cfg.Sub.Hop(n.Topic) != nil)
@@ -42,8 +44,8 @@ func (t *Task) watchRetiming(nodes []*plan.Node) {
 	for _, n := range t.cfg.Sub.Sources {
 		stages = max(stages, t.cfg.Sub.StageAt(n)+1)
 	}
-	if t.lines != nil {
-		levels += len(t.lines.all)
+	if t.queues != nil {
+		levels += len(t.queues.all)
 	}
 	hasRun := !t.fresh && (!t.resumed || t.StreamTime() != plan.NoTime)
 	for stage := range stages {
@@ -61,7 +63,7 @@ func (r *retiming) retimed(stage, level int) bool {
 	return stage < len(r.stages) && r.stages[stage].levels[level]
 }
 
-// note makes the level that runs retimed in a stage. It reports whether that is new.
+// note marks the running level of a stage as retimed. It reports whether the mark is new.
 func (r *retiming) note(stage int) bool {
 	if stage >= len(r.stages) || r.retimed(stage, r.level) {
 		return false
@@ -70,7 +72,8 @@ func (r *retiming) note(stage int) bool {
 	return true
 }
 
-// retime makes the level that runs retimed in a stage. Clocks then go by the times of their inputs, as they would after a restart.
+// retime marks the running level of a stage as retimed. Provisional clocks then follow the partition times of their
+// inputs, as they would after a restart.
 func (t *Task) retime(stage int) {
 	if !t.retiming.note(stage) {
 		return
@@ -85,15 +88,15 @@ func (t *Task) retime(stage int) {
 	}
 }
 
-// retimesNext reports whether the next record of an input is retimed. Its key may be that of a source which does not move
-// the timers behind the input.
+// retimesNext reports whether the next record of an input is retimed. The order key of such a record may come from a
+// source that does not advance the timers downstream of the input.
 func (in *input) retimesNext() bool {
 	switch {
-	case in.hop == nil:
+	case in.ordered == nil:
 		return false
 	case len(in.buf) > 0:
-		return in.hop.run[in.done].Retimed
+		return in.ordered.run[in.done].Retimed
 	}
-	e := in.hop.First(order.Always)
+	e := in.ordered.First(order.Always)
 	return e != nil && e.Retimed
 }

@@ -10,23 +10,25 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Retrying is what steps that retry later need of a task's owner. Each function may be nil.
+// Retrying holds the owner's callbacks for operators that postpone failed records and retry them later. Each function
+// may be nil.
 type Retrying struct {
-	// Report is told of each failure after which a record is laid aside.
+	// Report is called for each failure that postpones a record.
 	Report func(e *RecordError, wait time.Duration)
-	// Overdue reports whether the owner wants to go on, which told the task the time of day since.
+	// Overdue reports whether the task should return to its owner. since is the wall-clock time that the owner last
+	// gave the task.
 	Overdue func(since int64) bool
-	// MaxRow is that of [plan.Retries].
+	// MaxRow implements MaxRow of [plan.Retries].
 	MaxRow func(store string) int
 }
 
-// RetryCounts are the figures of a step that retries later, in one task.
+// RetryCounts holds the statistics of an operator that retries later, in one task.
 type RetryCounts struct {
 	Waiting   int64 // records that have failed, or wait behind one that has
-	Postponed int64 // failures after which a record was laid aside, since the task started
+	Postponed int64 // failures that postponed a record, since the task started
 }
 
-// Retries returns the figures by step, nil if no step retries later. Any goroutine may call it.
+// Retries returns the statistics by operator, or nil if no operator retries later. Any goroutine may call it.
 func (t *Task) Retries() map[string]RetryCounts {
 	if len(t.retries) == 0 {
 		return nil
@@ -61,7 +63,7 @@ func (r *retries) Postponed(cause error, wait time.Duration) {
 	}
 }
 
-func (r *retries) EnterAnew() (leave func()) { return r.t.enterAnew() }
+func (r *retries) EnterAnew() (leave func()) { return r.t.leaveOrder() }
 
 func (r *retries) Overdue() bool {
 	overdue := r.t.cfg.Retrying.Overdue

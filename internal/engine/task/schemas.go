@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Hold has the task process no record before the time of day until, which NextRun then returns; 0 ends that. Its
-// owner holds it while the schemas of an offered batch can't be fetched.
+// Hold stops the task from processing records until Hold(0) is called. Meanwhile NextRun returns until, a wall-clock
+// time. The owner holds a task while the schemas of an offered batch cannot be fetched.
 func (t *Task) Hold(until int64) { t.held = until }
 
 // Held returns the time given to Hold.
@@ -18,8 +18,8 @@ func (t *Task) Held() int64 { return t.held }
 // Offered returns the records of a topic that were offered and not processed.
 func (t *Task) Offered(topic string) []plan.Raw { return t.byTopic[topic].offered() }
 
-// checkKeyIDs refuses to go on if the schema id in the stored keys has changed, because no row would be found again.
-// The id is committed with the offsets, like a time.
+// checkKeyIDs fails if the schema id of the stored keys has changed, because no stored row would be found again. The id
+// is committed in the offset metadata, like a time.
 func (t *Task) checkKeyIDs() error {
 	for _, n := range t.cfg.Sub.Sources {
 		if n.KeySchema == nil || n.KeySchema.KeyID() == 0 || len(t.stores) == 0 {

@@ -10,21 +10,22 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A cause is the record that was taken last, which gives its key to all that the task writes into hops. So do results of
-// timers and of commits.
+// A cause identifies the record that the task processed last. Everything that the task writes to ordered topics derives
+// its order key from the cause, including the results of timers and commit hooks.
 type cause struct {
 	key     order.Key
-	source  *input // whose partition time is that of the key, and is known once the record is decoded; nil: key has its time
+	source  *input // supplies key.Time, which is known only after decoding; nil: key.Time is set
 	results int
 	stage   int
 }
 
-// noteCause is called for each record in a task that reads or writes hops. It is called again for one that has waited for portions.
+// noteCause makes a record the cause. It is called for each record in a task that reads or writes ordered topics, and a
+// second time for a record that has waited for chunks.
 func (t *Task) noteCause(in *input, r *plan.Raw) {
 	c := &t.cause
 	switch {
-	case in.hop != nil:
-		e := &in.hop.run[in.done]
+	case in.ordered != nil:
+		e := &in.ordered.run[in.done]
 		if t.current.Shift = e.Number - r.Offset; c.key != e.Key {
 			c.key, c.source, c.results = e.Key, nil, 0
 		}
@@ -36,19 +37,20 @@ func (t *Task) noteCause(in *input, r *plan.Raw) {
 	c.stage = in.stage.number
 }
 
-// causeKey returns the key of the cause.
+// causeKey returns the order key of the cause.
 func (t *Task) causeKey() *order.Key {
 	c := &t.cause
 	if in := c.source; in != nil && !in.order.First {
-		if c.key.Time = in.time; t.portions.pending {
-			c.key.Time = max(in.time, t.portions.before)
+		if c.key.Time = in.time; t.chunks.pending {
+			c.key.Time = max(in.time, t.chunks.before)
 		}
 	}
 	return &c.key
 }
 
-// nextKey sets the key of the next result, with last behind all that go into direct hops. A copy of the whole key would
-// wait for the fields that were just written.
+// nextKey sets k to the order key of the next result. With last, the key sorts after the keys of all results written to
+// direct topics (see [plan.Hop]). It copies field by field, because a struct copy would stall the CPU on the fields
+// that were just written.
 func (t *Task) nextKey(k *order.Key, last bool) {
 	t.cause.results++
 	c := t.causeKey()
@@ -63,9 +65,9 @@ func (t *Task) laterCause() (c cause) {
 	return c
 }
 
-// enterAnew takes the results that follow out of the order of event time, until leave is called. The record that was taken
-// last may be of any input and time, and must not move their watermarks.
-func (t *Task) enterAnew() (leave func()) {
+// leaveOrder takes the following results out of event-time order, until the returned function is called. The last
+// processed record may be from any input and of any time, so it must not advance the watermarks of those results.
+func (t *Task) leaveOrder() (leave func()) {
 	was, instant := t.cause, *t.instant
 	t.cause = cause{key: order.MinKey, stage: was.stage}
 	t.setInstant(plan.Instant{Time: plan.NoTime, Stage: instant.Stage})
@@ -75,19 +77,19 @@ func (t *Task) enterAnew() (leave func()) {
 	}
 }
 
-// resumeCause finds the record that was taken last before the task began.
+// resumeCause restores the cause from the committed positions when the task starts.
 func (t *Task) resumeCause() {
 	t.cause.key = order.MinKey
 	for _, in := range t.inputs {
-		if in.hop != nil {
-			t.cause.key = order.Higher(t.cause.key, in.hop.cursor.Last)
+		if in.ordered != nil {
+			t.cause.key = order.Higher(t.cause.key, in.ordered.cursor.Last)
 		} else if in.next.Offset > 0 {
 			t.cause.key = order.Higher(t.cause.key, t.keyOf(in, in.time, in.next.Offset-1))
 		}
 	}
 }
 
-// stamping returns a way that adds the header of package order, if the topic is a hop.
+// stamping wraps an output so that it adds the [order.Stamp] header, if the topic is ordered.
 func (t *Task) stamping(sink *plan.Node, topic string, out plan.Output) plan.Output {
 	if !t.ordered || t.cfg.Sub.Hop(topic) == nil {
 		return out
@@ -95,7 +97,7 @@ func (t *Task) stamping(sink *plan.Node, topic string, out plan.Output) plan.Out
 	last := t.cfg.Sub.WritesDirect() && !t.cfg.Sub.Hop(topic).Direct
 	stamp, writers, alone := order.Stamp{}, t.cfg.Sub.Hop(topic).Writers, []plan.Header{{Key: order.Header}}
 	first := slices.IndexFunc(writers, func(w plan.Writer) bool { return w.Sink == sink })
-	if first < 0 { // a dead letter, or a record that has chosen its topic
+	if first < 0 { // a dead letter, or a record whose topic was chosen dynamically
 		return out
 	}
 	var all []plan.Header
@@ -111,7 +113,8 @@ func (t *Task) stamping(sink *plan.Node, topic string, out plan.Output) plan.Out
 	}
 }
 
-// unstamp takes the stamps off records that an earlier version of the program has written into a hop, or that a rescale has moved.
+// unstamp removes the stamp headers from records of an input that is not read in order. Such headers were written by an
+// earlier version of the program, or are on records that a rescale has moved.
 func (in *input) unstamp(batch []plan.Raw) {
 	if !in.stamped {
 		return
@@ -123,7 +126,8 @@ func (in *input) unstamp(batch []plan.Raw) {
 	}
 }
 
-// CommitOf says what a committed offset of an input of sub means for the hops behind it. topic is the one that its sources read.
+// CommitOf converts a committed offset of an input of sub into the progress that downstream ordered topics can rely on.
+// topic is the topic that the sources of sub see, which differs from p.Topic for a backlog.
 func CommitOf(sub *plan.Sub, topic string, p assign.Partition, at Origin) order.Commit {
 	m, ok := decodeTimes(at.Metadata)
 	times, first := namedTimes(m.observed), sub.PrecedenceOf(topic).First

@@ -11,29 +11,29 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// timedEvery is how many records there are to one that is timed, on average. Reading the clock at
-// every step of every record would cost more than many steps do.
+// timedEvery is the mean sampling interval, in records. Reading the clock at every operator for every record would cost
+// more than many operators do.
 const timedEvery = 512
 
-// StepTimes estimate how long records take in the steps of a plan. Each task times a sample of its
-// records; a timed record stands for all records since the one before it.
+// StepTimes estimates how long records take in each operator of a plan. Each task times a sample of its records, and
+// weights a timed record by the number of records since the previous sample.
 type StepTimes struct {
-	clock func() time.Duration // since any moment
+	clock func() time.Duration // monotonic, with any origin
 	nodes []*plan.Node
 	steps []stepTime // by ID of the node
 }
 
 type stepTime struct{ records, ns atomic.Int64 }
 
-// StepTime is how long records have taken in a step, without the steps behind it. Both numbers are
+// StepTime is the time that records have spent in an operator, excluding downstream operators. Both numbers are
 // estimated from a sample of the records.
 type StepTime struct {
-	Step    string // what it does, its name and its place
+	Step    string // the operator: its kind, its name and its source location
 	Records int64
-	Time    time.Duration // of all Records together
+	Time    time.Duration // total for all Records
 }
 
-// NewStepTimes makes those of all tasks of a plan.
+// NewStepTimes returns the StepTimes that all tasks of a plan share.
 func NewStepTimes(p *plan.Plan, clock func() time.Duration) *StepTimes {
 	s := &StepTimes{clock: clock}
 	last := -1
@@ -47,7 +47,7 @@ func NewStepTimes(p *plan.Plan, clock func() time.Duration) *StepTimes {
 	return s
 }
 
-// Steps lists the steps that had timed records. Nodes that are described alike are one step.
+// Steps lists the operators that had timed records. Nodes with the same description are summed.
 func (s *StepTimes) Steps() []StepTime {
 	var list []StepTime
 	at := map[string]int{}
@@ -69,9 +69,9 @@ func (s *StepTimes) Steps() []StepTime {
 	return list
 }
 
-// Of is the time of one node, and how many records it has taken.
+// Of returns the time and the record count of one node.
 func (s *StepTimes) Of(n *plan.Node) StepTime {
-	if n.ID >= len(s.steps) { // of a global table, whose records nobody times
+	if n.ID >= len(s.steps) { // a node of a global table, whose records are not timed
 		return StepTime{Step: Describe(n)}
 	}
 	t := &s.steps[n.ID]
@@ -82,12 +82,12 @@ func (s *StepTimes) Of(n *plan.Node) StepTime {
 type stopwatch struct {
 	times *StepTimes
 	at    *plan.At
-	timer func(next int32, begins bool) // pass, bound once
+	timer func(next int32, begins bool) // the method value of pass, allocated once
 	rand  *rand.Rand
 
 	skip    int   // records until the one to be timed
-	last    int64 // when one was timed, in ms of the time of day
-	counted int64 // the task's records up to that one
+	last    int64 // wall-clock time of the last sample, in ms
+	counted int64 // the task's record count at the last sample
 
 	weight int64         // how many records the timed one stands for
 	since  time.Duration // when the running node began or resumed
@@ -100,9 +100,9 @@ func newStopwatch(times *StepTimes, at *plan.At) *stopwatch {
 	return w
 }
 
-// choose returns which of the next n records is to be timed, n or more if none is: one of
-// timedEvery, or one a second if fewer come. The place is random, because the first records of a
-// batch meet cold caches, and joined inputs may take turns.
+// choose returns the index of the record to time among the next n, or n or more if there is none. It samples one record
+// in timedEvery, and at least one per second. The index is random, because the first records of a batch meet cold
+// caches, and joined inputs may alternate.
 func (w *stopwatch) choose(n int, now int64) int {
 	if now-w.last >= 1000 {
 		w.skip = w.rand.IntN(n)
@@ -116,7 +116,7 @@ func (w *stopwatch) choose(n int, now int64) int {
 	return i
 }
 
-// start begins with a record that its source takes next. records is how many the task has processed.
+// start begins timing the next record of a source. records is the number of records that the task has processed.
 func (w *stopwatch) start(source int32, records int64) {
 	w.weight, w.counted = records+1-w.counted, records+1
 	w.times.steps[source].records.Add(w.weight)
@@ -127,13 +127,13 @@ func (w *stopwatch) start(source int32, records int64) {
 	w.at.Timer = w.timer
 }
 
-// resume goes on with a timed record that has waited in a line.
+// resume continues timing a record that has waited in an ordering queue.
 func (w *stopwatch) resume(node int32, weight int64) {
 	w.weight, w.at.Node, w.since, w.at.Timer = weight, node, w.times.clock(), w.timer
 }
 
-// pass gives the time since the last call to the node that ran. No node sends records to itself: one
-// that begins twice in a row is a source, with the record that start has counted.
+// pass charges the time since the previous call to the node that was running. No node sends records to itself, so a
+// node that begins twice in a row is a source, and start has already counted its record.
 func (w *stopwatch) pass(next int32, begins bool) {
 	now := w.times.clock()
 	w.times.steps[w.at.Node].ns.Add(w.weight * int64(max(0, now-w.since-w.look)))
@@ -148,8 +148,8 @@ func (w *stopwatch) stop() {
 	w.at.Timer = nil
 }
 
-// drainTimed is drain that times one of the records if it is its turn. Of a source whose time comes from
-// the decoded record, beside other inputs, the decoding is not timed: it comes before the record's turn.
+// drainTimed is like drain, but times one of the records if a sample is due. If a task has several inputs and a source
+// extracts the time from the decoded record, decoding is not timed, because it happens earlier, in the merge.
 func (t *Task) drainTimed(in *input, n int) error {
 	i := in.done + t.watch.choose(n-in.done, t.now)
 	if i >= n {

@@ -8,20 +8,21 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A streamClock has a stream time and the punctuations that go by it. A task has one for each stage with operators that use
-// stream time, because a higher stage runs ahead by as much as the backlog is long. Each input commits the time of its clock.
+// A streamClock holds a stream time and the punctuations that follow it. A task has one for each stage whose operators
+// use stream time, because a higher stage can run ahead by the whole consumer lag. Each input commits the time of its
+// clock.
 type streamClock struct {
 	stage      int
-	now        int64 // of the level that runs
+	now        int64 // stream time of the running level
 	puncts     punctuations
-	punctuated int64        // how far those had run when an unfinished task committed, or NoTime
-	behind     []levelClock // by line
+	punctuated int64        // the time up to which puncts had run when an unfinished task committed, or NoTime
+	levels     []levelClock // for the levels from 1 on
 }
 
-// A levelClock is the part of a streamClock for the level behind a line.
+// A levelClock is the part of a streamClock for the level after one ordering queue.
 type levelClock struct {
 	now       int64
-	delivered int64 // the time before the entry in hand
+	delivered int64 // stream time before the current entry
 	puncts    punctuations
 }
 
@@ -42,7 +43,8 @@ func (t *Task) planStreamClocks() {
 	}
 }
 
-// streamAt returns the clock of a stage. One that has none sees the nearest.
+// streamAt returns the clock of a stage. A stage without a clock uses the next higher stage's clock, or else the
+// highest.
 func (t *Task) streamAt(stage int) *streamClock {
 	if i := slices.IndexFunc(t.streams, func(c *streamClock) bool { return c.stage >= stage }); i >= 0 {
 		return t.streams[i]
@@ -66,15 +68,15 @@ func (t *Task) StreamTime() int64 {
 	return at
 }
 
-// punctuationsFor returns the punctuations by the stream time that an operator sees.
+// punctuationsFor returns the punctuations of the stream time that an operator sees.
 func (t *Task) punctuationsFor(n *plan.Node) *punctuations {
 	if level := t.level(n); level > 0 {
-		return &t.streamOf(n).behind[level-1].puncts
+		return &t.streamOf(n).levels[level-1].puncts
 	}
 	return &t.streamOf(n).puncts
 }
 
-// punctuateStreams runs what is due by the stream times of level 0.
+// punctuateStreams runs the due stream-time punctuations of level 0.
 func (t *Task) punctuateStreams() error {
 	for _, c := range t.streams {
 		if err := t.punctuate(&c.puncts, c.now); err != nil {

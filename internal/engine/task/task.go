@@ -13,41 +13,41 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Outputs opens the ways out of a task.
+// Outputs opens the outputs of a task.
 type Outputs interface {
-	// Output gives the way to a topic. It is called once a sink and task.
+	// Output returns the output for a topic. It is called once per sink and task.
 	Output(topic string) plan.Output
 }
 
-// SinkOutputs are [Outputs] to brokers: others have one partition, and take all records.
+// SinkOutputs are [Outputs] that write to brokers. Plain Outputs have one partition and reject no record.
 type SinkOutputs interface {
 	Outputs
 	// Partitions is the number of partitions that a topic had at the start.
 	Partitions(topic string) int32
-	// OutputOf gives a sink's way.
+	// OutputOf returns the output for a destination.
 	OutputOf(Way) plan.Output
 }
 
-// A Way is where records of a sink go.
+// A Way is the topic and partition that a sink writes to.
 type Way struct {
 	Topic     string
 	Partition int32 // AnyPartition: by key
 	KeySuffix int   // see plan.Node
-	// Refused is told of a record that the broker does not take, which it says after the task
-	// has gone on. It may be called on any goroutine. It gives what is to be done by the
-	// task's owner, or the error that ends the task.
+	// Refused is called for a record that the broker rejects, which happens after the task has moved on. It may be
+	// called on any goroutine. It returns a function for the owner to run on the task's goroutine, or an error that
+	// ends the task.
 	Refused func(Refused) (then func() error, _ error)
 }
 
-// AnyPartition is the Partition of a [Way] whose records go to partitions by their keys.
+// AnyPartition is the Partition of a [Destination] whose records are partitioned by key.
 const AnyPartition int32 = -1
 
-// A Refused is a record that the broker does not take.
+// A Refused is a record that the broker has rejected.
 type Refused struct {
 	Partition assign.Partition
 	Record    plan.Raw // without an offset
-	TooNew    bool     // its timestamp is why
-	Err       error    // what the broker says
+	TooNew    bool     // it was rejected because its timestamp is too far ahead
+	Err       error    // the broker's error
 }
 
 // A Position is a place in a partition's log: the next offset, and the leader epoch
@@ -57,71 +57,70 @@ type Position struct {
 	Epoch  int32
 }
 
-// A Task runs the nodes of a sub-topology over one partition. It is a core: it
-// starts no goroutine, reads no clock and does no I/O but that of its stores and
-// outputs. It belongs to one goroutine at a time.
+// A Task runs the operators of a sub-topology on one partition. It starts no goroutine, reads no clock, and does no I/O
+// except through its stores and outputs. Only one goroutine may use it at a time.
 type Task struct {
 	id             assign.TaskID
 	cfg            Config
 	stores         []state.Core // in the order of the plan
 	byName         map[string]state.Core
 	nodes          map[int32]*plan.Node
-	entries        map[*plan.Node]any   // of all nodes but sources
-	outs           map[*plan.Node][]any // of sources: the entries of their children
+	entries        map[*plan.Node]any   // entry points of all nodes except sources
+	outs           map[*plan.Node][]any // for each source, the entry points of its children
 	inputs         []*input             // by rank, and then by topic
-	live           []*input             // those of them that records are taken from
-	heads          heads                // of those, during a call of Run
+	live           []*input             // the inputs that records are currently taken from
+	heads          heads                // heap over live, valid during a call of Run
 	byTopic        map[string]*input
 	hooks          []hook
 	timed          []timed
-	watermarks     []*stepWatermark // not changed after New
+	watermarks     []*operatorWatermark // not changed after New
 	pauseHooks     []pauseHook
 	drops          map[drop]*dropCount
 	lastDrop       *dropCount             // saves the lookup: an inner join may drop most of its records
-	dropped        int64                  // all of them
-	clocks         []*plan.Clock          // of steps, in the order of the graph
-	asides         map[*plan.Node]int64   // late records that the program got, by the step that did not take them
-	aside          int64                  // all of them
-	times          map[string]*int64      // what operators have observed, by their names
-	committedTimes namedTimes             // the same, and stores' times, as committed
-	resumed        bool                   // committedTimes is what a task of ours has committed
+	dropped        int64                  // total of drops
+	clocks         []*plan.Clock          // of operators, in graph order
+	lateRouted         map[*plan.Node]int64   // late records sent to a late-record stream, by the operator that rejected them
+	lateRoutedTotal          int64                  // total of lateRouted
+	times          map[string]*int64      // the observed times of operators, by name
+	committedTimes namedTimes             // the committed times of operators and stores
+	resumed        bool                   // committedTimes was written by this engine
 	fresh          bool                   // nothing was ever committed
-	number         int64                  // of the last commit that was begun
-	dead           map[string]plan.Output // ways to topics of dead letters
-	retries        []*retries             // of the steps that retry later; not changed after New
+	number         int64                  // number of the last commit that was begun
+	deadLetters           map[string]plan.Output // outputs for dead-letter topics
+	retries        []*retries             // for the operators that retry later; not changed after New
 	keyChecks      []*keyCheck
 
 	current    plan.Current
-	at         plan.At    // the node that runs, as far as nodes tell
+	at         plan.At    // the running node, as reported by the nodes
 	watch      *stopwatch // nil: records are not timed
-	src        int        // which source of its topic has the record in hand
-	now        int64      // the time of day, as the owner told it last
-	activeAt   int64      // the time of day at which it processed a record last
-	latest     int64      // time that a record may have: see TaskConfig.MaxAhead
-	idle       spell
+	src        int        // index of the source that is processing the current record
+	now        int64      // the last wall-clock time that the owner has given
+	activeAt   int64      // wall-clock time at which a record was last processed
+	latest     int64      // the highest time that a record may have: see Config.MaxAhead
+	idle       idlePeriod
 	records    int64
-	failure    error // the last that a policy went on without
+	failure    error // the last failure that an error policy has skipped
 	panics     panics
 	building   bool
 	wallPuncts punctuations
-	warmKeys   [warmRecords][]byte // reused
+	prefetchKeys   [prefetchRecords][]byte // reused
 
 	streams      []*streamClock              // the lowest stage first
 	streamByNode map[*plan.Node]*streamClock // nil: there is only one
-	stream       *streamClock                // of the record or the call in hand
+	stream       *streamClock                // for the current record or call
 	unmoved      int64                       // takes the place of stream time for records that do not move it
 
-	portions portions
+	chunks emitChunks
 
-	ordered bool // it reads or writes hops
+	ordered bool // the task reads or writes ordered topics
 	merge   merge
 	cause   cause
 	instant *plan.Instant
-	trusted int64 // a later instant is that of a wrong clock
+	trusted int64 // an instant later than this comes from a wrong clock
 
 	retiming retiming
 
-	lines   *lines // nil: the task has no concurrent step
+	queues   *orderingQueues // nil: the task has no concurrent operator
 	held    int64  // see Hold
 	sealing bool   // between BeginSeal and Seal
 }
@@ -138,13 +137,13 @@ type timed struct {
 	plan.Watermark
 }
 
-// A Drop says what was dropped: where, and for which reason.
+// A Drop identifies where and why records were dropped.
 type Drop struct {
-	Node   string // what it does, its name and its place
+	Node   string // the operator: its kind, its name and its source location
 	Reason string
 }
 
-// drop is a Drop before its node is described: records may be dropped often.
+// drop is a Drop with the node in place of its description, which is too costly to build for each dropped record.
 type drop struct {
 	node   *plan.Node
 	reason string
@@ -154,79 +153,77 @@ type drop struct {
 type dropCount struct {
 	key      drop
 	all      int64
-	untold   int64    // of all, since the last EachDrop
-	lateness Lateness // of untold, where the reason is Late
+	unreported   int64    // the part of all since the last call of NewDrops
+	lateness Lateness // of the unreported records, if the reason is Late
 }
 
-// Config is what a task is made of.
+// Config configures a task.
 type Config struct {
-	App       string // its application's id
+	App       string // the application id
 	Sub       *plan.Sub
 	Partition int32
 	// Matches are the topics of the sub-topology's patterns that have this partition.
 	Matches plan.Matches
-	// Backlogs are further inputs, each with the topic that waits for it.
+	// Backlogs maps each backlog topic to its original topic, which is read only after the backlog.
 	Backlogs map[string]string
-	// Stores are those of the sub-topology, open and restored. The task uses them;
-	// they are closed by who opened them.
+	// Stores are the sub-topology's stores, open and restored. The task does not close them.
 	Stores []state.Core
 	Out    Outputs
-	// Start is where the inputs stand, by topic, those that have a committed offset.
+	// Start has the position of each input topic that has a committed offset.
 	Start map[string]Origin
-	// Now is the time of day, in ms since the Unix epoch.
+	// Now is the wall-clock time, in ms since the Unix epoch.
 	Now int64
 
-	// Keys returns the rule for the keys of a source in one of its topics, nil if they are not checked. Nil: none are.
+	// Keys returns the rule for checking the keys of a source in one of its topics, or nil for no check. Nil: no keys
+	// are checked.
 	Keys func(source *plan.Node, topic string) *KeyRule
-	// Global gives the global stores by name. Nil: there are none.
+	// Global returns a global store by name. Nil: there are none.
 	Global func(name string) state.Core
-	// EmitInterval is that of [plan.Env].
+	// EmitInterval is the value that EmitInterval of [plan.Env] returns.
 	EmitInterval int64
 
-	// Portion is the number of due rows after which a step stops, so that the owner can commit: see [Task.Unfinished].
-	// 0: no step stops.
+	// Portion is the number of due rows after which an operator stops, so that the owner can commit: see
+	// [Task.Unfinished]. 0: operators never stop.
 	Portion int
 
-	// MaxAhead is how far, in ms, the time of a record may be ahead of the time of day. 0: any.
+	// MaxAhead is how far, in ms, the time of a record may be ahead of the wall clock. 0: no limit.
 	MaxAhead int64
-	// Retention gives those of the topics that the task writes. Nil: results of any age are written.
+	// Retention returns the retention of the topics that the task writes. Nil: results of any age are written.
 	Retention RetentionOf
 
-	// Times gets the time that records take in each step. Nil: no record is timed.
+	// Times collects the time that records take in each operator. Nil: no record is timed.
 	Times *StepTimes
-	// Trace is told of each record. Nil: of none.
+	// Trace is called for each record. Nil: no tracing.
 	Trace Trace
 	// Interceptors may change the records that are read and written.
 	Interceptors []Interceptor
-	// Retrying is what steps that retry later need of the owner.
+	// Retrying holds the callbacks for operators that retry later.
 	Retrying Retrying
 
-	// Policies are the application's for records that fail.
+	// Policies are the application's error policies.
 	Policies plan.Policies
-	// Pause waits before a record is tried again, and fails when the task is to end.
-	// Without it no time is waited.
+	// Pause waits before a record is retried, and fails if the task is being stopped. Nil: retries do not wait.
 	Pause func(ms int64) error
-	// Report is told of each record that a policy went on without.
+	// Report is called for each record that an error policy has skipped.
 	Report func(*RecordError)
 
-	// Space is for the records that wait in hops. Nil: the owner passes the records of repartition topics on in the right
-	// order by itself.
+	// Space holds the records that wait in ordered inputs. Nil: the owner itself delivers the records of repartition
+	// topics in the right order.
 	Space *order.Space
-	// Instant is shared by the tasks of such an owner, which sets it for each record of a hop. Its time of day is not real.
+	// Instant is set by an owner that orders records itself. Its tasks share the value, and the owner updates it for
+	// each record of an ordered topic. The wall-clock time of such an owner is simulated.
 	Instant *plan.Instant
 
-	// Pool runs the calls of concurrent steps. Nil: each call is made at once, on the task's goroutine.
+	// Pool runs the calls of concurrent operators. Nil: each call is made synchronously, on the task's goroutine.
 	Pool Pool
 
-	// MaxIdle is how long, in ms, the task waits for data of an input that has none,
-	// to keep the inputs' records in the order of time: 0 waits only for data that
-	// the broker is known to have, -1 for nothing.
+	// MaxIdle is how long, in ms, the task waits for an empty input, to keep the records of its inputs in time order. 0
+	// waits only for records that the broker is known to have, and -1 never waits.
 	MaxIdle int64
-	// SourceIdleness is for how long, in ms, all inputs must be known to have nothing
-	// new for stream time to go on without records. 0: it never does.
+	// SourceIdleness is how long, in ms, all inputs must be known to be idle before stream time advances without
+	// records. 0: it never does.
 	SourceIdleness int64
-	// ConfirmEvery is the longest time, in ms, between two confirmations of an input's
-	// end for the time between them to count as idle.
+	// ConfirmEvery is the longest gap, in ms, between two calls of [Task.Confirm] that still counts as idle time.
 	ConfirmEvery int64
 }
 
@@ -240,10 +237,10 @@ func New(cfg Config) (*Task, error) {
 		outs:           map[*plan.Node][]any{},
 		byTopic:        map[string]*input{},
 		drops:          map[drop]*dropCount{},
-		asides:         map[*plan.Node]int64{},
+		lateRouted:         map[*plan.Node]int64{},
 		times:          map[string]*int64{},
 		committedTimes: namedTimes{},
-		dead:           map[string]plan.Output{},
+		deadLetters:           map[string]plan.Output{},
 		current:        plan.Current{Partition: cfg.Partition},
 		now:            cfg.Now,
 		activeAt:       cfg.Now,
@@ -252,7 +249,7 @@ func New(cfg Config) (*Task, error) {
 	if cfg.Times != nil {
 		t.watch = newStopwatch(cfg.Times, &t.at)
 	}
-	t.tell(cfg.Now)
+	t.setWallTime(cfg.Now)
 	t.planStreamClocks()
 	for _, s := range cfg.Stores {
 		t.byName[s.Name()] = s
@@ -272,15 +269,15 @@ func New(cfg Config) (*Task, error) {
 	t.restoreTimes(cfg.Start)
 	t.resume()
 	for _, in := range t.inputs {
-		t.openHop(in, cfg.Start[in.topic])
+		t.openOrderedInput(in, cfg.Start[in.topic])
 	}
-	t.ordered = len(t.merge.hops) > 0 || cfg.Space != nil && cfg.Sub.WritesHops()
+	t.ordered = len(t.merge.ordered) > 0 || cfg.Space != nil && cfg.Sub.WritesHops()
 	t.resumeCause()
-	t.lines = newLines(t)
+	t.queues = newOrderingQueues(t)
 	if err := t.build(cfg.Sub.Nodes); err != nil {
 		return nil, fmt.Errorf("task %s: %w", t.id, err)
 	}
-	t.resumePortions()
+	t.resumeChunks()
 	if err := t.checkKeyIDs(); err != nil {
 		return nil, err
 	}
@@ -320,17 +317,17 @@ func (t *Task) build(nodes []*plan.Node) error {
 	t.planTimers()
 	t.limitStores(nodes)
 	for _, in := range t.inputs {
-		t.listen(in)
-		t.planPortions(in)
+		t.attachClocks(in)
+		t.planChunks(in)
 	}
 	t.findWatermarks(nodes)
-	if t.lines != nil {
-		t.lines.quota = newQuota(t.hooks, t.lines.steps)
+	if t.queues != nil {
+		t.queues.quota = newQuota(t.hooks, t.queues.ops)
 	}
 	return nil
 }
 
-// Describe names a node in errors: what it does, its name, its place.
+// Describe names a node in errors by its kind, its name and its source location.
 func Describe(n *plan.Node) string {
 	s := n.Op
 	if n.Name != "" {
@@ -342,33 +339,32 @@ func Describe(n *plan.Node) string {
 	return s
 }
 
-// ID is the task's name.
+// ID returns the task's id.
 func (t *Task) ID() assign.TaskID { return t.id }
 
-// A Sealed is what a task gives to a commit: the layers of its stores, in the
-// order of the graph, and how far its inputs are.
+// A Sealed is a task's part of a commit: the frozen write buffers of its stores, in graph order, and the positions of
+// its inputs.
 type Sealed struct {
 	Layers []SealedLayer       // of the stores that changed
-	Next   map[string]Position // by topic, of those that were read, by this task or before
-	Number int64               // of the commit: higher than those of all before
-	// Metadata is what the task knows of time, to be committed with the offsets.
+	Next   map[string]Position // by topic, for each topic that has a position
+	Number int64               // number of the commit, higher than all earlier ones
+	// Metadata holds the task's encoded times, to be committed with the offsets.
 	Metadata map[string]string // by topic
 	// Unfinished says that records before Next may have further results.
 	Unfinished bool
 }
 
-// A SealedLayer is the changes of one store between two commits.
+// A SealedLayer is a frozen write buffer: the changes of one store between two commits.
 type SealedLayer struct {
 	Store state.Core
 	Layer *state.Layer
 }
 
-// Folds reports whether steps send at a commit what has come since the last one: results differ with the time between two.
+// Folds reports whether any operator coalesces updates until a commit. The results then depend on the commit interval.
 func (t *Task) Folds() bool { return len(t.hooks) > 0 }
 
-// Seal runs what is to run at a commit, in the order of the graph, waits for all calls, and seals the
-// stores. What operators send on in it is part of the commit. After an error the
-// task is of no more use.
+// Seal prepares a commit. It runs the commit hooks in graph order, waits for all calls, and freezes the write buffers
+// of the stores. Records that the hooks emit are part of the commit. After an error the task is unusable.
 func (t *Task) Seal() (*Sealed, error) {
 	if err := t.BeginSeal(); err != nil {
 		return nil, err
@@ -396,9 +392,8 @@ func (t *Task) Seal() (*Sealed, error) {
 	return sealed, nil
 }
 
-// Commit hands sealed layers to their stores' bases, once they are acknowledged in
-// the changelogs and the offsets are committed. header gives the header that goes
-// with a store's layer.
+// Commit writes the frozen write buffers to the backing stores. The owner calls it once the changelog records are
+// acknowledged and the offsets are committed. header returns the header to write with a store's buffer.
 func (t *Task) Commit(sealed *Sealed, header func(s state.Core) state.Header) error {
 	for _, l := range sealed.Layers {
 		if err := l.Store.Commit(l.Layer, header(l.Store)); err != nil {
@@ -408,20 +403,20 @@ func (t *Task) Commit(sealed *Sealed, header func(s state.Core) state.Header) er
 	return nil
 }
 
-// Discard drops what was not committed: the stores are as after the last Commit.
+// Discard drops all uncommitted changes, returning the stores to their state at the last Commit.
 func (t *Task) Discard() {
 	for _, s := range t.stores {
 		s.Discard()
 	}
 }
 
-// Stores gives the stores, in the order of the graph.
+// Stores returns the stores, in graph order.
 func (t *Task) Stores() []state.Core { return t.stores }
 
-// Store gives a store by name, nil if the task has none of that name.
+// Store returns a store by name, or nil if the task has no such store.
 func (t *Task) Store(name string) state.Core { return t.byName[name] }
 
-// DirtyBytes is the memory of what is not committed.
+// DirtyBytes returns the memory used by uncommitted changes.
 func (t *Task) DirtyBytes() int64 {
 	var sum int64
 	for _, s := range t.stores {
@@ -431,8 +426,7 @@ func (t *Task) DirtyBytes() int64 {
 	return sum
 }
 
-// StateBytes is the memory of what is not in the bases, and of what is kept to answer
-// reads.
+// StateBytes returns the memory used by changes that are not yet in the backing stores, and by read caches.
 func (t *Task) StateBytes() (dirty, cached int64) {
 	for _, s := range t.stores {
 		d, c := s.Bytes()
@@ -441,7 +435,7 @@ func (t *Task) StateBytes() (dirty, cached int64) {
 	return dirty, cached
 }
 
-// drop counts a record.
+// drop counts dropped records.
 func (t *Task) drop(n *plan.Node, reason string, count int64) *dropCount {
 	key, c := drop{n, reason}, t.lastDrop
 	if c == nil || c.key != key {
@@ -452,7 +446,7 @@ func (t *Task) drop(n *plan.Node, reason string, count int64) *dropCount {
 		t.lastDrop = c
 	}
 	c.all += count
-	c.untold += count
+	c.unreported += count
 	t.dropped += count
 	return c
 }
@@ -460,10 +454,10 @@ func (t *Task) drop(n *plan.Node, reason string, count int64) *dropCount {
 // Records is the number of records processed.
 func (t *Task) Records() int64 { return t.records }
 
-// Dropped is the number of records dropped by the rules of operators, all together.
+// Dropped returns the total number of records that operators have dropped.
 func (t *Task) Dropped() int64 { return t.dropped }
 
-// Drops gives the number of records dropped by the rules of operators.
+// Drops returns the number of dropped records by operator and reason.
 func (t *Task) Drops() map[Drop]int64 {
 	drops := make(map[Drop]int64, len(t.drops))
 	for d, c := range t.drops {
@@ -472,25 +466,25 @@ func (t *Task) Drops() map[Drop]int64 {
 	return drops
 }
 
-// NewDrops calls each with the number of records that were dropped since the last call, and how late
-// those were that were late.
+// NewDrops calls each for every operator and reason with drops since the previous call. It passes their number and, for
+// late records, a histogram of their delays.
 func (t *Task) NewDrops(each func(d Drop, records int64, late *Lateness)) {
 	for d, c := range t.drops {
-		if c.untold > 0 {
-			each(Drop{Describe(d.node), d.reason}, c.untold, &c.lateness)
-			c.untold, c.lateness = 0, Lateness{}
+		if c.unreported > 0 {
+			each(Drop{Describe(d.node), d.reason}, c.unreported, &c.lateness)
+			c.unreported, c.lateness = 0, Lateness{}
 		}
 	}
 }
 
-// Asides is the number of records that came too late for a step and went to the program's steps
-// for such records, all together.
-func (t *Task) Asides() int64 { return t.aside }
+// Asides returns the total number of records that were too late for an operator and were sent to its late-record
+// stream.
+func (t *Task) Asides() int64 { return t.lateRoutedTotal }
 
-// LateTaken gives these numbers by step.
+// LateTaken returns the same count as [Task.Asides], by operator.
 func (t *Task) LateTaken() map[string]int64 {
-	taken := make(map[string]int64, len(t.asides))
-	for n, count := range t.asides {
+	taken := make(map[string]int64, len(t.lateRouted))
+	for n, count := range t.lateRouted {
 		taken[Describe(n)] += count
 	}
 	return taken

@@ -11,12 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An operator that follows the instant (see [plan.TimeRule]) sends its results when they fall due, between the records
-// before and after that time. They are due only if a source of the operator has reached it. The task sees that from its
-// own next record, or else hears it from the other partitions. Until it knows either way, later records of its other
-// inputs wait.
+// An operator whose watermark follows the instant (see [plan.TimeRule]) emits each result at its due time, after all
+// earlier records and before all later ones. A result is due only once a source of the operator has reached that time.
+// The task learns this from its own next record, or else from the progress of the other partitions (see [Task.Reach]).
+// Until it knows either way, later records of its other inputs wait.
 
-// A timer is such an operator.
+// A timer is an operator whose watermark follows the instant.
 type timer struct {
 	timed
 	retiming *retiming
@@ -24,11 +24,11 @@ type timer struct {
 	stage    *stage
 	upstream []*plan.Node
 	ran      int64 // the operator's time at the last run
-	// reach is the last that the task has heard, and goal the first by which the timer was due.
+	// reach is the latest reported progress of the sources. goal is the first report in which the timer was due.
 	reach, goal order.Reach
 }
 
-// planTimers finds the timers among the steps.
+// planTimers finds the timers among the operators.
 func (t *Task) planTimers() {
 	for _, h := range t.timed {
 		if !h.Follows {
@@ -38,12 +38,12 @@ func (t *Task) planTimers() {
 		x := &timer{timed: h, retiming: &t.retiming, level: t.level(h.node), stage: t.merge.stageOf(t.cfg.Sub.StageAt(h.node)), ran: -1, reach: none, goal: none}
 		x.upstream = h.node.Upstream()
 		x.stage.timers, t.merge.timers = append(x.stage.timers, x), append(t.merge.timers, x)
-		t.merge.moved = t.merge.moved || t.holdsHops(x) // what is committed of it may be of another version
+		t.merge.moved = t.merge.moved || t.blocksReaders(x) // the committed due time may be from another version of the program
 	}
 }
 
-// holdsHops reports whether the readers of a hop wait for the results of a timer.
-func (t *Task) holdsHops(x *timer) bool { return slices.Contains(t.cfg.Sub.HopTimers(), x.node) }
+// blocksReaders reports whether the readers of an ordered topic wait for the results of a timer.
+func (t *Task) blocksReaders(x *timer) bool { return slices.Contains(t.cfg.Sub.HopTimers(), x.node) }
 
 // due returns the instant before which the operator has nothing to send, or Never.
 func (x *timer) due() int64 {
@@ -57,7 +57,7 @@ func (t *Task) dueKey(x *timer, due int64) order.Key {
 	return order.DueKey(due, x.node.ID, t.id.Partition)
 }
 
-// Reach tells a task how far the sources of an operator are.
+// Reach tells the task how far the source partitions of an operator have progressed.
 func (t *Task) Reach(n *plan.Node, r order.Reach) {
 	for _, x := range t.merge.timers {
 		if x.node != n {
@@ -69,15 +69,16 @@ func (t *Task) Reach(n *plan.Node, r order.Reach) {
 	}
 }
 
-// Drained says that all records of a source topic are processed that were on the broker at a time: see [order.Bound].
+// Drained tells the task that it has processed all records that a source topic had on the broker at the seen time at.
+// See [order.Bound].
 func (t *Task) Drained(topic string, at int64) {
 	if in := t.byTopic[topic]; in != nil {
 		in.drained = at
 	}
 }
 
-// nextTimer returns the timer of a stage whose turn it is, before the next record of an input, which may be nil. Without
-// one, held says that the record has to wait.
+// nextTimer returns the timer of a stage that must run before the next record of in, which may be nil. If it returns no
+// timer, held reports whether the record must wait anyway.
 func (t *Task) nextTimer(s *stage, in *input) (_ *timer, held bool) {
 	if len(s.timers) == 0 {
 		return nil, false
@@ -91,11 +92,11 @@ func (t *Task) nextTimer(s *stage, in *input) (_ *timer, held bool) {
 			return nil, false
 		}
 	}
-	passes := order.Always // what was seen by this time may pass the timers so far
+	passes := order.Always // records seen by this time may pass all timers examined so far
 	for x, key := t.timerAfter(s, order.MinKey); x != nil && key.Before(&before); x, key = t.timerAfter(s, key) {
-		waits := t.level(x.node) > 0 && t.Busy() // earlier records are still on their way to the operator
+		waits := t.level(x.node) > 0 && t.Busy() // earlier records have not reached the operator yet
 		switch {
-		case waits && in != nil && slices.Contains(in.timers, x): // see [lines.runTimers]
+		case waits && in != nil && slices.Contains(in.timers, x): // see [orderingQueues.runTimers]
 		case in != nil && t.hasLaterRecord(x, key.Time):
 			if seen <= passes && !waits {
 				return x, false
@@ -113,8 +114,9 @@ func (t *Task) nextTimer(s *stage, in *input) (_ *timer, held bool) {
 	return nil, in != nil && seen > passes
 }
 
-// mayOvertake reports whether the records of an input, which do not move a timer behind a concurrent step, meet its
-// results, or move a stream time that those depend on.
+// mayOvertake reports whether the records of an input could overtake the results of a timer downstream of a concurrent
+// operator. That is possible if the input does not advance the timer, but its records meet the timer's results or
+// advance a stream time that the results depend on.
 func (t *Task) mayOvertake(in *input, x *timer) bool {
 	return t.level(x.node) > 0 && !in.feeds(x.node) && slices.ContainsFunc(t.cfg.Sub.Nodes, func(n *plan.Node) bool {
 		return slices.Contains(n.Upstream(), x.node) && (in.feeds(n) || n.LooksUp != nil && in.feeds(n.LooksUp) || n.UsesStreamTime || n.Lookup != nil && n.Lookup.AsOf)
@@ -145,14 +147,15 @@ func (t *Task) hasLaterRecord(x *timer, at int64) bool {
 	return false
 }
 
-// isDrained reports whether no source of a timer's operator can bring a record that was sent before its goal was seen.
+// isDrained reports whether no source of a timer's operator can still deliver a record that was sent before the seen
+// time of the timer's goal.
 func (t *Task) isDrained(x *timer) bool {
 	return !slices.ContainsFunc(t.live, func(in *input) bool {
 		return len(in.buf) == 0 && in.drained < x.goal.Seen && slices.Contains(in.timers, x)
 	})
 }
 
-// runTimer has an operator send what is due next.
+// runTimer makes an operator emit its next due results.
 func (t *Task) runTimer(x *timer) error { return t.runTimerBy(x, t.runStoppable) }
 
 func (t *Task) runTimerBy(x *timer, run func(*plan.Node, func() error) error) error {
@@ -173,8 +176,8 @@ func (t *Task) runTimerBy(x *timer, run func(*plan.Node, func() error) error) er
 // dueBefore reports whether a timer may be due before the next record of an input, which has not been peeked at.
 func (t *Task) dueBefore(in *input) bool {
 	at := max(in.time, in.buf[in.done].Timestamp)
-	if in.hop != nil {
-		at = in.hop.run[in.done].Key.Time
+	if in.ordered != nil {
+		at = in.ordered.run[in.done].Key.Time
 	}
 	for _, x := range in.stage.timers {
 		if x.due() <= at {
@@ -184,11 +187,11 @@ func (t *Task) dueBefore(in *input) bool {
 	return false
 }
 
-// announceHeads has the times of the next records committed. Other tasks may hold a record back until they hear of those,
-// just as this one does.
+// announceHeads arranges for the times of the next records to be committed. Other tasks may be holding a record back
+// until they learn these times, just as this task is.
 func (t *Task) announceHeads(s *stage) {
 	for _, in := range t.live {
-		if key, _, ok := t.headOf(in, order.Always); ok && in.stage == s && in.hop == nil && len(in.timers) > 0 && key.Time > in.announced {
+		if key, _, ok := t.headOf(in, order.Always); ok && in.stage == s && in.ordered == nil && len(in.timers) > 0 && key.Time > in.announced {
 			if in.announced, t.merge.moved = key.Time, true; in.next.Offset < 0 {
 				in.next.Offset = key.Offset
 			}
@@ -201,25 +204,26 @@ const announcedName = "time of the next record"
 
 func dueName(n *plan.Node) string { return "due " + n.Name }
 
-// markTimers adds to the times of a commit what other tasks need to know of the timers.
+// markTimers adds the announced time and the due times of timers, which other tasks need, to the times of a commit.
 func (t *Task) markTimers(in *input, times map[string]int64) {
 	if in.announced > in.time {
 		times[announcedName] = in.announced
 	}
 	for _, x := range in.timers {
-		if due := x.due(); due != Never && t.holdsHops(x) {
+		if due := x.due(); due != Never && t.blocksReaders(x) {
 			times[dueName(x.node)] = due
 		}
 	}
 }
 
-// A Timer is an operator whose results fall due between records, for an owner that merges the inputs of several tasks.
+// A Timer is an operator whose results become due between records. It is for an owner that merges the inputs of several
+// tasks itself.
 type Timer struct {
 	of   *timer
 	task *Task
 }
 
-// Timers returns those of the task.
+// Timers returns the task's timers.
 func (t *Task) Timers() (all []Timer) {
 	for _, x := range t.merge.timers {
 		all = append(all, Timer{x, t})
@@ -230,13 +234,14 @@ func (t *Task) Timers() (all []Timer) {
 // Node returns the operator.
 func (x Timer) Node() *plan.Node { return x.of.node }
 
-// Key returns the place of the next run in the order of all records. Its time is Never if nothing waits.
+// Key returns the order key of the next run. Its time is Never if no result is pending.
 func (x Timer) Key() order.Key { return x.task.dueKey(x.of, x.of.due()) }
 
 // Run sends the results that are due next.
 func (x Timer) Run() error { return x.task.runTimer(x.of) }
 
-// Reached returns the event time that an input has with the record that Peek has found, NoTime if it is read first.
+// Reached returns the event time of an input, including the record that Peek has found. It is NoTime for a table that
+// is read before all other inputs.
 func (t *Task) Reached(topic string) int64 {
 	in := t.byTopic[topic]
 	if key, _, ok := t.headOf(in, order.Always); ok && key.Time <= t.trusted {

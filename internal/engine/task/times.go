@@ -13,33 +13,37 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// What a task knows of time is committed in the metadata of its offsets, a string
-// of at most 4096 bytes on a broker with default settings: in base64
+// A task commits its times in the metadata of its offsets. With default settings a broker accepts at most 4096 bytes of
+// metadata. The metadata is the base64 encoding of
 //
 //	magic 2 bytes | version 1 | partition time | stream time | count uint16 | count * (name, time)
 //
-// with times as int64 in ms and names as their FNV-1a hash in 8 bytes, big endian:
-// those of operators, and those of stores whose rows expire, which storeTime makes. Under
-// the names that storeForm makes stand the forms of stores in place of times, as many as
-// there is room for, and under that of numberName the number of the commit. See also markStopped.
-// Every input has the task's part; the highest of what is found counts. Version 2 is that of a hop, whose cursor follows.
+// Times are int64 in ms, names are 8-byte FNV-1a hashes, and all numbers are big endian. The entries are:
+//
+//   - the observed time of each operator, and of each store whose rows expire (storeTime);
+//   - the format fingerprints of as many stores as fit (formatName);
+//   - the number of the commit (numberName);
+//   - the markers of an unfinished task (markStopped).
+//
+// Every input repeats the task-wide entries, and the highest value found wins. An ordered input uses version 2, in
+// which its cursor follows the entries.
 const (
 	timesMagic   = "Mr"
 	timesVersion = 1
-	hopVersion   = 2
+	cursorVersion   = 2
 	timesHead    = len(timesMagic) + 1 + 8 + 8 + 2
-	maxObserved  = 180 // in one task, stores included: so that the string fits
+	maxObserved  = 180 // entries per task, stores included, so that the metadata fits
 )
 
-// An Origin is where an input stands at the start of a task.
+// An Origin is the committed position of an input when a task starts.
 type Origin struct {
 	Position
-	Metadata string // as committed with it; what is not the engine's is ignored
+	Metadata string // as committed; ignored unless this engine wrote it
 }
 
-// restoreTimes goes on with the times that were committed with the offsets.
+// restoreTimes loads the positions and times that were committed with the offsets.
 func (t *Task) restoreTimes(starts map[string]Origin) {
-	t.number = max(t.number, t.now) // of a task that has none yet: higher than those that it had before
+	t.number = max(t.number, t.now) // without a committed number, the clock keeps numbers above all earlier ones
 	for topic, start := range starts {
 		in := t.byTopic[topic]
 		if in == nil {
@@ -61,10 +65,9 @@ func (t *Task) restoreTimes(starts map[string]Origin) {
 	}
 }
 
-// resume sets the times of stores back to the last commit: what changelogs say beyond
-// it comes from records that are processed again, and would be late. Offsets without
-// metadata of ours were set by somebody else, and say nothing: then the changelogs
-// are believed.
+// resume resets the times of stores to the last commit. Later times in the changelogs come from records that will be
+// processed again, and would make those records late. If the offsets have no metadata from this engine, another program
+// has set them, and the times from the changelogs are kept.
 func (t *Task) resume() {
 	if !t.fresh && !t.resumed {
 		return
@@ -79,8 +82,8 @@ func ObservedTime(store string, origins map[string]Origin) int64 {
 	return timesOf(origins).of(storeTime(store))
 }
 
-// SettledTime returns the time by which rows of a store have expired for good: no task resumes at an earlier one, or has
-// such rows still to send. It is NoTime if the offsets do not tell.
+// SettledTime returns the time up to which the rows of a store have permanently expired: no task resumes at an earlier
+// time, or still has to emit such rows. It is NoTime if the offset metadata has no such time.
 func SettledTime(store *plan.Store, origins map[string]Origin) int64 {
 	times := timesOf(origins)
 	at := times.of(storeTime(store.Name))
@@ -90,7 +93,7 @@ func SettledTime(store *plan.Store, origins map[string]Origin) int64 {
 	return at
 }
 
-// namedTimes are the committed times of steps and stores, by the hashes of their names.
+// namedTimes holds the committed times of operators and stores, by the hashes of their names.
 type namedTimes map[uint64]int64
 
 func timesOf(origins map[string]Origin) namedTimes {
@@ -102,7 +105,7 @@ func timesOf(origins map[string]Origin) namedTimes {
 	return times
 }
 
-// raise adds the times of one input. The highest of each name counts.
+// raise merges in the times of one input. The highest time for each name wins.
 func (n namedTimes) raise(observed map[uint64]int64) {
 	for name, at := range observed {
 		if old, ok := n[name]; !ok || at > old {
@@ -130,10 +133,12 @@ func (t *Task) timedStores() []state.Timed {
 	return list
 }
 
-// numberName stands for the number of the commit: no node has a name with a space.
+// numberName is the name under which the number of the commit is stored. It cannot collide, because no node name has a
+// space.
 const numberName = "number of the commit"
 
-// stampName stands for the Stamp of an input's [plan.PartitionTime]. Unlike the other names, it differs between inputs.
+// stampName is the name under which the Stamp of an input's [plan.PartitionTime] is stored. Unlike the task-wide
+// entries, its value differs between inputs.
 const stampName = "timestamp at the partition time"
 
 // storeTime is the name of a store's time.
@@ -148,7 +153,7 @@ func (t *Task) observed(name string) *int64 {
 	return at
 }
 
-// HashName is the FNV-1a hash of the name of a step or a store, as it is committed.
+// HashName returns the FNV-1a hash under which the name of an operator or a store is committed.
 func HashName(name string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(name))
@@ -161,7 +166,7 @@ type committedTimes struct {
 	cursor            []byte // nil: none
 }
 
-// metadata is what is committed with an input's offset.
+// metadata returns the metadata to commit with an input's offset.
 func (t *Task) metadata(in *input, offset int64) string {
 	times := make(map[string]int64, len(t.times)+len(t.stores))
 	for name, at := range t.times {
@@ -177,25 +182,25 @@ func (t *Task) metadata(in *input, offset int64) string {
 	for name, at := range times {
 		m.observed[HashName(name)] = at
 	}
-	m.setForms(t.stores)
+	m.setFormats(t.stores)
 	m.setSchemes(t.keyChecks)
 	if in.extracts {
-		m.setIfRoom(stampName, in.stamp)
+		m.setIfFits(stampName, in.stamp)
 	}
 	return m.encode()
 }
 
-// NewMetadata is what is committed with an input's offset before the task has seen a record.
+// NewMetadata returns the metadata to commit with an input's offset before the task has seen a record.
 func NewMetadata() string {
 	return committedTimes{partition: plan.NoTime, stream: plan.NoTime}.encode()
 }
 
-// encode makes metadata.
+// encode returns the metadata string.
 func (m committedTimes) encode() string {
 	b := make([]byte, 0, timesHead+16*len(m.observed))
 	b = append(b, timesMagic...)
 	if b = append(b, timesVersion); m.cursor != nil {
-		b[len(timesMagic)] = hopVersion
+		b[len(timesMagic)] = cursorVersion
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(m.partition))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.stream))
@@ -207,19 +212,19 @@ func (m committedTimes) encode() string {
 	return base64.StdEncoding.EncodeToString(append(b, m.cursor...))
 }
 
-// decodeTimes reads metadata. false: it is not of this engine, or of a later version.
+// decodeTimes parses metadata. It returns false if another program, or a later version of this engine, wrote it.
 func decodeTimes(s string) (m committedTimes, ok bool) {
 	b, err := base64.StdEncoding.DecodeString(s)
-	if err != nil || len(b) < timesHead || string(b[:2]) != timesMagic || b[2] != timesVersion && b[2] != hopVersion {
+	if err != nil || len(b) < timesHead || string(b[:2]) != timesMagic || b[2] != timesVersion && b[2] != cursorVersion {
 		return m, false
 	}
 	m.partition = int64(binary.BigEndian.Uint64(b[3:]))
 	m.stream = int64(binary.BigEndian.Uint64(b[11:]))
 	n, rest := int(binary.BigEndian.Uint16(b[19:])), b[timesHead:]
-	if len(rest) < 16*n || (len(rest) > 16*n) != (b[2] == hopVersion) {
+	if len(rest) < 16*n || (len(rest) > 16*n) != (b[2] == cursorVersion) {
 		return committedTimes{}, false
 	}
-	if b[2] == hopVersion {
+	if b[2] == cursorVersion {
 		m.cursor = rest[16*n:]
 	}
 	m.observed = make(map[uint64]int64, n)

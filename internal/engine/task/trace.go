@@ -14,37 +14,37 @@ import (
 // Taken is declared in package observe, where programs can look it up.
 type Taken = observe.Taken
 
-// A Trace is called when a task begins with a record, and returns the headers that the record goes
-// on with. ended, if not nil, is called once the task has done all that follows from the record. err
-// is what ended the task, or the last failure at the record that a policy went on without.
+// A Trace is called when a task starts to process a record, and returns the headers that the record continues with.
+// ended, if not nil, is called once the task has finished all work that follows from the record. err is the error that
+// ended the task, or else the record's last failure that an error policy skipped.
 type Trace = func(r Taken) (headers []plan.Header, ended func(err error))
 
-// errLeft ends the traces of records that a task has begun when it ends.
-var errLeft = errors.New("the task has ended before the record was processed: its next owner takes the record again")
+// errTaskClosed ends the traces that are still open when a task closes.
+var errTaskClosed = errors.New("the task has ended before the record was processed: its next owner takes the record again")
 
-// endTraces ends the traces of records that wait for portions or for calls.
+// endTraces ends the traces of records that wait for chunks or for calls.
 func (t *Task) endTraces() {
 	for _, in := range t.inputs {
 		if ended := in.endTrace; ended != nil {
 			in.endTrace = nil
-			ended(errLeft)
+			ended(errTaskClosed)
 		}
 	}
-	for t.lines != nil && t.lines.spans.Len() > 0 {
-		t.lines.leave(t.lines.spans.Front().Value.(*span), nil, errLeft)
+	for t.queues != nil && t.queues.spans.Len() > 0 {
+		t.queues.leave(t.queues.spans.Front().Value.(*span), nil, errTaskClosed)
 	}
 }
 
 // traced processes the next record of an input between the two calls of the Trace.
 func (t *Task) traced(in *input) error {
-	if t.src == 0 { // else decoding it has failed before its turn
+	if t.src == 0 { // otherwise decoding has already failed, during the merge
 		t.failure = nil
 	}
 	ended, at := in.endTrace, in.done
 	if in.endTrace = nil; ended == nil {
-		ended = t.begin(in)
+		ended = t.beginTrace(in)
 	}
-	for in.done == at { // a panic ends one source of the record, and the next one follows
+	for in.done == at { // after a panic in one source, the record goes on to the next source
 		err := t.guarded(in, at+1)
 		switch {
 		case err == nil:
@@ -62,8 +62,8 @@ func (t *Task) traced(in *input) error {
 	return nil
 }
 
-// begin tells the Trace of the next record of an input.
-func (t *Task) begin(in *input) (ended func(error)) {
+// beginTrace calls the Trace for the next record of an input.
+func (t *Task) beginTrace(in *input) (ended func(error)) {
 	r := &in.buf[in.done]
 	r.Headers, ended = t.cfg.Trace(Taken{
 		Application: t.cfg.App, Task: t.id, Topic: in.topic, Partition: t.id.Partition, Offset: r.Offset,
@@ -72,22 +72,22 @@ func (t *Task) begin(in *input) (ended func(error)) {
 	if ended == nil {
 		return func(error) {}
 	}
-	if t.lines != nil {
-		return t.lines.follow(ended)
+	if t.queues != nil {
+		return t.queues.follow(ended)
 	}
 	return ended
 }
 
-// A span ends the trace of a record after its last entry has left the lines.
+// A span ends the trace of a record once the record's last entry has left the ordering queues.
 type span struct {
 	ended   func(error)
 	open    int
 	failure error
-	listed  *list.Element // in lines.spans
+	listed  *list.Element // in orderingQueues.spans
 }
 
-// follow makes a span of the record in hand. It returns what is called in place of ended.
-func (l *lines) follow(ended func(error)) func(error) {
+// follow starts a span for the current record. It returns the function to call in place of ended.
+func (l *orderingQueues) follow(ended func(error)) func(error) {
 	s := &span{ended: ended, open: 1}
 	l.span, s.listed = s, l.spans.PushBack(s)
 	return func(err error) {
@@ -97,7 +97,7 @@ func (l *lines) follow(ended func(error)) func(error) {
 }
 
 // leave notes that a part of a span's record is processed. fatal ends the task, and so the span.
-func (l *lines) leave(s *span, failure, fatal error) {
+func (l *orderingQueues) leave(s *span, failure, fatal error) {
 	if s == nil || s.open == 0 {
 		return
 	}

@@ -10,14 +10,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// noteInstant notes the [plan.Instant] of the next record of an input, which moves its partition to a time.
+// noteInstant sets the [plan.Instant] for the next record of an input. at is the time to which the record advances its
+// partition, and ahead is true for an outlier.
 func (t *Task) noteInstant(in *input, at int64, ahead bool) {
 	now, first, retimed := t.instant, in.order.First, false
 	switch {
-	case in.hop != nil:
-		e := &in.hop.run[in.done]
+	case in.ordered != nil:
+		e := &in.ordered.run[in.done]
 		at, ahead, first, retimed = e.Key.Time, e.Ahead, e.Key.IsFirst(), e.Retimed
-	case in.told:
+	case in.ownerOrders:
 		at, ahead, first, retimed = now.Time, now.Ahead, now.First, now.Retimed
 	}
 	stage := in.stage.number
@@ -40,8 +41,9 @@ func (t *Task) setInstant(now plan.Instant) {
 	*t.instant = now
 }
 
-// limitStores keeps the time of each store whose rows expire within the watermark of the step that writes it, which is the
-// first that has it. If that runs ahead of a step that reads the store, no row expires before the reader has passed it.
+// limitStores caps the time of each store whose rows expire at the watermark of the operator that writes it, which is
+// the first operator that uses the store. If the writer's stage runs ahead of an operator that reads the store, no row
+// expires before the reader has passed it.
 func (t *Task) limitStores(nodes []*plan.Node) {
 	for _, s := range t.timedStores() {
 		users := slices.DeleteFunc(slices.Clone(nodes), func(n *plan.Node) bool {
@@ -58,19 +60,19 @@ func (t *Task) limitStores(nodes []*plan.Node) {
 		}
 		passed := int64(0)
 		t.addSweep(last, func(turn *order.Key) (bool, error) { passed = max(passed, turn.Time); return true, nil })
-		s.LimitTime(func(at int64) int64 { t.noteTurn(); return min(w.Limit(at), passed) })
+		s.LimitTime(func(at int64) int64 { t.noteSweepKey(); return min(w.Limit(at), passed) })
 	}
 }
 
-// A stepWatermark is the event time that an operator has reached in one task.
-type stepWatermark struct {
-	step string
+// An operatorWatermark is the event time that an operator has reached in one task.
+type operatorWatermark struct {
+	operator string
 	time atomic.Int64 // NoTime before the first record
 
 	of *int64
 }
 
-// findWatermarks finds the operators that go by one.
+// findWatermarks finds the operators that have a watermark.
 func (t *Task) findWatermarks(nodes []*plan.Node) {
 	for _, n := range nodes {
 		at := t.times[n.Name]
@@ -78,27 +80,27 @@ func (t *Task) findWatermarks(nodes []*plan.Node) {
 			at = &t.clocks[i].Now
 		}
 		if at != nil && n.HasWatermark() {
-			t.watermarks = append(t.watermarks, &stepWatermark{step: Describe(n), of: at})
+			t.watermarks = append(t.watermarks, &operatorWatermark{operator: Describe(n), of: at})
 		}
 	}
 	t.PublishWatermarks()
 }
 
-// PublishWatermarks brings the Watermarks up to date.
+// PublishWatermarks updates the values that [Task.Watermarks] returns.
 func (t *Task) PublishWatermarks() {
 	for _, w := range t.watermarks {
 		w.time.Store(*w.of)
 	}
 }
 
-// Watermarks returns the event time of each operator that has one, by step. Any goroutine may call it.
+// Watermarks returns the event time of each operator that has one, by its description. Any goroutine may call it.
 func (t *Task) Watermarks() (all map[string]int64) {
 	for _, w := range t.watermarks {
 		if at := w.time.Load(); at != plan.NoTime {
 			if all == nil {
 				all = map[string]int64{}
 			}
-			all[w.step] = at
+			all[w.operator] = at
 		}
 	}
 	return all

@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// letterHeader begins the names of the headers that tell of a failure (KIP-1034).
+// letterHeader is the prefix of the headers that describe a failure (KIP-1034).
 const letterHeader = "__streams.errors."
 
-// The headers of a dead letter, in this order, behind those of the record.
+// The headers of a dead letter. They follow the record's own headers in this order.
 const (
 	letterException = letterHeader + "exception"
 	letterMessage   = letterHeader + "message"
@@ -26,22 +26,22 @@ const (
 	letterOffset    = letterHeader + "offset"
 )
 
-// bury sends the record that came in, or an empty one where there was none, to a
-// topic of dead letters, with the headers of KIP-1034.
-func (t *Task) bury(topic string, e *RecordError) error {
+// sendDeadLetter sends the current input record to a dead-letter topic, with the headers of KIP-1034. If there is no
+// current record, it sends an empty one.
+func (t *Task) sendDeadLetter(topic string, e *RecordError) error {
 	raw := t.current.AsFetched()
 	if t.current.Waited != nil {
 		raw = new(t.current.Waited())
 	} else if raw == nil {
 		raw = &plan.Raw{Timestamp: max(t.stream.now, 0)}
 	}
-	return t.buryRaw(topic, raw, e)
+	return t.sendRawDeadLetter(topic, raw, e)
 }
 
-// letters is the way to a topic of dead letters. One that the broker refuses for a time that is
-// ahead of its clock is sent again with the present one.
-func (t *Task) letters(topic string) plan.Output {
-	if out := t.dead[topic]; out != nil {
+// deadLetterOutput returns the output for a dead-letter topic. If the broker rejects a dead letter because its
+// timestamp is ahead of the broker's clock, the letter is sent again with the current time.
+func (t *Task) deadLetterOutput(topic string) plan.Output {
+	if out := t.deadLetters[topic]; out != nil {
 		return out
 	}
 	var out plan.Output
@@ -57,11 +57,11 @@ func (t *Task) letters(topic string) plan.Output {
 	} else {
 		out = t.cfg.Out.Output(topic)
 	}
-	t.dead[topic] = out
+	t.deadLetters[topic] = out
 	return out
 }
 
-func (t *Task) buryRaw(topic string, raw *plan.Raw, e *RecordError) error {
+func (t *Task) sendRawDeadLetter(topic string, raw *plan.Raw, e *RecordError) error {
 	headers := slices.Clone(raw.Headers)
 	add := func(key, value string) { headers = append(headers, plan.Header{Key: key, Value: []byte(value)}) }
 	add(letterException, kindOf(e.Err))
@@ -70,7 +70,7 @@ func (t *Task) buryRaw(topic string, raw *plan.Raw, e *RecordError) error {
 	add(letterTopic, e.Topic)
 	add(letterPartition, strconv.Itoa(int(e.Partition)))
 	add(letterOffset, strconv.FormatInt(e.Offset, 10))
-	return t.letters(topic)(raw.Key, raw.Value, max(raw.Timestamp, 0), headers)
+	return t.deadLetterOutput(topic)(raw.Key, raw.Value, max(raw.Timestamp, 0), headers)
 }
 
 // kindOf names the type of the innermost error.
@@ -78,7 +78,7 @@ func kindOf(err error) string {
 	for {
 		inner := errors.Unwrap(err)
 		if _, ok := err.(*PanicError); ok && inner == nil { //nolint:errorlint // the innermost one
-			return "*runtime.PanicError" // which programs may look for, wherever the type stands
+			return "*runtime.PanicError" // consumers may match this name, so it does not follow the type's package
 		}
 		if inner == nil {
 			return fmt.Sprintf("%T", err)
@@ -87,7 +87,7 @@ func kindOf(err error) string {
 	}
 }
 
-// stackOf is where it failed: the stack of a panic, or the node.
+// stackOf returns the location of a failure: the operator, followed by the stack if it panicked.
 func stackOf(e *RecordError) string {
 	if p, ok := errors.AsType[*PanicError](e.Err); ok {
 		return e.Node + "\n" + string(p.Stack)
@@ -95,14 +95,14 @@ func stackOf(e *RecordError) string {
 	return e.Node
 }
 
-// A Letter is a dead letter taken apart.
+// A Letter is a parsed dead letter.
 type Letter struct {
-	From   assign.Partition // where the record came from, or where the broker has refused it
-	Step   string           // that failed, as [Describe] names it
-	Record plan.Raw         // as it came; Offset -1: it is one that a sink has written
+	From   assign.Partition // the partition that the record came from, or for which the broker rejected it
+	Step   string           // the operator that failed, as [Describe] names it
+	Record plan.Raw         // the original record; Offset is -1 if a sink wrote it
 }
 
-// ReadLetter takes a record of a topic of dead letters apart.
+// ReadLetter parses a record of a dead-letter topic.
 func ReadLetter(r plan.Raw) (Letter, error) {
 	names := []string{letterException, letterMessage, letterStack, letterTopic, letterPartition, letterOffset}
 	own := len(r.Headers) - len(names)

@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Each level has its own stream time: that of the last entry that has reached it. Otherwise a timer behind a
-// concurrent step would fire while earlier records still wait for their calls.
+// Each level has its own stream time, taken from the last entry that reached the level. Otherwise a timer downstream of
+// a concurrent operator would fire while earlier records still wait for their calls.
 
-// process processes the next record of an input, and sends its time after it.
-func (l *lines) process(in *input) (err error) {
+// process processes the next record of an input, and then queues a tick with the input's time.
+func (l *orderingQueues) process(in *input) (err error) {
 	t := l.t
 	for at := in.done; in.done == at && err == nil; {
 		if t.cfg.Trace == nil {
@@ -28,8 +28,8 @@ func (l *lines) process(in *input) (err error) {
 	return l.tick(0, in, in.time)
 }
 
-// tick tells the next level that an input has reached a time.
-func (l *lines) tick(from int, in *input, partitionTime int64) error {
+// tick sends an entry that tells the next level that an input has reached a time.
+func (l *orderingQueues) tick(from int, in *input, partitionTime int64) error {
 	if from >= l.timed {
 		return nil
 	}
@@ -40,10 +40,10 @@ func (l *lines) tick(from int, in *input, partitionTime int64) error {
 	return l.send(e, from)
 }
 
-// ring runs the punctuations and clocks that a tick makes due at its level.
-func (l *lines) ring(tick *entry) error {
+// runTick runs the punctuations and clocks that a tick makes due at its level.
+func (l *orderingQueues) runTick(tick *entry) error {
 	t := l.t
-	if err := t.punctuate(&tick.stream.behind[tick.to-1].puncts, tick.stream.now); err != nil {
+	if err := t.punctuate(&tick.stream.levels[tick.to-1].puncts, tick.stream.now); err != nil {
 		return err
 	}
 	for _, c := range tick.in.later {
@@ -57,11 +57,11 @@ func (l *lines) ring(tick *entry) error {
 	return l.tick(tick.to, tick.in, tick.partitionTime)
 }
 
-// runTimers runs the timers of a level that are due before an entry which has reached it. Level 0 could not tell, because
-// the records that set them were still in the line.
-func (l *lines) runTimers(e *entry) (err error) {
-	t, q := l.t, &e.stream.behind[e.to-1]
-	if len(t.merge.timers) == 0 || t.cfg.Instant != nil { // such an owner runs them itself
+// runTimers runs the timers of a level that are due before an entry that has just reached the level. Level 0 could not
+// know that they were due, because the records that set them were still queued.
+func (l *orderingQueues) runTimers(e *entry) (err error) {
+	t, q := l.t, &e.stream.levels[e.to-1]
+	if len(t.merge.timers) == 0 || t.cfg.Instant != nil { // an owner that sets the instant runs the timers itself
 		return nil
 	}
 	e.stream.now = q.delivered
@@ -88,20 +88,20 @@ type heldFunc func() error
 
 func (f heldFunc) Forward() error { return f() }
 
-// inTurn is run, after all earlier records have reached the level of n.
-func (t *Task) inTurn(n *plan.Node, fn func() error) error {
+// runInOrder is like run, but delays fn until all earlier records have reached the level of n.
+func (t *Task) runInOrder(n *plan.Node, fn func() error) error {
 	if level := t.level(n); level > 0 {
-		return t.lines.send(t.lines.newEntry(n, level, heldFunc(fn)), 0)
+		return t.queues.send(t.queues.newEntry(n, level, heldFunc(fn)), 0)
 	}
 	return t.run(n, fn)
 }
 
-// atLevel returns a punctuation by the time of day that sees the stream time of a level.
-func (l *lines) atLevel(level int, fn func(int64) error) func(int64) error {
+// atLevel wraps a wall-clock punctuation so that it sees the stream time of a level.
+func (l *orderingQueues) atLevel(level int, fn func(int64) error) func(int64) error {
 	return func(at int64) error {
 		c := l.t.stream
 		defer func(was int64) { c.now = was }(c.now)
-		c.now = c.behind[level-1].now
+		c.now = c.levels[level-1].now
 		return fn(at)
 	}
 }

@@ -9,54 +9,54 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Concurrent steps cut a task into levels (plan.Sub.Levels). Everything that goes from one level to the next
-// waits in a line: calls, records that bypass the step, the passing of time, and the hooks of a commit. So each
-// level sees the same events in the same order as if every call had returned at once.
+// Concurrent operators divide a task into levels (plan.Sub.Levels). Everything that goes from one level to the next
+// waits in an ordering queue: calls, records that bypass the operator, advances of time, and commit hooks. Each level
+// therefore sees the same events in the same order as if every call had returned immediately.
 //
-//	level 0           line 0                    level 1
+//	level 0           queue 0                   level 1
 //	orders -> call -> [call|time|row|call] -+-> join -> window
 //	prices ---------------------^           +-> table
 //
-// If a line holds anything after Collect, a job is in the pool. The owner has nothing to do until one ends.
+// If a queue is not empty after Collect, a job is in the pool. The owner has nothing to do until a job ends.
 
-// A line is full with so many entries, or so many bytes of their input records.
+// An ordering queue is full at this many entries, or at this many bytes of their input records.
 const (
-	lineEntries = 1 << 15
-	lineBytes   = 16 << 20
+	maxQueueEntries = 1 << 15
+	maxQueueBytes   = 16 << 20
 )
 
-// lines is the part of a task that only concurrent steps need.
-type lines struct {
+// orderingQueues is the state that only a task with concurrent operators needs.
+type orderingQueues struct {
 	t      *Task
 	pool   Pool
 	levels map[*plan.Node]int
-	all    []line // all[i] leads from level i to the next
-	steps  []*step
-	timed  int       // the last level that may need to know the time
-	span   *span     // of the record in hand; nil: it is not traced
-	spans  list.List // those that have not ended
+	all    []orderingQueue // all[i] leads from level i to the next
+	ops  []*concurrentOp
+	timed  int       // the last level that may need event time
+	span   *span     // trace of the current record; nil: it is not traced
+	spans  list.List // the spans that have not ended
 	spare  plan.Spares[entry]
 	quota  quota
 }
 
-type line struct {
-	level       int // before it
+type orderingQueue struct {
+	level       int // the level that feeds the queue
 	ordered     fifo[entry]
-	loose       fifo[entry] // results that wait for no other
-	held, bytes int         // with the loose calls that have not ended
-	steps       []*step
+	unordered       fifo[entry] // results of unordered operators, which may leave at once
+	held, bytes int         // including unordered calls that have not ended
+	ops       []*concurrentOp
 }
 
-// An entry is an event in a line, with the task's situation when it happened.
+// An entry is an event in an ordering queue, with a snapshot of the task's context at the time of the event.
 type entry struct {
-	held plan.Held // nil: in has reached partitionTime
+	held plan.Held // nil: the entry is a tick, meaning that in has reached partitionTime
 	node *plan.Node
-	to   int // level
+	to   int // destination level
 
 	current       plan.Current
 	cause         cause
 	instant       plan.Instant
-	raw           plan.Raw // what current points to
+	raw           plan.Raw // the record that current points to
 	stream        *streamClock
 	streamTime    int64
 	in            *input
@@ -72,32 +72,32 @@ type entry struct {
 
 func (e *entry) size() int { return len(e.raw.Key) + len(e.raw.Value) }
 
-// passes gives the level behind a line the stream time of the entry.
+// passes advances the stream time of the level after a queue to the entry's stream time.
 func (e *entry) passes(line int) {
-	c := &e.stream.behind[line]
+	c := &e.stream.levels[line]
 	c.now = max(c.now, e.streamTime)
 }
 
-// newLines returns nil for a task without concurrent steps.
-func newLines(t *Task) *lines {
+// newOrderingQueues returns nil for a task without concurrent operators.
+func newOrderingQueues(t *Task) *orderingQueues {
 	if len(t.cfg.Sub.Concurrent()) == 0 {
 		return nil
 	}
-	l := &lines{t: t, pool: t.cfg.Pool, levels: t.cfg.Sub.Levels()}
+	l := &orderingQueues{t: t, pool: t.cfg.Pool, levels: t.cfg.Sub.Levels()}
 	if l.pool == nil {
 		l.pool = &inline{pause: t.cfg.Pause}
 	}
 	for _, n := range t.cfg.Sub.Nodes {
 		for len(l.all) < n.ResultLevel(l.levels) {
-			l.all = append(l.all, line{level: len(l.all)})
+			l.all = append(l.all, orderingQueue{level: len(l.all)})
 			for _, c := range t.streams {
-				c.behind = append(c.behind, levelClock{now: c.now, delivered: c.now})
+				c.levels = append(c.levels, levelClock{now: c.now, delivered: c.now})
 			}
 		}
 		level := l.levels[n]
 		if n.Calls != nil {
-			s := newStep(t, n, level)
-			l.steps, l.all[level].steps = append(l.steps, s), append(l.all[level].steps, s)
+			s := newConcurrentOp(t, n, level)
+			l.ops, l.all[level].ops = append(l.ops, s), append(l.all[level].ops, s)
 		} else if n.Remembers() {
 			l.timed = max(l.timed, level)
 		}
@@ -105,14 +105,14 @@ func newLines(t *Task) *lines {
 	return l
 }
 
-func (e env) Concurrent() bool { return e.t.lines != nil }
+func (e env) Concurrent() bool { return e.t.queues != nil }
 
-// level returns that of a node.
+// level returns the level of a node.
 func (t *Task) level(n *plan.Node) int {
-	if t.lines == nil {
+	if t.queues == nil {
 		return 0
 	}
-	return t.lines.levels[n]
+	return t.queues.levels[n]
 }
 
 // edges returns the edges from a node to its children.
@@ -124,9 +124,10 @@ func (t *Task) edges(n *plan.Node) []any {
 	return outs
 }
 
-// edgeTo returns the edge from a node to an entry of a later node.
+// edgeTo returns the edge from a node to the entry point of a downstream node. An edge between levels goes through the
+// ordering queues.
 func (t *Task) edgeTo(n, child *plan.Node, entry any) any {
-	l := t.lines
+	l := t.queues
 	if l == nil || n.ResultLevel(l.levels) == l.levels[child] {
 		return entry
 	}
@@ -134,7 +135,7 @@ func (t *Task) edgeTo(n, child *plan.Node, entry any) any {
 	return plan.Delayed{Entry: entry, Hold: func(h plan.Held) error { return l.send(l.newEntry(n, to, h), from) }}
 }
 
-func (l *lines) newEntry(n *plan.Node, to int, h plan.Held) *entry {
+func (l *orderingQueues) newEntry(n *plan.Node, to int, h plan.Held) *entry {
 	t, e := l.t, l.spare.Get()
 	e.held, e.node, e.to, e.current, e.stream, e.span = h, n, to, t.current, t.streamOf(n), l.span
 	e.streamTime = e.stream.now
@@ -151,7 +152,7 @@ func (l *lines) newEntry(n *plan.Node, to int, h plan.Held) *entry {
 	return e
 }
 
-func (q *line) add(e *entry, ordered bool) {
+func (q *orderingQueue) add(e *entry, ordered bool) {
 	q.held++
 	q.bytes += e.size()
 	if ordered {
@@ -159,11 +160,11 @@ func (q *line) add(e *entry, ordered bool) {
 	}
 }
 
-// take removes an entry whose turn it is, or returns nil.
-func (q *line) take() (e *entry) {
+// take removes and returns the next entry that may leave the queue, or returns nil.
+func (q *orderingQueue) take() (e *entry) {
 	switch {
-	case q.loose.len > 0:
-		e = q.loose.pop()
+	case q.unordered.len > 0:
+		e = q.unordered.pop()
 	case q.ordered.len > 0 && q.ordered.first().call == nil:
 		e = q.ordered.pop()
 		e.passes(q.level)
@@ -175,8 +176,9 @@ func (q *line) take() (e *entry) {
 	return e
 }
 
-// send moves an entry from a level towards its own, up to the first line in which others wait.
-func (l *lines) send(e *entry, from int) error {
+// send moves an entry from the level from towards its destination. It stops at the first queue in which other entries
+// wait.
+func (l *orderingQueues) send(e *entry, from int) error {
 	for level := from; level < e.to; level++ {
 		q := &l.all[level]
 		if q.ordered.len > 0 {
@@ -188,8 +190,8 @@ func (l *lines) send(e *entry, from int) error {
 	return l.deliver(e)
 }
 
-// deliver runs an entry that has reached its level, in the situation in which it was made.
-func (l *lines) deliver(e *entry) (err error) {
+// deliver runs an entry that has reached its level, with the task's context restored from the entry.
+func (l *orderingQueues) deliver(e *entry) (err error) {
 	t := l.t
 	current, streamTime, node, span, failure := t.current, e.stream.now, t.at.Node, l.span, t.failure
 	t.current, e.stream.now, l.span, t.failure = e.current, e.streamTime, e.span, nil
@@ -207,7 +209,7 @@ func (l *lines) deliver(e *entry) (err error) {
 	switch t.setInstant(*t.instant); {
 	case err != nil:
 	case e.held == nil:
-		err = l.ring(e)
+		err = l.runTick(e)
 	case e.err != nil:
 		_, err = t.failed(e.node, plan.Processing, 0, e.err)
 	default:
@@ -225,26 +227,26 @@ func (l *lines) deliver(e *entry) (err error) {
 	return err
 }
 
-// full reports whether a line from a level on, or one of its steps, wants no more records.
-func (l *lines) full(from int) bool {
+// full reports whether any queue from the given level on, or any operator that feeds such a queue, is full.
+func (l *orderingQueues) full(from int) bool {
 	for i := from; i < len(l.all); i++ {
-		if q := &l.all[i]; q.held >= lineEntries || q.bytes >= lineBytes || slices.ContainsFunc(q.steps, (*step).full) {
+		if q := &l.all[i]; q.held >= maxQueueEntries || q.bytes >= maxQueueBytes || slices.ContainsFunc(q.ops, (*concurrentOp).full) {
 			return true
 		}
 	}
 	return false
 }
 
-// collect takes back the jobs that have run, starts others, and moves the lines from a level on. Earlier
-// levels must not run, because one of their steps may be the caller.
-func (l *lines) collect(from int) (moved bool, _ error) {
+// collect handles finished jobs, starts new ones, and drains the queues from the given level on. Earlier levels must
+// not run, because one of their operators may be the caller.
+func (l *orderingQueues) collect(from int) (moved bool, _ error) {
 	for j := l.pool.Poll(); j != nil; j = l.pool.Poll() {
 		moved = true
-		if err := j.step.finish(j); err != nil {
+		if err := j.op.finish(j); err != nil {
 			return true, err
 		}
 	}
-	for _, s := range l.steps {
+	for _, s := range l.ops {
 		if err := s.dispatch(); err != nil {
 			return true, err
 		}
@@ -264,12 +266,12 @@ func (l *lines) collect(from int) (moved bool, _ error) {
 	return moved, nil
 }
 
-// limit blocks while a line is far more than full. A full task takes no input, but one record or one
-// commit may have any number of results.
-func (l *lines) limit(level int) error { return l.await(level, 2*lineEntries) }
+// limit blocks while a queue is far over its capacity. A full task takes no input, but a single record or commit may
+// have any number of results.
+func (l *orderingQueues) limit(level int) error { return l.await(level, 2*maxQueueEntries) }
 
-// await blocks until a line holds at most so many entries.
-func (l *lines) await(level, most int) error {
+// await blocks until the queue of a level holds no more than most entries.
+func (l *orderingQueues) await(level, most int) error {
 	for q := &l.all[level]; q.held > most; {
 		moved, err := l.collect(level)
 		if err != nil {
@@ -279,38 +281,38 @@ func (l *lines) await(level, most int) error {
 			continue
 		}
 		if err := l.pool.Wait(); err != nil {
-			return l.t.stepError(q.steps[0].node, err)
+			return l.t.operatorError(q.ops[0].node, err)
 		}
 	}
 	return nil
 }
 
-// settle blocks until the task holds no record.
+// settle blocks until all ordering queues are empty.
 func (t *Task) settle() error {
 	for level := 0; t.Busy(); level++ {
-		if err := t.lines.await(level, 0); err != nil {
+		if err := t.queues.await(level, 0); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Collect sends on the results of calls that have ended, at the time of day now. The owner calls it after a
-// job has run. moved reports whether anything has changed.
+// Collect forwards the results of calls that have ended. The owner calls it after a job has run, with the wall-clock
+// time. moved reports whether anything has changed.
 func (t *Task) Collect(now int64) (moved bool, err error) {
 	if !t.Busy() {
 		return false, nil
 	}
-	t.tell(now)
-	return t.lines.collect(0)
+	t.setWallTime(now)
+	return t.queues.collect(0)
 }
 
 // Busy reports whether the task holds records that wait for calls.
 func (t *Task) Busy() bool {
-	return t.lines != nil && slices.ContainsFunc(t.lines.steps, func(s *step) bool { return t.lines.all[s.level].held > 0 })
+	return t.queues != nil && slices.ContainsFunc(t.queues.ops, func(s *concurrentOp) bool { return t.queues.all[s.level].held > 0 })
 }
 
 // blocked reports whether input and punctuations have to wait for Continue, Collect or Seal.
 func (t *Task) blocked() bool {
-	return t.portions.pending || t.lines != nil && (t.sealing || t.lines.full(0) || t.WantsCommit())
+	return t.chunks.pending || t.queues != nil && (t.sealing || t.queues.full(0) || t.WantsCommit())
 }

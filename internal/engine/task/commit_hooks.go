@@ -10,33 +10,33 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// BeginSeal runs the hooks of a commit, once, without waiting for calls. Until Seal the task takes no
-// record. Seal does not block once the task is not [Task.Busy].
+// BeginSeal starts a commit: it runs the operators' commit hooks once, without waiting for calls. The task takes no
+// record until Seal. Once the task is not [Task.Busy], Seal does not block.
 func (t *Task) BeginSeal() error {
 	if t.sealing {
 		return nil
 	}
 	t.sealing = true
 	t.current = plan.Current{Partition: t.id.Partition}
-	if t.lines != nil {
-		t.lines.quota.begin()
+	if t.queues != nil {
+		t.queues.quota.begin()
 	}
 	for _, h := range t.hooks {
-		if err := t.inTurn(h.node, h.run); err != nil {
+		if err := t.runInOrder(h.node, h.run); err != nil {
 			return fmt.Errorf("task %s: commit: %w", t.id, err)
 		}
 	}
 	return nil
 }
 
-// endSeal blocks until all results are sent on.
+// endSeal blocks until all results are forwarded.
 func (t *Task) endSeal() error {
 	if err := t.settle(); err != nil {
 		return err
 	}
 	t.sealing = false
-	if t.lines != nil {
-		t.lines.quota.end(t.records)
+	if t.queues != nil {
+		t.queues.quota.end(t.records)
 	}
 	return nil
 }
@@ -46,23 +46,23 @@ func (t *Task) Sealing() bool { return t.sealing }
 
 // WantsCommit reports whether the task takes no more records before a commit.
 func (t *Task) WantsCommit() bool {
-	return t.lines != nil && len(t.lines.quota.steps) > 0 && t.records-t.lines.quota.from >= t.lines.quota.records
+	return t.queues != nil && len(t.queues.quota.ops) > 0 && t.records-t.queues.quota.from >= t.queues.quota.records
 }
 
-// A quota bounds the records between two commits if a step emits at a commit into a concurrent step. Nothing
-// else slows such a task down, and the calls for all changed rows could outlast a transaction or a rebalance.
+// A quota limits the records between two commits if a commit hook emits into a concurrent operator. Such a task has no
+// other backpressure, and the calls for all changed rows could outlast a transaction or a rebalance.
 type quota struct {
-	steps   []*step // that hooks lead to
-	made    []int64 // their calls before the hooks
-	from    int64   // the task's records at the last commit
+	ops   []*concurrentOp // the concurrent operators downstream of commit hooks
+	made    []int64 // their call counts before the hooks ran
+	from    int64   // the task's record count at the last commit
 	records int64
 }
 
-func newQuota(hooks []hook, steps []*step) quota {
+func newQuota(hooks []hook, steps []*concurrentOp) quota {
 	q := quota{records: Never}
 	for _, s := range steps {
 		if slices.ContainsFunc(hooks, func(h hook) bool { return h.node != s.node && slices.Contains(s.node.Upstream(), h.node) }) {
-			q.steps, q.made = append(q.steps, s), append(q.made, 0)
+			q.ops, q.made = append(q.ops, s), append(q.made, 0)
 			q.records = min(q.records, int64(s.depth*s.node.Calls.Limit))
 		}
 	}
@@ -70,20 +70,20 @@ func newQuota(hooks []hook, steps []*step) quota {
 }
 
 func (q *quota) begin() {
-	for i, s := range q.steps {
+	for i, s := range q.ops {
 		q.made[i] = s.made
 	}
 }
 
-// end adapts the quota, so that the calls of a commit take about the horizon.
+// end adjusts the quota so that the calls of one commit take about workHorizon.
 func (q *quota) end(records int64) {
 	taken := records - q.from
 	q.from, q.records = records, max(q.records, 2*taken)
-	for i, s := range q.steps {
+	for i, s := range q.ops {
 		calls, limit := s.made-q.made[i], int64(s.node.Calls.Limit)
 		if calls > limit {
 			work := time.Duration(calls) * s.mean
-			q.records = max(limit, int64(min(float64(q.records), float64(taken*limit)*horizon.Seconds()/work.Seconds())))
+			q.records = max(limit, int64(min(float64(q.records), float64(taken*limit)*workHorizon.Seconds()/work.Seconds())))
 		}
 	}
 }

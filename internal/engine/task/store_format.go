@@ -7,75 +7,79 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A Form is the form of a store as it is committed with the offsets. So a change is noticed where no base is left to tell.
+// A Form is the format fingerprint of a store, as committed with the offsets. It reveals a format change even if no
+// local copy of the store is left to compare with.
 type Form struct {
 	Hash     int64
 	Upgrades int64
 }
 
-// FormOf returns the form of a store.
+// FormOf returns the format fingerprint of a store.
 func FormOf(s state.Core) Form {
 	text := storeformat.Of(s.Kind(), s.Serdes())
 	return Form{storeformat.Hash(text), int64(storeformat.Upgrades(text))}
 }
 
-// CommittedForm returns the form that a store had when the metadata of an input was committed.
+// CommittedForm returns the format fingerprint of a store from the committed metadata of an input.
 func CommittedForm(metadata, store string) (f Form, ok bool) {
 	m, _ := decodeTimes(metadata)
-	f.Hash, ok = m.observed[HashName(storeForm(store))]
-	f.Upgrades = m.observed[HashName(storeUpgrades(store))]
+	f.Hash, ok = m.observed[HashName(formatName(store))]
+	f.Upgrades = m.observed[HashName(upgradesName(store))]
 	return f, ok
 }
 
-// WithForms returns metadata with the present forms of stores. It leaves metadata as it is that is not the engine's.
+// WithForms returns metadata with the current format fingerprints of stores. Metadata that the engine did not write is
+// returned unchanged.
 func WithForms(metadata string, stores []state.Core) string {
 	m, ok := decodeTimes(metadata)
 	if !ok {
 		return metadata
 	}
-	m.setForms(stores)
+	m.setFormats(stores)
 	return m.encode()
 }
 
-// setForms notes as many forms as there is room for.
-func (m committedTimes) setForms(stores []state.Core) {
+// setFormats adds the format fingerprints of as many stores as fit.
+func (m committedTimes) setFormats(stores []state.Core) {
 	for _, s := range stores {
 		f := FormOf(s)
-		m.setIfRoom(storeForm(s.Name()), f.Hash)
-		delete(m.observed, HashName(storeUpgrades(s.Name())))
+		m.setIfFits(formatName(s.Name()), f.Hash)
+		delete(m.observed, HashName(upgradesName(s.Name())))
 		if f.Upgrades > 0 {
-			m.setIfRoom(storeUpgrades(s.Name()), f.Upgrades)
+			m.setIfFits(upgradesName(s.Name()), f.Upgrades)
 		}
 	}
 }
 
-func (m committedTimes) setIfRoom(name string, v int64) {
+func (m committedTimes) setIfFits(name string, v int64) {
 	if _, has := m.observed[HashName(name)]; has || len(m.observed) <= maxObserved {
 		m.observed[HashName(name)] = v
 	}
 }
 
-// storeForm and storeUpgrades are the names under which the form of a store is committed.
-func storeForm(store string) string     { return "form " + store }
-func storeUpgrades(store string) string { return "upgrades " + store }
+// formatName and upgradesName return the names under which the format fingerprint of a store is committed.
+func formatName(store string) string     { return "form " + store }
+func upgradesName(store string) string { return "upgrades " + store }
 
 // fieldsName is the name under which the fingerprint of the fields of all stored types is committed.
 const fieldsName = "fields of the stored types"
 
-// NoteFields adds the fingerprint of the application's stored fields to the metadata, if there is room. 0 is none.
+// NoteFields adds the fingerprint of the application's stored fields to the metadata, if it fits. A fingerprint of 0 is
+// ignored.
 func (s *Sealed) NoteFields(fingerprint int64) {
 	if fingerprint == 0 {
 		return
 	}
 	for topic, metadata := range s.Metadata {
 		if m, ok := decodeTimes(metadata); ok {
-			m.setIfRoom(fieldsName, fingerprint)
+			m.setIfFits(fieldsName, fingerprint)
 			s.Metadata[topic] = m.encode()
 		}
 	}
 }
 
-// LatestFields returns the fingerprint of the latest commit among some metadata, or 0 if that commit has none.
+// LatestFields finds the latest commit in a list of offset metadata and returns its fields fingerprint, or 0 if it has
+// none.
 func LatestFields(metadata []string) (fingerprint int64) {
 	var latest int64
 	for _, text := range metadata {

@@ -8,30 +8,32 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Portions move a step's due rows past the rest of a record's work. That is allowed where the two never meet: in no step,
-// store or topic. Elsewhere the step does all at once. Two orders can differ for results that come before the record: they
-// precede all its punctuations, and a pattern with lateness sorts them first among the events of their millisecond.
+// Chunks reorder an operator's due rows relative to the rest of a record's work. That is allowed only if the two never
+// meet in an operator, a store or a topic. Otherwise the operator emits all rows at once.
+//
+// For results that come before the record, the order can still differ in two ways: they precede all of the record's
+// punctuations, and a pattern with allowed lateness sorts them first among the events of their millisecond.
 
-// planPortions decides which steps may stop within a record, and which may run before one.
-func (t *Task) planPortions(in *input) {
+// planChunks decides which operators may stop within a record of an input, and which may run their chunks before one.
+func (t *Task) planChunks(in *input) {
 	in.early = nil
-	if t.portionRows() == 0 {
+	if t.chunkRows() == 0 {
 		return
 	}
 	oneTime := len(in.sources) == 1 || !in.extracts
-	for _, s := range t.portions.steps {
+	for _, s := range t.chunks.ops {
 		fed := in.feeds(s.node)
 		switch {
 		case s.Crowded == nil:
-			s.mayWait = s.mayWait && (!fed || t.isApart(s, in.hasSource))
+			s.mayWait = s.mayWait && (!fed || t.isIndependent(s, in.hasSource))
 		case !oneTime || s.Clock != nil && (!fed || s.Clock.Follows || s.Clock.LagMs > 0 || slices.ContainsFunc(s.node.Upstream()[1:], t.mayBackdate)):
-		case t.isApart(s, func(n *plan.Node) bool { return in.hasSource(n) || t.mayPunctuate(n) }):
+		case t.isIndependent(s, func(n *plan.Node) bool { return in.hasSource(n) || t.mayPunctuate(n) }):
 			in.early = append(in.early, s)
 		}
 	}
 }
 
-// mayBackdate reports whether a node may send on records that are older than the one that it has got.
+// mayBackdate reports whether a node may emit records that are older than the record it has received.
 func (t *Task) mayBackdate(n *plan.Node) bool {
 	return n.OwnState || slices.ContainsFunc(t.timed, func(h timed) bool { return h.node == n }) ||
 		slices.ContainsFunc(n.Stores, func(st *plan.Store) bool { return st.Rules.Windows != "" })
@@ -42,8 +44,8 @@ func (t *Task) mayPunctuate(n *plan.Node) bool {
 	return n.OwnState || slices.ContainsFunc(t.streamOf(n).puncts.list, func(x *punctuation) bool { return x.node == n })
 }
 
-// isApart reports whether the results of a step meet nothing else that comes from the nodes for which runs holds.
-func (t *Task) isApart(s *portioned, runs func(*plan.Node) bool) bool {
+// isIndependent reports whether the results of s meet no other results that derive from the nodes selected by runs.
+func (t *Task) isIndependent(s *chunkedOp, runs func(*plan.Node) bool) bool {
 	expires := func(n *plan.Node) bool { return s.Expires && !n.OwnState && shareStore(n, s.node) }
 	isFirst := func(n *plan.Node) bool { return n == s.node || expires(n) && slices.Equal(n.Parents, s.node.Parents) }
 	own := t.reached(isFirst)
@@ -63,7 +65,7 @@ func (t *Task) isApart(s *portioned, runs func(*plan.Node) bool) bool {
 	return true
 }
 
-// reached returns the nodes for which from holds, and all behind them.
+// reached returns the nodes selected by from, and all nodes downstream of them.
 func (t *Task) reached(from func(*plan.Node) bool) map[*plan.Node]bool {
 	all := map[*plan.Node]bool{}
 	for _, n := range t.cfg.Sub.Nodes { // parents come first

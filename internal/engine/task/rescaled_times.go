@@ -6,29 +6,30 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A RescaledTimes is what a task has committed of time, for the tasks that get its keys when the number of partitions changes.
+// RescaledTimes holds the times that a task has committed. When the number of partitions changes, they are handed to
+// the tasks that take over its keys.
 type RescaledTimes struct {
 	partition map[string]int64 // by topic
 	stream    int64
 	observed  map[uint64]int64 // nil: nothing was committed
 }
 
-// RescaledTimesOf reads the metadata of a task's offsets, by topic, as the task would at its start.
+// RescaledTimesOf reads a task's offset metadata, given by topic, as the task would at its start.
 func RescaledTimesOf(metadata map[string]string) RescaledTimes {
 	var h RescaledTimes
 	for topic, text := range metadata {
 		if m, ok := decodeTimes(text); ok {
-			delete(m.observed, HashName(announcedName)) // it is of one input
+			delete(m.observed, HashName(announcedName)) // specific to one input
 			h.join(RescaledTimes{map[string]int64{topic: m.partition}, m.stream, m.observed}, func(a, b int64) int64 { return max(a, b) })
 		}
 	}
 	return h
 }
 
-// Merge adds the heritage of another task. Of two times the earlier one counts, so that no record becomes late by it.
+// Merge adds the times of another task. The earlier of two times wins, so that the merge makes no record late.
 func (h *RescaledTimes) Merge(other RescaledTimes) { h.join(other, Earlier) }
 
-// Earlier returns the lower of two times, unless that is none.
+// Earlier returns the lower of two times. If one is [plan.NoTime], it returns the other.
 func Earlier(a, b int64) int64 {
 	if low := min(a, b); low != plan.NoTime {
 		return low
@@ -57,7 +58,7 @@ func joinTimes[K comparable](to, from map[K]int64, choose func(a, b int64) int64
 	}
 }
 
-// Observed returns the time of a step, [plan.NoTime] if it has none.
+// Observed returns the time of an operator, or [plan.NoTime] if it has none.
 func (h RescaledTimes) Observed(step string) int64 {
 	if at, ok := h.observed[HashName(step)]; ok {
 		return at
@@ -65,10 +66,10 @@ func (h RescaledTimes) Observed(step string) int64 {
 	return plan.NoTime
 }
 
-// Number returns that of the last commit, negative if it is not known.
+// Number returns the number of the last commit, or a negative value if it is unknown.
 func (h RescaledTimes) Number() int64 { return h.Observed(numberName) }
 
-// Metadata returns what is committed with the offset of a topic.
+// Metadata returns the metadata to commit with the offset of a topic.
 func (h RescaledTimes) Metadata(topic string) string {
 	if h.observed == nil {
 		return ""

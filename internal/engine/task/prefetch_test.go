@@ -28,22 +28,22 @@ func (n numbersFrom) Keys(yield func([]byte) bool) {
 }
 
 func TestAStoreSeesAsFarAsTheTaskComesInItsForesight(t *testing.T) {
-	for msPerHint, later := range map[int64]int{10: 20 * warmRecords, 100: 2 * warmRecords, 5000: warmRecords} {
+	for msPerHint, later := range map[int64]int{10: 20 * prefetchRecords, 100: 2 * prefetchRecords, 5000: prefetchRecords} {
 		var store greedy
 		tk, in := &Task{}, &input{}
-		for i := range 50 * warmRecords {
+		for i := range 50 * prefetchRecords {
 			in.buf = append(in.buf, plan.Raw{Key: []byte(strconv.Itoa(i))})
 		}
-		in.warmers, in.foreseen, in.queue = append(in.warmers, store.warm), in.laterKeys, numbersFrom(len(in.buf))
-		for ; in.done < len(in.buf); in.done, tk.now = in.warmed, tk.now+msPerHint {
-			tk.warm(in)
+		in.prefetchers, in.lookahead, in.queue = append(in.prefetchers, store.warm), in.laterKeys, numbersFrom(len(in.buf))
+		for ; in.done < len(in.buf); in.done, tk.now = in.prefetched, tk.now+msPerHint {
+			tk.prefetch(in)
 			for i, key := range store.keys {
 				if string(key) != strconv.Itoa(in.done+i) {
 					t.Fatalf("key %d after record %d is %s", i, in.done, key)
 				}
 			}
 		}
-		if got := len(store.keys) - warmRecords; got != later {
+		if got := len(store.keys) - prefetchRecords; got != later {
 			t.Errorf("with a hint every %d ms the store sees %d later keys, want %d", msPerHint, got, later)
 		}
 	}

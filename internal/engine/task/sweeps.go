@@ -10,16 +10,17 @@ import (
 // sweepEvery is the least time, in ms, between the starts of two passes of a sweep.
 const sweepEvery = 1000
 
-// A sweep lets the earlier rows of a table go once the stage that reads them has passed their turns.
+// A sweep drops old versions of a table's rows once the stage that reads the table has passed the order keys at which
+// they were replaced.
 type sweep struct {
 	node  *plan.Node
 	stage *stage
 	run   func(turn *order.Key) (ended bool, err error)
 
-	highest order.Key // of the turns since the last pass began
-	notYet  int64     // the time of day before which no pass begins
+	highest order.Key // the highest order key noted since the last pass began
+	notYet  int64     // wall-clock time before which no pass begins
 
-	// If pending, a pass is for the rows up to the key goal, which was known at the time seen.
+	// If pending is set, a pass is in progress for the rows up to the order key goal, whose seen time is seen.
 	pending bool
 	goal    order.Key
 	seen    int64
@@ -29,11 +30,11 @@ func (e env) AppendTurn(dst []byte) []byte {
 	if !e.t.ordered {
 		return dst
 	}
-	return e.t.noteTurn().AppendSorted(dst)
+	return e.t.noteSweepKey().AppendSorted(dst)
 }
 
-// noteTurn returns the key of the record in hand, for which rows may be kept now.
-func (t *Task) noteTurn() *order.Key {
+// noteSweepKey returns the order key of the current record, and notes that rows may be retained under that key.
+func (t *Task) noteSweepKey() *order.Key {
 	key := t.causeKey()
 	for _, s := range t.merge.sweeps {
 		s.highest = order.Higher(s.highest, *key)
@@ -53,7 +54,7 @@ func (t *Task) addSweep(reader *plan.Node, run func(*order.Key) (bool, error)) {
 
 func (s *sweep) hasRows() bool { return s.pending || s.highest != order.MinKey }
 
-// runSweeps runs a part of each pass whose time has come. The inputs must have been peeked at.
+// runSweeps runs the next part of each pass that is due. The inputs must have been peeked at.
 func (t *Task) runSweeps() error {
 	for _, s := range t.merge.sweeps {
 		if !s.pending && s.hasRows() && t.now >= s.notYet {

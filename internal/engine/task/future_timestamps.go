@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// A record whose timestamp is far ahead of both its neighbors in the partition is an outlier: its timestamp is most
+// likely wrong. An outlier is processed with its own timestamp, but the merge of inputs uses the time of the following
+// record, and event time advances only to that time. The last record of a partition is compared with the wall clock
+// instead.
+
+// outlierCheck is the state that an input needs to detect outliers.
+type outlierCheck struct {
+	checksOutliers bool
+	decode  func(*plan.Raw, plan.PartitionTime) (int64, error) // the first source's decoder, without key checks and interceptors
+
+	checkedTo  int64 // the offset after the record that was checked last
+	movesTo int64 // the time to which that record advances its partition
+	ahead   int64 // the time of the last record that was ahead of the wall clock; 0: none
+
+	beyond  *plan.Raw  // the record after the last one in buf, if the owner has supplied it
+	isLast  bool       // no record follows the last one in buf
+	carried []plan.Raw // a batch's last record, held for the next batch; also as fetched, if interceptors read it
+	// The range of offsets without records that follows the carried record, as reported by Pass.
+	gapFrom int64
+	gapTo   Position
+}
+
+// jumps reports whether a record's time is far ahead of the partition time.
+func (in *input) jumps(at int64) bool { return at-in.time > plan.MostAheadMs && in.checksOutliers }
+
+// lacksNeighbor reports whether the outlier check of the next record must wait until the owner supplies the following
+// record, or reports that there is none.
+func (in *input) lacksNeighbor() bool {
+	return in.done == len(in.buf)-1 && !in.isLast && in.beyond == nil && (in.readChain == nil || len(in.readChain.failures) == 0)
+}
+
+// carry ends a batch before its last record, and holds that record for the next batch.
+func (in *input) carry() {
+	in.carried = []plan.Raw{in.buf[in.done].Clone()}
+	if in.readChain != nil {
+		in.carried = append(in.carried, in.fetched[in.done].Clone())
+	}
+	in.buf, in.fetched, in.done, in.decoded, in.behind = nil, nil, 0, false, true
+}
+
+// prependCarried puts the carried record at the start of a new batch.
+func (in *input) prependCarried() {
+	if in.carried != nil {
+		in.buf, in.fetched, in.carried = slices.Concat(in.carried[:1], in.buf), slices.Concat(in.carried[1:], in.fetched), nil
+	}
+}
+
+// checkOutlier returns the time to which the next record of an input advances its partition. It is called for a record
+// whose own time, at, jumps.
+func (t *Task) checkOutlier(in *input, at int64) int64 {
+	r := &in.buf[in.done]
+	if in.checkedTo == r.Offset+1 {
+		return in.movesTo
+	}
+	in.checkedTo, in.movesTo = r.Offset+1, at
+	switch next := t.timeOfNext(in, at); {
+	case next >= 0 && at-next > plan.MostAheadMs:
+		in.movesTo = max(in.time, next)
+	case next < 0 && at > t.trusted && (in.ahead == 0 || at-in.ahead > plan.MostAheadMs):
+		in.movesTo, in.ahead = in.time, at
+	}
+	if in.movesTo == at && at <= t.trusted {
+		in.ahead = 0
+	}
+	return in.movesTo
+}
+
+// timeOfNext returns the time of the record that follows the next one, or a negative number if there is none. at is the
+// time of the next record.
+func (t *Task) timeOfNext(in *input, at int64) (next int64) {
+	r, behind := &in.buf[in.done], in.beyond
+	if in.done+1 < len(in.buf) {
+		behind = &in.buf[in.done+1]
+	}
+	switch {
+	case behind == nil:
+		return -1
+	case !in.extracts:
+		return behind.Timestamp
+	}
+	defer func() {
+		if recover() != nil { // the error policy applies when that record is processed
+			next = -1
+		}
+		_, _ = in.decode(r, in.partitionTime()) // a source keeps the record that it decoded last; r has decoded without error before
+	}()
+	next, err := in.decode(behind, plan.PartitionTime{Event: at, Stamp: r.Timestamp})
+	if err != nil {
+		return -1
+	}
+	return next
+}
+
+// maxBrokerAheadMs is how far a timestamp may be ahead of a broker's clock, with default settings.
+const maxBrokerAheadMs = 60 * 60_000
+
+// clampFutureTimestamps wraps the output of a sink downstream of an aggregate or a join. A result may inherit its
+// timestamp from an outlier. If a broker would reject that timestamp, the wrapper replaces it with the wall-clock time.
+func (t *Task) clampFutureTimestamps(sink *plan.Node, out plan.Output) plan.Output {
+	remembers := func(n *plan.Node) bool { return len(n.Stores) > 0 && !n.OwnState }
+	if sink.Internal || t.cfg.Instant != nil || t.cfg.Sub.Hop(sink.Topic) != nil || !slices.ContainsFunc(sink.Upstream(), remembers) {
+		return out
+	}
+	w := env{t}.Watermark(sink)
+	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
+		if timestamp > t.now+maxBrokerAheadMs && t.now > 0 && w.Limit(timestamp) < timestamp {
+			timestamp = t.now
+		}
+		return out(key, value, timestamp, headers)
+	}
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package task
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// An orderedInput is the extra state of an input that restores event-time order (see [plan.Hop]). Offered records go
+// into its buffer, and move from there to input.buf in runs of consecutive order keys. input.next is the read position;
+// the committed offset is the first unprocessed one.
+type orderedInput struct {
+	*order.Buffer
+	cursor order.Cursor
+	skipOnly bool // the plan does not order this topic: just skip the records that the cursor marks as processed
+
+	offered []plan.Raw
+	starved bool // the task needs more records of this input to continue
+
+	run     []order.Entry // entries for the records in input.buf
+	records []plan.Raw    // backing array of input.buf
+
+	watermark order.Watermark
+	promised  order.Key
+	pending    []watermarkAt
+}
+
+// A watermarkAt is a watermark that takes effect once the partition is read up to the offset end.
+type watermarkAt struct {
+	order.Watermark
+	end int64
+}
+
+// maxPendingWatermarks limits the watermarks that are queued for a lagging task. At the limit, a new one replaces the
+// last.
+const maxPendingWatermarks = 256
+
+// openOrderedInput makes an input ordered if the plan requires it, or if an earlier version of the application has
+// processed records beyond the committed offset.
+func (t *Task) openOrderedInput(in *input, start Origin) {
+	out, ok := t.cfg.Out.(SinkOutputs)
+	if !ok || t.cfg.Space == nil || t.id.Partition >= out.Partitions(in.topic) { // other topics of the task may have more partitions
+		return
+	}
+	cursor, planned := CursorOf(start), t.cfg.Sub.Hop(in.topic)
+	if planned == nil && !cursor.IsAhead(start.Offset) {
+		return
+	}
+	h := &orderedInput{Buffer: order.NewBuffer(t.cfg.Space, &cursor), cursor: cursor, starved: true, promised: order.MinKey, skipOnly: planned == nil}
+	if h.skipOnly {
+		h.watermark.Bound = order.UpTo(order.MaxKey)
+	}
+	if !in.internal {
+		h.Foreign = new(t.keyOf(in, 0, 0))
+	}
+	in.ordered, in.checksOutliers, t.merge.ordered = h, false, append(t.merge.ordered, in)
+}
+
+// Close ends open traces and frees the task's buffers. It does not close the stores. The owner calls it when it gives
+// up the task.
+func (t *Task) Close() {
+	t.endTraces()
+	for _, in := range t.merge.ordered {
+		in.ordered.Close()
+	}
+}
+
+// Observe gives the task a watermark of an ordered input. The watermark bounds the records from the offset end onward.
+func (t *Task) Observe(topic string, w order.Watermark, end int64) {
+	if in := t.byTopic[topic]; in != nil && in.ordered != nil {
+		h := in.ordered
+		h.pending = append(h.pending[:min(len(h.pending), maxPendingWatermarks-1)], watermarkAt{w, end})
+	}
+}
+
+// bufferOffered moves the offered records of an ordered input into its buffer, and applies the watermarks that take
+// effect as a result.
+func (t *Task) bufferOffered(in *input) error {
+	h := in.ordered
+	if n := len(h.offered); n > 0 {
+		if first := h.offered[0].Offset; first < in.next.Offset {
+			h.cursor.Cut(first)
+		}
+		in.next = Position{h.offered[n-1].Offset + 1, h.offered[n-1].Epoch}
+		if err := h.Add(h.offered, in.seen, &h.cursor); err != nil {
+			return fmt.Errorf("task %s: %w", t.id, err)
+		}
+		h.offered = nil
+	}
+	for len(h.pending) > 0 && (h.pending[0].end <= max(in.next.Offset, 0) || mutant.On(mutant.WatermarkAhead)) {
+		h.watermark, h.pending = h.pending[0].Watermark, h.pending[1:]
+	}
+	writers := h.watermark.Writers
+	if n := len(h.pending); n > 0 {
+		writers = h.pending[n-1].Writers
+	}
+	h.promised = h.Promised(writers)
+	return nil
+}
+
+// limit returns the highest order key that no future record of this input can precede, for a record with the given seen
+// time.
+func (h *orderedInput) limit(seen int64) order.Key {
+	return order.Higher(h.promised, h.watermark.Bound.At(seen))
+}
+
+// beginRun fills input.buf with at most most records that were seen by seenBy and whose order keys do not exceed
+// before.
+func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) error {
+	h := in.ordered
+	if t.queues != nil { // records that wait for calls still point into the array
+		h.records = nil
+	}
+	h.Recycle(in.borrowsHeaders && !t.keepsBytes(in))
+	h.run, h.records = slices.Grow(h.run[:0], most), slices.Grow(h.records[:0], most)
+	limit, limitOf := order.MinKey, order.Always
+	for e := h.First(seenBy); e != nil && len(h.run) < most; e = h.First(seenBy) {
+		if e.Seen != limitOf {
+			limit, limitOf = order.Lower(before, t.limitOf(in.stage, e.Seen)), e.Seen
+		}
+		if limit.Before(&e.Key) {
+			break
+		}
+		n := len(h.run)
+		h.run, h.records = h.run[:n+1], h.records[:n+1]
+		if err := h.Take(e, &h.run[n], &h.records[n]); err != nil {
+			return fmt.Errorf("task %s: %w", t.id, err)
+		}
+	}
+	in.fill(h.records)
+	return nil
+}
+
+// position returns the position at which an input resumes after a crash.
+func (in *input) position() Position {
+	if in.ordered == nil {
+		return in.next
+	}
+	first, _ := in.ordered.Oldest()
+	for _, r := range in.buf[in.done:] {
+		first = min(first, r.Offset)
+	}
+	if first < in.next.Offset {
+		return Position{first, -1}
+	}
+	return in.next
+}
+
+// cursorAt returns the encoded cursor to commit with an input's offset, or nil if no cursor is needed because all
+// records from that offset on are unprocessed.
+func (in *input) cursorAt(offset int64) []byte {
+	if h := in.ordered; h != nil && (!h.skipOnly || h.cursor.IsAhead(offset)) {
+		return h.cursor.Append(nil, offset)
+	}
+	return nil
+}
+
+// CursorOf returns the cursor that marks which records after a committed offset are already processed.
+func CursorOf(at Origin) order.Cursor {
+	m, _ := decodeTimes(at.Metadata)
+	return order.ReadCursor(m.cursor, at.Offset)
+}
+
+// Buffered returns the number of records that an ordered input has read but not yet processed.
+func (in Input) Buffered() int {
+	if in.of.ordered == nil {
+		return 0
+	}
+	return in.of.ordered.Len() + len(in.of.buf) - in.of.done
+}
