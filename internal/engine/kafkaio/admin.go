@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// cluster returns the metadata without any topic.
+// cluster returns the cluster's metadata without any topic.
 func (k *Kafka) cluster(ctx context.Context) (*kmsg.MetadataResponse, error) {
-	return watchdog.BrokersRequest().RequestWith(ctx, asker{k.main})
+	return watchdog.BrokersRequest().RequestWith(ctx, requestor{k.main})
 }
 
 // ID implements [Cluster].
@@ -61,11 +61,11 @@ func (k *Kafka) topics(ctx context.Context, create bool, names []string) (map[st
 // AllTopics implements [Cluster].
 func (k *Kafka) AllTopics(ctx context.Context) (map[string]Topic, error) {
 	found := map[string]Topic{}
-	return found, k.describe(ctx, kmsg.NewPtrMetadataRequest(), found) // no topics are all
+	return found, k.describe(ctx, kmsg.NewPtrMetadataRequest(), found) // a request without topics asks for all
 }
 
 func (k *Kafka) describe(ctx context.Context, req *kmsg.MetadataRequest, found map[string]Topic) error {
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return fmt.Errorf("describe topics: %w", err)
 	}
@@ -86,11 +86,11 @@ func (k *Kafka) describe(ctx context.Context, req *kmsg.MetadataRequest, found m
 
 // CreateTopics implements [Cluster].
 func (k *Kafka) CreateTopics(ctx context.Context, topics []NewTopic) error {
-	_, err := newtopic.Create(ctx, asker{k.main}, k.cfg.Log, topics...)
+	_, err := newtopic.Create(ctx, requestor{k.main}, k.cfg.Log, topics...)
 	return err
 }
 
-// Uncreated implements [Cluster]. It asks whether the topics could be created, and creates none.
+// Uncreated implements [Cluster]. It sends a validate-only CreateTopics request, so it creates nothing.
 func (k *Kafka) Uncreated(ctx context.Context, names []string) ([]string, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = 30_000, true
@@ -99,13 +99,13 @@ func (k *Kafka) Uncreated(ctx context.Context, names []string) ([]string, error)
 		t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, 1
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return nil, fmt.Errorf("ask the controller for topics: %w", err)
 	}
 	var uncreated []string
 	for _, t := range resp.Topics {
-		// After an error that may pass, such as a time-out, the topic may still be on its way.
+		// After a retriable error, such as a timeout, the topic may still appear.
 		if err := kerr.ErrorForCode(t.ErrorCode); !errors.Is(err, kerr.TopicAlreadyExists) && !kerr.IsRetriable(err) {
 			uncreated = append(uncreated, t.Topic)
 		}
@@ -114,7 +114,7 @@ func (k *Kafka) Uncreated(ctx context.Context, names []string) ([]string, error)
 	return uncreated, nil
 }
 
-// detail is what a broker says beside an error's code.
+// detail formats the message that a broker sends with an error code.
 func detail(message *string) string {
 	if message == nil || *message == "" {
 		return ""
@@ -140,7 +140,7 @@ func (k *Kafka) TopicConfigs(ctx context.Context, topics, keys []string) (map[st
 		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, topic, keys
 		req.Resources = append(req.Resources, r)
 	}
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return nil, fmt.Errorf("describe the configs of topics: %w", err)
 	}
@@ -151,7 +151,7 @@ func (k *Kafka) TopicConfigs(ctx context.Context, topics, keys []string) (map[st
 			found[r.ResourceName] = nil
 			continue
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
-			continue // it is new, or gone
+			continue // the topic is new, or deleted
 		case err != nil:
 			return nil, fmt.Errorf("describe the configs of topic %q: %w%s", r.ResourceName, err, detail(r.ErrorMessage))
 		}
@@ -165,7 +165,8 @@ func (k *Kafka) TopicConfigs(ctx context.Context, topics, keys []string) (map[st
 	return found, nil
 }
 
-// Hidden reports whether a result of TopicConfigs lacks a topic's configs because the client may not see them.
+// Hidden reports whether a result of TopicConfigs lacks a topic's configs because the client has no permission to read
+// them.
 func Hidden(found map[string]map[string]string, topic string) bool {
 	configs, ok := found[topic]
 	return ok && configs == nil
@@ -182,7 +183,7 @@ func (k *Kafka) SetTopicConfigs(ctx context.Context, topic string, configs map[s
 		r.Configs = append(r.Configs, c)
 	}
 	req.Resources = append(req.Resources, r)
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return fmt.Errorf("change the configs of topic %q: %w", topic, err)
 	}
@@ -208,7 +209,7 @@ func (k *Kafka) DeleteRecords(ctx context.Context, before map[Partition]int64) e
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return fmt.Errorf("delete records: %w", err)
 	}

@@ -18,35 +18,35 @@ import (
 	core "github.com/millrace/millrace/internal/engine/kafkaio/member"
 )
 
-// Balancing says how a member takes part in dealing tasks out. Its handlers are
-// called on a goroutine of the client's, one at a time, and must not block.
+// Balancing configures how a member takes part in task assignment. Its callbacks run one at a time on a goroutine of
+// the client, and must not block.
 type Balancing struct {
-	// Subs are the sub-topologies of this program. None: each topic is one by itself.
+	// Subs are the sub-topologies of this program. If empty, each topic is its own sub-topology.
 	Subs []assign.Sub
-	// Data gives what the member says of itself in the next round: capacity, copies of
-	// state and so on. Its Subs are filled in. Nil: nothing.
+	// Data returns what the member reports about itself in the next rebalance: its capacity, its local state and so on.
+	// The balancer fills in Subs. It may be nil.
 	Data func() assign.Data
-	// Told is called with what the leader says beside the partitions, before Assigned
-	// and Revoked are. Nil: it is not asked for.
+	// Told is called with the data that the leader sends along with the partitions, before Assigned and Revoked are
+	// called. It may be nil.
 	Told func(assign.Assignment)
-	// Gone is called at the group's leader with the fixed ids of members that are gone since the last round. Nil: it is not
-	// asked for.
+	// Gone is called on the group's leader with the instance ids of the static members that have left since the last
+	// rebalance. It may be nil.
 	Gone func(instances []string)
-	// Config is what the member deals out by when it leads the group.
+	// Config is used to assign tasks when this member leads the group.
 	Config assign.Config
 }
 
-// balancer is the core of a member as the client wants it: a [kgo.GroupBalancer] of
-// the "consumer" protocol type, so that Kafka's own tools can read its groups.
+// balancer adapts the member state machine to [kgo.GroupBalancer]. It uses the "consumer" protocol type, so that
+// Kafka's own tools can describe the group.
 type balancer struct {
 	cfg      Balancing
-	instance string // the member's fixed id, "" if it has none
+	instance string // the member's static instance id, or ""
 	log      *slog.Logger
 	client   atomic.Pointer[kgo.Client]
 
-	mu   sync.Mutex
-	core *core.Core
-	said assign.Data // by the member, in the last round
+	mu       sync.Mutex
+	core     *core.Core
+	reported assign.Data // what the member reported in the last rebalance
 }
 
 func newBalancer(cfg *MemberConfig, log *slog.Logger) *balancer {
@@ -57,7 +57,7 @@ func newBalancer(cfg *MemberConfig, log *slog.Logger) *balancer {
 	return &balancer{cfg: *b, instance: cfg.Instance, log: log, core: core.New(b.Subs, cfg.Topics, b.Config)}
 }
 
-// own notes what the member has from now on, or has no more.
+// own records that the member has gained or released partitions.
 func (b *balancer) own(parts []Partition, owned bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,8 +70,9 @@ func (b *balancer) own(parts []Partition, owned bool) {
 	}
 }
 
-// standing returns the member's id and generation, and whether its partitions are still its own: see [core.Core.Stands].
-// The client can't tell. If the group answers a join with UNKNOWN_MEMBER_ID, it joins under a new id and keeps them.
+// standing returns the member's id and generation, and whether it still owns its partitions: see [core.Core.Stands].
+// franz-go does not track the latter. If a join fails with UNKNOWN_MEMBER_ID, it joins under a new id and keeps the
+// partitions.
 func (b *balancer) standing() (id string, generation int32, stands bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,7 +82,7 @@ func (b *balancer) standing() (id string, generation int32, stands bool) {
 	return id, generation, b.core.Stands(id, generation)
 }
 
-// errForfeited ends the client's round, so that it gives up its partitions as lost and joins again.
+// errForfeited aborts the client's rebalance, so that it reports its partitions as lost and joins again.
 var errForfeited = fmt.Errorf("the member was out of the group since it got its partitions: %w", kerr.UnknownMemberID)
 
 func (b *balancer) lost() {
@@ -122,7 +123,7 @@ func (b *balancer) JoinGroupMetadata(topics []string, owned map[string][]int32, 
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.said = d
+	b.reported = d
 	return b.core.Join(topics, owned, generation, d)
 }
 
@@ -133,7 +134,7 @@ func (b *balancer) ParseSyncAssignment(bytes []byte) (map[string][]int32, error)
 	}
 	b.mu.Lock()
 	a, err := b.core.Read(bytes)
-	elsewhere := err == nil && b.elsewhere(a.Told.View)
+	elsewhere := err == nil && b.hasStaleAddress(a.Data.View)
 	b.mu.Unlock()
 	switch {
 	case err != nil:
@@ -143,25 +144,24 @@ func (b *balancer) ParseSyncAssignment(bytes []byte) (map[string][]int32, error)
 		return a.Partitions, nil
 	}
 	if b.cfg.Told != nil {
-		b.cfg.Told(a.Told)
+		b.cfg.Told(a.Data)
 	}
 	if a.Again || elsewhere {
-		b.again()
+		b.rejoin()
 	}
 	return a.Partitions, nil
 }
 
-// elsewhere says whether the group knows the member at an address that it had before. One
-// that comes back under its fixed id gets what was dealt to the one before it, and begins
-// no round (KIP-345), so that nobody would be told of the new address.
-func (b *balancer) elsewhere(v assign.View) bool {
+// hasStaleAddress reports whether the group's view has an old address for this member. A static member that restarts
+// gets its previous assignment without a rebalance (KIP-345), so the other members would never learn its new address.
+func (b *balancer) hasStaleAddress(v assign.View) bool {
 	return b.instance != "" && slices.ContainsFunc(v.Hosts, func(h assign.Host) bool {
-		return h.Instance == b.instance && (h.Address != b.said.Address || h.Queries != b.said.Queries)
+		return h.Instance == b.instance && (h.Address != b.reported.Address || h.Queries != b.reported.Queries)
 	})
 }
 
-// again has the member join the group once more.
-func (b *balancer) again() {
+// rejoin makes the member join the group again.
+func (b *balancer) rejoin() {
 	if cl := b.client.Load(); cl != nil {
 		cl.ForceRebalance()
 	}
@@ -189,7 +189,7 @@ func (b *balancer) MemberBalancer(members []kmsg.JoinGroupResponseMember) (kgo.G
 	return &round{b, r}, topics, nil
 }
 
-// round is one generation of the group, at its leader.
+// round is the leader's state for one rebalance.
 type round struct {
 	b *balancer
 	r *core.Round
@@ -205,17 +205,17 @@ func (r *round) Balance(topics map[string]int32) kgo.IntoSyncAssignment {
 	if len(d.Plan.Gone) > 0 && b.cfg.Gone != nil {
 		b.cfg.Gone(d.Plan.Gone)
 	}
-	if len(d.News) > 0 {
-		b.log.Warn("topics are not read for now: members run versions of the program that differ in what reads them", "topics", d.News)
+	if len(d.Unserved) > 0 {
+		b.log.Warn("topics are not read for now: members run versions of the program that differ in what reads them", "topics", d.Unserved)
 	}
-	return dealt{&d}
+	return encodedPlan{&d}
 }
 
-// dealt is a plan for the wire.
-type dealt struct{ d *core.Dealt }
+// encodedPlan encodes an assignment plan for the SyncGroup request.
+type encodedPlan struct{ d *core.Dealt }
 
 // IntoSyncAssignment implements [kgo.IntoSyncAssignment].
-func (d dealt) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {
+func (d encodedPlan) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {
 	data := d.d.Encode()
 	out := make([]kmsg.SyncGroupRequestGroupAssignment, len(data))
 	for i, s := range d.d.Plan.Shares {

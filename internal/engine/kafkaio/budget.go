@@ -4,19 +4,19 @@ package kafkaio
 
 import "sync"
 
-// budget bounds the bytes that all lanes of a link have appended and that are not acknowledged.
+// budget limits the unacknowledged bytes of all producers of one [Kafka].
 type budget struct {
 	mu    sync.Mutex
 	limit int64
 	used  int64
-	wake  chan struct{} // closed when bytes are given back; nil if nobody waits
-	quit  chan struct{} // closed with the link
+	wake  chan struct{} // closed when bytes are released; nil if nobody waits
+	quit  chan struct{} // closed by close
 }
 
 func newBudget(limit int64) *budget { return &budget{limit: limit, quit: make(chan struct{})} }
 
-// take waits until there is room for n more bytes. If nothing is in use, any n has room: a record larger than the
-// limit is sent alone.
+// take waits until n more bytes fit. If the budget is unused, any n fits, so a record larger than the limit is sent
+// alone.
 func (b *budget) take(n int64, closed <-chan struct{}) error {
 	for {
 		b.mu.Lock()
@@ -51,7 +51,7 @@ func (b *budget) try(n int64) bool {
 	return true
 }
 
-// give gives n bytes back.
+// give releases n bytes.
 func (b *budget) give(n int64) {
 	b.mu.Lock()
 	b.used -= n
@@ -63,7 +63,7 @@ func (b *budget) give(n int64) {
 	}
 }
 
-// close ends all calls of take.
+// close makes all waiting calls of take fail.
 func (b *budget) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

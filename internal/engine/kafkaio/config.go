@@ -19,59 +19,61 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// Config says how to reach a cluster. The zero value of a field means the
-// default in its comment.
+// Config configures the connection to a cluster.
 type Config struct {
-	Brokers  []string // host:port; required
-	Group    string   // group id; required
-	ClientID string   // the group id
+	Brokers  []string // host:port. Required.
+	Group    string   // the group id. Required.
+	ClientID string   // Default: the group id.
 
-	TLS  *tls.Config       // none: plain text
-	SASL clientconfig.SASL // none
+	TLS  *tls.Config       // Default: plain text.
+	SASL clientconfig.SASL // Default: no authentication.
 
-	// Dialer opens connections: a broker in the same process gives one.
+	// Dialer opens connections. An in-process broker supplies its own. Default: a [net.Dialer].
 	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-	// MaxInFlight bounds the bytes that are appended and not acknowledged. 32 MiB.
+	// MaxInFlight limits the bytes that are appended but not yet acknowledged. Default: 32 MiB.
 	MaxInFlight int64
-	// MaxRecordBytes is the largest batch, and with it the largest record, that is sent
-	// to a topic that Limit was not told of. 1,000,012: max.message.bytes' default.
+	// MaxRecordBytes limits the size of a batch, and so of a record, for topics without a call of [Cluster.Limit].
+	// Default: 1,000,012, like max.message.bytes.
 	MaxRecordBytes int32
-	// ReadMemory is what one fetch of a Reader may take in memory, in bytes: less is asked
-	// for where batches grow when they are decoded. At least a batch comes. 64 MiB.
+	// ReadMemory is the memory, in bytes, that one fetch of a [Reader] may take after decoding. Fetches shrink if
+	// batches expand when they are decoded, but always return at least one batch. Default: 64 MiB.
 	ReadMemory int64
-	// Linger is how long a batch may wait for more records, or a steady flow for the next fetch. 5ms; with NoLinger nothing waits.
+	// Linger is how long a batch may wait for more records, and how long a fetch may be delayed in a steady flow.
+	// [NoLinger] turns both off. Default: 5ms.
 	Linger time.Duration
 
-	// NoAutoCreate keeps lanes and lookups from asking a broker to create a missing topic. A write to one fails.
+	// NoAutoCreate stops producers and metadata lookups from asking a broker to create a missing topic. A write to a
+	// missing topic then fails.
 	NoAutoCreate bool
 
-	// Transactions says that lanes are transactional. Options that only the client's own way of sending knows are an error
-	// then.
+	// Transactions enables transactional producers. Client options that require the fallback path (see ByRecord) are
+	// then an error.
 	Transactions bool
-	// TransactionTimeout is how long a transaction may last before the cluster aborts it. 30s.
+	// TransactionTimeout is how long a transaction may last before the cluster aborts it. Default: 30s.
 	TransactionTimeout time.Duration
 
-	Log *slog.Logger // discards
+	Log *slog.Logger // Default: discard.
 
-	// OnAway is called when no broker can be reached, with the cause, and with nil
-	// when one answers again. It must not block.
+	// OnAway is called with the cause when no broker is reachable, and with nil when a broker responds again. It must
+	// not block, and may be nil.
 	OnAway func(cause error)
-	// OnThrottle is called with the throttle time of each response that has one. It must not block. None.
+	// OnThrottle is called with the throttle time of each throttled response. It must not block, and may be nil.
 	OnThrottle func(time.Duration)
 
-	// Extra is an escape to franz-go: options that are applied last.
+	// Extra holds franz-go options, which are applied last.
 	Extra []kgo.Opt
 
-	// ByRecord sends and fetches through the client's own records. The link does that by itself if Extra has options that
-	// only they support; tests set it to take that path without such an option.
+	// ByRecord selects the fallback path, which produces and fetches through franz-go's own records. The fallback is
+	// chosen automatically if Extra has an option that only franz-go implements. Tests set ByRecord to use it without
+	// such an option.
 	ByRecord bool
 }
 
-// NoLinger is the Linger of who wants each record sent at once.
+// NoLinger, as the value of Linger, sends each record immediately.
 const NoLinger time.Duration = -1
 
-// Check returns all that is wrong with the configuration.
+// Check returns all errors in the configuration.
 func (c *Config) Check() error {
 	var errs []error
 	if len(c.Brokers) == 0 {
@@ -89,10 +91,9 @@ func (c *Config) Check() error {
 	return errors.Join(errs...)
 }
 
-// ClientOptions are the options of a franz-go client for the same cluster: the way
-// to it, its security, and the extra options. Requests are tried again for as long
-// as their context allows: a broker that is away is waited for, and it is the caller
-// who says for how long.
+// ClientOptions returns the options for a franz-go client of the same cluster: addresses, security and the extra
+// options. Requests are retried for as long as their context allows, so the caller decides how long to wait for an
+// unreachable broker.
 func (c Config) ClientOptions() []kgo.Opt { return append(c.access(), c.Extra...) }
 
 func (c *Config) access() []kgo.Opt {
@@ -105,11 +106,11 @@ func (c *Config) access() []kgo.Opt {
 		opts = append(opts, kgo.ClientID(id))
 	}
 	opts = append(opts,
-		kgo.Dialer(c.persistent),
+		kgo.Dialer(c.dialRetriable),
 		kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryTimeout(0),
 		kgo.RetryBackoffFn(retryBackoff.Delay),
-		kgo.AlwaysRetryEOF(), // a broker that is stopping closes what it has just accepted
+		kgo.AlwaysRetryEOF(), // a stopping broker closes connections that it has just accepted
 	)
 	if m, err := c.SASL.Client(); err == nil && m != nil {
 		opts = append(opts, kgo.SASL(m))
@@ -117,7 +118,7 @@ func (c *Config) access() []kgo.Opt {
 	return opts
 }
 
-// options are those that every client of the engine has.
+// options returns the options that every client of the engine has.
 func (c *Config) options() []kgo.Opt {
 	return append(c.access(),
 		kgo.SoftwareNameAndVersion("millrace", "0"),
@@ -126,7 +127,7 @@ func (c *Config) options() []kgo.Opt {
 	)
 }
 
-// dial opens a connection, with TLS over it if there is any.
+// dial opens a connection, with TLS if it is configured.
 func (c *Config) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	open := c.Dialer
 	if open == nil {
@@ -147,29 +148,29 @@ func (c *Config) dial(ctx context.Context, network, address string) (net.Conn, e
 	}
 	secure := tls.Client(conn, conf)
 	if err := secure.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the handshake's failure says it all
+		_ = conn.Close() // the handshake error is the one to report
 		return nil, &tlsError{err}
 	}
 	return secure, nil
 }
 
-// tlsError keeps a failed handshake from being taken for a broker that is away.
+// tlsError distinguishes a failed handshake from an unreachable broker.
 type tlsError struct{ err error }
 
 func (e *tlsError) Error() string { return "tls handshake: " + e.err.Error() }
 func (e *tlsError) Unwrap() error { return e.err }
 
-// dialer gives the way to an address: that of the extra options, if they have one.
+// dialer returns the dial function, which comes from the extra options if they set one.
 func (c *Config) dialer() (watchdog.Dialer, error) {
 	if len(c.Extra) == 0 {
-		return c.persistent, nil
+		return c.dialRetriable, nil
 	}
 	return watchdog.DialerOf(c.ClientOptions()...)
 }
 
-// persistent is dial, with failures that the client tries again: of its own accord
-// it gives up at once if the only address it knows refuses.
-func (c *Config) persistent(ctx context.Context, network, address string) (net.Conn, error) {
+// dialRetriable is like dial, but returns errors that franz-go retries. By default franz-go gives up immediately if the
+// only address it knows refuses the connection.
+func (c *Config) dialRetriable(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := c.dial(ctx, network, address)
 	if _, ok := errors.AsType[*tlsError](err); err == nil || ok || ctx.Err() != nil {
 		return conn, err
@@ -177,8 +178,8 @@ func (c *Config) persistent(ctx context.Context, network, address string) (net.C
 	return nil, watchdog.DialError(network, err.Error())
 }
 
-// clientLog passes what the client says on as debugging help: whatever matters to
-// the application comes back from it as an error or an event.
+// clientLog logs franz-go's messages at debug level. Everything that matters to the application also reaches it as an
+// error or an event.
 type clientLog struct{ log *slog.Logger }
 
 func (l clientLog) Level() kgo.LogLevel {

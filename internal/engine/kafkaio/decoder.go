@@ -14,27 +14,27 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A decoder reads the batches of fetches.
+// A decoder decodes the record batches of fetch responses.
 type decoder struct {
 	codecs    decompress.Codecs
-	unpackers batch.Unpackers // lends memory if it is the pool of codecs
+	unpackers batch.Unpackers // supplies pooled memory if codecs uses it as its pool
 	piece     int             // see [MemberConfig.Piece]
 }
 
-// option returns what the decoder needs of a client that it follows.
+// option returns the option that a client needs before it is passed to follow.
 func (d *decoder) option() kgo.Opt { return kgo.WithPools(&d.unpackers) }
 
-// follow makes the decoder decompress as the client's options say.
+// follow makes the decoder use the client's decompression options.
 func (d *decoder) follow(client *kgo.Client) { d.codecs = decompress.Of(client) }
 
-// decode reads the batches in a broker's answer about a partition, from an offset on. Batches before a corrupt one
-// are returned without an error, which comes with the next fetch. The same holds for those
-// that fetch postpones. fetch and loan are those of the whole response; loan may be nil.
-func (d *decoder) decode(fetch *decompress.Fetch, p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, loan *batch.FetchBuffer) (batch.Fetched, error) {
+// decode decodes the batches of one partition in a fetch response, from an offset on. If valid batches precede a
+// corrupt one, they are returned without an error, and the next fetch reports it. The same applies to a batch whose
+// decompression fetch postpones. fetch and buffer belong to the whole response; buffer may be nil.
+func (d *decoder) decode(fetch *decompress.Fetch, p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, buffer *batch.FetchBuffer) (batch.Fetched, error) {
 	unpacker := d.unpackers.For(fetch, len(rp.RecordBatches))
 	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, unpacker, d.piece)
 	if len(got.Records) > 0 {
-		got.Loan = loan.Share()
+		got.Loan = buffer.Share()
 	}
 	unpacker.End(&got)
 	if got.Next == offset && errors.Is(err, batch.ErrFormat) {
@@ -46,12 +46,12 @@ func (d *decoder) decode(fetch *decompress.Fetch, p Partition, offset int64, rp 
 	return got, err
 }
 
-// decodeOld is decode if the first batch has a format before version 2.
+// decodeOld decodes a response whose first batch has a format older than version 2.
 func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, decomp kgo.Decompressor) (batch.Fetched, error) {
 	got := batch.Fetched{Next: offset, Epoch: -1}
 	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: p.Topic, Partition: p.Num,
-	}, own(rp), decomp, func(m kgo.FetchBatchMetrics) {
+	}, withCopiedBatches(rp), decomp, func(m kgo.FetchBatchMetrics) {
 		got.Stored += recordbatch.HeaderSize + m.CompressedBytes
 		got.Memory += m.UncompressedBytes + clientRecord*m.NumRecords
 	})
@@ -67,8 +67,9 @@ func decodeOld(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, 
 	return got, nil
 }
 
-// own returns rp with a copy of its batches. The client's headers point into them, and must outlive a loan.
-func own(rp *kmsg.FetchResponseTopicPartition) *kmsg.FetchResponseTopicPartition {
+// withCopiedBatches returns rp with a copy of its batches. The headers that franz-go decodes point into the batches,
+// and must outlive the pooled fetch buffer.
+func withCopiedBatches(rp *kmsg.FetchResponseTopicPartition) *kmsg.FetchResponseTopicPartition {
 	copied := *rp
 	copied.RecordBatches = bytes.Clone(rp.RecordBatches)
 	return &copied

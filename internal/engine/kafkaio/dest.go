@@ -14,83 +14,85 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Dest is where a lane's records go: a topic, or one partition of it. It is
-// used with one lane.
+// A Dest is a destination for records: a topic, or one partition of it. It is used with one producer at a time.
 type Dest struct {
 	Topic string
 	Num   int32 // AnyPartition: by key
-	// KeySuffix is how many bytes at the end of keys say nothing about the partition.
+	// KeySuffix is the number of bytes at the end of each key that partitioning ignores.
 	KeySuffix int
-	// Refused is called for a record that the broker does not take, while it may take others
-	// of its batch: nil goes on without it, an error fails the lane. It is called on a
-	// goroutine of the link's and must not block. Without it such a record fails the lane.
+	// Refused is called for a record that the broker rejects; other records of its batch may be accepted. Returning nil
+	// skips the record, and an error fails the producer. It is called on a goroutine of this package and must not
+	// block. If it is nil, a rejected record fails the producer.
 	Refused func(Refused) error
-	// Following is how many records the caller appends right after the next one, if it knows. A new batch then gets
-	// its memory at once, and is not copied as it grows.
+	// Following is the number of records that the caller will append right after the next one, if known. A new batch is
+	// then allocated at its final size, and is not copied as it grows.
 	Following int
 
 	last atomic.Int64
 	ack  func(*kgo.Record, error)
 
-	// Used by batchLane:
-	lane    *batchLane
-	leaders *fetchstate.TopicLeaders      // if Num is AnyPartition
-	modulus modulus                       // the number of their partitions
-	queues  []*accumulator.PartitionQueue // by partition, or that of Num alone
-	sticky  int32                         // for records without a key, until its batch is full
-	streak  streak
-	most    int         // see InBursts
-	other   plan.Output // the same
+	// Used by batchProducer:
+	producer *batchProducer
+	leaders  *fetchstate.TopicLeaders      // if Num is AnyPartition
+	modulus  modulus                       // the topic's number of partitions
+	queues   []*accumulator.PartitionQueue // by partition; a single queue if Num is set
+	sticky   int32                         // the partition for records without a key, until its batch is full
+	streak   streak
+	most     int // the arguments of InBursts
+	other    plan.Output
 }
 
-// NewDest makes a destination.
+// NewDest returns a destination.
 func NewDest(topic string, partition int32) *Dest {
 	d := &Dest{Topic: topic, Num: partition}
 	d.last.Store(-1)
-	d.ack = d.acked // once, not for each record
+	d.ack = d.acked // allocated once, not for each record
 	return d
 }
 
-// LeaveProducer is called before another goroutine appends to d, by a lane of its own. All records of d must be acknowledged.
-func (d *Dest) LeaveProducer() { d.setLane(nil) }
+// LeaveProducer must be called before another goroutine appends to d with another producer. All records of d must be
+// acknowledged.
+func (d *Dest) LeaveProducer() { d.setProducer(nil) }
 
-// setLane drops what d has kept of its last lane.
-func (d *Dest) setLane(l *batchLane) { d.lane, d.leaders, d.queues, d.streak = l, nil, nil, streak{} }
+// setProducer sets the producer and drops the state cached for the previous one.
+func (d *Dest) setProducer(l *batchProducer) {
+	d.producer, d.leaders, d.queues, d.streak = l, nil, nil, streak{}
+}
 
-// PartitionOf is the partition, of n, for a record with a key.
+// PartitionOf returns the partition, out of n, for a record with a key.
 func (d *Dest) PartitionOf(key []byte, n int32) int32 {
 	return PartitionFor(d.hashed(key), n)
 }
 
-// hashed returns the part of a key that decides on its partition.
+// hashed returns the part of a key that determines its partition.
 func (d *Dest) hashed(key []byte) []byte { return key[:max(0, len(key)-d.KeySuffix)] }
 
-// setLeaders takes an answer about the topic. Without partitions in it, the next record asks again.
+// setLeaders caches the topic's metadata. If that lists no partitions, the next record looks it up again.
 func (d *Dest) setLeaders(leaders *fetchstate.TopicLeaders) {
 	if d.leaders = nil; leaders != nil && len(leaders.Partitions) > 0 {
 		d.leaders, d.modulus = leaders, newModulus(len(leaders.Partitions))
 	}
 }
 
-// Last is the offset of the last acknowledged record, -1 if there is none yet. It
-// is meant for destinations that name their partition. Safe for concurrent use.
+// Last returns the offset of the last acknowledged record, or -1 if there is none yet. It is only meaningful for a
+// destination with a fixed partition. It is safe for concurrent use.
 func (d *Dest) Last() int64 { return d.last.Load() }
 
-// Acked notes an acknowledged offset: for links of other kinds. An offset that
-// the broker does not tell (a duplicate of a batch that it had already) is -1 and
-// leaves Last where it was, which is safe: positions that lag are replayed.
+// Acked records an acknowledged offset. It is exported for other implementations of [Producer]. An offset of -1, which
+// a broker returns for a duplicate batch, leaves Last unchanged. That is safe, because a position that lags only causes
+// a replay.
 func (d *Dest) Acked(offset int64) {
 	if d.Num != AnyPartition && offset >= 0 {
 		d.last.Store(offset)
 	}
 }
 
-// acked is the promise of every record sent here. The client calls promises one
-// after the other, those of a partition in order.
+// acked is the franz-go promise of every record for this destination. franz-go calls promises one at a time, and in
+// order for each partition.
 func (d *Dest) acked(r *kgo.Record, err error) {
 	s := r.Context.(*slab)
 	if err != nil {
-		s.lane.fail(fmt.Errorf("produce to %s: %w", d.name(r), clientconfig.Needs("WRITE", err)))
+		s.producer.fail(fmt.Errorf("produce to %s: %w", d.name(r), clientconfig.Needs("WRITE", err)))
 	} else {
 		d.Acked(r.Offset)
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// request sends a request and returns the broker's answers to it.
-func (f *fetcher) request(ctx context.Context, session *fetchstate.Session, r *fetchstate.Request) ([]*fetchstate.Answer, error) {
-	client := f.link.main // it looks the leaders up, and so knows the addresses of brokers
+// request sends a request and returns the result for each of its partitions.
+func (f *fetcher) request(ctx context.Context, session *fetchstate.Session, r *fetchstate.Request) ([]*fetchstate.Result, error) {
+	client := f.kafka.main // this client looks up the leaders, so it knows the brokers' addresses
 	if r.Conn.Second {
 		client = f.client
 	}
@@ -27,36 +27,36 @@ func (f *fetcher) request(ctx context.Context, session *fetchstate.Session, r *f
 		if err != nil {
 			return nil, err
 		}
-		return r.EpochAnswers(resp), nil
+		return r.EpochResults(resp), nil
 	case fetchstate.Fetch:
-		answers, err := f.fetch(ctx, broker, session, r)
+		results, err := f.fetch(ctx, broker, session, r)
 		if errors.Is(err, fetchstate.ErrSessionLost) {
-			f.link.cfg.Log.Debug("a fetch names all its partitions again", "node", r.Conn.Node, "err", err)
+			f.kafka.cfg.Log.Debug("a fetch names all its partitions again", "node", r.Conn.Node, "err", err)
 			return f.fetch(ctx, broker, session, r)
 		}
-		return answers, err
+		return results, err
 	default:
 		return nil, errors.New("nothing to ask")
 	}
 }
 
-// fetch is request for a fetch. It measures how much the batches grow.
-func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *fetchstate.Session, r *fetchstate.Request) ([]*fetchstate.Answer, error) {
+// fetch sends a Fetch request. It also measures how much the batches expand when they are decoded.
+func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *fetchstate.Session, r *fetchstate.Request) ([]*fetchstate.Result, error) {
 	all, part := f.size.bounds()
-	if r.Bound(part, f.size.mostPart) && f.room != nil {
-		all = f.size.within(f.room()/2, part, all) // the answer before it may not be polled yet
+	if r.Bound(part, f.size.maxPart) && f.room != nil {
+		all = f.size.within(f.room()/2, part, all) // half, because the previous response may not be polled yet
 	}
 	req := session.Request(r, part)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(r.Wait(f.maxWait).Milliseconds()), f.minWant, all
 	r.MaxBytes = all
-	resp, loan, err := f.send(ctx, broker, req)
+	resp, buffer, err := f.send(ctx, broker, req)
 	if err != nil {
 		return nil, err
 	}
-	defer loan.Return()
+	defer buffer.Return()
 	unpacking := f.decoder.codecs.Fetch()
-	return session.Answers(r, resp, func(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
-		got, err := f.decoder.decode(unpacking, p, offset, rp, loan)
+	return session.Results(r, resp, func(p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
+		got, err := f.decoder.decode(unpacking, p, offset, rp, buffer)
 		if err == nil && got.Stored > 0 {
 			f.size.add(got.Stored, got.Memory)
 		}
@@ -64,23 +64,24 @@ func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *fetchs
 	})
 }
 
-// send sends a fetch, and returns the answer in lent memory, unless a hook of the user's counts the client's bytes.
+// send sends a fetch and returns the response in a pooled buffer. If a user's hook counts the client's bytes, it goes
+// through franz-go instead, and the buffer is nil.
 func (f *fetcher) send(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, *batch.FetchBuffer, error) {
 	if f.counted {
 		resp, err := zerocopy.FetchBy(ctx, broker.Request, req)
 		return resp, nil, err
 	}
-	answer, err := f.link.guard.way.Fetch(ctx, broker, req)
+	answer, err := f.kafka.guard.transport.Fetch(ctx, broker, req)
 	if err != nil {
 		return nil, nil, err
 	}
 	return answer.FetchResponse, batch.NewFetchBuffer(answer.Release), nil
 }
 
-// countsBytes reports whether a hook of the user's is told the bytes of requests or answers.
+// countsBytes reports whether h is a user's hook that observes the sizes of requests or responses.
 func countsBytes(h kgo.Hook) bool {
 	switch h.(type) {
-	case *reach:
+	case *reachability:
 	case kgo.HookBrokerRead, kgo.HookBrokerWrite, kgo.HookBrokerE2E:
 		return true
 	}

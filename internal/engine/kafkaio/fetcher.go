@@ -16,54 +16,54 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio/fetchstate"
 )
 
-// A fetcher fetches the batches of a member's partitions. A [fetchstate.Set] decides what is fetched. The fetcher has a
-// goroutine for each connection to a broker, which sends the Set's requests (pull), and one for each topic whose
-// leaders are being looked up (ask). Each connection is at most one answer ahead of Poll. In a steady flow they
-// rest between fetches, as a [fetchpacing.Rhythm] says.
+// A fetcher fetches the batches of a member's partitions. A [fetchstate.Set] decides what to fetch. The fetcher runs
+// one goroutine per broker connection, which sends the Set's requests (runConn), and one per topic whose leaders are
+// being looked up (lookUpLeaders). Each connection is at most one response ahead of Poll. In a steady flow, a
+// [fetchpacing.Pacer] makes the connections rest between fetches.
 type fetcher struct {
-	link   *Kafka
-	size   *fetchSize
-	goOn   func(ctx context.Context, p Partition, at Position) (Position, error) // where a partition is read on whose offset is out of range
-	rested func()
-	room   func() int64
-	gate   *gate
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	ended  context.Context
-	ready  chan struct{} // capacity 1: there may be something to poll
-	inUse  chan struct{} // closed when client is set
-	client *kgo.Client   // the group's
+	kafka        *Kafka
+	size         *fetchSize
+	onOutOfRange func(ctx context.Context, p Partition, at Position) (Position, error) // chooses a new position for an offset that is out of range
+	rested       func()
+	room         func() int64
+	gate         *gate
+	cancel       context.CancelFunc
+	wg           sync.WaitGroup
+	ended        context.Context
+	ready        chan struct{} // capacity 1: there may be something to poll
+	inUse        chan struct{} // closed when client is set
+	client       *kgo.Client   // the group's client
 
 	maxWait time.Duration
 	minWant int32
 	decoder decoder
 	counted bool // a hook counts the bytes of fetches
 
-	mu      sync.Mutex
-	closed  bool
-	cursors *fetchstate.Set
-	rhythm  *fetchpacing.Rhythm
-	pulls   map[fetchstate.Conn]chan struct{} // capacity 1: wakes the goroutine of a connection
+	mu     sync.Mutex
+	closed bool
+	state  *fetchstate.Set
+	pacer  *fetchpacing.Pacer
+	conns  map[fetchstate.Conn]chan struct{} // capacity 1: wakes the goroutine of a connection
 }
 
-// newFetcher makes a fetcher. It asks for nothing before use.
+// newFetcher returns a fetcher, which sends no request until use is called.
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	var linger time.Duration
 	if cfg.Rested != nil {
-		linger = k.wire.linger
+		linger = k.send.linger
 	}
 	return &fetcher{
-		link: k, size: size, goOn: cfg.Gone, rested: cfg.Rested, room: cfg.Room, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
+		kafka: k, size: size, onOutOfRange: cfg.Gone, rested: cfg.Rested, room: cfg.Room, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
-		cursors: fetchstate.NewSet(cfg.FetchMemory), rhythm: fetchpacing.New(linger), pulls: map[fetchstate.Conn]chan struct{}{},
+		state: fetchstate.NewSet(cfg.FetchMemory), pacer: fetchpacing.New(linger), conns: map[fetchstate.Conn]chan struct{}{},
 	}
 }
 
-// options implements intake.
+// options implements consumer.
 func (f *fetcher) options() []kgo.Opt { return []kgo.Opt{f.decoder.option()} }
 
-// use sets the group's client. Its options on fetches count here too. It fetches nothing itself.
+// use sets the group's client, whose fetch options apply to the fetcher too. That client fetches nothing itself.
 func (f *fetcher) use(client *kgo.Client) {
 	f.client = client
 	f.size.use(client)
@@ -75,7 +75,7 @@ func (f *fetcher) use(client *kgo.Client) {
 	f.wg.Go(func() { f.listen(f.ended) })
 }
 
-// listen polls the group's client for errors of the group.
+// listen polls the group's client for group errors.
 func (f *fetcher) listen(ctx context.Context) {
 	for ctx.Err() == nil {
 		fetches := f.client.PollFetches(ctx)
@@ -90,23 +90,23 @@ func (f *fetcher) listen(ctx context.Context) {
 	}
 }
 
-// do tells the cursors of an event, and starts what follows from it.
+// do applies an event to the fetch state, and starts the work that results from it.
 func (f *fetcher) do(event func(s *fetchstate.Set)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
 		return
 	}
-	event(f.cursors)
-	effects := f.cursors.Effects()
+	event(f.state)
+	effects := f.state.Effects()
 	if effects.Pollable {
 		signal(f.ready)
 	}
 	for _, topic := range effects.Leaderless {
-		f.wg.Go(func() { f.ask(f.ended, topic) })
+		f.wg.Go(func() { f.lookUpLeaders(f.ended, topic) })
 	}
 	for _, it := range effects.OutOfRange {
-		f.wg.Go(func() { f.replace(f.ended, it) })
+		f.wg.Go(func() { f.resetOffset(f.ended, it) })
 	}
 	for _, node := range effects.Nodes {
 		f.wakeLocked(fetchstate.Conn{Node: node})
@@ -114,17 +114,17 @@ func (f *fetcher) do(event func(s *fetchstate.Set)) {
 	}
 }
 
-// wakeLocked has a connection's goroutine look for a request, if there may be one. The first call starts it.
+// wakeLocked wakes a connection's goroutine if there may be a request for it. The first call starts the goroutine.
 func (f *fetcher) wakeLocked(conn fetchstate.Conn) {
-	if f.cursors.Idle(conn) {
+	if f.state.Idle(conn) {
 		return
 	}
-	wake := f.pulls[conn]
+	wake := f.conns[conn]
 	if wake == nil {
 		wake = make(chan struct{}, 1)
-		f.pulls[conn] = wake
-		line := f.rhythm.Line()
-		f.wg.Go(func() { f.pull(f.ended, conn, line, wake) })
+		f.conns[conn] = wake
+		line := f.pacer.AddConn()
+		f.wg.Go(func() { f.runConn(f.ended, conn, line, wake) })
 	}
 	signal(wake)
 }
@@ -132,16 +132,16 @@ func (f *fetcher) wakeLocked(conn fetchstate.Conn) {
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // a signal is waiting already
+	default: // a signal is already pending
 	}
 }
 
-// ask looks up the leaders of a topic until all its partitions have one.
-func (f *fetcher) ask(ctx context.Context, topic string) {
+// lookUpLeaders looks up the leaders of a topic until all its partitions have one.
+func (f *fetcher) lookUpLeaders(ctx context.Context, topic string) {
 	for {
-		now := f.link.lead.of(topic)
+		now := f.kafka.lead.of(topic)
 		f.mu.Lock()
-		tries, stale, ok := f.cursors.LeaderNeeded(topic, now)
+		tries, stale, ok := f.state.LeaderNeeded(topic, now)
 		f.mu.Unlock()
 		if !ok || tries > 1 && wait(ctx, tries-1) != nil {
 			return
@@ -150,7 +150,7 @@ func (f *fetcher) ask(ctx context.Context, topic string) {
 		if !stale {
 			have = nil
 		}
-		d, err := f.link.lead.ask(ctx, topic, have, false)
+		d, err := f.kafka.lead.ask(ctx, topic, have, false)
 		if ctx.Err() != nil {
 			return
 		}
@@ -165,9 +165,9 @@ func (f *fetcher) ask(ctx context.Context, topic string) {
 	}
 }
 
-// replace asks where a partition is read on whose offset is out of range.
-func (f *fetcher) replace(ctx context.Context, it fetchstate.Item) {
-	to, err := f.goOn(ctx, it.Partition, Position{Offset: it.Offset, Epoch: it.Epoch})
+// resetOffset gets a new position for a partition whose offset is out of range.
+func (f *fetcher) resetOffset(ctx context.Context, it fetchstate.Item) {
+	to, err := f.onOutOfRange(ctx, it.Partition, Position{Offset: it.Offset, Epoch: it.Epoch})
 	if ctx.Err() != nil {
 		return
 	}
@@ -180,8 +180,8 @@ func (f *fetcher) replace(ctx context.Context, it fetchstate.Item) {
 	})
 }
 
-// pull sends the requests for a connection, one at a time.
-func (f *fetcher) pull(ctx context.Context, conn fetchstate.Conn, line *fetchpacing.Line, wake chan struct{}) {
+// runConn sends the requests of one connection, one at a time.
+func (f *fetcher) runConn(ctx context.Context, conn fetchstate.Conn, line *fetchpacing.Conn, wake chan struct{}) {
 	select {
 	case <-f.inUse:
 	case <-ctx.Done():
@@ -193,9 +193,9 @@ func (f *fetcher) pull(ctx context.Context, conn fetchstate.Conn, line *fetchpac
 		var r fetchstate.Request
 		now := time.Now()
 		f.mu.Lock()
-		rest := f.rhythm.Rest(line, now)
+		rest := f.pacer.Rest(line, now)
 		if rest == 0 {
-			r = f.cursors.Next(conn)
+			r = f.state.Next(conn)
 		}
 		f.mu.Unlock()
 		if r.Kind == fetchstate.Nothing {
@@ -206,16 +206,16 @@ func (f *fetcher) pull(ctx context.Context, conn fetchstate.Conn, line *fetchpac
 			}
 			continue
 		}
-		answers, err := f.request(ctx, &session, &r)
+		results, err := f.request(ctx, &session, &r)
 		if err != nil {
-			f.link.cfg.Log.Debug("a broker does not answer a member's fetches", "node", conn.Node, "err", err)
+			f.kafka.cfg.Log.Debug("a broker does not answer a member's fetches", "node", conn.Node, "err", err)
 			if conn.Second {
 				f.client.ForceMetadataRefresh()
 			}
 		}
 		if ctx.Err() == nil {
-			r.Truncated(answers, func(p Partition, was, to int64) { warnCut(f.link.cfg.Log, p, was, to) })
-			f.done(&r, answers, line, now)
+			r.Truncated(results, func(p Partition, was, to int64) { warnTruncated(f.kafka.cfg.Log, p, was, to) })
+			f.done(&r, results, line, now)
 		}
 	}
 }
@@ -229,35 +229,35 @@ func after(d time.Duration) <-chan time.Time {
 }
 
 // done ends a request that began at the given time.
-func (f *fetcher) done(r *fetchstate.Request, answers []*fetchstate.Answer, line *fetchpacing.Line, began time.Time) {
+func (f *fetcher) done(r *fetchstate.Request, results []*fetchstate.Result, line *fetchpacing.Conn, began time.Time) {
 	now := time.Now()
-	records, behind := fetchstate.Yield(answers, r.MaxBytes)
+	records, behind := fetchstate.Yield(results, r.MaxBytes)
 	f.do(func(s *fetchstate.Set) {
-		s.Done(r, answers)
-		if f.rhythm.Answered(line, fetchpacing.Answer{Took: now.Sub(began), Records: records, Behind: behind}, now) {
-			for conn := range f.pulls {
+		s.Done(r, results)
+		if f.pacer.Responded(line, fetchpacing.Response{Took: now.Sub(began), Records: records, Behind: behind}, now) {
+			for conn := range f.conns {
 				f.wakeLocked(conn)
 			}
 		}
 	})
 }
 
-// warnCut logs that records were read which are not in the log any more.
-func warnCut(log *slog.Logger, p Partition, was, to int64) {
+// warnTruncated logs that records which were already read have been truncated from the log.
+func warnTruncated(log *slog.Logger, p Partition, was, to int64) {
 	log.Warn("the log of a partition was cut, and is read on from there: what was read beyond is not in it any more",
 		"topic", p.Topic, "partition", p.Num, "was", was, "offset", to, "lost", was-to)
 }
 
-// poll implements intake.
+// poll implements consumer.
 func (f *fetcher) poll(ctx context.Context) ([]Batch, error) {
 	for {
 		if f.ended.Err() != nil {
 			return nil, ErrClosed
 		}
 		f.mu.Lock()
-		some, hold := f.cursors.Pollable(), time.Duration(0)
+		some, hold := f.state.Pollable(), time.Duration(0)
 		if some {
-			hold = f.rhythm.Hold(time.Now())
+			hold = f.pacer.Hold(time.Now())
 		}
 		f.mu.Unlock()
 		if some && hold == 0 || ctx.Err() != nil {
@@ -269,7 +269,7 @@ func (f *fetcher) poll(ctx context.Context) ([]Batch, error) {
 			var errs []error
 			f.do(func(s *fetchstate.Set) {
 				taken, errs = s.Take()
-				if f.rhythm.Polled(time.Now()) {
+				if f.pacer.Polled(time.Now()) {
 					f.rested()
 				}
 			})
@@ -280,7 +280,7 @@ func (f *fetcher) poll(ctx context.Context) ([]Batch, error) {
 				}
 				return batches, errors.Join(errs...)
 			}
-			if first { // a pause or a rebalance has taken it meanwhile
+			if first { // a pause or a rebalance has removed the batches in the meantime
 				f.gate.delivered()
 			}
 		}
@@ -303,7 +303,7 @@ func (f *fetcher) seek(to map[Partition]int64) { f.do(func(s *fetchstate.Set) { 
 
 func (f *fetcher) assigned(client *kgo.Client, parts []Partition, handler func()) {
 	f.gate.handle(func() {
-		client.PauseFetchPartitions(numbers(parts)) // for good
+		client.PauseFetchPartitions(numbers(parts)) // permanently: the fetcher does the fetching
 		f.do(func(s *fetchstate.Set) { s.Assign(parts) })
 		handler()
 	})
@@ -316,7 +316,7 @@ func (f *fetcher) gone(parts []Partition, handler func()) {
 	})
 }
 
-// begin implements intake. The client gets no offsets: it fetches nothing.
+// begin implements consumer. The client gets no offsets, because it fetches nothing.
 func (f *fetcher) begin(at map[Partition]Position) map[string]map[int32]kgo.Offset {
 	f.do(func(s *fetchstate.Set) {
 		for p, pos := range at {
@@ -326,7 +326,7 @@ func (f *fetcher) begin(at map[Partition]Position) map[string]map[int32]kgo.Offs
 	return map[string]map[int32]kgo.Offset{}
 }
 
-// stop lets handlers run and ends polls. It does not wait.
+// stop unblocks handlers and ends polls. It does not wait.
 func (f *fetcher) stop() {
 	f.gate.end()
 	f.mu.Lock()
@@ -335,5 +335,5 @@ func (f *fetcher) stop() {
 	f.cancel()
 }
 
-// wait waits after stop until the goroutines have ended.
+// wait waits for the goroutines to end, after stop.
 func (f *fetcher) wait() { f.wg.Wait() }

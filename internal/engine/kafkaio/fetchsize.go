@@ -10,29 +10,28 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// growth measures how much memory what is fetched takes for each byte of it as it
-// comes: compressed perhaps, and with small records that cost more than their bytes.
-// It is an average that forgets.
-type growth struct{ memory, fetched float64 }
+// expansion estimates how many bytes of memory each fetched byte takes after decoding. Decompression and the overhead
+// of small records both add to it. Older measurements decay.
+type expansion struct{ memory, fetched float64 }
 
 const (
-	// firstGrowth is what is assumed before anything is known, and firstBytes how
-	// much weight that has. It is high, so that the first fetches err on the short side.
-	firstGrowth = 32
-	firstBytes  = 16 << 10
-	// knownBytes is how much of what came last counts, about.
+	// firstExpansion is the factor assumed before any measurement, and firstBytes is the weight of that assumption. The
+	// factor is high, so that the first fetches are too small rather than too large.
+	firstExpansion = 32
+	firstBytes     = 16 << 10
+	// knownBytes is roughly how many of the most recently fetched bytes the estimate covers.
 	knownBytes = 1 << 20
 
-	// leastFetch is what is asked for of a partition at least, in bytes.
-	leastFetch = 16 << 10
-	// clientRecord is the memory of a record besides its bytes while the client has it.
+	// minFetchBytes is the least that a fetch requests of a partition.
+	minFetchBytes = 16 << 10
+	// clientRecord is the memory overhead of one franz-go record.
 	clientRecord = 192
 )
 
-func newGrowth() growth { return growth{firstGrowth * firstBytes, firstBytes} }
+func newExpansion() expansion { return expansion{firstExpansion * firstBytes, firstBytes} }
 
-// add counts something that came as fetched bytes, and takes memory.
-func (g *growth) add(fetched, memory int) {
+// add records that fetched bytes took memory bytes after decoding.
+func (g *expansion) add(fetched, memory int) {
 	g.memory += float64(memory)
 	g.fetched += float64(fetched)
 	if g.fetched > 2*knownBytes {
@@ -41,9 +40,9 @@ func (g *growth) add(fetched, memory int) {
 	}
 }
 
-// bytes is how much may be asked for, so that it takes up to memory bytes. 0 bytes of
-// memory are no bound. It is between least and most.
-func (g *growth) bytes(memory int64, least, most int32) int32 {
+// bytes returns how many bytes to fetch so that they take at most memory bytes after decoding, clamped to between least
+// and most. A memory of 0 means no limit.
+func (g *expansion) bytes(memory int64, least, most int32) int32 {
 	if memory <= 0 {
 		return most
 	}
@@ -51,29 +50,28 @@ func (g *growth) bytes(memory int64, least, most int32) int32 {
 	return int32(min(max(n, float64(least)), float64(most)))
 }
 
-// fetchSize keeps the memory of what a client fetches within bounds: by what its
-// batches have taken so far, it asks for less. It is a hook of the client's, so that
-// the next request is as large as what came last allows.
+// fetchSize limits the memory of a client's fetches by shrinking requests according to the measured expansion. It is a
+// hook of the client, so each request uses the latest measurement.
 type fetchSize struct {
-	all, part int64 // in memory, for a broker's answer and for a partition of it
+	all, part int64 // memory limits for a whole response and for one partition
 
-	mu                sync.Mutex
-	growth            growth
-	client            *kgo.Client // nil before use
-	mostAll, mostPart int32       // as they come
+	mu              sync.Mutex
+	expansion       expansion
+	client          *kgo.Client // nil before use
+	maxAll, maxPart int32       // the client's configured limits on fetched bytes
 }
 
-// newFetchSize makes the bounds for a client that use is called for.
+// newFetchSize returns a fetchSize with the given memory limits. The caller must call use.
 func newFetchSize(all, part int64) *fetchSize {
-	return &fetchSize{all: all, part: part, growth: newGrowth()}
+	return &fetchSize{all: all, part: part, expansion: newExpansion()}
 }
 
-// use sets the client, before it fetches: its own sizes are those that are never exceeded.
+// use sets the client, before its first fetch. The client's configured fetch sizes are never exceeded.
 func (s *fetchSize) use(client *kgo.Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mostAll = client.OptValue(kgo.FetchMaxBytes).(int32)
-	s.mostPart = client.OptValue(kgo.FetchMaxPartitionBytes).(int32)
+	s.maxAll = client.OptValue(kgo.FetchMaxBytes).(int32)
+	s.maxPart = client.OptValue(kgo.FetchMaxPartitionBytes).(int32)
 	s.client = client
 	s.update()
 }
@@ -83,35 +81,34 @@ func (s *fetchSize) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m 
 	s.add(recordbatch.HeaderSize+m.CompressedBytes, m.UncompressedBytes+clientRecord*m.NumRecords)
 }
 
-// add counts something that came as fetched bytes, and takes memory.
+// add records that fetched bytes took memory bytes after decoding.
 func (s *fetchSize) add(fetched, memory int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.growth.add(fetched, memory)
+	s.expansion.add(fetched, memory)
 	if s.client != nil {
 		s.update()
 	}
 }
 
-// bounds gives how much to ask a broker for, and of it for a partition, in bytes. It is called
-// after use.
+// bounds returns how many bytes to request from a broker in total, and per partition. It must be called after use.
 func (s *fetchSize) bounds() (all, part int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now()
 }
 
-// within gives how much may be asked for, between least and most, so that it takes up to memory bytes.
+// within returns how many bytes to fetch so that they take at most memory bytes, clamped to between least and most.
 func (s *fetchSize) within(memory int64, least, most int32) int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.growth.bytes(max(memory, 1), least, most)
+	return s.expansion.bytes(max(memory, 1), least, most)
 }
 
 func (s *fetchSize) now() (all, part int32) {
-	part = s.growth.bytes(s.part, leastFetch, s.mostPart)
-	return s.growth.bytes(s.all, part, s.mostAll), part
+	part = s.expansion.bytes(s.part, minFetchBytes, s.maxPart)
+	return s.expansion.bytes(s.all, part, s.maxAll), part
 }
 
-// update is called with the lock: the client takes the numbers without one.
+// update passes the current sizes to the client. s.mu must be held, because the client does not lock.
 func (s *fetchSize) update() { s.client.UpdateFetchMaxBytes(s.now()) }

@@ -4,14 +4,14 @@ package kafkaio
 
 import "sync"
 
-// A gate keeps the handlers of a group and what a poll has given apart: a handler waits
-// until what was polled is delivered, and a poll until no handler runs or waits to.
+// A gate makes rebalance handlers and polled batches mutually exclusive. A handler waits until the polled batches are
+// delivered, and a poll waits while any handler runs or waits.
 type gate struct {
 	mu       sync.Mutex
 	changed  sync.Cond
 	polled   bool
 	handlers int
-	open     bool // for good: nobody waits
+	open     bool // set by end: nobody waits any more
 }
 
 func newGate() *gate {
@@ -20,7 +20,7 @@ func newGate() *gate {
 	return g
 }
 
-// poll keeps handlers out until delivered. It tells whether they were not kept out already.
+// poll blocks handlers until delivered is called. It returns false if they were already blocked.
 func (g *gate) poll() (first bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -59,7 +59,7 @@ func (g *gate) handle(f func()) {
 	f()
 }
 
-// end lets everybody pass from now on.
+// end opens the gate permanently.
 func (g *gate) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

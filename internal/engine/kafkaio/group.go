@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Occupants are the members of the application's group, by kind. Each is its client id and host.
+// Occupants lists the members of the application's group by kind. Each entry is a client id and a host.
 type Occupants struct {
 	Java    []string // threads of Kafka Streams
 	Holders []string // see [Kafka.Hold]
@@ -36,12 +36,12 @@ func (k *Kafka) Occupants(ctx context.Context) (o Occupants, _ error) {
 func (k *Kafka) occupants(ctx context.Context) (o Occupants, _ error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{k.cfg.Group}
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil || len(resp.Groups) == 0 {
 		return o, err
 	}
 	g := resp.Groups[0]
-	if g.ErrorCode == kerr.GroupIDNotFound.Code { // or it is no classic group
+	if g.ErrorCode == kerr.GroupIDNotFound.Code { // or the group does not use the classic protocol
 		return Occupants{Java: k.streamsMembers(ctx)}, nil
 	}
 	for _, m := range g.Members {
@@ -49,7 +49,7 @@ func (k *Kafka) occupants(ctx context.Context) (o Occupants, _ error) {
 		switch {
 		case m.InstanceID != nil && strings.HasPrefix(*m.InstanceID, holderPrefix):
 			kind = &o.Holders
-		case g.Protocol == "stream", g.Protocol == "" && strings.Contains(m.ClientID, "-StreamThread-"): // a group that rebalances tells no protocol
+		case g.Protocol == "stream", g.Protocol == "" && strings.Contains(m.ClientID, "-StreamThread-"): // a rebalancing group reports no protocol
 			kind = &o.Java
 		}
 		*kind = append(*kind, m.ClientID+" at "+m.ClientHost)
@@ -57,12 +57,12 @@ func (k *Kafka) occupants(ctx context.Context) (o Occupants, _ error) {
 	return o, kerr.ErrorForCode(g.ErrorCode)
 }
 
-// streamsMembers lists the members of a group with group.protocol=streams (KIP-1071). Most brokers do not know the
-// request, so a failure means none. That is safe: a group that has such members refuses all others.
+// streamsMembers lists the members of a group with group.protocol=streams (KIP-1071). Most brokers do not support the
+// request, so a failure counts as no members. That is safe, because a group with such members rejects all others.
 func (k *Kafka) streamsMembers(ctx context.Context) (members []string) {
-	find := kmsg.NewPtrFindCoordinatorRequest() // the client does not route the request
+	find := kmsg.NewPtrFindCoordinatorRequest() // franz-go does not route the request below
 	find.CoordinatorKey = k.cfg.Group
-	coordinator, err := find.RequestWith(ctx, asker{k.main})
+	coordinator, err := find.RequestWith(ctx, requestor{k.main})
 	if err != nil || coordinator.ErrorCode != 0 {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (k *Kafka) streamsMembers(ctx context.Context) (members []string) {
 	return members
 }
 
-// AllCommitted returns the group's offsets of all topics. If stable is set, it waits for those of open transactions.
+// AllCommitted returns the group's offsets for all topics. If stable is set, it waits for offsets in open transactions.
 func (k *Kafka) AllCommitted(ctx context.Context, stable bool) (map[Partition]Position, error) {
 	found, err := k.committed(ctx, nil, stable)
 	if errors.Is(err, kerr.GroupIDNotFound) {
@@ -89,8 +89,8 @@ func (k *Kafka) AllCommitted(ctx context.Context, stable bool) (map[Partition]Po
 	return found, err
 }
 
-// Hopeless reports whether an error about the group is one that also ends a join, which explains it.
+// Hopeless reports whether a group error is permanent. A join fails with the same error, and explains it.
 func Hopeless(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
-	return ok && hopeless[code] != ""
+	return ok && permanentJoinErrors[code] != ""
 }

@@ -15,11 +15,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// guard has the connections of a link's clients write nothing that its member may not write.
+// guard wraps the connections of all clients, and blocks writes of records and offsets while the member's lease has
+// expired.
 type guard struct {
-	dial watchdog.Dialer
-	hold func() bool // says whether the member may not write now
-	way  zerocopy.Transport
+	dial      watchdog.Dialer
+	hold      func() bool // reports whether writes are blocked now
+	transport zerocopy.Transport
 
 	mu      sync.Mutex
 	writers map[*guarded]struct{} // connections that have written records or offsets
@@ -31,11 +32,11 @@ func (g *guard) open(ctx context.Context, network, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return &guarded{Conn: g.way.Wrap(conn), raw: conn, guard: g}, nil
+	return &guarded{Conn: g.transport.Wrap(conn), raw: conn, guard: g}, nil
 }
 
-// abort ends the connections that have written, with what of it has not left this machine. The
-// client sends again what was not answered, when it may.
+// abort resets the connections that have written, discarding the data that has not left this machine. The client
+// resends unanswered requests once writes are allowed again.
 func (g *guard) abort() {
 	g.mu.Lock()
 	writers := g.writers
@@ -43,26 +44,26 @@ func (g *guard) abort() {
 	g.mu.Unlock()
 	for c := range writers {
 		raw := c.raw
-		if secure, ok := raw.(interface{ NetConn() net.Conn }); ok { // TLS would say goodbye first
+		if secure, ok := raw.(interface{ NetConn() net.Conn }); ok { // closing TLS would first send a close_notify
 			raw = secure.NetConn()
 		}
 		if tcp, ok := raw.(interface{ SetLinger(sec int) error }); ok {
-			_ = tcp.SetLinger(0) // it is closed all the same
+			_ = tcp.SetLinger(0) // the connection is closed anyway
 		}
-		_ = raw.Close() // the client sees it
+		_ = raw.Close() // the client notices on its next use
 	}
 }
 
-// guarded is a connection that looks at each request right before it goes: one may have waited
-// in the client for a connection.
+// guarded is a connection that checks each request immediately before it is sent. An earlier check is not enough,
+// because a request may wait in the client for a connection.
 type guarded struct {
 	net.Conn
-	raw   net.Conn // as it was dialed
+	raw   net.Conn // the connection as dialed
 	guard *guard
-	wrote bool // it is one of guard.writers; of who writes
+	wrote bool // it is in guard.writers; only the writing goroutine uses this field
 }
 
-// Write takes a whole request, as the client writes them.
+// Write expects one whole request per call, which is how franz-go writes.
 func (c *guarded) Write(b []byte) (int, error) {
 	if writes(b) {
 		if c.guard.hold() {
@@ -92,7 +93,7 @@ func (c *guarded) Close() error {
 	return c.Conn.Close()
 }
 
-// writes reports whether a request adds records or offsets.
+// writes reports whether a request writes records or offsets.
 func writes(b []byte) bool {
 	if len(b) < 6 {
 		return false
@@ -106,11 +107,11 @@ func writes(b []byte) bool {
 
 func requestKey(b []byte) kmsg.Key { return kmsg.Key(binary.BigEndian.Uint16(b[4:])) }
 
-// errCommitHeld ends the client's commit, and the member tries again. The client does not join its group while it
-// commits, and without joining the membership may never be confirmed.
+// errCommitHeld fails franz-go's commit, and the member retries it. franz-go must not retry by itself: it does not join
+// the group while it commits, and without a join the membership may never be confirmed.
 var errCommitHeld = errors.New("commit held back until the group confirms the membership")
 
-// heldError has the client try again later.
+// heldError makes franz-go retry the request later.
 type heldError struct{}
 
 var errHeld = heldError{}

@@ -16,25 +16,25 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrNotHeld says that the group has other members, or has dropped its holder.
+// ErrNotHeld reports that the group has other members, or has evicted its holder.
 var ErrNotHeld = errors.New("this process is not the only member of the group")
 
 const (
 	holderPrefix = "millrace-hold-"
-	releaseTime  = 2 * time.Second // after which a holder leaves it to the session to end
+	releaseTime  = 2 * time.Second // after this, the holder gives up leaving and lets its session expire
 )
 
-// A Holder is the only member of the application's group. Its protocol has a random name, so the coordinator refuses
-// all others, of whatever client, until the holder leaves or its session ends.
+// A Holder locks the application's group by being its only member. Its protocol has a random name, so the coordinator
+// rejects every other member, from any client, until the holder leaves or its session expires.
 type Holder struct {
 	k          *Kafka
-	name       string // of the instance and of the protocol
+	name       string // both the instance id and the protocol name
 	id         string
 	generation int32
 }
 
-// Hold calls fn while this process is the only member of the group, or returns [ErrNotHeld]. The context of fn ends
-// when the group is lost. The holder subscribes to topics, so that their offsets do not expire.
+// Hold calls fn while this process is the only member of the group, or returns [ErrNotHeld]. The context of fn ends if
+// the membership is lost. The holder subscribes to topics, so that their offsets do not expire.
 func (k *Kafka) Hold(ctx context.Context, topics []string, session time.Duration, fn func(context.Context, *Holder) error) error {
 	h := &Holder{k: k, name: holderPrefix + rand.Text()}
 	defer h.release(ctx)
@@ -66,7 +66,7 @@ func (h *Holder) join(ctx context.Context, topics []string, session time.Duratio
 	join.Group, join.InstanceID, join.ProtocolType = h.k.cfg.Group, &h.name, "consumer"
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = int32(session.Milliseconds()), int32(session.Milliseconds())
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: h.name, Metadata: subscription.AppendTo(nil)}}
-	joined, err := join.RequestWith(ctx, asker{h.k.main})
+	joined, err := join.RequestWith(ctx, requestor{h.k.main})
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (h *Holder) join(ctx context.Context, topics []string, session time.Duratio
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.InstanceID, req.MemberID, req.Generation = join.Group, &h.name, h.id, h.generation
 	req.ProtocolType, req.Protocol = &join.ProtocolType, &h.name
-	resp, err := req.RequestWith(ctx, asker{h.k.main})
+	resp, err := req.RequestWith(ctx, requestor{h.k.main})
 	if err != nil {
 		return err
 	}
@@ -92,12 +92,12 @@ func (h *Holder) release(ctx context.Context) {
 	}
 }
 
-// Confirm asks the group whether h is still its member.
+// Confirm sends a heartbeat to check that h is still the group's member.
 func (h *Holder) Confirm(ctx context.Context) error {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.InstanceID, req.MemberID, req.Generation = h.k.cfg.Group, &h.name, h.id, h.generation
 	return h.ask(ctx, "send a heartbeat", func() error {
-		resp, err := req.RequestWith(ctx, asker{h.k.main})
+		resp, err := req.RequestWith(ctx, requestor{h.k.main})
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (h *Holder) Confirm(ctx context.Context) error {
 	})
 }
 
-// Commit commits offsets in one request. topics has the ids of their topics.
+// Commit commits offsets in one request. topics supplies the topic ids.
 func (h *Holder) Commit(ctx context.Context, offsets map[Partition]Position, topics map[string]Topic) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.InstanceID, req.MemberID, req.Generation = h.k.cfg.Group, &h.name, h.id, h.generation
@@ -120,7 +120,7 @@ func (h *Holder) Commit(ctx context.Context, offsets map[Partition]Position, top
 		req.Topics = append(req.Topics, t)
 	}
 	return h.ask(ctx, "commit offsets", func() error {
-		resp, err := req.RequestWith(ctx, asker{h.k.main})
+		resp, err := req.RequestWith(ctx, requestor{h.k.main})
 		if err != nil {
 			return err
 		}
@@ -135,7 +135,7 @@ func (h *Holder) Commit(ctx context.Context, offsets map[Partition]Position, top
 	})
 }
 
-// ask retries a request, and turns the answers that deny the membership into ErrNotHeld.
+// ask retries a request, and turns errors that deny the membership into ErrNotHeld.
 func (h *Holder) ask(ctx context.Context, what string, request func() error) error {
 	err := retrying(ctx, request)
 	if err == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// hopeless are the answers of a group that no other try changes, with what to do.
-var hopeless = map[*kerr.Error]string{
+// permanentJoinErrors maps the group errors that no retry can fix to an explanation.
+var permanentJoinErrors = map[*kerr.Error]string{
 	kerr.InvalidSessionTimeout:     "the session timeout is outside of the brokers' bounds, group.min.session.timeout.ms and group.max.session.timeout.ms",
 	kerr.InconsistentGroupProtocol: "the group has members of another kind: the application's id is that of another consumer group",
 	kerr.GroupAuthorizationFailed:  "the user may not READ the group",
@@ -23,14 +23,14 @@ var hopeless = map[*kerr.Error]string{
 	kerr.SaslAuthenticationFailed:  "the brokers do not know the user or the password",
 }
 
-// joinErrors tells why a member does not get into its group: the client tries again for ever.
+// joinErrors reports why a member cannot join its group. franz-go itself would retry silently forever.
 type joinErrors struct {
 	group string
 	log   *slog.Logger
 	fail  func(error)
 
 	mu   sync.Mutex
-	last string // what was logged last, and when
+	last string // the last logged error, and its time
 	at   time.Time
 }
 
@@ -38,14 +38,14 @@ var _ kgo.HookGroupManageError = (*joinErrors)(nil)
 
 // OnGroupManageError implements [kgo.HookGroupManageError].
 func (j *joinErrors) OnGroupManageError(err error) {
-	for code, what := range hopeless {
+	for code, what := range permanentJoinErrors {
 		if errors.Is(err, code) {
 			j.fail(fmt.Errorf("join the group %q: %s: %w", j.group, what, err))
 			return
 		}
 	}
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.FencedInstanceID) {
-		return // Lost and Poll tell
+		return // reported through Lost and Poll
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

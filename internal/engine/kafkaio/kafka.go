@@ -22,30 +22,30 @@ import (
 
 // Kafka is a [Cluster] over the Kafka protocol.
 type Kafka struct {
-	cfg      Config
-	main     *kgo.Client // administers, fetches, and produces the client's own records
-	pool     pool        // of lanes without transactions
-	reads    *kgo.Client // restores: its fetches must not queue behind the member's
-	budget   *budget
-	reach    *reach
-	lead     *leaders
-	readLead *leaders        // of readers: the client learns the addresses of brokers from its own requests
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
+	cfg          Config
+	main         *kgo.Client // for admin requests, metadata and fetches
+	pool         pool        // clients for non-transactional producers
+	reads        *kgo.Client // for restores, whose fetches must not queue behind the member's
+	budget       *budget
+	reachability *reachability
+	lead         *leaders
+	readLead     *leaders        // separate for readers, because a client learns broker addresses only from its own requests
+	ctx          context.Context // ends with Close
+	cancel       context.CancelFunc
 
-	limits sync.Map // of batches in bytes, int32 by topic
+	limits sync.Map // batch size limits in bytes: int32 by topic
 
-	batches bool // else by the client's own records
-	wire    wire
-	lanes   sync.WaitGroup
+	batches   bool // false: producers use the fallback path
+	send      sendConfig
+	producers sync.WaitGroup
 
 	txn     atomic.Pointer[txnClient] // nil until the first transaction
-	asksTxn chan struct{}             // capacity 1: holds one while txn is made
+	asksTxn chan struct{}             // capacity 1: a lock that is held while txn is created
 
 	watchdog *watchdog.Watchdog
 
-	guard   guard                   // of the connections of all clients
-	current atomic.Pointer[session] // of the member, once it has got partitions
+	guard   guard                   // wraps the connections of all clients
+	current atomic.Pointer[session] // the member's session, after its first assignment
 
 	mu      sync.Mutex
 	closed  bool
@@ -60,7 +60,7 @@ func (k *Kafka) Limit(topic string, bytes int32) {
 // DefaultMaxRecordBytes is the default of max.message.bytes in Kafka.
 const DefaultMaxRecordBytes = 1_000_012
 
-// The client takes batch sizes in these bounds; a request has room for the larger.
+// franz-go accepts batch size limits in this range. A batch of the maximum size still fits into a request.
 const (
 	minBatchBytes = accumulator.MinBatchBytes
 	maxBatchBytes = 64 << 20
@@ -73,7 +73,7 @@ func (k *Kafka) limit(topic string) int32 {
 	return k.cfg.MaxRecordBytes
 }
 
-// RecordBytes is at most what a record takes as a batch of its own, not compressed.
+// RecordBytes returns an upper bound on the size of an uncompressed batch that holds only this record.
 func RecordBytes(key, value []byte, headers []plan.Header) int {
 	n := recordbatch.HeaderSize + 1 + 6*5 + 10 + len(key) + len(value) // attributes; lengths and deltas as varints
 	for _, h := range headers {
@@ -87,12 +87,12 @@ var _ Cluster = (*Kafka)(nil)
 // Producer implements [Cluster].
 func (k *Kafka) Producer() Producer {
 	if k.batches {
-		return k.batchLane()
+		return k.openBatchProducer()
 	}
-	return k.recordLane()
+	return k.openRecordProducer()
 }
 
-// Open makes a link. It checks the configuration and reaches for no broker yet.
+// Open checks the configuration and creates the clients. It does not connect to a broker yet.
 func Open(cfg Config) (*Kafka, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, fmt.Errorf("link: %w", err)
@@ -121,8 +121,8 @@ func Open(cfg Config) (*Kafka, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	k := &Kafka{
 		cfg: cfg, ctx: ctx, cancel: cancel,
-		budget: newBudget(cfg.MaxInFlight),
-		reach:  &reach{changed: cfg.OnAway, throttled: cfg.OnThrottle}, asksTxn: make(chan struct{}, 1),
+		budget:       newBudget(cfg.MaxInFlight),
+		reachability: &reachability{changed: cfg.OnAway, throttled: cfg.OnThrottle}, asksTxn: make(chan struct{}, 1),
 	}
 	var err error
 	k.guard.hold = func() bool { return k.session().hold() != nil }
@@ -130,7 +130,7 @@ func Open(cfg Config) (*Kafka, error) {
 		cancel()
 		return nil, fmt.Errorf("link: %w", err)
 	}
-	k.watchdog = watchdog.New(k.guard.open, cfg.Log, k.reach.failed)
+	k.watchdog = watchdog.New(k.guard.open, cfg.Log, k.reachability.failed)
 	if k.main, err = k.client(ctx, k.produceOptions()...); err != nil {
 		cancel()
 		return nil, fmt.Errorf("link: %w", err)
@@ -141,8 +141,8 @@ func Open(cfg Config) (*Kafka, error) {
 		return nil, fmt.Errorf("link: %w", err)
 	}
 	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
-	var needs string // that only the client's own way of sending has
-	if k.wire, needs, err = newWire(k.main); err != nil {
+	var needs string // the option that requires the fallback path, if any
+	if k.send, needs, err = newSendConfig(k.main); err != nil {
 		k.Close()
 		return nil, fmt.Errorf("link: %w", err)
 	}
@@ -161,19 +161,20 @@ func (k *Kafka) client(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 	return k.clientAfter(ctx, more)
 }
 
-// clientAfter makes a client with some options before those of Config.Extra, and some after them.
+// clientAfter creates a client with the options before, Config.Extra, and after, in that order.
 func (k *Kafka) clientAfter(ctx context.Context, before []kgo.Opt, after ...kgo.Opt) (*kgo.Client, error) {
-	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reach))
+	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reachability))
 	return k.watchdog.NewClient(slices.Concat(opts, before, k.cfg.Extra, after))
 }
 
-// NewClient opens a client with [Config.ClientOptions] and more, under the link's watchdog. The caller closes it.
+// NewClient creates a client with [Config.ClientOptions] and more options, monitored by k's watchdog. The caller closes
+// it.
 func (k *Kafka) NewClient(more ...kgo.Opt) (*kgo.Client, error) {
 	return k.watchdog.NewClient(k.cfg.ClientOptions(), more...)
 }
 
-// produceOptions: the bound on what is in flight is the link's own (see budget),
-// because the client's costs a goroutine for each record that waits.
+// produceOptions returns the options for a producing client. They turn off franz-go's limit on buffered records, which
+// costs a goroutine for each waiting record; budget replaces it.
 func (k *Kafka) produceOptions() []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),
@@ -184,7 +185,7 @@ func (k *Kafka) produceOptions() []kgo.Opt {
 		kgo.UnknownTopicRetries(10),
 	}
 	if !k.cfg.NoAutoCreate {
-		opts = append(opts, kgo.AllowAutoTopicCreation()) // of sinks, where the broker does that
+		opts = append(opts, kgo.AllowAutoTopicCreation()) // for sink topics, if the broker allows it
 	}
 	return opts
 }
@@ -199,8 +200,8 @@ func (k *Kafka) Close() {
 	k.closed = true
 	members := k.members
 	k.mu.Unlock()
-	k.cancel() // before the clients' own close, which would wait for a broker
-	k.lanes.Wait()
+	k.cancel() // first, because closing a client would otherwise wait for a broker
+	k.producers.Wait()
 	for _, m := range members {
 		m.close()
 	}

@@ -19,93 +19,91 @@ import (
 const AnyPartition int32 = -1
 
 var (
-	// ErrFenced says that another process has joined the group under the same
-	// instance id: this one must stop.
+	// ErrFenced reports that another process has joined the group with the same instance id. This process must stop.
 	ErrFenced = errors.New("another process runs under the same instance id")
-	// ErrConfig says that a broker refuses a topic's config, or does not know it.
+	// ErrConfig reports that a broker rejects a topic config, or does not know it.
 	ErrConfig = newtopic.ErrConfig
-	// ErrNoTransactions says that the cluster, the user's permissions or an option of the client rule out transactions.
+	// ErrNoTransactions reports that the cluster, the user's permissions or a client option rule out transactions.
 	ErrNoTransactions = errors.New("exactly-once is not possible")
-	// ErrClosed says that the link has been closed.
+	// ErrClosed reports that the cluster connection, the member or the producer has been closed.
 	ErrClosed = errors.New("link: closed")
 )
 
-// A Cluster is one application's tie to a Kafka cluster. Its methods may be
-// called concurrently. Those with a context wait for a broker that is away until
-// the context ends; how it goes is told through Config.OnAway.
+// A Cluster is one application's connection to a Kafka cluster. Its methods may be called concurrently. Methods with a
+// context wait for an unreachable broker until the context ends; Config.OnUnreachable reports such waits.
 type Cluster interface {
-	// ID is the cluster's id, "" if the brokers have none.
+	// ID returns the cluster id, or "" if the brokers have none.
 	ID(ctx context.Context) (string, error)
-	// Topics describes topics; those that do not exist are left out.
+	// Topics describes topics, omitting any that do not exist.
 	Topics(ctx context.Context, names ...string) (map[string]Topic, error)
-	// Outputs is Topics for topics that will be written: brokers that create topics on
-	// demand begin to create those that do not exist.
+	// Outputs is like Topics, for topics that will be written. Brokers with automatic topic creation start to create
+	// the missing ones.
 	Outputs(ctx context.Context, names ...string) (map[string]Topic, error)
-	// AllTopics describes all topics of the cluster that may be seen.
+	// AllTopics describes all topics that the client has permission to see.
 	AllTopics(ctx context.Context) (map[string]Topic, error)
-	// CreateTopics makes topics; one that exists already is no error.
+	// CreateTopics creates topics. It is not an error if a topic already exists.
 	CreateTopics(ctx context.Context, topics []NewTopic) error
-	// Uncreated returns those of some topics that the controller does not have, or that the client may not create. The
+	// Uncreated returns the given topics that the controller does not have, or that the client may not create. The
 	// controller knows a new topic before the brokers list it.
 	Uncreated(ctx context.Context, names []string) ([]string, error)
-	// TopicConfig gives the value of one of a topic's configs, "" if it has none or the
-	// client may not see it.
+	// TopicConfig returns the value of a topic config, or "" if it is unset or the client may not read it.
 	TopicConfig(ctx context.Context, topic, key string) (string, error)
-	// SetTopicConfigs changes some of a topic's configs, all or none.
+	// SetTopicConfigs atomically changes configs of a topic.
 	SetTopicConfigs(ctx context.Context, topic string, configs map[string]string) error
-	// TopicConfigs gives some configs of many topics, by topic and key. A topic that does not exist has no entry, and one
-	// whose configs the client may not see has a nil entry: see [Hidden].
+	// TopicConfigs returns configs of several topics, by topic and key. A topic that does not exist has no entry, and a
+	// topic whose configs the client may not read has a nil entry: see [Hidden].
 	TopicConfigs(ctx context.Context, topics, keys []string) (map[string]map[string]string, error)
-	// Committed gives the group's committed offsets; those without are left out.
+	// Committed returns the group's committed offsets, omitting partitions that have none.
 	Committed(ctx context.Context, parts []Partition) (map[Partition]Position, error)
-	// LastCommitted is Committed without a wait for offsets that are in open transactions.
+	// LastCommitted is like Committed, but does not wait for offsets in open transactions.
 	LastCommitted(ctx context.Context, parts []Partition) (map[Partition]Position, error)
-	// HighWatermarks gives the ends of partitions, behind the records of open transactions.
+	// HighWatermarks returns the high watermarks of partitions, which include the records of open transactions.
 	HighWatermarks(ctx context.Context, parts []Partition) (map[Partition]int64, error)
-	// Ranges gives where each partition's log starts and where what may be read
-	// ends: the last stable offset.
+	// Ranges returns the log start offset and the last stable offset of each partition.
 	Ranges(ctx context.Context, parts []Partition) (map[Partition]Range, error)
-	// Ends gives the end of what may be read of each partition, with the leader
-	// epoch that the leader is in, -1 if it does not say.
+	// Ends returns the last stable offset of each partition with the current leader epoch, which is -1 if the broker
+	// does not report it.
 	Ends(ctx context.Context, parts []Partition) (map[Partition]Position, error)
-	// Settled waits until no transaction is open before the ends that partitions have at the call, and returns those.
-	// If it has to wait, it first gives the partitions that it waits for to waits, which may be nil.
+	// Settled reads the high watermarks of partitions, waits until no transaction is open before them, and returns
+	// them. If it has to wait, it first calls waits, which may be nil, with the partitions that have open transactions.
 	Settled(ctx context.Context, parts []Partition, waits func(open []Partition)) (map[Partition]Position, error)
-	// Since gives the first record of a partition that is of a time, in ms since the Unix
-	// epoch, or later; the offset is -1 if there is none.
+	// Since returns the position of the first record with a timestamp at or after ms, in ms since the Unix epoch. The
+	// offset is -1 if there is no such record.
 	Since(ctx context.Context, p Partition, ms int64) (Position, error)
-	// EpochEnd is the end of a leader epoch in a partition's log, or of the
-	// greatest smaller one, with that epoch: OffsetForLeaderEpoch. -1 if unknown.
+	// EpochEnd sends OffsetForLeaderEpoch. It returns the highest leader epoch of a partition that does not exceed
+	// epoch, with that epoch's end offset. Both are -1 if unknown.
 	EpochEnd(ctx context.Context, p Partition, epoch int32) (Position, error)
-	// DeleteRecords drops what lies before the given offsets.
+	// DeleteRecords deletes the records before the given offsets.
 	DeleteRecords(ctx context.Context, before map[Partition]int64) error
-	// Limit says how large the batches of a topic may be, in bytes, before the first
-	// is sent there.
+	// Limit sets the maximum batch size of a topic, in bytes. It must be called before the first record for that topic
+	// is sent.
 	Limit(topic string, bytes int32)
-	// Members describes the members of the group that are instances of Millrace. A group that rebalances may not tell.
+	// Members describes the group's members that are Millrace instances. During a rebalance the result may be
+	// incomplete.
 	Members(ctx context.Context) ([]assign.Member, error)
-	// Yield takes the member of an instance id that is gone out of the group, so that others
-	// need not wait for its session to end. false: there are no others, and it stays.
+	// Yield removes the static member with an instance id from the group, so that the other members need not wait for
+	// its session to expire. If there are no other members, it returns false and leaves the member in the group.
 	Yield(ctx context.Context, instance string) (others bool, _ error)
-	// Producer opens a way to append records. It belongs to one goroutine.
+	// Producer opens a producer. Only one goroutine may use it.
 	Producer() Producer
-	// TransactionalProducer opens a lane whose records become visible with the offsets that they follow from, or not at
-	// all. Of two lanes with one id the older fails once the other has begun. It needs Config.Transactions.
+	// TransactionalProducer opens a producer whose records become visible atomically with the input offsets that they
+	// derive from. If two producers have the same id, the older one fails once the newer one has called Begin. It
+	// requires Config.Transactions.
 	TransactionalProducer(id string) TransactionalProducer
-	// CheckTransactionLog returns [ErrNoTransactions] if the cluster has too few brokers to create the log of its
-	// transaction coordinators, or to write to it. It explains why the lane of a transactional id does not begin.
+	// CheckTransactionLog returns [ErrNoTransactions] if the cluster has too few brokers to create or write the
+	// transaction coordinators' log. It is used to explain why Begin hangs for a transactional id.
 	CheckTransactionLog(ctx context.Context, id string) error
-	// Fence ends the transactions that are open under the ids prefix0, prefix1 and so on, counted from from, as far as the
-	// cluster knows them: their processes are gone, and nobody is to wait until they time out.
+	// Fence aborts the open transactions of the ids prefix+from, prefix+(from+1) and so on, for as long as the cluster
+	// knows these ids. Their processes are gone, and readers should not have to wait for the transaction timeout.
 	Fence(ctx context.Context, prefix string, from int) error
 	// Join joins the group. Handlers are called until Leave has returned.
 	Join(cfg MemberConfig) (Member, error)
-	// Read opens a reader of one partition from an offset up to an end.
+	// Read opens a reader for the offsets from up to end of one partition. id is the topic id.
 	Read(p Partition, id [16]byte, from, end int64) Reader
-	// Find says what a partition has at an offset.
+	// Find reports what a partition holds at an offset.
 	Find(ctx context.Context, p Partition, offset int64) (topicidentity.Finding, error)
-	// Close drops what is not yet sent and all connections, and waits for the
-	// client's goroutines. A second call does nothing.
+	// Close drops unsent records, closes all connections, and waits for the clients' goroutines. A second call does
+	// nothing.
 	Close()
 }
 
@@ -116,84 +114,82 @@ type Partition = assign.Partition
 type Position struct {
 	Offset int64
 	Epoch  int32 // leader epoch of the record before it, -1 if unknown
-	// Metadata goes with a committed offset: at most 4096 bytes, the broker's default.
+	// Metadata is committed with the offset. Brokers accept at most 4096 bytes by default.
 	Metadata string
 }
 
-// A Range is the part of a log that can be read: Start is in it, End is not.
+// A Range is the readable part of a log. Start is inclusive and End is exclusive.
 type Range struct {
 	Start, End int64
 }
 
-// A Topic is what the cluster says about a topic.
+// A Topic is the cluster's description of a topic.
 type Topic struct {
 	ID         [16]byte // zero if the brokers have no topic ids
 	Partitions int32
-	Private    bool // of the brokers' own
+	Private    bool // an internal topic of the brokers
 }
 
-// A NewTopic is a topic to be made.
+// A NewTopic describes a topic to create.
 type NewTopic = newtopic.Topic
 
-// A Batch is what one fetch brought of one partition. It belongs to its
-// receiver. The link uses its bytes again only after the Loan is returned, and its Records only after [Member.Recycle].
+// A Batch holds the records of one partition from one fetch. The receiver owns it. Its bytes are reused only after
+// Buffer is returned, and its Records slice only after [Member.Recycle].
 type Batch struct {
 	Partition Partition
-	Records   []plan.Raw         // in the order of offsets, not empty
-	More      *batch.Unread      // the records behind them, if MemberConfig.Piece is set; nil: none
-	Loan      *batch.FetchBuffer // the memory of their keys and values; nil: it is not used again
-	Next      int64              // the offset behind all: markers of transactions and compaction leave gaps
+	Records   []plan.Raw         // in offset order; not empty
+	More      *batch.Unread      // further records, not yet decoded, if MemberConfig.Piece is set; may be nil
+	Loan      *batch.FetchBuffer // the pooled memory of the keys and values; nil if it is not pooled
+	Next      int64              // the offset to fetch next; transaction markers and compaction leave gaps
 	Epoch     int32              // leader epoch of the batch before Next, which may be a marker
-	End       int64              // of what could be read of the partition at the time of the fetch
-	Bytes     int64              // about the memory of Records and More
+	End       int64              // the partition's last stable offset at the time of the fetch
+	Bytes     int64              // approximate memory of Records and More
 }
 
-// MemberConfig is how a process takes part in its group.
+// MemberConfig configures a process's membership in its group.
 type MemberConfig struct {
 	Topics []string
-	// Instance makes the member a static one (KIP-345): restarted under the same
-	// id within the session it takes up its partitions without a rebalance. "" for
-	// a member that is new each time.
+	// Instance makes the member static (KIP-345): if it restarts with the same id within the session timeout, it
+	// resumes its partitions without a rebalance. "" makes it a dynamic member.
 	Instance         string
-	SessionTimeout   time.Duration // 45s
-	RebalanceTimeout time.Duration // 60s: also the time that Revoked may take
+	SessionTimeout   time.Duration // Default: 45s.
+	RebalanceTimeout time.Duration // also limits how long Revoked may take. Default: 60s.
 	Balancing        Balancing
-	// FetchMemory is what one answer of a broker may take in memory, in bytes, and
-	// PartitionMemory what is in it of one partition: less is asked for where batches grow
-	// when they are decoded. At least a batch comes, whatever it takes. 0: no bound.
+	// FetchMemory is the memory, in bytes, that one fetch response may take after decoding, and PartitionMemory is the
+	// same for one partition in it. Fetches shrink if batches expand when they are decoded, but always return at least
+	// one batch. 0: no limit.
 	FetchMemory, PartitionMemory int64
-	// Room returns how much memory is left for batches that Poll has yet to give. It bounds an answer in which
-	// partitions exceed PartitionMemory, as their batches do. Nil: FetchMemory alone does.
+	// Room returns the memory that is left for batches that Poll has not returned yet. It limits a response in which
+	// partitions exceed PartitionMemory because their batches are larger than that. If it is nil, only FetchMemory
+	// applies.
 	Room func() int64
-	// Piece is how many records of a [Batch] may be all that is decoded, and how many its More gives at a time. 0: all are decoded.
+	// Piece is the most records of a [Batch] that are decoded in advance, and the most that its More decodes at a time.
+	// 0: all are decoded in advance.
 	Piece int
 
-	// Begin says where new partitions are read from. It is called after Assigned, before
-	// anything of them is fetched; its context ends when they are taken away. Partitions that
-	// it leaves out are not read. Nil: where the group has committed, else at the start.
+	// Begin returns the start positions of new partitions. It is called after Assigned and before they are fetched, and
+	// its context ends if they are revoked. Partitions that it omits are not read. Default: the committed offset, or
+	// else the log start.
 	Begin func(ctx context.Context, parts []Partition) map[Partition]Position
-	// Gone says where a partition is read on when its log does not have the offset at
-	// which it was to be read: records were deleted, or lost. The error ends the partition, and
-	// comes with a Poll. Nil: at the start.
+	// Gone returns a new position for a partition whose offset is out of range, because records were deleted or lost.
+	// An error stops the partition, and is returned by Poll. Default: the log start.
 	Gone func(ctx context.Context, p Partition, at Position) (Position, error)
 
-	// Assigned is called after each rebalance with the partitions that are new,
-	// which may be none. They are paused: Member.Resume lets them flow.
+	// Assigned is called after each rebalance with the newly assigned partitions, which may be none. They start paused:
+	// see Member.Resume.
 	Assigned func(parts []Partition)
-	// Revoked is called with partitions that go to another member, which gets
-	// them when it returns: until then their offsets can be committed.
+	// Revoked is called with partitions that move to another member. Their offsets can be committed until it returns;
+	// only then does the other member get them.
 	Revoked func(parts []Partition)
-	// Lost is called with partitions that are gone already.
+	// Lost is called with partitions that the member has already lost.
 	Lost func(parts []Partition)
-	// Failed is called when the group does not take the member and never will. It must not
-	// block. Nil: it is not asked for.
+	// Failed is called if the group rejects the member permanently. It must not block, and may be nil.
 	Failed func(error)
-	// Silent is called when records or offsets have to wait because the group has not
-	// answered for a session: it may have given the partitions away. It must not block. Nil:
-	// it is not asked for.
+	// Silent is called when records or offsets are held back because the group has not responded for a session timeout,
+	// and may have reassigned the partitions. It must not block, and may be nil.
 	Silent func()
-	// Rested is called when the records of a steady flow begin to wait at the brokers, for the producer's linger. It must
-	// not block. Nil: they never wait.
+	// Rested is called when fetch pacing starts a rest, during which records wait at the brokers for up to the
+	// producer's linger. It must not block. If it is nil, fetches are not paced.
 	Rested func()
 }
 
@@ -203,110 +199,110 @@ type Subscription struct {
 	Subs   []assign.Sub // as in Balancing
 }
 
-// A Member is this process in its group. Its methods may be called concurrently,
-// Poll by one goroutine at a time.
+// A Member is this process's membership in its group. Its methods may be called concurrently, but Poll only by one
+// goroutine at a time.
 type Member interface {
-	// Poll waits for records and hands over what has come. Until Delivered, none of
-	// the handlers of MemberConfig runs. The error is that of the context, ErrClosed,
-	// or one after which the partitions it names bring nothing more.
+	// Poll waits for records and returns the fetched batches. No handler of MemberConfig runs until Delivered is
+	// called. The error is the context's error, ErrClosed, or an error that has stopped the partitions it names.
 	Poll(ctx context.Context) ([]Batch, error)
-	// Delivered says that what Poll gave is where it belongs.
+	// Delivered reports that the batches from Poll have been handed to their tasks.
 	Delivered()
-	// Recycle takes the Records of a batch back when nothing points to them any more. Their bytes stay valid.
+	// Recycle takes back the Records slice of a batch once nothing references it. The bytes of the records stay valid.
 	Recycle(records []plan.Raw)
-	// Pause stops fetching partitions: nothing comes of them from the next Poll on. What was
-	// fetched but not polled comes after Resume; it is kept as far as FetchMemory allows.
+	// Pause stops fetching partitions, from the next Poll on. Batches that were fetched but not polled are kept as far
+	// as FetchMemory allows, and are returned after Resume.
 	Pause(parts ...Partition)
 	// Resume ends Pause.
 	Resume(parts ...Partition)
-	// Seek has partitions fetched from other offsets on, those that Begin was called for.
-	// It is called between Poll and Delivered, by the goroutine that polls.
+	// Seek sets the fetch offsets of partitions for which Begin has been called. The polling goroutine must call it
+	// between Poll and Delivered.
 	Seek(to map[Partition]int64)
-	// Commit commits offsets. It waits for a rebalance in progress and tries again
-	// as long as partitions are owned; those that are not any more are left out.
+	// Commit commits offsets. It waits for a rebalance in progress, and retries for as long as the member owns the
+	// partitions. Partitions that it has lost are skipped.
 	Commit(ctx context.Context, offsets map[Partition]Position) error
-	// Subscribe has the member join the group again for other topics. What it still owns
-	// of topics that it leaves is taken away in that round, and not committed any more. The
-	// context bounds the wait for a client that is busy.
+	// Subscribe makes the member rejoin the group with other topics. Its partitions of the dropped topics are revoked
+	// in that rebalance, and are not committed any more. The context limits the wait for a busy client.
 	Subscribe(ctx context.Context, s Subscription)
-	// Holds reports whether the group cannot have given the member's partitions to others, as far as the member
-	// was not told.
+	// Holds reports whether the member's lease is valid: the group cannot have reassigned its partitions without its
+	// knowledge.
 	Holds() bool
-	// Rebalance has the member join the group again with what it says of itself now:
-	// when a copy of state has come far enough for its task to move.
+	// Rebalance makes the member rejoin the group with its current data, for example when a standby has caught up
+	// enough for its task to move.
 	Rebalance()
-	// ID is the member id, "" before the first join.
+	// ID returns the member id, or "" before the first join.
 	ID() string
-	// Evict removes another member, whose process has died, and joins the group again. An id that the group does not
-	// have is no error.
+	// Evict removes another member, whose process has died, and rejoins the group. It is not an error if the group has
+	// no such member.
 	Evict(ctx context.Context, id string) error
-	// Leave gives all partitions back and, unless stay is set, leaves the group,
-	// so that others need not wait for the session to end. Revoked is called for
-	// what is still owned. The context bounds the wait.
+	// Leave gives up all partitions, calling Revoked for them. Unless stay is set, it also leaves the group, so that
+	// other members need not wait for the session to expire. The context limits the wait.
 	Leave(ctx context.Context, stay bool) error
 }
 
-// A Producer appends records to topics, in order for each partition. It belongs to
-// one goroutine. Its first failure stays: it fails all that follows.
+// A Producer appends records to topics, in order for each partition. Only one goroutine may use it. Its first failure
+// is permanent: all later calls fail too.
 type Producer interface {
-	// Append takes a record on its way to a destination. Key, value and headers are copied;
-	// nil is a null. It waits while too many
-	// bytes are on their way, and fails once the lane has failed or is closed.
+	// Append queues a record for a destination. Key, value and headers are copied; nil is a null. It blocks while too
+	// many bytes are in flight, and fails once the producer has failed or is closed.
 	Append(d *Dest, key, value []byte, timestamp int64, headers []plan.Header) error
-	// Barrier has done called, once, when all that was appended before is
-	// acknowledged, or with the lane's failure. It is called on a goroutine of the
-	// client's and must not block.
+	// Barrier calls done once: when all earlier records are acknowledged, or with the producer's failure. done runs on
+	// a goroutine of the client and must not block.
 	Barrier(done func(error))
-	// Close makes a waiting Append fail, and drops what was appended: of that, what is on its
-	// way to the broker may still arrive. It may be called from any goroutine.
+	// Close makes a blocked Append fail and drops the queued records. Records that are in flight may still arrive. Any
+	// goroutine may call it.
 	Close()
 }
 
-// A TransactionalProducer is a [Lane] whose records are written in transactions, one after the other. Its methods belong to the
-// goroutine that appends, but for Begin and Commit.
+// A TransactionalProducer is a [Producer] that writes its records in consecutive transactions. Except for Begin and
+// Commit, only the appending goroutine may call its methods.
 type TransactionalProducer interface {
 	Producer
-	// Begin ends what earlier lanes of the same id have left open. It is called before committed offsets are read: an
-	// earlier lane can't commit any after it. Later calls return nil, or the lane's failure.
+	// Begin fences earlier producers with the same id and ends their open transactions. It must be called before
+	// committed offsets are read, so that no earlier producer can commit offsets afterwards. Later calls return nil, or
+	// the producer's failure.
 	Begin(ctx context.Context) error
-	// Lengthen, before Begin, asks for a time-out above [Config.TransactionTimeout]. The lane gets less if the cluster refuses it.
+	// Lengthen asks for a transaction timeout above [Config.TransactionTimeout]. It must be called before Begin. The
+	// producer uses a shorter timeout if the cluster rejects the long one.
 	Lengthen(timeout time.Duration)
-	// Cut ends the open transaction. What is appended from now on belongs to the next one, and is sent once this one is
-	// committed.
+	// Cut closes the open transaction to new records. Later records belong to the next transaction, and are sent once
+	// this one is committed.
 	Cut()
-	// Commit commits the transaction that was cut, with offsets of the group. All its records are acknowledged: see
-	// Barrier. After an error it is committed whole or not at all, and the lane has failed.
+	// Commit commits the transaction that was cut, together with offsets of the group. All its records must be
+	// acknowledged: see Barrier. After an error the producer has failed, and the transaction is committed either
+	// completely or not at all.
 	Commit(ctx context.Context, m Member, offsets map[Partition]Position) error
-	// Amend runs fn, whose calls of Append and Barrier belong to the transaction that was cut last and is not committed.
+	// Amend runs fn. Calls of Append and Barrier within fn apply to the transaction that was cut and is not yet
+	// committed.
 	Amend(fn func())
 }
 
-// A PacedProducer is a [Lane] that knows how fast the brokers take its records.
+// A PacedProducer is a [Producer] that signals backpressure from the brokers.
 type PacedProducer interface {
-	// Full reports whether the lane has as much as it can send soon. If so, wake gets a signal when that may have
-	// changed. It is advice: Append does not wait for it, because a commit may need more records in order to end.
+	// Full reports whether the producer has as many bytes queued as it can send soon. If so, wake is signalled when
+	// that may have changed. Full is advisory: Append does not block on it, because a commit may need to append more
+	// records to finish.
 	Full(wake chan struct{}) bool
-	// Idle says that its user has run out of records, so that batches need not wait for more.
+	// Idle reports that the caller has run out of records, so that batches need not linger.
 	Idle(now time.Time)
 }
 
-// A BurstProducer is a [Lane] that takes many records in a row at a lower cost.
+// A BurstProducer is a [Producer] that appends a series of records, a burst, without locking for each one.
 type BurstProducer interface {
-	// BeginBurst lets the lane hold back what is appended until EndBurst, even if it is due. Only Append and the way of [Dest.InBursts] are called between them.
+	// BeginBurst allows the producer to hold back appended records until EndBurst, even if their batches are due.
+	// Between the two calls, the caller may use only Append and the function from [Dest.InBursts].
 	BeginBurst()
 	// EndBurst ends a burst, if there is one.
 	EndBurst()
 }
 
-// A Reader reads one partition to an end. It belongs to one goroutine.
+// A Reader reads one partition up to an end offset. Only one goroutine may use it.
 type Reader interface {
-	// Next gives the next records and the position after them. Markers and
-	// compaction leave gaps, so records may be none while the position moves. At
-	// the end it answers io.EOF.
+	// Next returns the next records and the position after them. Transaction markers and compaction leave gaps, so the
+	// position may advance without any records. At the end it returns io.EOF.
 	Next(ctx context.Context) (recs []plan.Raw, next Position, err error)
 }
 
-// An OutOfRangeError says that an offset is not in the log (any more).
+// An OutOfRangeError reports that an offset is outside of a partition's log.
 type OutOfRangeError struct {
 	Partition Partition
 	Offset    int64

@@ -16,20 +16,20 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio/fetchstate"
 )
 
-// leadersAge is how long an answer about leaders is used while no request fails. Added partitions are noticed
-// after that time at the latest.
+// leadersAge is how long cached leaders are used while no request fails. Added partitions are noticed within that time.
 const leadersAge = time.Minute
 
-// outdated reports whether it is time to ask again. A nil answer is: the topic was not in the last one.
+// outdated reports whether cached leaders must be looked up again. t is nil if the last response did not include the
+// topic.
 func outdated(t *fetchstate.TopicLeaders, now time.Time) bool {
 	return t == nil || now.Sub(t.Asked) >= leadersAge
 }
 
-// leaders is a cache of which brokers lead the partitions of topics. Fetchers and lanes share it. Its methods may be
-// called concurrently.
+// leaders caches the partition leaders of topics. Fetchers and producers share it. Its methods may be called
+// concurrently.
 type leaders struct {
 	client *kgo.Client
-	asking chan struct{} // holds one while the cluster is asked
+	asking chan struct{} // capacity 1: a lock that is held during a metadata request
 
 	mu    sync.Mutex
 	known map[string]*fetchstate.TopicLeaders
@@ -39,17 +39,18 @@ func newLeaders(client *kgo.Client) *leaders {
 	return &leaders{client: client, asking: make(chan struct{}, 1), known: map[string]*fetchstate.TopicLeaders{}}
 }
 
-// of returns the cached answer about a topic, nil if there is none.
+// of returns the cached leaders of a topic, or nil.
 func (s *leaders) of(topic string) *fetchstate.TopicLeaders {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.known[topic]
 }
 
-// ask returns an answer about a topic that is newer than have, which the caller has found to be wrong or old; nil if it
-// has none. Concurrent callers share an answer, and one request refreshes all cached topics. If create is set, the
-// broker may create the topic. ask waits until a broker can be reached; the error is the context's, or the
-// broker's about the topic.
+// ask returns leaders of a topic that are newer than have, which the caller has found to be wrong or old. have is nil
+// if the caller has none. Concurrent callers share a response, and one request refreshes all cached topics. If create
+// is set, the broker may create the topic.
+//
+// ask waits until a broker is reachable. The error is the context's, or the broker's error for the topic.
 func (s *leaders) ask(ctx context.Context, topic string, have *fetchstate.TopicLeaders, create bool) (*fetchstate.TopicLeaders, error) {
 	select {
 	case s.asking <- struct{}{}:
@@ -78,14 +79,14 @@ func (s *leaders) ask(ctx context.Context, topic string, have *fetchstate.TopicL
 		}
 		s.mu.Unlock()
 	}
-	resp, err := req.RequestWith(ctx, asker{s.client})
+	resp, err := req.RequestWith(ctx, requestor{s.client})
 	if err != nil {
 		return nil, fmt.Errorf("ask for the leaders of %s: %w", topic, err)
 	}
 	return s.take(topic, resp)
 }
 
-// take caches an answer, and returns what it says about a topic.
+// take caches a metadata response, and returns its leaders for one topic.
 func (s *leaders) take(topic string, resp *kmsg.MetadataResponse) (*fetchstate.TopicLeaders, error) {
 	now := time.Now()
 	var found *fetchstate.TopicLeaders

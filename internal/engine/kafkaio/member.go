@@ -22,18 +22,18 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// member is a [Member] by the classic group protocol with an assignor of our own.
+// member is a [Member] that uses the classic group protocol with Millrace's own assignor.
 type member struct {
-	link   *Kafka
-	cfg    MemberConfig
-	client *kgo.Client
-	cancel context.CancelFunc
-	once   sync.Once
-	group  *balancer
-	in     intake
-	hearts *session
-	turn   chan struct{} // capacity 1: holds one during a commit; the wait for the lock of the client could not be cancelled
-	wg     sync.WaitGroup
+	kafka      *Kafka
+	cfg        MemberConfig
+	client     *kgo.Client
+	cancel     context.CancelFunc
+	once       sync.Once
+	group      *balancer
+	consumer   consumer
+	session    *session
+	commitLock chan struct{} // capacity 1: a commit lock whose wait, unlike franz-go's, can be cancelled
+	wg         sync.WaitGroup
 
 	joined    chan struct{} // closed with the first generation
 	joinedOne sync.Once
@@ -42,25 +42,25 @@ type member struct {
 	topics []string
 }
 
-// An intake is how a member comes by its records.
-type intake interface {
+// A consumer fetches a member's records. It is a fetcher, or a recordConsumer on the fallback path.
+type consumer interface {
 	poll(ctx context.Context) ([]Batch, error)
 	delivered()
 	pause(parts []Partition)
 	resume(parts []Partition)
 	seek(to map[Partition]int64)
 
-	// options are what it needs of the group's client, and use gives that, before any of the
-	// methods above is called.
+	// options returns the options that the consumer needs on the group's client. use passes it that client, before any
+	// of the methods above is called.
 	options() []kgo.Opt
 	use(client *kgo.Client)
-	// assigned and gone call a handler between a delivery and the next poll, for partitions
-	// that are new, and paused, or that bring nothing more.
+	// assigned and gone call a handler between a delivery and the next poll. assigned adds partitions, paused, and gone
+	// removes them.
 	assigned(client *kgo.Client, parts []Partition, handler func())
 	gone(parts []Partition, handler func())
-	// begin takes where new partitions begin, and gives what of it the client is to know.
+	// begin sets the start positions of new partitions, and returns the offsets that franz-go must fetch itself.
 	begin(at map[Partition]Position) map[string]map[int32]kgo.Offset
-	// stop ends it before the client is closed, and wait waits for what it has begun.
+	// stop is called before the client is closed. wait is called afterwards, and waits for the consumer's goroutines.
 	stop()
 	wait()
 }
@@ -81,12 +81,12 @@ func (k *Kafka) Join(cfg MemberConfig) (Member, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &member{
-		link: k, cfg: cfg, cancel: cancel,
+		kafka: k, cfg: cfg, cancel: cancel,
 		group:  newBalancer(&cfg, k.cfg.Log),
-		topics: cfg.Topics, joined: make(chan struct{}), turn: make(chan struct{}, 1),
+		topics: cfg.Topics, joined: make(chan struct{}), commitLock: make(chan struct{}, 1),
 	}
-	m.hearts = newSession(&cfg, m.group, k.cfg.Log, k.guard.abort)
-	m.in = k.intake(&cfg)
+	m.session = newSession(&cfg, m.group, k.cfg.Log, k.guard.abort)
+	m.consumer = k.newConsumer(&cfg)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
@@ -98,16 +98,16 @@ func (k *Kafka) Join(cfg MemberConfig) (Member, error) {
 		cancel()
 		return nil, fmt.Errorf("join the group: %w", err)
 	}
-	m.in.use(m.client)
-	m.wg.Go(func() { m.hearts.run(ctx) })
-	m.wg.Go(func() { m.tellWait(ctx) })
+	m.consumer.use(m.client)
+	m.wg.Go(func() { m.session.run(ctx) })
+	m.wg.Go(func() { m.logSlowJoin(ctx) })
 	k.members = append(k.members, m)
 	return m, nil
 }
 
-// intake is one of batches, unless an option of the client's needs its own way: a rack, by which
-// it picks the replica (KIP-392), or a hook that is told of fetches.
-func (k *Kafka) intake(cfg *MemberConfig) intake {
+// newConsumer returns a fetcher, unless a client option requires the fallback path: a rack, by which franz-go picks the
+// replica (KIP-392), or a hook that observes fetches.
+func (k *Kafka) newConsumer(cfg *MemberConfig) consumer {
 	size := newFetchSize(cfg.FetchMemory, cfg.PartitionMemory)
 	rack, _ := k.main.OptValue(kgo.Rack).(string)
 	told := hooked(k.main, func(h kgo.Hook) bool {
@@ -118,24 +118,24 @@ func (k *Kafka) intake(cfg *MemberConfig) intake {
 		return false
 	})
 	if k.cfg.ByRecord || rack != "" || told {
-		return &records{size: size, backlog: decompress.NewBacklog(k.main), goOn: cfg.Gone, log: k.cfg.Log, next: map[Partition]Position{}}
+		return &recordConsumer{size: size, backlog: decompress.NewBacklog(k.main), onOutOfRange: cfg.Gone, log: k.cfg.Log, next: map[Partition]Position{}}
 	}
 	return newFetcher(k, size, cfg)
 }
 
 func (m *member) options() []kgo.Opt {
 	opts := []kgo.Opt{
-		kgo.ConsumerGroup(m.link.cfg.Group),
+		kgo.ConsumerGroup(m.kafka.cfg.Group),
 		kgo.ConsumeTopics(m.cfg.Topics...),
 		kgo.Balancers(m.group),
-		kgo.WithHooks(m.group, &joinErrors{group: m.link.cfg.Group, log: m.link.cfg.Log, fail: m.failed}),
+		kgo.WithHooks(m.group, &joinErrors{group: m.kafka.cfg.Group, log: m.kafka.cfg.Log, fail: m.failed}),
 		kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // Begin and Gone tell
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // MemberConfig.Begin and Gone choose the offsets
 		kgo.AdjustFetchOffsetsFn(m.begin),
 		kgo.SessionTimeout(m.cfg.SessionTimeout),
 		kgo.RebalanceTimeout(m.cfg.RebalanceTimeout),
-		kgo.HeartbeatInterval(heartbeats(m.cfg.SessionTimeout)),
+		kgo.HeartbeatInterval(heartbeatInterval(m.cfg.SessionTimeout)),
 		kgo.FetchMaxWait(500 * time.Millisecond),
 		kgo.FetchMaxBytes(16 << 20),
 		kgo.FetchMaxPartitionBytes(1 << 20),
@@ -147,10 +147,10 @@ func (m *member) options() []kgo.Opt {
 	if m.cfg.Instance != "" {
 		opts = append(opts, kgo.InstanceID(m.cfg.Instance))
 	}
-	return append(opts, m.in.options()...)
+	return append(opts, m.consumer.options()...)
 }
 
-// begin replaces the committed offsets that the client has fetched by those that Begin gives.
+// begin replaces the committed offsets that franz-go has fetched with the result of MemberConfig.Begin.
 func (m *member) begin(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	var parts []Partition
 	for topic, nums := range offsets {
@@ -162,16 +162,16 @@ func (m *member) begin(ctx context.Context, offsets map[string]map[int32]kgo.Off
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	return m.in.begin(at), nil
+	return m.consumer.begin(at), nil
 }
 
 // assigned runs before the first record of new partitions is fetched.
 func (m *member) assigned(_ context.Context, cl *kgo.Client, by map[string][]int32) {
 	parts := partitions(by)
 	m.joinedOne.Do(func() { close(m.joined) })
-	m.link.current.Store(m.hearts)
-	m.hearts.joined(cl)
-	m.in.assigned(cl, parts, func() {
+	m.kafka.current.Store(m.session)
+	m.session.joined(cl)
+	m.consumer.assigned(cl, parts, func() {
 		m.group.own(parts, true)
 		m.cfg.Assigned(parts)
 	})
@@ -182,16 +182,16 @@ func (m *member) revoked(_ context.Context, _ *kgo.Client, by map[string][]int32
 		return
 	}
 	parts := partitions(by)
-	m.in.gone(parts, func() {
+	m.consumer.gone(parts, func() {
 		m.cfg.Revoked(parts)
 		m.group.own(parts, false)
 	})
 }
 
 func (m *member) lost(_ context.Context, _ *kgo.Client, by map[string][]int32) {
-	m.hearts.end()
+	m.session.end()
 	parts := partitions(by)
-	m.in.gone(parts, func() {
+	m.consumer.gone(parts, func() {
 		m.group.own(parts, false)
 		if len(parts) > 0 {
 			m.cfg.Lost(parts)
@@ -207,12 +207,12 @@ func (m *member) failed(err error) {
 }
 
 // Poll implements [Member].
-func (m *member) Poll(ctx context.Context) ([]Batch, error) { return m.in.poll(ctx) }
+func (m *member) Poll(ctx context.Context) ([]Batch, error) { return m.consumer.poll(ctx) }
 
 // Delivered implements [Member].
-func (m *member) Delivered() { m.in.delivered() }
+func (m *member) Delivered() { m.consumer.delivered() }
 
-// fetchError tells what ends a partition from what the client gets over by itself.
+// fetchError returns the error to report for a partition, or nil if the client recovers from err by itself.
 func fetchError(ctx context.Context, p Partition, err error) error {
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return context.Cause(ctx)
@@ -221,7 +221,7 @@ func fetchError(ctx context.Context, p Partition, err error) error {
 		return ErrFenced
 	}
 	if _, ok := errors.AsType[*kgo.ErrGroupSession](err); ok || kerr.IsRetriable(err) {
-		return nil // it joins again, and tells of what is lost
+		return nil // the client rejoins, and reports lost partitions through Lost
 	}
 	if _, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
 		return nil
@@ -230,27 +230,26 @@ func fetchError(ctx context.Context, p Partition, err error) error {
 }
 
 // Pause implements [Member].
-func (m *member) Pause(parts ...Partition) { m.in.pause(parts) }
+func (m *member) Pause(parts ...Partition) { m.consumer.pause(parts) }
 
 // Resume implements [Member].
-func (m *member) Resume(parts ...Partition) { m.in.resume(parts) }
+func (m *member) Resume(parts ...Partition) { m.consumer.resume(parts) }
 
 // Seek implements [Member].
-func (m *member) Seek(to map[Partition]int64) { m.in.seek(to) }
+func (m *member) Seek(to map[Partition]int64) { m.consumer.seek(to) }
 
-// Commit implements [Member]. The client itself holds a commit back while the
-// group joins; what is refused all the same (the commit was on its way when the
-// generation ended) is tried again.
+// Commit implements [Member]. franz-go delays a commit during a join. A commit that is rejected anyway, because it was
+// in flight when the generation ended, is retried.
 func (m *member) Commit(ctx context.Context, offsets map[Partition]Position) error {
-	for _, portion := range portions(m.link.cfg.Group, offsets) {
-		if err := m.commitPortion(ctx, portion); err != nil {
+	for _, chunk := range splitOffsets(m.kafka.cfg.Group, offsets) {
+		if err := m.commitChunk(ctx, chunk); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *member) commitPortion(ctx context.Context, offsets map[Partition]Position) error {
+func (m *member) commitChunk(ctx context.Context, offsets map[Partition]Position) error {
 	ctx = kgo.PreCommitFnContext(ctx, func(req *kmsg.OffsetCommitRequest) error {
 		annotate(req, offsets)
 		return nil
@@ -261,7 +260,7 @@ func (m *member) commitPortion(ctx context.Context, offsets map[Partition]Positi
 		if len(left) == 0 {
 			return nil
 		}
-		waited, err := m.hearts.await(ctx)
+		waited, err := m.session.await(ctx)
 		if err != nil {
 			return fmt.Errorf("commit offsets: %w", err)
 		}
@@ -274,7 +273,7 @@ func (m *member) commitPortion(ctx context.Context, offsets map[Partition]Positi
 			return err
 		}
 		if try >= unknownTries && len(unknown) > 0 {
-			m.link.cfg.Log.Debug("offsets are not committed: the group does not know the topics", "topics", unknown)
+			m.kafka.cfg.Log.Debug("offsets are not committed: the group does not know the topics", "topics", unknown)
 			offsets = maps.Clone(offsets)
 			maps.DeleteFunc(offsets, func(p Partition, _ Position) bool { return slices.Contains(unknown, p.Topic) })
 		}
@@ -284,7 +283,7 @@ func (m *member) commitPortion(ctx context.Context, offsets map[Partition]Positi
 	}
 }
 
-// filter keeps what this member has owned since the commit began.
+// filter returns the offsets of the partitions that this member has owned continuously since the commit began.
 func (m *member) filter(mine *core.Commit, offsets map[Partition]Position) map[string]map[int32]kgo.EpochOffset {
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
@@ -301,17 +300,17 @@ func (m *member) filter(mine *core.Commit, offsets map[Partition]Position) map[s
 	return left
 }
 
-// unknownTries is how often the offset of a topic is committed that the group's
-// coordinator does not know. A new topic is known soon; of one that was deleted there is
-// nothing to commit, and what is committed with it shall not wait. It takes 3 s.
+// unknownTries is how often a commit is tried for a topic that the group coordinator does not know; the tries take 3 s.
+// The coordinator learns of a new topic quickly. A deleted topic has nothing to commit, and must not delay the other
+// offsets.
 const unknownTries = 6
 
-// commit sends a commit. again says that some of it is to be tried again, unknown are
-// those topics of it that the coordinator does not know.
+// commit sends one commit request. again reports that some offsets must be retried, and unknown lists the topics that
+// the coordinator does not know.
 func (m *member) commit(ctx context.Context, offsets map[string]map[int32]kgo.EpochOffset) (again bool, unknown []string, err error) {
 	select {
-	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
+	case m.commitLock <- struct{}{}:
+		defer func() { <-m.commitLock }()
 	case <-ctx.Done():
 		return false, nil, fmt.Errorf("commit offsets: %w", ctx.Err())
 	}
@@ -347,7 +346,7 @@ func (m *member) commit(ctx context.Context, offsets map[string]map[int32]kgo.Ep
 	return again, unknown, err
 }
 
-// annotate adds the metadata, which the client leaves to be filled in.
+// annotate adds the offset metadata to a request, because franz-go's commit API does not take it.
 func annotate(req *kmsg.OffsetCommitRequest, offsets map[Partition]Position) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -360,8 +359,8 @@ func annotate(req *kmsg.OffsetCommitRequest, offsets map[Partition]Position) {
 	}
 }
 
-// Subscribe implements [Member]. A topic that the client does not know yet is joined for
-// as soon as it does, and so are partitions that were added to one, by the group's leader.
+// Subscribe implements [Member]. The member rejoins as soon as the client has metadata for a new topic. The group's
+// leader also rejoins when a topic has gained partitions.
 func (m *member) Subscribe(ctx context.Context, s Subscription) {
 	m.mu.Lock()
 	before := m.topics
@@ -371,7 +370,7 @@ func (m *member) Subscribe(ctx context.Context, s Subscription) {
 	m.group.subscribe(s.Subs, gone)
 	if len(gone) > 0 {
 		purged := make(chan struct{})
-		m.wg.Go(func() { // it waits for a broker that is away
+		m.wg.Go(func() { // in a goroutine, because it blocks while a broker is unreachable
 			defer close(purged)
 			m.client.PurgeTopicsFromConsuming(gone...)
 		})
@@ -385,7 +384,7 @@ func (m *member) Subscribe(ctx context.Context, s Subscription) {
 	m.client.ForceMetadataRefresh()
 }
 
-// without gives what is in a and not in b.
+// without returns the elements of a that are not in b.
 func without(a, b []string) []string {
 	var left []string
 	for _, s := range a {
@@ -397,10 +396,10 @@ func without(a, b []string) []string {
 }
 
 // Holds implements Member.
-func (m *member) Holds() bool { return m.hearts.holds() }
+func (m *member) Holds() bool { return m.session.holds() }
 
 // Rebalance implements [Member].
-func (m *member) Rebalance() { m.group.again() }
+func (m *member) Rebalance() { m.group.rejoin() }
 
 // Recycle implements [Member].
 func (m *member) Recycle(records []plan.Raw) { batch.Recycle(records) }
@@ -413,13 +412,13 @@ func (m *member) ID() string {
 
 // Leave implements [Member].
 func (m *member) Leave(ctx context.Context, stay bool) error {
-	m.in.delivered()
+	m.consumer.delivered()
 	id := m.ID()
-	m.hearts.leaving.Store(true)
+	m.session.leaving.Store(true)
 	err := m.client.LeaveGroupContext(ctx) // sends nothing for a static member
-	m.hearts.end()
+	m.session.end()
 	if err == nil && m.cfg.Instance != "" && !stay && id != "" {
-		err = m.link.remove(ctx, id, m.cfg.Instance, "closed")
+		err = m.kafka.remove(ctx, id, m.cfg.Instance, "closed")
 	}
 	if err != nil {
 		err = fmt.Errorf("leave the group: %w", err)
@@ -428,13 +427,13 @@ func (m *member) Leave(ctx context.Context, stay bool) error {
 	return err
 }
 
-// close ends the client without waiting for a broker.
+// close closes the client without waiting for a broker.
 func (m *member) close() {
 	m.once.Do(func() {
-		m.in.stop()
+		m.consumer.stop()
 		m.cancel()
 		m.client.CloseAllowingRebalance()
-		m.in.wait()
+		m.consumer.wait()
 		m.wg.Wait()
 	})
 }

@@ -18,38 +18,40 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// ErrGivenAway says that a transaction can't be committed: partitions whose records it holds belong to another member by now.
+// ErrGivenAway reports that a transaction cannot be committed, because some of its input partitions have been
+// reassigned to another member.
 var ErrGivenAway = errors.New("partitions of the transaction were given to another instance")
 
-// commitWithin adds offsets to a transaction. All of them must still be the member's, or the transaction holds results that
-// another instance will produce as well: an offset left out would commit those without their input.
+// commitWithin adds offsets to a transaction. The member must still own all their partitions. Otherwise the transaction
+// holds results that another instance will produce too, and omitting an offset would commit those results without their
+// input.
 func (m *member) commitWithin(ctx context.Context, t *transactions, p batch.Producer, offsets map[Partition]Position) error {
-	defer m.link.logIfSlow(t.id, "the group's coordinator to take its offsets")()
+	defer m.kafka.logIfSlow(t.id, "the group's coordinator to take its offsets")()
 	offsets = maps.Clone(offsets)
 	m.mu.Lock()
 	maps.DeleteFunc(offsets, func(p Partition, _ Position) bool { return !slices.Contains(m.topics, p.Topic) }) // deleted topics
 	m.mu.Unlock()
 	mine := m.group.commit(offsets)
 	if t.client.announces {
-		if err := t.addOffsets(ctx, p, m.link.cfg.Group); err != nil {
+		if err := t.addOffsets(ctx, p, m.kafka.cfg.Group); err != nil {
 			return err
 		}
 	}
-	for _, portion := range portions(m.link.cfg.Group, offsets) {
-		if err := m.commitPortionWithin(ctx, t, p, mine, portion); err != nil {
+	for _, chunk := range splitOffsets(m.kafka.cfg.Group, offsets) {
+		if err := m.commitChunkWithin(ctx, t, p, mine, chunk); err != nil {
 			return fmt.Errorf("add offsets: %w", err)
 		}
 	}
 	return nil
 }
 
-func (m *member) commitPortionWithin(ctx context.Context, t *transactions, p batch.Producer, mine *core.Commit, offsets map[Partition]Position) error {
+func (m *member) commitChunkWithin(ctx context.Context, t *transactions, p batch.Producer, mine *core.Commit, offsets map[Partition]Position) error {
 	for try := 1; len(offsets) > 0; try++ {
-		id, generation, _ := m.group.standing() // before the look at what is owned: a later one may not own it
+		id, generation, _ := m.group.standing() // read before the ownership check: a later generation may not own the partitions
 		if !m.owns(mine, offsets) {
 			return ErrGivenAway
 		}
-		waited, err := m.hearts.await(ctx)
+		waited, err := m.session.await(ctx)
 		if err != nil {
 			return err
 		}
@@ -61,7 +63,7 @@ func (m *member) commitPortionWithin(ctx context.Context, t *transactions, p bat
 		if err != nil || !again {
 			return err
 		}
-		if try >= unknownTries && len(unknown) > 0 { // an offset that is left out would have its records processed again
+		if try >= unknownTries && len(unknown) > 0 { // omitting an offset would make its records be processed twice
 			return fmt.Errorf("the group does not know the topics %v: %w", unknown, ErrGivenAway)
 		}
 		if err := wait(ctx, try); err != nil {
@@ -71,7 +73,7 @@ func (m *member) commitPortionWithin(ctx context.Context, t *transactions, p bat
 	return nil
 }
 
-// owns reports whether the member has owned all partitions since the commit began.
+// owns reports whether the member has owned all partitions continuously since the commit began.
 func (m *member) owns(mine *core.Commit, offsets map[Partition]Position) bool {
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
@@ -83,10 +85,10 @@ func (m *member) owns(mine *core.Commit, offsets map[Partition]Position) bool {
 	return true
 }
 
-// sendWithin sends a TxnOffsetCommit. Its results are those of commit.
+// sendWithin sends a TxnOffsetCommit request. Its results mean the same as the results of commit.
 func (m *member) sendWithin(ctx context.Context, t *transactions, p batch.Producer, id string, generation int32, offsets map[Partition]Position) (again bool, unknown []string, _ error) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.id, m.link.cfg.Group, p.ID, p.Epoch
+	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.id, m.kafka.cfg.Group, p.ID, p.Epoch
 	req.MemberID, req.Generation = id, generation
 	if m.cfg.Instance != "" {
 		req.InstanceID = &m.cfg.Instance
@@ -105,7 +107,7 @@ func (m *member) sendWithin(ctx context.Context, t *transactions, p batch.Produc
 		}
 		req.Topics = append(req.Topics, rt)
 	}
-	resp, err := req.RequestWith(ctx, asker{t.client.kafka})
+	resp, err := req.RequestWith(ctx, requestor{t.client.kafka})
 	if err != nil {
 		return false, nil, err
 	}
@@ -134,7 +136,7 @@ func (t *transactions) addOffsets(ctx context.Context, p batch.Producer, group s
 	for try := 1; ; try++ {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = t.id, p.ID, p.Epoch, group
-		resp, err := req.RequestWith(ctx, asker{t.client.kafka})
+		resp, err := req.RequestWith(ctx, requestor{t.client.kafka})
 		if err != nil {
 			return err
 		}

@@ -11,8 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Committed implements [Cluster]. The offsets are stable ones: those of an open
-// transaction are waited for (KIP-447).
+// Committed implements [Cluster]. It returns stable offsets, waiting for open transactions (KIP-447).
 func (k *Kafka) Committed(ctx context.Context, parts []Partition) (map[Partition]Position, error) {
 	return k.committed(ctx, parts, true)
 }
@@ -31,7 +30,7 @@ func (k *Kafka) committed(ctx context.Context, parts []Partition, stable bool) (
 	return found, err
 }
 
-// fetchOffsets asks once. No partitions are all.
+// fetchOffsets sends one OffsetFetch request. If parts is empty, it fetches the offsets of all partitions.
 func (k *Kafka) fetchOffsets(ctx context.Context, parts []Partition, stable bool) (map[Partition]Position, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.RequireStable = stable
@@ -48,8 +47,8 @@ func (k *Kafka) fetchOffsets(ctx context.Context, parts []Partition, stable bool
 		g.Topics = append(g.Topics, gt)
 		req.Topics = append(req.Topics, t)
 	}
-	req.Groups = append(req.Groups, g) // the client picks the form that the broker has
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	req.Groups = append(req.Groups, g) // both forms are filled in; franz-go sends the one that the broker supports
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return nil, fmt.Errorf("fetch committed offsets: %w", err)
 	}
@@ -175,7 +174,7 @@ func (k *Kafka) Settled(ctx context.Context, parts []Partition, waits func(open 
 	}
 }
 
-// listOffsets finds offsets among the records that are committed.
+// listOffsets lists offsets with the read_committed isolation level.
 func (k *Kafka) listOffsets(ctx context.Context, parts []Partition, at int64) (map[Partition]Position, error) {
 	return k.offsetsAt(ctx, parts, at, true)
 }
@@ -204,7 +203,7 @@ func (k *Kafka) offsetsAt(ctx context.Context, parts []Partition, at int64, comm
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := req.RequestWith(ctx, asker{k.main})
+		resp, err := req.RequestWith(ctx, requestor{k.main})
 		if err != nil {
 			return nil, fmt.Errorf("list offsets: %w", err)
 		}
@@ -236,7 +235,7 @@ func (k *Kafka) EpochEnd(ctx context.Context, p Partition, epoch int32) (Positio
 		rp.Partition, rp.CurrentLeaderEpoch, rp.LeaderEpoch = p.Num, -1, epoch
 		t.Partitions = append(t.Partitions, rp)
 		req.Topics = append(req.Topics, t)
-		resp, err := req.RequestWith(ctx, asker{k.main})
+		resp, err := req.RequestWith(ctx, requestor{k.main})
 		if err != nil {
 			return Position{}, fmt.Errorf("ask for the end of epoch %d of %s: %w", epoch, p, err)
 		}

@@ -11,12 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 )
 
-// PartitionFor is the partition, of n, that the Java client's default partitioner
-// gives a key: the positive part of its murmur2 hash, modulo n.
+// PartitionFor returns the partition, out of n, that the Java client's default partitioner chooses for a key: the
+// positive part of its murmur2 hash, modulo n.
 func PartitionFor(key []byte, n int32) int32 { return int32(partitioning.Murmur2Hash(key) % uint32(n)) }
 
-// A modulus gives remainders by two multiplications, which are much faster than a division on older processors
-// (Lemire, Kaser and Kurz, "Faster remainder by direct computation").
+// A modulus computes remainders with two multiplications, which is much faster than a division on older CPUs (Lemire,
+// Kaser and Kurz, "Faster remainder by direct computation").
 type modulus struct {
 	n       uint64
 	inverse uint64 // 2^64 / n, rounded up
@@ -29,8 +29,8 @@ func (m modulus) of(hash uint32) int32 {
 	return int32(rest)
 }
 
-// partitioner takes the partition that a record names, else that of its key, else
-// (KIP-480) one that changes with each batch.
+// partitioner uses the partition that a record names, or else the partition of its key. Records with neither go to a
+// partition that changes with each batch (KIP-480).
 type partitioner struct{}
 
 func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
@@ -48,7 +48,7 @@ func (t *topicPartitioner) Partition(r *kgo.Record, n int) int {
 	case r.Partition >= 0:
 		return int(r.Partition)
 	case r.Key != nil:
-		return int(PartitionFor(r.Key[:max(0, len(r.Key)-int(r.LeaderEpoch))], int32(n))) // see recordLane.Append
+		return int(PartitionFor(r.Key[:max(0, len(r.Key)-int(r.LeaderEpoch))], int32(n))) // see recordProducer.Append
 	}
 	return t.sticky.Partition(r, n)
 }

@@ -47,12 +47,12 @@ func TestAModulusGivesTheRemainderOfAnyHash(t *testing.T) {
 }
 
 func TestAppendingAllocatesNothingInTheLongRun(t *testing.T) {
-	l := &recordLane{budget: newBudget(1 << 40), flight: accumulator.NewFlight(), closed: make(chan struct{})}
+	l := &recordProducer{budget: newBudget(1 << 40), acks: accumulator.NewAckGroup(), closed: make(chan struct{})}
 	key, value := make([]byte, 10), make([]byte, 90)
 	fill := func() {
 		for range 10 * slabRecords {
 			if l.cur == nil || !l.cur.fits(100) {
-				if err := l.turn(100); err != nil {
+				if err := l.nextSlab(100); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -13,21 +13,21 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// maxPooled bounds the clients of a pool, and with them the connections that produce to a broker.
+// maxPooled limits the clients of a pool, and so the producing connections to each broker.
 const maxPooled = 8
 
-// A pool lends lanes the clients that they produce with. A client has one connection to a broker for that, and a broker
-// handles one request of a connection at a time: lanes that share a client wait for each other. The clients do
-// nothing else, since a write that blocks holds back all of a client's requests to that broker, fetches too.
+// A pool lends franz-go clients to producers. A client has one producing connection per broker, and a broker handles
+// one request of a connection at a time, so producers that share a client wait for each other. The clients do nothing
+// but produce, because a blocked write delays all of a client's requests to that broker, including fetches.
 type pool struct {
-	options []kgo.Opt // beside the link's
+	options []kgo.Opt // in addition to the common options
 
 	mu      sync.Mutex
 	clients []*kgo.Client
-	lanes   []int // by client
+	users   []int // the number of producers that use each client
 }
 
-// borrow returns a client that no lane uses or, if the pool is full, the one that the fewest use.
+// borrow returns an unused client or, if the pool is full, the least used one.
 func (p *pool) borrow(ctx context.Context, k *Kafka) (*kgo.Client, error) {
 	seeds, err := k.seeds(ctx)
 	if err != nil {
@@ -35,20 +35,20 @@ func (p *pool) borrow(ctx context.Context, k *Kafka) (*kgo.Client, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.Contains(p.lanes, 0) && len(p.clients) < maxPooled {
+	if !slices.Contains(p.users, 0) && len(p.clients) < maxPooled {
 		client, err := k.clientAfter(k.ctx, k.produceOptions(), append([]kgo.Opt{kgo.SeedBrokers(seeds...)}, p.options...)...)
 		if err != nil {
 			return nil, fmt.Errorf("make a client to produce with: %w", err)
 		}
-		p.clients, p.lanes = append(p.clients, client), append(p.lanes, 0)
+		p.clients, p.users = append(p.clients, client), append(p.users, 0)
 	}
-	i := slices.Index(p.lanes, slices.Min(p.lanes))
-	p.lanes[i]++
+	i := slices.Index(p.users, slices.Min(p.users))
+	p.users[i]++
 	return p.clients[i], nil
 }
 
-// seeds returns the addresses for a new client: those of the cluster's brokers, then the configured ones, which may
-// have gone since the link was opened.
+// seeds returns the seed addresses for a new client: the cluster's current brokers first, and then the configured ones,
+// which may have been removed since Open.
 func (k *Kafka) seeds(ctx context.Context) ([]string, error) {
 	resp, err := k.cluster(ctx)
 	if err != nil {
@@ -58,14 +58,14 @@ func (k *Kafka) seeds(ctx context.Context) ([]string, error) {
 	return append(watchdog.Addresses(resp), configured...), nil
 }
 
-// giveBack ends a lane's use of a client.
+// giveBack ends a producer's use of a client.
 func (p *pool) giveBack(client *kgo.Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lanes[slices.Index(p.clients, client)]--
+	p.users[slices.Index(p.clients, client)]--
 }
 
-// close closes all clients, when the lanes have ended.
+// close closes all clients. The producers must have ended.
 func (p *pool) close() {
 	for _, client := range p.clients {
 		client.Close()

@@ -21,37 +21,38 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// restoreBytes is how much one fetch of a restore asks for at most.
+// restoreBytes is the most that one fetch of a restore requests.
 const restoreBytes = 8 << 20
 
-// sharedLeaders is how long readers share an answer about leaders. It is short, as a request to a dead machine takes long to fail.
+// sharedLeaders is how long readers reuse cached leaders. It is short, because a request to a dead machine takes long
+// to fail.
 const sharedLeaders = time.Second
 
-// reader is a [Reader] that sends its fetches itself: the client's consumer does
-// not tell its position behind markers and gaps, and that is where a restore ends.
+// reader is a [Reader] that sends its own fetch requests. franz-go's consumer does not report its position after
+// transaction markers and gaps, and a restore needs that position to detect its end.
 type reader struct {
-	client  *kgo.Client
-	part    Partition
-	id      [16]byte
-	next    Position
-	end     int64
-	leaders *leaders
-	leader  int32 // -1: to be asked for
-	failed  int   // tries since the last success
-	decoder decoder
-	memory  int64 // that a fetch may take
-	growth  growth
+	client    *kgo.Client
+	part      Partition
+	id        [16]byte
+	next      Position
+	end       int64
+	leaders   *leaders
+	leader    int32 // -1: must be looked up
+	failed    int   // tries since the last success
+	decoder   decoder
+	memory    int64 // the memory limit of one fetch
+	expansion expansion
 }
 
 // Read implements [Cluster].
 func (k *Kafka) Read(p Partition, id [16]byte, from, end int64) Reader {
 	return &reader{
 		client: k.reads, leaders: k.readLead, part: p, id: id, next: Position{Offset: from, Epoch: -1}, end: end, leader: -1,
-		decoder: decoder{codecs: decompress.Of(k.reads)}, memory: k.cfg.ReadMemory, growth: newGrowth(),
+		decoder: decoder{codecs: decompress.Of(k.reads)}, memory: k.cfg.ReadMemory, expansion: newExpansion(),
 	}
 }
 
-// ReadWithin lowers the memory that a fetch of a reader may take, in bytes. It is called before the first Next.
+// ReadWithin lowers the memory limit, in bytes, for each fetch of a reader. It must be called before the first Next.
 func ReadWithin(r Reader, memory int64) {
 	if r, ok := r.(*reader); ok {
 		r.memory = min(r.memory, memory)
@@ -94,7 +95,7 @@ func (r *reader) fetch(ctx context.Context) ([]plan.Raw, error) {
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = -1
-	size := r.growth.bytes(r.memory, leastFetch, restoreBytes)
+	size := r.expansion.bytes(r.memory, minFetchBytes, restoreBytes)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 500, 1, size
 	req.IsolationLevel = 1
 	req.SessionEpoch = -1
@@ -112,12 +113,12 @@ func (r *reader) fetch(ctx context.Context) ([]plan.Raw, error) {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, nil // nothing came in the time allowed
+		return nil, nil // no records arrived within the maximum wait
 	}
 	return r.take(&resp.Topics[0].Partitions[0])
 }
 
-// take decodes an answer up to the end and moves the position.
+// take decodes a response up to the end offset and advances the position.
 func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) {
 	err := kerr.ErrorForCode(rp.ErrorCode)
 	if errors.Is(err, kerr.OffsetOutOfRange) {
@@ -131,20 +132,21 @@ func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) 
 		return nil, err
 	}
 	if got.Stored > 0 {
-		r.growth.add(got.Stored, got.Memory)
+		r.expansion.add(got.Stored, got.Memory)
 	}
 	recs, next := got.Records, got.Next
 	if n, _ := slices.BinarySearchFunc(recs, r.end, func(rec plan.Raw, end int64) int { return cmp.Compare(rec.Offset, end) }); n < len(recs) {
 		recs, next = recs[:n], r.end
 	}
 	r.next.Offset = max(next, r.next.Offset)
-	if got.Epoch >= 0 { // not that of the last record: a later leader may have written the markers behind it
+	if got.Epoch >= 0 { // the last batch's epoch, not the last record's: a later leader may have written trailing markers
 		r.next.Epoch = got.Epoch
 	}
 	return recs, nil
 }
 
-// findLeader takes a recent answer that another reader got: each lists all partitions of the topic.
+// findLeader sets the leader. It reuses a recent lookup by another reader, because a lookup covers all partitions of
+// the topic.
 func (r *reader) findLeader(ctx context.Context) (err error) {
 	known := r.leaders.of(r.part.Topic)
 	if known == nil || r.failed > 0 || time.Since(known.Asked) > sharedLeaders {

@@ -42,7 +42,7 @@ func (k *Kafka) Members(ctx context.Context) (ours []assign.Member, _ error) {
 func (k *Kafka) joined(ctx context.Context) (members []core.Joined, _ error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{k.cfg.Group}
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return nil, fmt.Errorf("describe the group: %w", err)
 	}
@@ -60,14 +60,14 @@ func (k *Kafka) joined(ctx context.Context) (members []core.Joined, _ error) {
 
 // Evict implements [Member].
 func (m *member) Evict(ctx context.Context, id string) error {
-	if err := m.link.remove(ctx, id, "", "its process has died"); err != nil {
+	if err := m.kafka.remove(ctx, id, "", "its process has died"); err != nil {
 		return fmt.Errorf("remove a member of the group: %w", err)
 	}
-	m.Rebalance() // the group would tell only with the next heartbeat
+	m.Rebalance() // otherwise the member would notice only at its next heartbeat
 	return nil
 }
 
-// remove takes a member out of the group, by its member id, its instance id, or both.
+// remove removes a member from the group, by its member id, its instance id, or both.
 func (k *Kafka) remove(ctx context.Context, id, instance, why string) error {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.MemberID = k.cfg.Group, id
@@ -77,7 +77,7 @@ func (k *Kafka) remove(ctx context.Context, id, instance, why string) error {
 		who.InstanceID = &instance
 	}
 	req.Members = append(req.Members, who)
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (k *Kafka) remove(ctx context.Context, id, instance, why string) error {
 	}
 	err = errors.Join(errs...)
 	if errors.Is(err, kerr.UnknownMemberID) {
-		return nil // it is gone already
+		return nil // the member is already gone
 	}
 	return err
 }

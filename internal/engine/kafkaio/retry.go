@@ -17,14 +17,14 @@ import (
 
 var (
 	retryBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 2 * time.Second}
-	// txnBackoff is for a request that came while the transaction before it was ending.
+	// txnBackoff is for a request that arrived while the previous transaction was still ending.
 	txnBackoff = backoff.Exponential{First: 5 * time.Millisecond, Max: 80 * time.Millisecond}
 )
 
-// wait waits before retry n. The error is that of the context.
+// wait sleeps before retry n. It returns the context's error if the context ends first.
 func wait(ctx context.Context, n int) error { return retryBackoff.Wait(ctx, n) }
 
-// retrying calls ask until it succeeds, or fails in a way that another try does not change.
+// retrying calls ask until it succeeds or returns an error that is not retriable.
 func retrying(ctx context.Context, ask func() error) error {
 	for try := 1; ; try++ {
 		if err := ask(); !kerr.IsRetriable(err) {
@@ -36,19 +36,19 @@ func retrying(ctx context.Context, ask func() error) error {
 	}
 }
 
-// Unreached reports whether a request has failed on its way to a broker, and another try may succeed. That includes a
-// broker that has left the metadata since it was chosen.
+// Unreached reports whether a request failed before it reached a broker, so that a retry may succeed. This includes a
+// broker that has left the cluster metadata since it was chosen.
 func Unreached(err error) bool {
 	return kgo.IsRetryableBrokerErr(err) || watchdog.BrokerLeft(err)
 }
 
-// asker sends requests, and waits until a broker can be reached. The client waits too, but it gives up after a few
-// tries on requests that it splits by leader or coordinator. If the context ends meanwhile, the error is the
-// context's, with the last failure.
-type asker struct{ client *kgo.Client }
+// requestor sends requests, and retries until a broker is reachable. franz-go retries too, but gives up after a few
+// tries for requests that it splits by leader or coordinator. If the context ends first, the error wraps both the
+// context's error and the last failure.
+type requestor struct{ client *kgo.Client }
 
 // Request implements kmsg.Requestor.
-func (a asker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (a requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	for try := 1; ; try++ {
 		resp, err := a.client.Request(ctx, req)
 		if Unreached(err) && wait(ctx, try) == nil {

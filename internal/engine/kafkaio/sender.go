@@ -21,12 +21,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// identify asks for a producer id. It waits until a broker can be reached.
-func (k *Kafka) identify(ctx context.Context) (batch.Producer, error) {
+// initProducerID requests a producer id. It waits until a broker is reachable.
+func (k *Kafka) initProducerID(ctx context.Context) (batch.Producer, error) {
 	for try := 1; ; try++ {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch = -1, -1
-		resp, err := req.RequestWith(ctx, asker{k.main})
+		resp, err := req.RequestWith(ctx, requestor{k.main})
 		if err == nil {
 			if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
 				return batch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}, nil
@@ -41,8 +41,8 @@ func (k *Kafka) identify(ctx context.Context) (batch.Producer, error) {
 	}
 }
 
-// identify waits until the lane has a producer id.
-func (l *batchLane) identify() error {
+// awaitProducerID waits until the producer has an id.
+func (l *batchProducer) awaitProducerID() error {
 	if l.txn != nil {
 		select {
 		case <-l.txn.begun:
@@ -52,17 +52,17 @@ func (l *batchLane) identify() error {
 		}
 	}
 	select {
-	case <-l.wake: // a lane that sends nothing needs no producer id
+	case <-l.wake: // a producer that sends nothing needs no id
 	case <-l.ctx.Done():
 	}
 	var err error
-	l.producer, err = l.k.identify(l.ctx)
+	l.identity, err = l.k.initProducerID(l.ctx)
 	return err
 }
 
-// run gets the lane a producer id and a client, and sends with them.
-func (l *batchLane) run() {
-	err := l.identify()
+// run is the sender goroutine. It obtains a producer id and a client, and then sends batches.
+func (l *batchProducer) run() {
+	err := l.awaitProducerID()
 	if err == nil {
 		l.client, err = l.pool().borrow(l.ctx, l.k)
 	}
@@ -74,16 +74,16 @@ func (l *batchLane) run() {
 	l.sendAll()
 }
 
-// pool returns the clients that speak the lane's versions of requests.
-func (l *batchLane) pool() *pool {
+// pool returns the clients that use the request versions which this producer needs.
+func (l *batchProducer) pool() *pool {
 	if l.txn != nil {
 		return &l.txn.client.pool
 	}
 	return &l.k.pool
 }
 
-// sendAll sends what the outbox says until the lane has failed or is closed.
-func (l *batchLane) sendAll() {
+// sendAll sends the accumulator's requests until the producer has failed or is closed.
+func (l *batchProducer) sendAll() {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	timer := time.NewTimer(time.Hour)
@@ -99,9 +99,9 @@ func (l *batchLane) sendAll() {
 		}
 		l.mu.Lock()
 		now := time.Now()
-		out, next := l.box.Take(now, l.k.node)
+		out, next := l.acc.Take(now, l.k.node)
 		l.asleep = next
-		producer := l.producer
+		producer := l.identity
 		if l.txn != nil && len(out) > 0 {
 			l.txn.wrote = true
 		}
@@ -123,12 +123,13 @@ func (l *batchLane) sendAll() {
 	}
 }
 
-// errOutcomeUnknown marks UNKNOWN_SERVER_ERROR in a transaction, which some brokers return while a leader changes. The
-// transaction may be committed or not: the next lane ends it, and the group's offsets then tell.
+// errOutcomeUnknown marks UNKNOWN_SERVER_ERROR in a transaction, which some brokers return during a leader change. The
+// transaction may or may not be committed. The next producer ends it, and the group's offsets then show the outcome.
 var errOutcomeUnknown = errors.New("the outcome of the transaction is unknown")
 
-// cause returns ErrClosed for an error that comes of closing the lane, and marks one that leaves a transaction in doubt.
-func (l *batchLane) cause(err error) error {
+// cause returns ErrClosed for an error caused by closing the producer, and marks an error that leaves a transaction's
+// outcome unknown.
+func (l *batchProducer) cause(err error) error {
 	if l.ctx.Err() != nil || errors.Is(err, kgo.ErrClientClosed) {
 		return ErrClosed
 	}
@@ -138,99 +139,99 @@ func (l *batchLane) cause(err error) error {
 	return err
 }
 
-// node returns the broker that leads a partition, -1 if it is not known.
+// node returns the broker that leads a partition, or -1 if it is unknown.
 func (k *Kafka) node(p Partition) int32 { return k.lead.of(p.Topic).Of(p.Num).Node }
 
-// handle sends a request, or looks up the leaders if they are not known, and tells the outbox the outcome.
-func (l *batchLane) handle(r *accumulator.Request, producer batch.Producer) {
-	var fates []fate // by batch
+// handle sends a request, or looks up the leaders if they are unknown, and reports the outcomes to the accumulator.
+func (l *batchProducer) handle(r *accumulator.Request, producer batch.Producer) {
+	var outcomes []outcome // by batch
 	if r.Node < 0 {
-		fates = l.look(r)
+		outcomes = l.lookUpLeaders(r)
 	} else {
-		fates = l.send(r, producer)
+		outcomes = l.send(r, producer)
 	}
 	now := time.Now()
 	var gone []*accumulator.Batch
 	var failure error
 	l.mu.Lock()
 	for i, b := range r.Batches {
-		switch f := fates[i]; {
-		case f.end == acked:
-			l.box.Remove(b)
+		switch f := outcomes[i]; {
+		case f.kind == acked:
+			l.acc.Remove(b)
 			gone = append(gone, b)
-		case f.end == refused && l.err == nil:
-			l.box.Replace(b, f.left)
+		case f.kind == rejected && l.err == nil:
+			l.acc.Replace(b, f.left)
 			gone = append(gone, b)
-		case f.end == unsent && l.err == nil:
-		case f.end == again && l.err == nil:
-			l.box.Retry(b, now.Add(f.backoff(b.Tries+1)))
+		case f.kind == unsent && l.err == nil:
+		case f.kind == retryLater && l.err == nil:
+			l.acc.Retry(b, now.Add(f.backoff(b.Tries+1)))
 		default:
 			if f.err != nil && failure == nil {
 				failure = fmt.Errorf("produce to %s: %w", b.Partition(), clientconfig.Needs("WRITE", f.err))
 			}
-			l.box.Remove(b)
+			l.acc.Remove(b)
 			gone = append(gone, b)
 		}
 	}
-	l.box.Returned(r)
+	l.acc.Returned(r)
 	l.mu.Unlock()
 	if failure != nil {
 		_ = l.fail(l.cause(failure))
 	}
 	l.release(gone)
-	l.poke()
+	l.wakeSender()
 }
 
-// fate is what became of a batch.
-type fate struct {
-	end  end
-	err  error                  // of again and failed
-	left [][]accumulator.Record // of refused, by new batch
+// An outcome is the result of trying to send a batch.
+type outcome struct {
+	kind outcomeKind
+	err  error                  // for retryLater and failed
+	left [][]accumulator.Record // for rejected: the records to send again, grouped into new batches
 }
 
-// backoff is the wait before retry n.
-func (f *fate) backoff(n int) time.Duration {
-	if errors.Is(f.err, kerr.ConcurrentTransactions) { // the one before is ending
+// backoff returns the wait before retry n.
+func (f *outcome) backoff(n int) time.Duration {
+	if errors.Is(f.err, kerr.ConcurrentTransactions) { // the previous transaction is still ending
 		return txnBackoff.Delay(n)
 	}
 	return retryBackoff.Delay(n)
 }
 
-type end int
+type outcomeKind int
 
 const (
-	again   end = iota // it is sent again, later
-	unsent             // it was not sent; its leader is known now
-	acked              // the broker has acknowledged it
-	refused            // for some of its records; left is sent in its place
-	failed             // and the lane with it
+	retryLater outcomeKind = iota // send it again after a backoff
+	unsent                        // not sent, but its leader is known now
+	acked                         // acknowledged by the broker
+	rejected                      // rejected because of some of its records; left is sent in its place
+	failed                        // failed permanently, which fails the producer
 )
 
-// look looks up the leaders of the partitions of a request.
-func (l *batchLane) look(r *accumulator.Request) []fate {
-	fates := make([]fate, len(r.Batches))
+// lookUpLeaders looks up the leaders of the partitions of a request.
+func (l *batchProducer) lookUpLeaders(r *accumulator.Request) []outcome {
+	outcomes := make([]outcome, len(r.Batches))
 	for i, b := range r.Batches {
 		at := b.Partition()
 		d := l.k.lead.of(at.Topic)
 		if d.Of(at.Num).Node < 0 {
 			var err error
 			if d, err = l.k.lead.ask(l.ctx, at.Topic, d, !l.k.cfg.NoAutoCreate); err != nil {
-				fates[i] = l.judge(b, err)
+				outcomes[i] = l.outcomeOf(b, err)
 				continue
 			}
 		}
-		if fates[i].end = unsent; d.Of(at.Num).Node < 0 {
-			fates[i] = fate{end: again, err: errNoLeader}
+		if outcomes[i].kind = unsent; d.Of(at.Num).Node < 0 {
+			outcomes[i] = outcome{kind: retryLater, err: errNoLeader}
 		}
 	}
-	return fates
+	return outcomes
 }
 
-// corruptTries is how often a batch is sent again that arrives damaged.
+// corruptTries is how often a batch that arrives corrupt is sent again.
 const corruptTries = 3
 
-// Renewable reports whether a lane failed by an error that has to do with its producer, not with
-// its records: those can be sent by another lane.
+// Renewable reports whether a producer failed because of its id, epoch or transaction rather than its records. A new
+// producer can then send the same records.
 func Renewable(err error) bool {
 	return slices.ContainsFunc([]error{
 		kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch,
@@ -239,43 +240,43 @@ func Renewable(err error) bool {
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
-// judge returns the fate of a batch after an error. One that is not a broker's answer is retried: a connection that
-// was lost, or could not be made.
-func (l *batchLane) judge(b *accumulator.Batch, err error) fate {
+// outcomeOf returns the outcome of a batch after an error. An error that did not come from a broker, such as a lost or
+// failed connection, is retried.
+func (l *batchProducer) outcomeOf(b *accumulator.Batch, err error) outcome {
 	retry := !errors.Is(err, kgo.ErrClientClosed)
 	if _, ok := errors.AsType[*kerr.Error](err); ok {
 		retry = kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions)
 	}
-	if errors.Is(err, kerr.CorruptMessage) { // damaged by the network, or by this machine
+	if errors.Is(err, kerr.CorruptMessage) { // corrupted by the network, or by this machine
 		retry = b.Tries < corruptTries
 	}
 	if UnknownTopic(err) {
 		b.Unknown++
-		retry = retry && b.Unknown <= l.k.wire.unknown
+		retry = retry && b.Unknown <= l.k.send.unknown
 	}
 	if !retry || l.ctx.Err() != nil {
-		return fate{end: failed, err: err}
+		return outcome{kind: failed, err: err}
 	}
 	l.k.cfg.Log.Debug("a batch is sent again", "partition", b.Partition(), "tries", b.Tries+1, "err", err)
-	return fate{end: again, err: err}
+	return outcome{kind: retryLater, err: err}
 }
 
-// send sends a request and returns the fate of each batch.
-func (l *batchLane) send(r *accumulator.Request, producer batch.Producer) []fate {
+// send sends a request and returns the outcome of each batch.
+func (l *batchProducer) send(r *accumulator.Request, producer batch.Producer) []outcome {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, l.k.wire.timeoutMs
-	fates := make([]fate, len(r.Batches))
+	req.Acks, req.TimeoutMillis = -1, l.k.send.timeoutMs
+	outcomes := make([]outcome, len(r.Batches))
 	if l.txn != nil {
 		req.TransactionID = &l.txn.id
 		if err := l.announce(r, producer); err != nil {
 			for i, b := range r.Batches {
-				fates[i] = l.judge(b, err)
+				outcomes[i] = l.outcomeOf(b, err)
 			}
-			return fates
+			return outcomes
 		}
 	}
 	leaders := map[string]*fetchstate.TopicLeaders{}
-	topics := map[string]int{} // in the request
+	topics := map[string]int{} // index in req.Topics
 	for i, b := range r.Batches {
 		at := b.Partition()
 		j, ok := topics[at.Topic]
@@ -293,33 +294,33 @@ func (l *batchLane) send(r *accumulator.Request, producer batch.Producer) []fate
 		rp := kmsg.NewProduceRequestTopicPartition()
 		rp.Partition, rp.Records = at.Num, b.Encode(producer, l.compressor)
 		req.Topics[j].Partitions = append(req.Topics[j].Partitions, rp)
-		fates[i] = fate{end: again, err: errLacking}
+		outcomes[i] = outcome{kind: retryLater, err: errMissingPartition}
 	}
 	resp, err := l.produce(l.client.Broker(int(r.Node)), req)
 	if err != nil {
 		for i, b := range r.Batches {
-			fates[i] = l.judge(b, err)
+			outcomes[i] = l.outcomeOf(b, err)
 		}
 	} else {
-		l.answered(r, fates, leaders, resp)
+		l.readResponse(r, outcomes, leaders, resp)
 	}
-	stale := slices.ContainsFunc(fates, func(f fate) bool { return f.end != acked })
+	stale := slices.ContainsFunc(outcomes, func(f outcome) bool { return f.kind != acked })
 	l.refresh(leaders, stale)
-	return fates
+	return outcomes
 }
 
-// produce writes the batches from where they lie, unless a hook of the user's counts the client's bytes.
-func (l *batchLane) produce(to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
-	if l.k.wire.counted {
+// produce sends a request without copying its batches, unless a user's hook counts the client's bytes.
+func (l *batchProducer) produce(to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+	if l.k.send.counted {
 		return zerocopy.ProduceBy(l.ctx, to.Request, req)
 	}
-	return l.k.guard.way.Produce(l.ctx, to, req)
+	return l.k.guard.transport.Produce(l.ctx, to, req)
 }
 
-var errLacking = errors.New("the broker's answer lacks it")
+var errMissingPartition = errors.New("the broker's answer lacks it")
 
-// answered reads the broker's answer to a request.
-func (l *batchLane) answered(r *accumulator.Request, fates []fate, leaders map[string]*fetchstate.TopicLeaders, resp *kmsg.ProduceResponse) {
+// readResponse sets the outcomes of a request's batches from the broker's response.
+func (l *batchProducer) readResponse(r *accumulator.Request, outcomes []outcome, leaders map[string]*fetchstate.TopicLeaders, resp *kmsg.ProduceResponse) {
 	if resp.ThrottleMillis > 0 {
 		l.mu.Lock()
 		l.window.Throttled(time.Now(), time.Duration(resp.ThrottleMillis)*time.Millisecond)
@@ -343,41 +344,41 @@ func (l *batchLane) answered(r *accumulator.Request, fates []fate, leaders map[s
 		}
 		for j := range t.Partitions {
 			if n, ok := by[Partition{Topic: name, Num: t.Partitions[j].Partition}]; ok {
-				fates[n] = l.acknowledged(r.Batches[n], &t.Partitions[j])
+				outcomes[n] = l.acknowledged(r.Batches[n], &t.Partitions[j])
 			}
 		}
 	}
 }
 
-// acknowledged reads the broker's answer about a batch, and tells its destinations.
-func (l *batchLane) acknowledged(b *accumulator.Batch, rp *kmsg.ProduceResponseTopicPartition) fate {
+// acknowledged returns the outcome of one batch from the broker's response, and notifies the batch's destinations.
+func (l *batchProducer) acknowledged(b *accumulator.Batch, rp *kmsg.ProduceResponseTopicPartition) outcome {
 	err := kerr.ErrorForCode(rp.ErrorCode)
 	switch {
-	case isRefusal(err):
-		return l.sift(b, err, rp)
-	case errors.Is(err, kerr.DuplicateSequenceNumber): // the answer to an earlier try was lost, and its offset with it
-		return fate{end: acked}
+	case isRejection(err):
+		return l.isolateRejected(b, err, rp)
+	case errors.Is(err, kerr.DuplicateSequenceNumber): // the response to an earlier try was lost, so the offset is unknown
+		return outcome{kind: acked}
 	case err != nil && rp.ErrorMessage != nil:
 		err = fmt.Errorf("%w (%s)", err, *rp.ErrorMessage)
 	}
 	if err != nil {
-		return l.judge(b, err)
+		return l.outcomeOf(b, err)
 	}
 	if rp.BaseOffset >= 0 {
 		b.Acked(rp.BaseOffset)
 	}
-	return fate{end: acked}
+	return outcome{kind: acked}
 }
 
-// refresh looks leaders up again if a batch has failed, or if the cached answers are old.
-func (l *batchLane) refresh(leaders map[string]*fetchstate.TopicLeaders, stale bool) {
+// refresh looks up leaders again if a batch has failed, or if the cached leaders are old.
+func (l *batchProducer) refresh(leaders map[string]*fetchstate.TopicLeaders, stale bool) {
 	if stale {
-		l.client.ForceMetadataRefresh() // it keeps the addresses of brokers itself
+		l.client.ForceMetadataRefresh() // the client caches broker addresses itself
 	}
 	now := time.Now()
 	for topic, d := range leaders {
 		if stale || outdated(d, now) {
-			_, _ = l.k.lead.ask(l.ctx, topic, d, false) // if it fails, the next request does
+			_, _ = l.k.lead.ask(l.ctx, topic, d, false) // on failure, the next request looks them up again
 		}
 	}
 }

@@ -17,43 +17,43 @@ import (
 	core "github.com/millrace/millrace/internal/engine/kafkaio/member"
 )
 
-// session keeps a member's [core.Lease]: it sends heartbeats of its own, as the client does not
-// tell how its own are answered, and holds requests that write back while the lease is out.
+// session maintains a member's [core.Lease], and holds back writes while the lease has expired. It sends its own
+// heartbeats, because franz-go does not report the responses to its heartbeats.
 type session struct {
 	group  *balancer
 	log    *slog.Logger
-	silent func()           // told of each silence
-	abort  func()           // ends what is being written
-	joins  chan *kgo.Client // capacity 1: the group's client, at each generation that it joins
-	ask    chan struct{}    // capacity 1: a heartbeat is wanted now
+	silent func()           // called each time the lease expires
+	abort  func()           // aborts the writes in flight
+	joins  chan *kgo.Client // capacity 1: receives the group's client after each join
+	ask    chan struct{}    // capacity 1: requests a heartbeat now
 
-	client *kgo.Client   // of run, as what follows
+	client *kgo.Client   // this group of fields belongs to run
 	every  time.Duration // between heartbeats
 	expiry *time.Timer   // calls expire
 
 	until   atomic.Pointer[time.Time] // the end of the lease, as of the last heartbeat; nil: there is none
-	leaving atomic.Bool               // a heartbeat may arrive after the member has left
+	leaving atomic.Bool               // set during Leave, when a heartbeat may arrive after the member has left
 
 	mu      sync.Mutex
 	lease   core.Lease
-	held    bool          // it was told that the lease is out
-	changed chan struct{} // closed when the lease may hold again; nil: nobody waits
+	held    bool          // the expiry of the lease has been reported
+	changed chan struct{} // closed when the lease may be valid again; nil: nobody waits
 }
 
 func newSession(cfg *MemberConfig, group *balancer, log *slog.Logger, abort func()) *session {
 	return &session{group: group, log: log, silent: cfg.Silent, abort: abort, joins: make(chan *kgo.Client, 1), ask: make(chan struct{}, 1)}
 }
 
-// joined says that the group's client has joined a generation.
+// joined reports that the group's client has joined a generation.
 func (s *session) joined(client *kgo.Client) {
 	select {
 	case s.joins <- client:
-	default: // run has not seen the last one yet
+	default: // run has not received the previous join yet
 	}
 }
 
-// heartbeats is the time between two of a member.
-func heartbeats(session time.Duration) time.Duration { return min(3*time.Second, session/3) }
+// heartbeatInterval returns the time between a member's heartbeats.
+func heartbeatInterval(session time.Duration) time.Duration { return min(3*time.Second, session/3) }
 
 // run sends heartbeats, from the first generation on, until ctx ends.
 func (s *session) run(ctx context.Context) {
@@ -63,7 +63,7 @@ func (s *session) run(ctx context.Context) {
 		return
 	}
 	timeout := s.client.OptValue(kgo.SessionTimeout).(time.Duration)
-	s.every = heartbeats(timeout)
+	s.every = heartbeatInterval(timeout)
 	s.mu.Lock()
 	s.lease = core.NewLease(timeout, s.client.OptValue(kgo.RebalanceTimeout).(time.Duration))
 	s.expiry = time.AfterFunc(timeout, s.expire)
@@ -90,10 +90,10 @@ func (s *session) run(ctx context.Context) {
 	}
 }
 
-// errJoinedSince says that a heartbeat was for a generation that is over, and its answer tells nothing.
+// errJoinedSince marks a heartbeat for an old generation. Its response says nothing about the lease.
 var errJoinedSince = errors.New("joined a new generation since")
 
-// beat sends a heartbeat. It reports whether the lease holds now.
+// beat sends a heartbeat. It reports whether the lease is valid afterwards.
 func (s *session) beat(ctx context.Context) bool {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, _ = s.client.OptValue(kgo.ConsumerGroup).(string)
@@ -102,23 +102,23 @@ func (s *session) beat(ctx context.Context) bool {
 	}
 	var stands bool
 	if req.MemberID, req.Generation, stands = s.group.standing(); !stands {
-		s.doubt() // a heartbeat under the new id would let the old tasks write
+		s.invalidate() // a heartbeat under the new id would let the old tasks write
 		return false
 	}
 	if req.MemberID == "" || req.Generation < 0 {
-		return false // it joins
+		return false // a join is in progress
 	}
 	now := time.Now()
 	s.mu.Lock()
-	s.tell(now) // after a pause of the process
+	s.reportExpiry(now) // the process may have been suspended
 	s.lease.Ask(now)
 	s.mu.Unlock()
-	resp, err := req.RequestWith(ctx, asker{s.client})
+	resp, err := req.RequestWith(ctx, requestor{s.client})
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if _, generation := s.client.GroupMetadata(); generation > req.Generation && errors.Is(err, kerr.IllegalGeneration) {
-		err = errJoinedSince // the member is in the next one
+		err = errJoinedSince // the member has joined the next generation
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,8 +140,8 @@ func (s *session) beat(ctx context.Context) bool {
 	return left > 0
 }
 
-// expire runs when the lease is out: what the kernel still keeps for a network that is cut would
-// arrive when that is mended.
+// expire runs when the lease may have expired, and then aborts the writes in flight. Otherwise data that the kernel has
+// buffered during a network partition would arrive once the partition heals.
 func (s *session) expire() {
 	s.mu.Lock()
 	now := time.Now()
@@ -149,7 +149,7 @@ func (s *session) expire() {
 	if left > 0 {
 		s.expiry.Reset(left)
 	} else {
-		s.tell(now)
+		s.reportExpiry(now)
 	}
 	s.mu.Unlock()
 	if left <= 0 {
@@ -157,10 +157,10 @@ func (s *session) expire() {
 	}
 }
 
-// end says that the member's partitions are gone.
+// end records that the member has lost its partitions.
 func (s *session) end() {
 	s.mu.Lock()
-	s.tell(time.Now()) // after a pause the client may hear of the loss before this session looks at the clock
+	s.reportExpiry(time.Now()) // after a suspension, the client may notice the loss before this session checks the clock
 	s.lease.End()
 	s.until.Store(nil)
 	s.wake()
@@ -168,7 +168,7 @@ func (s *session) end() {
 	s.abort()
 }
 
-// wake lets those look again who wait. Under the lock.
+// wake wakes the goroutines that wait for the lease. s.mu must be held.
 func (s *session) wake() {
 	if s.changed != nil {
 		close(s.changed)
@@ -176,10 +176,10 @@ func (s *session) wake() {
 	}
 }
 
-// hold gives nil if the member may write, or else what is closed when it may be able to again.
+// hold returns nil if the member may write. Otherwise it returns a channel that is closed when that may have changed.
 func (s *session) hold() <-chan struct{} {
 	if s == nil {
-		return nil // not a member: there is nobody to overwrite
+		return nil // not a member, so there is no next owner whose data could be overwritten
 	}
 	now := time.Now()
 	s.mu.Lock()
@@ -187,7 +187,7 @@ func (s *session) hold() <-chan struct{} {
 	if s.lease.Holds(now) {
 		return nil
 	}
-	s.tell(now)
+	s.reportExpiry(now)
 	signal(s.ask)
 	if s.changed == nil {
 		s.changed = make(chan struct{})
@@ -195,7 +195,7 @@ func (s *session) hold() <-chan struct{} {
 	return s.changed
 }
 
-// await waits if the member may not write now, until that may have changed. It reports whether it has waited.
+// await waits if the member may not write, until that may have changed. It reports whether it waited.
 func (s *session) await(ctx context.Context) (waited bool, _ error) {
 	held := s.hold()
 	if held == nil {
@@ -209,9 +209,9 @@ func (s *session) await(ctx context.Context) (waited bool, _ error) {
 	}
 }
 
-// doubt has the member write nothing until the group has confirmed from now on that it is one: something says that another
-// has taken its place.
-func (s *session) doubt() {
+// invalidate blocks writes until a new heartbeat confirms the membership. It is called on a sign that another member
+// has taken this one's place.
+func (s *session) invalidate() {
 	if s == nil {
 		return
 	}
@@ -222,14 +222,14 @@ func (s *session) doubt() {
 	signal(s.ask)
 }
 
-// holds reports whether the lease does, without the lock.
+// holds reports whether the lease is valid. It takes no lock.
 func (s *session) holds() bool {
 	now, until := time.Now(), s.until.Load()
 	return until != nil && now.Before(*until) && now.Round(0).Before(until.Round(0))
 }
 
-// tell tells once that the lease is out. Under the lock.
-func (s *session) tell(now time.Time) {
+// reportExpiry logs and reports an expired lease, once per expiry. s.mu must be held.
+func (s *session) reportExpiry(now time.Time) {
 	silence := s.lease.Silence(now)
 	if s.held || silence == 0 || s.lease.Holds(now) {
 		return
@@ -242,5 +242,5 @@ func (s *session) tell(now time.Time) {
 	}
 }
 
-// session is that of the link's member, nil before it has got partitions.
+// session returns the member's session, or nil before its first assignment.
 func (k *Kafka) session() *session { return k.current.Load() }

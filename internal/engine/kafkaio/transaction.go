@@ -19,17 +19,17 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// A txnClient sends the requests of transactions, in the versions that fit the transactions of the cluster.
+// A txnClient sends transactional requests, in the versions that match the cluster's transaction version.
 type txnClient struct {
-	kafka *kgo.Client // not embedded: each program would compile all its methods for the atomic pointer to a txnClient
-	pool  pool        // of their lanes
-	// announces is set for clusters whose transactions are of version 0 or 1: partitions are added to a transaction before
-	// anything is written there, and a producer keeps its epoch. Since version 2 (KIP-890) writing adds them, and
-	// each transaction has an epoch of its own.
+	kafka *kgo.Client // not embedded: the atomic.Pointer to a txnClient would make each program compile all its methods
+	pool  pool        // clients for transactional producers
+	// announces is set for clusters with transaction version 0 or 1. There, partitions must be added to a transaction
+	// before they are written, and a producer keeps its epoch. From version 2 on (KIP-890), writing adds the
+	// partitions, and each transaction has a new epoch.
 	announces bool
 }
 
-// transactional returns the client for transactions, which is made at the first call.
+// transactional returns the client for transactions, creating it at the first call.
 func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 	select {
 	case k.asksTxn <- struct{}{}:
@@ -42,7 +42,7 @@ func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "1"
-	resp, err := req.RequestWith(ctx, asker{k.main})
+	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return nil, fmt.Errorf("ask for the version of transactions: %w", err)
 	}
@@ -53,8 +53,8 @@ func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 	if set, ok := k.main.OptValue(kgo.MaxVersions).(*kversion.Versions); ok && set != nil {
 		capVersions(versions, set.LookupMaxKeyVersion)
 	}
-	t := &txnClient{announces: !hasVersion2(resp) || !epochs(versions)}
-	limits := map[int16]int16{kmsg.AddPartitionsToTxn.Int16(): 3, kmsg.TxnOffsetCommit.Int16(): 5} // later ones are for brokers, or name topics by id
+	t := &txnClient{announces: !hasVersion2(resp) || !supportsVersion2(versions)}
+	limits := map[int16]int16{kmsg.AddPartitionsToTxn.Int16(): 3, kmsg.TxnOffsetCommit.Int16(): 5} // later versions are for brokers, or name topics by id
 	if t.announces {
 		limits[kmsg.TxnOffsetCommit.Int16()], limits[kmsg.Produce.Int16()], limits[kmsg.EndTxn.Int16()] = 4, 11, 4
 	}
@@ -67,15 +67,15 @@ func (k *Kafka) transactional(ctx context.Context) (*txnClient, error) {
 	return t, nil
 }
 
-// hasVersion2 reports whether the transactions of a cluster are of version 2.
+// hasVersion2 reports whether a cluster uses transaction version 2.
 func hasVersion2(resp *kmsg.ApiVersionsResponse) bool {
 	return slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == "transaction.version" && f.MaxVersionLevel >= 2
 	})
 }
 
-// epochs reports whether the versions of requests are those of transactions with an epoch each.
-func epochs(versions *kversion.Versions) bool {
+// supportsVersion2 reports whether the client's request versions are high enough for transaction version 2.
+func supportsVersion2(versions *kversion.Versions) bool {
 	for key, least := range map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.EndTxn: 5, kmsg.TxnOffsetCommit: 5} {
 		if most, _ := versions.LookupMaxKeyVersion(key.Int16()); most < least {
 			return false
@@ -84,7 +84,7 @@ func epochs(versions *kversion.Versions) bool {
 	return true
 }
 
-// capVersions lowers the versions of requests to given ones.
+// capVersions lowers the maximum request versions to the limits that most returns.
 func capVersions(versions *kversion.Versions, most func(key int16) (int16, bool)) {
 	versions.EachMaxKeyVersion(func(key, now int16) {
 		if limit, ok := most(key); ok && limit < now {
@@ -93,7 +93,7 @@ func capVersions(versions *kversion.Versions, most func(key int16) (int16, bool)
 	})
 }
 
-// retryTxn waits before retry n of a request of a transaction, if err allows one.
+// retryTxn reports whether a transactional request should be retried after err, and if so waits before retry n.
 func retryTxn(ctx context.Context, err error, n int) bool {
 	switch {
 	case errors.Is(err, kerr.ConcurrentTransactions):
@@ -104,22 +104,22 @@ func retryTxn(ctx context.Context, err error, n int) bool {
 	return false
 }
 
-// slowCoordinator is how long a transaction waits for a coordinator before the log says so.
+// slowCoordinator is how long a transaction waits for a coordinator before a warning is logged.
 const slowCoordinator = 10 * time.Second
 
-// logIfSlow logs a wait for a coordinator that lasts long, unless stop is called first.
+// logIfSlow logs a warning after slowCoordinator, unless stop is called first.
 func (k *Kafka) logIfSlow(id, waitsFor string) (stop func() bool) {
 	return time.AfterFunc(slowCoordinator, func() {
 		k.cfg.Log.Warn("a transaction waits for "+waitsFor, "transactional_id", id, "waited", slowCoordinator)
 	}).Stop
 }
 
-// beginTries bounds the requests for a producer id that get UNKNOWN_SERVER_ERROR, which some brokers return while a
-// leader changes. They take about half a minute.
+// beginTries limits the retries of InitProducerID after UNKNOWN_SERVER_ERROR, which some brokers return during a leader
+// change. The retries take about half a minute.
 const beginTries = 20
 
-// initTransactions ends the transaction that is open under a transactional id, and whoever has opened it can write nothing
-// more. It returns the producer id for the next one.
+// initTransactions ends the open transaction of a transactional id and fences its producer. It returns the producer id
+// and epoch for the next transaction.
 func (k *Kafka) initTransactions(ctx context.Context, id string, timeout time.Duration) (batch.Producer, error) {
 	defer k.logIfSlow(id, "its coordinator to begin it")()
 	t, err := k.transactional(ctx)
@@ -134,7 +134,7 @@ func (k *Kafka) initTransactions(ctx context.Context, id string, timeout time.Du
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
 		req.ProducerID, req.ProducerEpoch = -1, -1
 		var resp *kmsg.InitProducerIDResponse
-		if resp, err = req.RequestWith(ctx, asker{t.kafka}); err != nil {
+		if resp, err = req.RequestWith(ctx, requestor{t.kafka}); err != nil {
 			break
 		}
 		if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
@@ -161,13 +161,13 @@ func (k *Kafka) Fence(ctx context.Context, prefix string, from int) error {
 		for n := range fenceAtOnce {
 			req.TransactionalIDs = append(req.TransactionalIDs, prefix+strconv.Itoa(from+n))
 		}
-		resp, err := req.RequestWith(ctx, asker{t.kafka})
+		resp, err := req.RequestWith(ctx, requestor{t.kafka})
 		if err != nil {
 			return fmt.Errorf("describe transactions: %w", err)
 		}
 		known := false
 		for _, s := range resp.TransactionStates {
-			if kerr.ErrorForCode(s.ErrorCode) != nil { // it was never used, or this client may not see it
+			if kerr.ErrorForCode(s.ErrorCode) != nil { // the id was never used, or this client may not describe it
 				continue
 			}
 			known = true

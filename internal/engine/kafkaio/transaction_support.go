@@ -22,8 +22,8 @@ func checkTransactionVersions(resp *kmsg.ApiVersionsResponse) error {
 	return nil
 }
 
-// ExplainBegin turns an error of [TransactionalLane.Begin] into [ErrNoTransactions], with the remedy, if the cluster will
-// always respond with it. prefix is that of the application's transactional ids.
+// ExplainBegin turns a permanent error of [TransactionalProducer.Begin] into [ErrNoTransactions], with advice on how to
+// fix it. prefix is the prefix of the application's transactional ids.
 func ExplainBegin(err error, prefix string) error {
 	var remedy string
 	switch {
@@ -50,7 +50,7 @@ const (
 func (k *Kafka) CheckTransactionLog(ctx context.Context, id string) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(transactionLog)}}
-	meta, err := req.RequestWith(ctx, asker{k.main})
+	meta, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return fmt.Errorf("look for %s: %w", transactionLog, err)
 	}
@@ -74,7 +74,7 @@ func (k *Kafka) CheckTransactionLog(ctx context.Context, id string) error {
 	return nil
 }
 
-// lacksCoordinator reports whether a broker says that a transactional id has no coordinator.
+// lacksCoordinator reports whether a broker responds that a transactional id has no coordinator.
 func (k *Kafka) lacksCoordinator(ctx context.Context, broker int32, id string) bool {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = 1, id, []string{id}
@@ -88,8 +88,8 @@ func (k *Kafka) lacksCoordinator(ctx context.Context, broker int32, id string) b
 	return resp.ErrorCode == kerr.CoordinatorNotAvailable.Code
 }
 
-// transactionLogConfig returns a broker's configs of the transaction log, or Apache Kafka's defaults if the user may not
-// describe them. source says which, as the beginning of a sentence.
+// transactionLogConfig returns a broker's configs for the transaction log, or Apache Kafka's defaults if the user may
+// not describe them. source names the origin of the values, as the beginning of a sentence.
 func (k *Kafka) transactionLogConfig(ctx context.Context, broker int32) (factor, minISR int, source string) {
 	described, err := kadm.NewClient(k.main).DescribeBrokerConfigs(ctx, broker)
 	if err != nil || len(described) == 0 {
@@ -100,7 +100,7 @@ func (k *Kafka) transactionLogConfig(ctx context.Context, broker int32) (factor,
 	}
 	values := map[string]int{}
 	for _, c := range described[0].Configs {
-		values[c.Key], _ = strconv.Atoi(c.MaybeValue()) // 0 rules nothing out
+		values[c.Key], _ = strconv.Atoi(c.MaybeValue()) // on error 0, which passes all checks
 	}
 	return values[transactionLogFactor], values[transactionLogMinISR], "the brokers have"
 }

@@ -19,10 +19,11 @@ func (k *Kafka) Find(ctx context.Context, p Partition, offset int64) (topicident
 	}
 }
 
-// WitnessOf returns the witness of a record that was read.
+// WitnessOf returns the fingerprint of a record, by which [Cluster.Find] can later recognize the topic.
 func WitnessOf(r *plan.Raw) topicidentity.Record {
 	return topicidentity.Of(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers)
 }
 
-// HasID reports whether the cluster has an id for the topic. Without one, positions in it need a [topicidentity.Record].
+// HasID reports whether the cluster has an id for the topic. Without an id, a position needs a [topicidentity.Record]
+// to detect that the topic was recreated.
 func (t Topic) HasID() bool { return t.ID != [16]byte{} }

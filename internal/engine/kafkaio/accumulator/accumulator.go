@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package accumulator decides what a lane sends, and when. It starts no goroutine, reads no clock and does
-// no I/O: a lane of link's appends records to it, and its sender takes requests out.
+// Package accumulator decides what a producer sends, and when, like the Java client's RecordAccumulator. It is a state
+// machine that starts no goroutine, reads no clock and does no I/O. A producer of package kafkaio appends records, and
+// its sender goroutine takes requests out.
 //
 //	Queue -> (HasRoom, Begin -> Add) for each record
-//	Take -> a request to a broker -> for each batch of it Remove, Retry or Replace -> Returned
+//	Take -> a request to a broker -> Remove, Retry or Replace for each batch -> Returned
 //
-// Between Lend and Reclaim, records are added without a lock (loan.go). SealAll, Cut and Amend may not be called then.
+// A batch is open while it accepts records, and sealed afterwards. Between Lend and Reclaim, the appending goroutine
+// adds records to an open batch without a lock (lend.go). SealAll, Cut and Amend must not be called during that time.
 //
-// A lane of transactions calls Cut at the end of each one. What is appended from then on waits until Release, when
-// the cluster has committed the one before.
+// A transactional producer calls Cut at the end of each transaction. Later records wait until Release, which is called
+// once the cluster has committed that transaction.
 package accumulator
 
 import (
@@ -23,36 +25,36 @@ import (
 )
 
 const (
-	// requestBytes bounds the batches of a request, unless a single one is larger.
+	// requestBytes limits the total size of the batches in a request, unless a single batch is larger.
 	requestBytes = 8 << 20
-	// maxRequests is how many requests may be under way to a broker.
+	// maxRequests is the most requests in flight to one broker.
 	maxRequests = 5
-	// mostFree bounds the acknowledged batches that are kept for new ones.
-	mostFree = 16 << 10
+	// maxFreeBatches limits the acknowledged batches that are kept for reuse.
+	maxFreeBatches = 16 << 10
 
-	// MinBatchBytes is the least limit of a batch.
+	// MinBatchBytes is the lowest allowed batch size limit.
 	MinBatchBytes = 512
 )
 
-// An Accumulator holds what a lane has appended and no broker has acknowledged. One batch of each partition is
-// under way at a time, so nothing overtakes a batch that has to be sent again. Records that are appended
-// meanwhile go into the next one. The methods of an Outbox and its queues may not be called concurrently.
+// An Accumulator holds a producer's unacknowledged records. Only one batch per partition is in flight at a time, so no
+// batch overtakes one that must be retried. Records that are appended in the meantime go into the next batch. The
+// methods of an Accumulator and its queues must not be called concurrently.
 type Accumulator struct {
-	// Hurry has batches sent before they are full or due.
+	// Hurry makes batches be sent before they are full or due.
 	Hurry bool
 
 	linger   time.Duration
 	queues   map[assign.Partition]*PartitionQueue
-	active   []*PartitionQueue // that have a batch to be sent, and none under way
-	lent     []*PartitionQueue // that are on loan
-	requests map[int32]int     // under way, by broker
-	lingered []int32           // brokers; reused by Take
-	free     []*Batch          // to be filled again
+	active   []*PartitionQueue // queues with a batch to send and none in flight
+	lent     []*PartitionQueue // queues whose open batch is lent
+	requests map[int32]int     // requests in flight, by broker
+	lingered []int32           // brokers with a batch that has lingered long enough; scratch for Take
+	free     []*Batch          // batches to reuse
 
-	cutShort time.Time // batches that are due by then linger no more
-	nextIdle time.Time // Idle does nothing before
+	cutShort time.Time // batches that are due by this time stop lingering
+	nextIdle time.Time // Idle does nothing before this time
 
-	cuts, releases int // transactions that were cut, and of these the committed ones
+	cuts, releases int // the number of transactions that were cut, and that were committed
 }
 
 // A PartitionQueue holds the batches for one partition.
@@ -60,26 +62,26 @@ type PartitionQueue struct {
 	partition assign.Partition
 	limit     int // of a batch, in bytes
 	open      *Batch
-	sealed    []*Batch // before open, in order
+	sealed    []*Batch // the batches before open, in order
 	lastBytes int      // of the batch that was sealed last
-	underWay  bool     // the first of sealed is
-	active    bool     // in Outbox.active
+	inFlight  bool     // sealed[0] is in flight
+	active    bool     // listed in Accumulator.active
 	sequence  int32    // of the next batch's first record
 
 	onLoan  bool // open is lent
-	overdue bool // and Take would have sent it
-	loan    loan // belongs to the goroutine that appends
+	overdue bool // Take would have sent open, had it not been lent
+	loan    loan // used only by the appending goroutine
 }
 
-// A Request is batches that one broker leads, one of each partition at most.
+// A Request holds batches for one broker, at most one per partition.
 type Request struct {
-	Node    int32 // -1: leaders are not known
+	Node    int32 // -1: the leaders are unknown
 	Batches []*Batch
 
 	bytes int
 }
 
-// New makes an outbox. A batch that is not full waits for more records as long as linger.
+// New returns an empty accumulator. A batch that is not full waits up to linger for more records.
 func New(linger time.Duration) *Accumulator {
 	return &Accumulator{linger: linger, queues: map[assign.Partition]*PartitionQueue{}, requests: map[int32]int{}}
 }
@@ -94,18 +96,18 @@ func (o *Accumulator) Queue(p assign.Partition, limit int) *PartitionQueue {
 	return q
 }
 
-// HasRoom reports whether the last batch has records and room for another one of size bytes. If not, Begin is
-// called before Add.
+// HasRoom reports whether the queue has an open batch with space for a record of size bytes. If not, the caller must
+// call Begin before Add.
 func (q *PartitionQueue) HasRoom(size int) bool {
 	return q.open != nil && q.open.builder.Len()+size <= q.limit
 }
 
-// UnderWay reports whether a batch of the queue is in a request. Take leaves the queue out until that has returned.
-func (q *PartitionQueue) UnderWay() bool { return q.underWay }
+// InFlight reports whether a batch of the queue is in a request. Take skips the queue until that request has returned.
+func (q *PartitionQueue) InFlight() bool { return q.inFlight }
 
-// Begin begins a batch, which is sent at due if it is not full before. expected is about how many bytes
-// follow at once, 0 if that is unknown. full reports whether there are batches before it.
-func (o *Accumulator) Begin(q *PartitionQueue, f *Flight, now time.Time, expected int64) (due time.Time, full bool) {
+// Begin opens a new batch, which is sent at due unless it fills up earlier. expected is roughly how many bytes will
+// follow immediately, or 0 if unknown. full reports whether sealed batches precede the new one.
+func (o *Accumulator) Begin(q *PartitionQueue, f *AckGroup, now time.Time, expected int64) (due time.Time, full bool) {
 	room := int(min(expected, int64(q.limit), bufpool.Most))
 	q.seal()
 	if room == 0 && len(q.sealed) > 0 { // the queue is busy, so this batch is likely to be as long as the last
@@ -118,34 +120,34 @@ func (o *Accumulator) Begin(q *PartitionQueue, f *Flight, now time.Time, expecte
 	return q.open.due, len(q.sealed) > 0
 }
 
-// Add appends a record of at most size bytes to the last batch. It copies key, value and headers.
+// Add appends a record of at most size bytes to the open batch. It copies key, value and headers.
 func (q *PartitionQueue) Add(d Destination, size int, key, value []byte, timestamp int64, headers []plan.Header) {
 	q.open.Cost += int64(size)
 	q.open.add(d, key, value, timestamp, headers)
 }
 
 // batch returns an empty batch.
-func (o *Accumulator) batch(q *PartitionQueue, f *Flight) *Batch {
+func (o *Accumulator) batch(q *PartitionQueue, f *AckGroup) *Batch {
 	var b *Batch
 	if n := len(o.free); n > 0 {
 		b, o.free = o.free[n-1], o.free[:n-1]
 	} else {
 		b = &Batch{}
 	}
-	b.queue, b.Flight, b.transaction = q, f, o.cuts
+	b.queue, b.Acks, b.transaction = q, f, o.cuts
 	f.Add()
 	return b
 }
 
-// activate has Take look at a queue, unless a batch of it is under way.
+// activate makes Take consider a queue, unless the queue has a batch in flight.
 func (o *Accumulator) activate(q *PartitionQueue) {
-	if !q.active && !q.underWay {
+	if !q.active && !q.inFlight {
 		q.active = true
 		o.active = append(o.active, q)
 	}
 }
 
-// seal ends the open batch.
+// seal closes the open batch to further records.
 func (q *PartitionQueue) seal() {
 	if q.open != nil {
 		q.sealed, q.lastBytes = append(q.sealed, q.open), q.open.builder.Len()
@@ -153,30 +155,30 @@ func (q *PartitionQueue) seal() {
 	}
 }
 
-// SealAll ends all batches: they are sent without what is appended from now on. It reports whether there is
-// anything that is not acknowledged.
+// SealAll seals all open batches, so that they are sent without later records. It reports whether any batch is
+// unacknowledged.
 func (o *Accumulator) SealAll() bool {
 	some := len(o.active) > 0
 	for _, q := range o.queues {
 		q.seal()
-		some = some || q.underWay
+		some = some || q.inFlight
 	}
 	return some
 }
 
-// EndLinger ends the lingering of all batches. It reports whether Take may have a request now. The batches stay open:
-// one that waits for a request to return still takes records.
+// EndLinger makes all batches due. It reports whether Take may have a request now. The batches stay open, so a batch
+// that waits for an earlier request still accepts records.
 func (o *Accumulator) EndLinger(now time.Time) bool {
 	o.cutShort = now.Add(o.linger)
 	return len(o.active) > 0
 }
 
-// Idle is EndLinger, on average at most once per linger.
+// Idle calls EndLinger, on average at most once per linger.
 func (o *Accumulator) Idle(now time.Time) bool {
 	if o.linger == 0 || now.Before(o.nextIdle) {
 		return false
 	}
-	if earliest := now.Add(-o.linger / 2); o.nextIdle.Before(earliest) { // calls a linger apart may each be a little early
+	if earliest := now.Add(-o.linger / 2); o.nextIdle.Before(earliest) { // calls that are a linger apart may each be slightly early
 		o.nextIdle = earliest
 	}
 	o.nextIdle = o.nextIdle.Add(o.linger)
@@ -194,11 +196,11 @@ func (o *Accumulator) sendAt(q *PartitionQueue) time.Time {
 	return q.open.due
 }
 
-// Take returns the requests to be sent now, to the brokers that leader names. They are under way until Returned.
-// The lane calls it again at next, if that is not zero, and after each event.
+// Take returns the requests to send now. leader returns the broker that leads a partition. The requests are in flight
+// until Returned. The sender calls Take again after each event, and at next unless next is zero.
 //
-// When a batch has lingered, its request takes along the other batches for that broker. Else each partition would keep
-// a rhythm of its own, and cost a request per linger.
+// When a batch has lingered long enough, its request also takes the other batches for that broker. Otherwise each
+// partition would have its own timing, and cost one request per linger.
 func (o *Accumulator) Take(now time.Time, leader func(assign.Partition) int32) (out []*Request, next time.Time) {
 	o.lingered = o.lingered[:0]
 	for _, q := range o.active {
@@ -220,7 +222,7 @@ func (o *Accumulator) Take(now time.Time, leader func(assign.Partition) int32) (
 		case open && q.onLoan:
 			q.overdue = true
 		default:
-			return o.send(&out, q, leader(q.partition)) // or else when a request has returned
+			return o.send(&out, q, leader(q.partition)) // if false, it is sent after a request has returned
 		}
 		return false
 	})
@@ -232,7 +234,7 @@ func (o *Accumulator) held(q *PartitionQueue) bool {
 	return q.first().transaction > o.releases && !mutant.On(mutant.SendBeforeCommit)
 }
 
-// send puts the first batch of a queue into a request. It returns false if too many are under way to the broker.
+// send adds the first batch of a queue to a request. It returns false if the broker has too many requests in flight.
 func (o *Accumulator) send(out *[]*Request, q *PartitionQueue, node int32) bool {
 	size := q.first().builder.Len()
 	i := slices.IndexFunc(*out, func(r *Request) bool {
@@ -254,7 +256,7 @@ func (o *Accumulator) send(out *[]*Request, q *PartitionQueue, node int32) bool 
 		b.sequence, b.numbered = q.sequence, true
 		q.sequence = sequenceAfter(q.sequence, b.builder.Records())
 	}
-	q.underWay, q.active = true, false
+	q.inFlight, q.active = true, false
 	r := (*out)[i]
 	r.Batches = append(r.Batches, b)
 	r.bytes += size
@@ -269,38 +271,38 @@ func (q *PartitionQueue) first() *Batch {
 	return q.open
 }
 
-// Returned ends a request. Before it, Remove, Retry or Replace is called for each batch; one for which none was
-// called is sent again at once.
+// Returned ends a request. The caller first calls Remove, Retry or Replace for each batch. A batch for which it calls
+// none of them is sent again immediately.
 func (o *Accumulator) Returned(r *Request) {
 	o.requests[r.Node]--
 	for _, b := range r.Batches {
 		q := b.queue
-		q.underWay = false
+		q.inFlight = false
 		if q.open != nil || len(q.sealed) > 0 {
 			o.activate(q)
 		}
 	}
 }
 
-// Remove takes a batch out that was under way: it is acknowledged, or given up.
+// Remove removes a batch that was in flight, because it is acknowledged or has failed.
 func (o *Accumulator) Remove(b *Batch) { b.queue.sealed = slices.Delete(b.queue.sealed, 0, 1) }
 
-// Retry has a batch that was under way sent again, not before the given time.
+// Retry schedules a batch that was in flight to be sent again, not before the given time.
 func (o *Accumulator) Retry(b *Batch, at time.Time) {
 	b.Tries++
 	b.retryAt = at
 }
 
-// Replace has batches of the given records sent in the place of one that the broker has refused. They have its
-// sequence numbers, which the broker has not seen.
+// Replace replaces a batch that the broker has rejected with batches of the given records. They reuse its sequence
+// numbers, which the broker has not accepted.
 func (o *Accumulator) Replace(old *Batch, records [][]Record) {
 	q := old.queue
-	if len(records) > 1 { // so that the next ones need not be halved as well
+	if len(records) > 1 { // lower the limit, so that later batches need not be halved too
 		q.limit = max(min(q.limit, old.builder.Len()/2), MinBatchBytes)
 	}
 	made := make([]*Batch, len(records))
 	for i, part := range records {
-		b := o.batch(q, old.Flight)
+		b := o.batch(q, old.Acks)
 		b.transaction = old.transaction
 		for _, r := range part {
 			b.add(r.Dest, r.Raw.Key, r.Raw.Value, r.Raw.Timestamp, r.Raw.Headers)
@@ -314,7 +316,7 @@ func (o *Accumulator) Replace(old *Batch, records [][]Record) {
 	q.sequence = old.sequence
 }
 
-// Drop takes out all batches that are not under way or lent.
+// Drop removes and returns all batches that are neither in flight nor lent.
 func (o *Accumulator) Drop() []*Batch {
 	var gone []*Batch
 	for _, q := range o.queues {
@@ -322,7 +324,7 @@ func (o *Accumulator) Drop() []*Batch {
 			q.seal()
 		}
 		keep := 0
-		if q.underWay {
+		if q.inFlight {
 			keep = 1
 		}
 		gone = append(gone, q.sealed[keep:]...)
@@ -333,15 +335,15 @@ func (o *Accumulator) Drop() []*Batch {
 	return gone
 }
 
-// Recycle keeps the memory of a batch for a new one, unless there is enough. The batch was taken out, and its
-// request has returned.
+// Recycle keeps a batch for reuse, unless enough are kept already. The batch must have been removed, and its request
+// must have returned.
 func (o *Accumulator) Recycle(b *Batch) {
-	if b.reset(); len(o.free) < mostFree {
+	if b.reset(); len(o.free) < maxFreeBatches {
 		o.free = append(o.free, b)
 	}
 }
 
-// sequenceAfter follows Kafka: after the highest int32 comes 0.
+// sequenceAfter adds records to a sequence number. As in Kafka, the highest int32 is followed by 0.
 func sequenceAfter(sequence, records int32) int32 {
 	return int32((int64(sequence) + int64(records)) & 0x7fffffff)
 }

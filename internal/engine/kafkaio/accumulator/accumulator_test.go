@@ -26,13 +26,13 @@ type lane struct {
 	*Accumulator
 	now    time.Time
 	leader map[int32]int32 // by partition
-	flight *Flight
+	flight *AckGroup
 	dest   *sink
 }
 
 func newLane(linger time.Duration) *lane {
 	return &lane{
-		Accumulator: New(linger), now: time.Unix(1000, 0), flight: NewFlight(), dest: &sink{},
+		Accumulator: New(linger), now: time.Unix(1000, 0), flight: NewAckGroup(), dest: &sink{},
 		leader: map[int32]int32{0: 1, 1: 1, 2: 2},
 	}
 }
@@ -234,7 +234,7 @@ func TestWhatIsUnderWayIsNotDropped(t *testing.T) {
 	if gone := l.Drop(); len(gone) != 2 {
 		t.Errorf("%d batches are dropped, want 2", len(gone))
 	}
-	if q := l.Queue(assign.Partition{Topic: "t", Num: 0}, 0); len(q.sealed) != 1 || !q.underWay {
+	if q := l.Queue(assign.Partition{Topic: "t", Num: 0}, 0); len(q.sealed) != 1 || !q.inFlight {
 		t.Error("what is under way is gone")
 	}
 }
@@ -327,7 +327,7 @@ func TestANewBatchHasRoomForWhatIsExpectedWithinItsLimit(t *testing.T) {
 	} {
 		o := New(0)
 		q := o.Queue(assign.Partition{Topic: "t"}, c.limit)
-		if o.Begin(q, NewFlight(), time.Time{}, c.expected); q.open.builder.Cap() != c.room {
+		if o.Begin(q, NewAckGroup(), time.Time{}, c.expected); q.open.builder.Cap() != c.room {
 			t.Errorf("%+v: the batch has room for %d bytes", c, q.open.builder.Cap())
 		}
 	}
@@ -336,7 +336,7 @@ func TestANewBatchHasRoomForWhatIsExpectedWithinItsLimit(t *testing.T) {
 // If quiet partitions did so too, one record for each could take as much memory as their longest batches together.
 func TestANewBatchHasRoomLikeTheLastWhileThatIsNotAcknowledged(t *testing.T) {
 	for acknowledged, room := range map[bool]int{false: 64 << 10, true: 0} {
-		o, f := New(0), NewFlight()
+		o, f := New(0), NewAckGroup()
 		q := o.Queue(assign.Partition{Topic: "t"}, 1<<20)
 		o.Begin(q, f, time.Time{}, 0)
 		q.Add(&sink{}, 60_100, nil, make([]byte, 60_000), 0, nil)
@@ -354,7 +354,7 @@ func TestANewBatchHasRoomLikeTheLastWhileThatIsNotAcknowledged(t *testing.T) {
 // BenchmarkAppend is what a record costs a lane until its batch is sent, of two sinks in turn.
 func BenchmarkAppend(b *testing.B) {
 	o := New(0)
-	q, f := o.Queue(assign.Partition{Topic: "t", Num: 0}, 1<<20), NewFlight()
+	q, f := o.Queue(assign.Partition{Topic: "t", Num: 0}, 1<<20), NewAckGroup()
 	dests := []*sink{{}, {}}
 	key, value := []byte("some key"), make([]byte, 50)
 	const size = 160

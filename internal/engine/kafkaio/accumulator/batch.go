@@ -13,52 +13,52 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Destination is told where its records are.
+// A Destination receives the offsets of its acknowledged records.
 type Destination interface {
-	// Acked is called with the offset of the last one of some records that the broker has acknowledged.
+	// Acked is called with the last offset of each acknowledged series of records.
 	Acked(offset int64)
 }
 
-// A Batch is records that are sent together. While its request is under way, it belongs to the sender.
+// A Batch holds records that are sent together. While its request is in flight, only the sender may use it.
 type Batch struct {
-	Cost    int64   // at most the bytes of its records, as given to Add
-	Flight  *Flight // in which it counts
-	Tries   int     // how often Retry was called
-	Unknown int     // how often the broker did not know the topic; for the sender to count
+	Cost    int64     // the sum of the sizes given to Add
+	Acks    *AckGroup // the group that counts this batch
+	Tries   int       // how often Retry was called
+	Unknown int       // how often the broker did not know the topic; maintained by the sender
 
 	queue    *PartitionQueue
 	builder  batch.Builder
 	scratch  batch.Scratch
-	bytes    []byte // as it is sent; nil before the first time
+	bytes    []byte // the encoded batch; nil before the first Encode
 	sequence int32  // of its first record, once numbered
 	numbered bool
-	due      time.Time   // it is sent then, even if it is not full
-	retryAt  time.Time   // it is not sent before
-	dest     Destination // of the last records
-	targets  []ackTarget // of those before them
+	due      time.Time   // when to send it even if it is not full
+	retryAt  time.Time   // the earliest time of a retry
+	dest     Destination // the destination of the last records
+	targets  []ackTarget // the destinations of earlier records
 
-	transaction int // how many were cut before the one that it belongs to
+	transaction int // the number of calls of Cut before its transaction
 }
 
-// An ackTarget is the destination of some records in a row, which end before the index end.
+// An ackTarget is the destination of consecutive records that end before the index end.
 type ackTarget struct {
 	dest Destination
 	end  int32
 }
 
-// A Record is one of a batch that was refused.
+// A Record is a record of a rejected batch.
 type Record struct {
 	Dest Destination
-	Raw  plan.Raw // its bytes are the batch's
+	Raw  plan.Raw // its bytes belong to the batch
 }
 
 // Partition returns the partition that the batch is for.
 func (b *Batch) Partition() assign.Partition { return b.queue.partition }
 
-// Dest returns the destination of the records that are added now.
+// Dest returns the destination of the most recently added records.
 func (b *Batch) Dest() Destination { return b.dest }
 
-// SetDest sets the destination of the records that are added from now on. At least one follows.
+// SetDest sets the destination of the records that are added from now on. At least one record must follow.
 func (b *Batch) SetDest(d Destination) {
 	if b.dest != nil {
 		b.targets = append(b.targets, ackTarget{b.dest, b.builder.Records()})
@@ -66,7 +66,7 @@ func (b *Batch) SetDest(d Destination) {
 	b.dest = d
 }
 
-// Builder returns what takes the records of a batch that is lent.
+// Builder returns the builder to which the borrower of a lent batch adds records.
 func (b *Batch) Builder() *batch.Builder { return &b.builder }
 
 func (b *Batch) add(d Destination, key, value []byte, timestamp int64, headers []plan.Header) {
@@ -76,7 +76,7 @@ func (b *Batch) add(d Destination, key, value []byte, timestamp int64, headers [
 	b.builder.Add(key, value, timestamp, headers)
 }
 
-// Encode returns the batch as it is sent, which is the same each time. A nil compressor leaves it as it is.
+// Encode returns the bytes to send, which are the same at each call. A nil compressor means no compression.
 func (b *Batch) Encode(producer batch.Producer, compressor kgo.Compressor) []byte {
 	if b.bytes == nil {
 		b.bytes = b.builder.Finish(producer, b.sequence, compressor, &b.scratch)
@@ -84,7 +84,7 @@ func (b *Batch) Encode(producer batch.Producer, compressor kgo.Compressor) []byt
 	return b.bytes
 }
 
-// Acked tells the destinations of the records, of which the first has the given offset.
+// Acked reports the acknowledgement to the destinations. first is the offset of the batch's first record.
 func (b *Batch) Acked(first int64) {
 	for _, t := range b.targets {
 		t.dest.Acked(first + int64(t.end) - 1)

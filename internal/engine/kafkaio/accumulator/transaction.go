@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Cut ends a transaction: what is appended from now on belongs to the next one. The one before it has been released.
+// Cut ends a transaction, so that later records belong to the next one. The previous transaction must have been
+// released.
 func (o *Accumulator) Cut() {
 	for _, q := range o.queues {
 		q.seal()
@@ -16,8 +17,8 @@ func (o *Accumulator) Cut() {
 	o.cuts++
 }
 
-// Release lets the batches of the next transaction go. Everything of the one before is acknowledged. If the producer has
-// a new epoch, its sequence numbers begin at 0 (KIP-890).
+// Release allows the batches of the next transaction to be sent. All batches of the previous one must be acknowledged.
+// epoch reports that the producer has a new epoch, whose sequence numbers begin at 0 (KIP-890).
 func (o *Accumulator) Release(epoch bool) {
 	o.releases++
 	if epoch {
@@ -27,8 +28,8 @@ func (o *Accumulator) Release(epoch bool) {
 	}
 }
 
-// Amend appends a record to the transaction that was cut last, before what is appended to the next one.
-func (o *Accumulator) Amend(q *PartitionQueue, f *Flight, d Destination, size int, key, value []byte, timestamp int64, headers []plan.Header) {
+// Amend appends a record to the transaction that was cut last, ahead of the records of the next one.
+func (o *Accumulator) Amend(q *PartitionQueue, f *AckGroup, d Destination, size int, key, value []byte, timestamp int64, headers []plan.Header) {
 	q.seal()
 	b := o.batch(q, f)
 	b.transaction = o.releases

@@ -5,17 +5,17 @@ package accumulator
 import "time"
 
 const (
-	leastWindow = 128 << 10
-	// windowTime is how long a throttled lane may need to send what it has.
+	minWindow = 128 << 10
+	// windowTime is how long a throttled producer may need to send its queued bytes.
 	windowTime = 2 * time.Second
-	// throttleMemory is for how long after its throttle time a lane counts as throttled.
+	// throttleMemory is how long after the end of its throttle time a producer still counts as throttled.
 	throttleMemory = 30 * time.Second
 )
 
-// A Window says how many unacknowledged bytes a lane should have. Under a quota, a lane that took all that memory
-// allows would need minutes to send it: its transactions would time out, again and again. The window starts small
-// and grows with each acknowledgement while it is in use, like TCP's. While brokers throttle the lane, it follows
-// the rate of acknowledgements. The zero value is that of a new lane.
+// A Window limits a producer's unacknowledged bytes, like TCP's congestion window. Under a broker quota, a producer
+// that queued all that memory allows would need minutes to send it, and its transactions would time out repeatedly. The
+// window starts small, and grows with each acknowledgement while it is in use. While brokers throttle the producer, it
+// follows the rate of acknowledgements. The zero value is the window of a new producer.
 type Window struct {
 	size, used     int64
 	acked          time.Time
@@ -25,8 +25,8 @@ type Window struct {
 // Add counts n bytes that were appended.
 func (w *Window) Add(n int64) { w.used += n }
 
-// Full reports whether the lane should get no more records.
-func (w *Window) Full() bool { return w.used >= max(w.size, leastWindow) }
+// Full reports whether the producer should get no more records.
+func (w *Window) Full() bool { return w.used >= max(w.size, minWindow) }
 
 // Throttled notes the throttle time of a response.
 func (w *Window) Throttled(now time.Time, d time.Duration) {
@@ -35,10 +35,10 @@ func (w *Window) Throttled(now time.Time, d time.Duration) {
 
 // Remove counts n bytes that were acknowledged or dropped.
 func (w *Window) Remove(now time.Time, n int64) {
-	if w.size = max(w.size, leastWindow); w.used >= w.size/4 {
+	if w.size = max(w.size, minWindow); w.used >= w.size/4 {
 		w.size += n
 	}
-	if now.Before(w.throttledUntil) { // this settles at windowTime's worth of acknowledgements
+	if now.Before(w.throttledUntil) { // converges to the bytes acknowledged in windowTime
 		w.size = int64(float64(w.size) / (1 + float64(now.Sub(w.acked))/float64(windowTime)))
 	}
 	w.used, w.acked = w.used-n, now

@@ -20,7 +20,7 @@ func TestAWindowDoublesUntilItIsThrottledAndThenFollowsTheQuota(t *testing.T) {
 		w.Add(1 << 10)
 		w.Remove(now, 1<<10)
 	}
-	for want := int64(leastWindow); want <= 32<<20; want *= 2 {
+	for want := int64(minWindow); want <= 32<<20; want *= 2 {
 		if got := fill(); got != want {
 			t.Fatalf("the window is %d, want %d", got, want)
 		}

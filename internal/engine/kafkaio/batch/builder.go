@@ -14,28 +14,28 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Builder makes one batch after another, in the same memory. The zero value is ready.
+// A Builder encodes one batch after another, reusing its memory. The zero value is ready to use.
 type Builder struct {
-	buf     []byte  // the head, to be filled in, and records
-	memory  *[]byte // of buf, empty
-	first   int64   // timestamp
-	latest  int64   // timestamp
+	buf     []byte  // space for the batch header, followed by the records
+	memory  *[]byte // the pooled block behind buf, with length 0
+	first   int64   // timestamp of the first record
+	latest  int64   // highest timestamp
 	records int32
 }
 
-// Records is how many records there are so far.
+// Records returns the number of records so far.
 func (b *Builder) Records() int32 { return b.records }
 
-// Len is the size so far in bytes, not compressed.
+// Len returns the uncompressed size so far, in bytes.
 func (b *Builder) Len() int { return len(b.buf) }
 
-// Cap is the memory that it holds, in bytes.
+// Cap returns the memory that the builder holds, in bytes.
 func (b *Builder) Cap() int { return cap(b.buf) }
 
-// Reset empties it.
+// Reset empties the builder.
 func (b *Builder) Reset() { b.buf, b.records = b.buf[:0], 0 }
 
-// Add encodes a record. Nil is a null. Nothing of what is given is kept.
+// Add encodes a record. A nil key or value is a null. Add retains none of its arguments.
 func (b *Builder) Add(key, value []byte, timestamp int64, headers []plan.Header) {
 	if len(headers) == 0 {
 		b.buf = append(b.begin(key, value, timestamp, 1), 0)
@@ -52,7 +52,7 @@ func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte)
 // framing is the most bytes of a record's lengths, attributes and deltas.
 const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
 
-// begin returns the batch with a further record up to its headers, and with room for the tail bytes that these take.
+// begin returns the batch with a new record appended up to its headers, and with capacity for tail more bytes.
 func (b *Builder) begin(key, value []byte, timestamp int64, tail int) []byte {
 	size := len(key) + len(value) + tail
 	if n := max(len(b.buf), recordbatch.HeaderSize) + size + framing; n > cap(b.buf) {
@@ -71,14 +71,14 @@ func (b *Builder) begin(key, value []byte, timestamp int64, tail int) []byte {
 	return append(binary.AppendUvarint(buf, valueSize), value...)
 }
 
-// A Producer is who a batch is from, for the broker to know it again (KIP-98).
+// A Producer identifies the sender of a batch, so that the broker can detect duplicates (KIP-98).
 type Producer struct {
 	ID            int64
 	Epoch         int16
 	Transactional bool
 }
 
-// Assign makes h the header of a batch that p sends. Of its attributes, only the codec stays.
+// Assign makes h the header of a batch that p sends. It keeps only the codec of the previous attributes.
 func (p Producer) Assign(h *recordbatch.Header, sequence int32) {
 	h.BaseOffset, h.LeaderEpoch = 0, -1 // the broker sets them
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = p.ID, p.Epoch, sequence
@@ -87,23 +87,23 @@ func (p Producer) Assign(h *recordbatch.Header, sequence int32) {
 	}
 }
 
-// A Scratch is the memory of compressed batches, one after the other.
+// A Scratch is reusable memory for one compressed batch at a time.
 type Scratch struct{ out Builder }
 
-// packers are the buffers of compressors. They need room for the worst case, which is more than the batch itself.
-var packers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+// compressBuffers pools the output buffers of compressors. A compressor needs space for the worst case, which is larger
+// than the batch itself.
+var compressBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// Release gives the memory to others.
+// Release returns the memory to the pool.
 func (s *Scratch) Release() { s.out.Release() }
 
-// Finish gives the batch that has been added, compressed if that makes it smaller. Its bytes
-// are the builder's until Reset, or the scratch's until its next use. Without a compressor, nil,
-// the scratch may be nil as well.
+// Finish returns the encoded batch, compressed if that makes it smaller. The result is valid until the builder's Reset
+// or the scratch's next use. If comp is nil, s may be nil too.
 func (b *Builder) Finish(p Producer, sequence int32, comp kgo.Compressor, s *Scratch) []byte {
 	batch, codec := b.buf, kgo.CodecNone
 	if comp != nil {
-		room := packers.Get().(*bytes.Buffer)
-		defer packers.Put(room)
+		room := compressBuffers.Get().(*bytes.Buffer)
+		defer compressBuffers.Put(room)
 		room.Reset()
 		packed, with := comp.Compress(room, batch[recordbatch.HeaderSize:])
 		if with > kgo.CodecNone && len(packed) < len(batch)-recordbatch.HeaderSize {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package batch reads and writes record batches of Kafka's format 2 (KIP-98): straight
-// from the bytes of a fetch into the engine's records, and from what the engine appends
-// straight into the bytes that are sent.
+// Package batch reads and writes record batches in Kafka's format version 2 (KIP-98). It decodes the bytes of a fetch
+// directly into the engine's records, and encodes appended records directly into the bytes that are sent.
 package batch
 
 import (
@@ -20,44 +19,44 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// RecordCost is the memory of a record besides its bytes.
+// RecordCost is the memory of a decoded record, excluding its bytes.
 const RecordCost = 96
 
 var (
-	// ErrFormat says that a batch is of an older format, which brokers before 4.0 may
-	// still have on their disks.
+	// ErrFormat reports a batch in an older format, which brokers before 4.0 may still have on disk.
 	ErrFormat = errors.New("a batch of an older format")
-	// ErrCorrupt says that bytes are not what a batch must be.
+	// ErrCorrupt reports bytes that are not a valid batch.
 	ErrCorrupt = errors.New("a corrupt batch")
 )
 
-// A Fetched is what Decode made of the bytes of a fetch.
+// A Fetched is the decoded data of one partition of a fetch.
 type Fetched struct {
-	Records []plan.Raw   // in the order of offsets
-	More    *Unread      // the records behind them, of [Begin]; nil: none
-	Loan    *FetchBuffer // the memory of their keys and values, if the caller has set it
-	Next    int64        // the offset after the last batch, or where it began
+	Records []plan.Raw   // in offset order
+	More    *Unread      // further records that [Begin] has not decoded; may be nil
+	Loan    *FetchBuffer // the pooled memory of the keys and values, if the caller has set it
+	Next    int64        // the offset after the last batch, or the start offset if there is none
 	Epoch   int32        // leader epoch of the last batch, -1 if there is none
-	Bytes   int64        // about the memory of Records and More
-	// Stored is how many bytes there were of the batches, Memory what they took when decoded.
+	Bytes   int64        // approximate memory of Records and More
+	// Stored is the size of the batches as fetched, and Memory is their size after decoding.
 	Stored, Memory int
 }
 
-// Decode reads the batches of a fetch from an offset on. What lies before the offset,
-// markers of transactions and records of those that were aborted are left out, as is an
-// incomplete batch at the end. Keys and values point into src, unless they were
-// compressed; headers never do. After an error, [ErrCorrupt], [ErrFormat] or one of decomp, what came before it is good.
+// Decode decodes the batches of a fetch from an offset on. It skips earlier records, transaction markers, aborted
+// records and an incomplete last batch. Keys and values point into src unless they were compressed; headers never do.
+//
+// The error is [ErrCorrupt], [ErrFormat] or an error of decomp. The records returned with an error are valid.
 func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor) (Fetched, error) {
 	return Begin(src, from, aborted, decomp, 0)
 }
 
-// Begin is [Decode] that decodes only the first piece records, or all if piece is 0. It verifies all batches.
+// Begin is like [Decode], but decodes only the first piece records, or all if piece is 0. It verifies the checksums of
+// all batches.
 func Begin(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor, piece int) (Fetched, error) {
 	piece = cmp.Or(piece, math.MaxInt)
-	return decode(room(min(count(src, piece), piece)), src, from, aborted, decomp, piece)
+	return decode(newRecords(min(count(src, piece), piece)), src, from, aborted, decomp, piece)
 }
 
-// DecodeInto is [Decode] for batches of which none was aborted. It appends to dst.
+// DecodeInto is like [Decode] for batches without aborted transactions, and appends the records to dst.
 func DecodeInto(dst []plan.Raw, src []byte, from int64, decomp kgo.Decompressor) (Fetched, error) {
 	return decode(slices.Grow(dst, count(src, math.MaxInt)), src, from, nil, decomp, math.MaxInt)
 }
@@ -96,8 +95,8 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 	return f, nil
 }
 
-// count is how many records the whole batches of a fetch say that they have, never more
-// than there is room for. It stops at enough of them.
+// count returns the number of records that the complete, uncompressed batches of a fetch claim, capped at what their
+// size allows. It stops once it has counted enough.
 func count(src []byte, enough int) int {
 	records := 0
 	for len(src) >= recordbatch.HeaderSize && records < enough {
@@ -106,28 +105,28 @@ func count(src []byte, enough int) int {
 			break
 		}
 		if h := recordbatch.ReadHeader(src); !h.Control() && h.Codec() == recordbatch.CodecNone {
-			records += min(int(uint32(h.Records)), int(n-recordbatch.HeaderSize)/leastRecord)
+			records += min(int(uint32(h.Records)), int(n-recordbatch.HeaderSize)/minRecordBytes)
 		}
 		src = src[n:]
 	}
 	return records
 }
 
-// leastRecord is the size of a record without anything in it, leastHeader that of a header.
+// minRecordBytes and minHeaderBytes are the encoded sizes of an empty record and an empty header.
 const (
-	leastRecord = 7
-	leastHeader = 2
+	minRecordBytes = 7
+	minHeaderBytes = 2
 )
 
-// add takes a batch, and decodes its records until there are piece of them.
+// add adds a batch to f, decoding its records until f has piece records.
 func (f *Fetched) add(h *recordbatch.Header, body []byte, from int64, open *aborts, decomp kgo.Decompressor, piece int) (err error) {
 	after := h.NextOffset()
 	if after <= h.BaseOffset {
 		return errors.New("its offsets go backwards")
 	}
-	skip := open.hides(h, body) // looks at markers as well
+	skip := open.hides(h, body) // must see markers too
 	if after <= from {
-		return nil // a compacted log may begin a fetch before what was asked for
+		return nil // in a compacted log, a fetch may begin before the requested offset
 	}
 	if !skip {
 		r := run{head: *h, body: body, left: uint32(h.Records), from: max(from, f.Next)}
@@ -146,7 +145,7 @@ func (f *Fetched) add(h *recordbatch.Header, body []byte, from int64, open *abor
 	return nil
 }
 
-// take decodes records of a run until there are piece of them, and leaves the others to More.
+// take decodes records of a run until f has piece records, and leaves the rest to f.More.
 func (f *Fetched) take(r run, piece int) error {
 	size := len(r.body)
 	records, err := r.read(f.Records, piece, &headerSlab{})
@@ -168,7 +167,7 @@ func (f *Fetched) take(r run, piece int) error {
 	return nil
 }
 
-// MemoryOf returns about the memory of a decoded record.
+// MemoryOf returns the approximate memory of a decoded record.
 func MemoryOf(r *plan.Raw) int64 {
 	n := RecordCost + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
@@ -177,15 +176,13 @@ func MemoryOf(r *plan.Raw) int64 {
 	return int64(n)
 }
 
-// aborts are transactions that were aborted, while their batches go by in the order of
-// offsets.
+// aborts tracks the aborted transactions of a fetch while its batches are read in offset order.
 type aborts struct {
-	left []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset, not yet begun
-	open map[int64]bool                                       // by producer
+	left []kmsg.FetchResponseTopicPartitionAbortedTransaction // transactions that have not begun yet, by first offset
+	open map[int64]bool                                       // by producer id
 }
 
-// hides says that a batch is none of the application's: a marker, or of an aborted
-// transaction.
+// hides reports whether a batch must be skipped, because it is a marker or belongs to an aborted transaction.
 func (a *aborts) hides(h *recordbatch.Header, body []byte) bool {
 	for len(a.left) > 0 && a.left[0].FirstOffset < h.NextOffset() {
 		if a.open == nil {
@@ -205,8 +202,8 @@ func (a *aborts) hides(h *recordbatch.Header, body []byte) bool {
 
 const markerAbort = 0
 
-// marker is what the first record of a control batch says: version int16 and type int16 are
-// its key. -1 if it can't be read.
+// marker returns the type of a control batch, or -1 if it cannot be read. The key of its first record is an int16
+// version followed by the int16 type.
 func marker(body []byte) int {
 	r := reader{src: body}
 	r.varint()
@@ -240,7 +237,7 @@ func (r *reader) skip(n int) {
 	r.src = r.src[n:]
 }
 
-// bytes are nil where the length is -1.
+// bytes reads a length-prefixed field. It returns nil for the length -1.
 func (r *reader) bytes() []byte {
 	n := r.varint()
 	if n < 0 {

@@ -9,33 +9,33 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// The most that one allocation of a headerSlab takes, unless a single record needs more.
+// Limits on one allocation of a headerSlab, unless a single record needs more.
 const (
 	slabBytes   = 4 << 10
 	slabHeaders = 100
-	lentHeaders = 2048 // of the first one, if it lends
+	lentHeaders = 2048 // for the first allocation, if the slab lends its headers
 )
 
-// A headerSlab is the memory in which the headers of neighbouring records lie side by side. Unless it lends them, it is
-// never used again.
+// A headerSlab allocates the headers of neighboring records from shared memory. The memory is never reused, unless the
+// slab lends its headers (see [Unread.LendHeaders]).
 type headerSlab struct {
-	bytes   []byte        // those that are free
-	headers []plan.Header // the same
-	all     []plan.Header // the allocation that headers is the end of
-	lends   bool          // bytes stay in the fetch, and headers are valid until reuse
+	bytes   []byte        // unused part of the current allocation
+	headers []plan.Header // likewise
+	all     []plan.Header // the whole allocation, of which headers is the unused end
+	lends   bool          // header bytes point into the fetch, and headers are valid until reuse
 }
 
-// reuse ends the life of the headers that are lent.
+// reuse invalidates the lent headers and reuses their memory.
 func (m *headerSlab) reuse() {
 	if m.lends {
 		m.headers = m.all
 	}
 }
 
-// grow makes room for n headers, which so many records may have.
+// grow allocates space for n headers, and for as many again for each of the remaining records.
 func (m *headerSlab) grow(n, records int) {
 	size := min(n*records, slabHeaders)
-	if m.lends { // until it holds all that are lent at a time
+	if m.lends { // double until all headers that are lent at one time fit
 		size = max(min(n*records, lentHeaders), 2*len(m.all))
 	}
 	if m.headers = make([]plan.Header, max(n, size)); m.lends {
@@ -43,10 +43,10 @@ func (m *headerSlab) grow(n, records int) {
 	}
 }
 
-// read decodes the n headers of a record from src, or returns nil if they are damaged. records is how many may still need
-// the slab, with this one.
+// read decodes the n headers of a record from src, or returns nil if they are corrupt. records is the number of records
+// that may still use the slab, including this one.
 func (m *headerSlab) read(src []byte, n int64, records int) []plan.Header {
-	if n <= 0 || n > int64(len(src)/leastHeader) {
+	if n <= 0 || n > int64(len(src)/minHeaderBytes) {
 		return nil
 	}
 	if int(n) > len(m.headers) {
@@ -66,7 +66,8 @@ func (m *headerSlab) read(src []byte, n int64, records int) []plan.Header {
 		key, at := field(src, at, size)
 		size, at = uvarint(src, at)
 		headers[i].Value, end = field(src, at, size)
-		// A conversion would allocate for each header. The bytes do not change, since no value's capacity reaches them.
+		// A string conversion would allocate for each header. The bytes cannot change, because no value's capacity
+		// reaches them.
 		headers[i].Key = unsafe.String(unsafe.SliceData(key), len(key))
 	}
 	if end > len(src) {
@@ -75,7 +76,7 @@ func (m *headerSlab) read(src []byte, n int64, records int) []plan.Header {
 	return headers
 }
 
-// AppendHeaders appends the headers of a record as they stand in a batch.
+// AppendHeaders appends the headers of a record in the batch encoding.
 func AppendHeaders(dst []byte, headers ...plan.Header) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(headers))<<1)
 	for i := range headers {
@@ -94,7 +95,7 @@ func headersLen(headers []plan.Header) int {
 	}
 	for i := range headers {
 		h := &headers[i]
-		if n += 2 + len(h.Key) + len(h.Value); len(h.Key)|len(h.Value) >= 0x40 { // else each length has one byte
+		if n += 2 + len(h.Key) + len(h.Value); len(h.Key)|len(h.Value) >= 0x40 { // otherwise each length takes one byte
 			n += uvarintLen(uint64(len(h.Key))<<1) + uvarintLen(sizeOf(h.Value)) - 2
 		}
 	}

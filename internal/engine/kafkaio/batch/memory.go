@@ -4,7 +4,7 @@ package batch
 
 import "github.com/millrace/millrace/internal/sys/bufpool"
 
-// Reserve makes room for a batch of n bytes.
+// Reserve ensures capacity for a batch of n bytes.
 func (b *Builder) Reserve(n int) {
 	if n <= cap(b.buf) {
 		return
@@ -15,7 +15,7 @@ func (b *Builder) Reserve(n int) {
 	b.buf, b.memory = buf, memory
 }
 
-// Release empties the builder, and gives its memory to others.
+// Release empties the builder and returns its memory to the pool.
 func (b *Builder) Release() {
 	bufpool.Give(b.memory)
 	*b = Builder{}

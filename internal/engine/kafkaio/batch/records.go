@@ -10,27 +10,27 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Unread is records of a fetch that are not decoded yet. Their batches are verified and decompressed.
-// Decoded a few at a time, by the goroutine that processes them, records stay in the processor's cache.
+// Unread holds records of a fetch that are not decoded yet. Their batches are already verified and decompressed. The
+// goroutine that processes the records decodes a few at a time, so that they stay in the CPU cache.
 type Unread struct {
 	runs    []run
-	records int // at most
+	records int // an upper bound
 	piece   int
 	slab    headerSlab
 }
 
-// LendHeaders says that the headers of the records from Next are needed only until the next call, and no longer than their
-// keys and values. u may be nil.
+// LendHeaders allows Next to reuse the memory of headers. The caller may then use headers only until the next call, and
+// no longer than their keys and values. u may be nil.
 func (u *Unread) LendHeaders() {
 	if u != nil {
 		u.slab.lends = true
 	}
 }
 
-// Next decodes the next records, as many as [Begin] was told at most. After an error, which is an [ErrCorrupt], there
-// are no more.
+// Next decodes the next records, at most the piece given to [Begin]. After an error, which wraps [ErrCorrupt], no
+// records remain.
 func (u *Unread) Next() ([]plan.Raw, error) {
-	records := room(min(u.piece, u.records))
+	records := newRecords(min(u.piece, u.records))
 	u.slab.reuse()
 	for len(u.runs) > 0 && len(records) < u.piece {
 		r := &u.runs[0]
@@ -47,8 +47,8 @@ func (u *Unread) Next() ([]plan.Raw, error) {
 	return records, nil
 }
 
-// Keys yields the keys of the records without taking them, and reports whether it has come to their end. It stops at
-// damage, which Next reports in its turn. A nil Unread has none.
+// Keys yields the keys of the records without consuming them, and reports whether it reached the end. It stops at
+// corrupt data, which Next reports later. A nil Unread has no keys.
 func (u *Unread) Keys(yield func(key []byte) bool) bool {
 	if u == nil {
 		return true
@@ -74,18 +74,18 @@ func corruptAt(offset int64, err error) error {
 	return fmt.Errorf("%w at offset %d: %w", ErrCorrupt, offset, err)
 }
 
-// A run is the records of one batch that are left to be decoded.
+// A run is the part of one batch that is not decoded yet.
 type run struct {
 	head recordbatch.Header
 	body []byte // not compressed
 	left uint32
-	from int64 // records before this offset are left out
+	from int64 // records before this offset are skipped
 }
 
-// most returns how many records the run can have, whatever it claims.
-func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/leastRecord))) }
+// most returns the number of records left, capped at what the size of the body allows.
+func (r *run) most() int { return int(min(int64(r.left), int64(len(r.body)/minRecordBytes))) }
 
-// read appends records to dst until that has limit of them, or the run ends.
+// read appends records to dst until dst has limit records or the run ends.
 func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, error) {
 	base, epoch, firstTime := r.head.BaseOffset, r.head.LeaderEpoch, r.head.BaseTimestamp
 	body, first, begin := r.body, len(dst), 0
@@ -96,7 +96,7 @@ func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, err
 		}
 		begin = at + int(length>>1)
 		record := body[:begin]
-		time, at := uvarint(record, at+1) // behind the attributes, of which there are none
+		time, at := uvarint(record, at+1) // skip the attributes byte, which is unused
 		delta, at := uvarint(record, at)
 		size, at := uvarint(record, at)
 		key, at := field(record, at, size)
@@ -126,8 +126,8 @@ func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, err
 	return dst, nil
 }
 
-// uvarint reads the number at src[at], and returns the position behind it. After a failure that is beyond len(src), where
-// all later reads fail too. Unlike a [reader], it keeps the position in a register.
+// uvarint reads the number at src[at], and returns the position after it. On failure the position is beyond len(src),
+// so all later reads fail too. Unlike with a [reader], the position stays in a register.
 func uvarint(src []byte, at int) (u uint64, next int) {
 	for shift := 0; uint(at) < uint(len(src)) && shift < 64; shift += 7 {
 		b := src[at]
@@ -139,7 +139,8 @@ func uvarint(src []byte, at int) (u uint64, next int) {
 	return 0, len(src) + 1
 }
 
-// field returns the bytes at src[at] whose size is given in zigzag form, or nil if that is negative. It fails like [uvarint].
+// field returns the bytes at src[at] whose size is given in zigzag form, or nil if the size is negative. It fails like
+// [uvarint].
 func field(src []byte, at int, size uint64) (b []byte, next int) {
 	if size&1 != 0 || at > len(src) {
 		return nil, at

@@ -43,11 +43,11 @@ func TestANegativeSizeIsANullWithoutBytes(t *testing.T) {
 func TestRecycledRecordsLeaveNothingInTheNextOnes(t *testing.T) {
 	decode := func(value string, headers ...plan.Header) []plan.Raw {
 		var b Builder
-		for range 2 * leastSpare {
+		for range 2 * minSpare {
 			b.Add(nil, []byte(value), 0, headers)
 		}
 		f, err := Decode(b.Finish(Producer{}, 0, nil, nil), 0, nil, nil)
-		if err != nil || len(f.Records) != 2*leastSpare {
+		if err != nil || len(f.Records) != 2*minSpare {
 			t.Fatalf("%d records, %v", len(f.Records), err)
 		}
 		return f.Records

@@ -8,15 +8,16 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// leastSpare is the number of records from which a slice is worth keeping.
-const leastSpare = 256
+// minSpare is the smallest capacity for which a slice of records is pooled.
+const minSpare = 256
 
-// spares are slices of zero records. For short records a slice takes as much memory as the fetch that it points into.
+// spares pools cleared slices of records. With short records, such a slice takes as much memory as the fetch that it
+// points into.
 var spares sync.Pool
 
-// Recycle keeps the memory of records for a later [Decode]. It leaves their keys, values and headers as they are.
+// Recycle pools a slice of records for a later [Decode]. It does not touch the bytes of their keys, values and headers.
 func Recycle(records []plan.Raw) {
-	if cap(records) < leastSpare {
+	if cap(records) < minSpare {
 		return
 	}
 	all := records[:cap(records)]
@@ -24,9 +25,9 @@ func Recycle(records []plan.Raw) {
 	spares.Put(&all)
 }
 
-// room returns an empty slice with room for n records, and for at most twice as many.
-func room(n int) []plan.Raw {
-	if n < leastSpare {
+// newRecords returns an empty slice with a capacity between n and 2n.
+func newRecords(n int) []plan.Raw {
+	if n < minSpare {
 		return make([]plan.Raw, 0, n)
 	}
 	if spare, ok := spares.Get().(*[]plan.Raw); ok && n <= cap(*spare) && cap(*spare) <= 2*n {

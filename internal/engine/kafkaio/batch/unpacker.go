@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// Unpackers is the pool of a client's decompressor, which keeps the client's limit and codecs. It finds the [Unpacker]
-// that is at work on a batch. Other batches get new memory. The zero value is ready.
+// Unpackers is the memory pool for a franz-go decompressor, which keeps the client's size limit and codecs in force. It
+// routes each request for memory to the [Unpacker] that is decompressing that batch; other batches get newly allocated
+// memory. The zero value is ready to use.
 type Unpackers struct {
 	mu   sync.Mutex
-	busy map[*byte]*Unpacker // by the compressed bytes
+	busy map[*byte]*Unpacker // by the address of the compressed bytes
 }
 
 // GetDecompressBytes implements kgo.PoolDecompressBytes.
@@ -26,7 +27,7 @@ func (p *Unpackers) GetDecompressBytes(src []byte, _ kgo.CompressionCodecType) [
 	if u == nil {
 		return nil
 	}
-	return u.room(len(src))
+	return u.memoryFor(len(src))
 }
 
 // PutDecompressBytes implements kgo.PoolDecompressBytes.
@@ -47,19 +48,20 @@ func (p *Unpackers) leave(src []byte) {
 	delete(p.busy, startOf(src))
 }
 
-// For returns the Unpacker of a fetch of so many bytes. Unless codecs has p as its pool, each batch gets new memory.
+// For returns an Unpacker for a fetch of the given size. If codecs does not use p as its pool, each batch gets newly
+// allocated memory.
 func (p *Unpackers) For(codecs kgo.Decompressor, fetched int) *Unpacker {
 	return &Unpacker{pool: p, codecs: codecs, left: fetched}
 }
 
-// An Unpacker decompresses the batches of one partition's fetch side by side, into memory that is used again. The first
-// batch gets memory of its own, and tells how much the others need.
+// An Unpacker decompresses the batches of one partition of a fetch next to each other into pooled memory. The first
+// batch is allocated separately, and its compression ratio predicts how much the others need.
 type Unpacker struct {
 	pool   *Unpackers
 	codecs kgo.Decompressor
-	left   int     // bytes of the fetch that may still come
-	growth float64 // of the last batch
-	free   []byte  // empty; its capacity is the rest of the newest memory
+	left   int     // compressed bytes that may still follow
+	growth float64 // compression ratio of the last batch
+	free   []byte  // empty; its capacity is the rest of the newest block
 	taken  []*[]byte
 	spare  int // bytes of taken that hold no batch
 }
@@ -76,8 +78,8 @@ func (u *Unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 	return plain, err
 }
 
-// room returns the memory for a batch of so many compressed bytes.
-func (u *Unpacker) room(compressed int) []byte {
+// memoryFor returns the memory for decompressing a batch of the given compressed size.
+func (u *Unpacker) memoryFor(compressed int) []byte {
 	if need := u.estimate(compressed); need > cap(u.free) && need <= bufpool.Most {
 		memory := bufpool.Take(min(max(need, u.estimate(u.left)), bufpool.Most))
 		u.free, u.taken, u.spare = *memory, append(u.taken, memory), u.spare+cap(*memory)
@@ -87,16 +89,17 @@ func (u *Unpacker) room(compressed int) []byte {
 
 func (u *Unpacker) estimate(compressed int) int { return int(float64(compressed) * u.growth * 9 / 8) }
 
-// End gives f the memory of its batches: with its loan, and in its bytes. The Unpacker is not used afterwards.
+// End hands the pooled memory to f: it adds the memory to f's buffer and counts it in f.Bytes. The Unpacker must not be
+// used afterwards.
 func (u *Unpacker) End(f *Fetched) {
 	if len(u.taken) == 0 {
 		return
 	}
 	taken, fetch := u.taken, f.Loan
 	f.Loan = NewFetchBuffer(func() {
-		fetch.Return() // batches that are not compressed stay in it
+		fetch.Return() // uncompressed batches still point into the fetch
 		for _, memory := range taken {
-			if invariant.Enabled { // a test notices who still reads it
+			if invariant.Enabled { // lets tests catch a use after the return
 				clear((*memory)[:cap(*memory)])
 			}
 			bufpool.Give(memory)
@@ -105,7 +108,7 @@ func (u *Unpacker) End(f *Fetched) {
 	f.Bytes += int64(u.spare)
 }
 
-// startOf returns where the memory of b begins, or nil if it has none.
+// startOf returns the address of the memory of b, or nil if it has none.
 func startOf(b []byte) *byte {
 	if cap(b) == 0 {
 		return nil

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fetchpacing decides when a member's connections rest between fetches. It starts no goroutine, reads no clock and
-// does no I/O.
+// Package fetchpacing decides when a member's connections rest, that is, delay their next fetch. It is a state machine
+// that starts no goroutine, reads no clock and does no I/O.
 //
-// In a steady flow a fetch returns the few records that came during the last one, and costs far more than they do. Their
-// results would linger anyway. So the records wait at the broker instead, and each period takes one fetch.
+// In a steady flow, a fetch returns only the few records that arrived during the previous fetch, and the request costs
+// far more than processing them. Their results would linger in the producer anyway. So the records wait at the broker
+// instead, and each connection fetches once per period.
 //
-//	free -> Answered -> ready -> Polled -> resting -> the period ends, or another connection has records -> Answered ...
+//	free -> Responded -> ready -> Polled -> resting -> the period ends, or another connection has records -> Responded ...
 //
-// A connection rests only while its fetches return at once and leave nothing behind. All rests end together, and the
-// answers are polled together. So no record overtakes one that waits at another broker, and their results share requests.
+// A connection rests only while its fetches return immediately and drain the broker. All rests end together, and the
+// responses are polled together. No record therefore overtakes one that waits at another broker, and their results
+// share produce requests.
 package fetchpacing
 
 import (
@@ -17,29 +19,30 @@ import (
 	"time"
 )
 
-// mostPeriod bounds a rest. Below it, the period is the linger.
-const mostPeriod = 10 * time.Millisecond
+// maxPeriod limits the length of a rest. Below this limit, the period equals the linger.
+const maxPeriod = 10 * time.Millisecond
 
 const (
-	// leastPeriod is the shortest linger with rests: Go's timers are up to a millisecond late.
-	leastPeriod = 2 * time.Millisecond
+	// minPeriod is the shortest linger for which fetches are paced, because Go's timers fire up to a millisecond late.
+	minPeriod = 2 * time.Millisecond
 
-	// A connection gets a point for each prompt answer, and rests if it has enough.
-	enoughPoints, mostPoints = 128, 160
-	// The points that a slow answer takes, and a rest that has gathered a single record. One of either ends no steady flow.
-	slowCost, vainCost = 4, 16
+	// A connection earns a point for each prompt response, and rests once it has enough points.
+	enoughPoints, maxPoints = 128, 160
+	// The points lost for a slow response, and for a rest that gathered only one record. A single such event does not
+	// end pacing.
+	slowCost, wastedRestCost = 4, 16
 )
 
-// A Rhythm is the rests of a member's connections. Its methods may not be called concurrently.
-type Rhythm struct {
-	period time.Duration // 0: nothing rests
-	lines  []*Line
-	from   time.Time // of the last rest
+// A Pacer schedules the rests of a member's connections. Its methods must not be called concurrently.
+type Pacer struct {
+	period time.Duration // 0: no pacing
+	conns  []*Conn
+	from   time.Time // start of the last rest
 	until  time.Time
 }
 
-// A Line is the state of one connection.
-type Line struct {
+// A Conn is the pacing state of one connection.
+type Conn struct {
 	state  state
 	points int
 }
@@ -47,52 +50,53 @@ type Line struct {
 type state uint8
 
 const (
-	free    state = iota // it fetches at once
-	ready                // it rests when its answer is polled
-	resting              // until its next answer
+	free    state = iota // fetches without delay
+	ready                // starts to rest when its response is polled
+	resting              // until its next response
 )
 
-// An Answer is the outcome of a request.
-type Answer struct {
+// A Response summarizes the outcome of a request.
+type Response struct {
 	Took    time.Duration
 	Records int
-	Behind  bool // the broker has more
+	Behind  bool // the broker has more records
 }
 
-// New returns the rhythm of a member whose results linger so long.
-func New(linger time.Duration) *Rhythm {
-	if linger < leastPeriod {
-		return &Rhythm{}
+// New returns a Pacer for a member whose producers have the given linger.
+func New(linger time.Duration) *Pacer {
+	if linger < minPeriod {
+		return &Pacer{}
 	}
-	return &Rhythm{period: min(linger, mostPeriod)}
+	return &Pacer{period: min(linger, maxPeriod)}
 }
 
-// Line adds a connection.
-func (r *Rhythm) Line() *Line {
-	l := new(Line)
-	r.lines = append(r.lines, l)
+// AddConn adds a connection.
+func (r *Pacer) AddConn() *Conn {
+	l := new(Conn)
+	r.conns = append(r.conns, l)
 	return l
 }
 
-// patience is the longest time of a prompt answer, and of the wait for one.
-func (r *Rhythm) patience() time.Duration { return r.period / 2 }
+// patience is the longest duration of a response that counts as prompt, and the longest that a poll waits for one.
+func (r *Pacer) patience() time.Duration { return r.period / 2 }
 
-// Answered takes the outcome of a connection's request. It reports whether the rest of the others has ended early.
-func (r *Rhythm) Answered(l *Line, a Answer, now time.Time) (wake bool) {
+// Responded records the outcome of a connection's request. It reports whether this ends the other connections' rest
+// early.
+func (r *Pacer) Responded(l *Conn, a Response, now time.Time) (wake bool) {
 	rested, prompt := l.state == resting, a.Took < r.patience()
 	switch {
 	case a.Behind:
-		for _, other := range r.lines {
+		for _, other := range r.conns {
 			other.points = 0
 		}
 	case !prompt:
 		l.points = max(l.points-slowCost, 0)
 	case rested && a.Records < 2 && r.until.Sub(r.from) >= r.patience():
-		if l.points -= vainCost; l.points < enoughPoints { // the writer may wait for the effect of each record
+		if l.points -= wastedRestCost; l.points < enoughPoints { // the producer may be waiting for the result of each record
 			l.points = 0
 		}
 	case a.Records > 0:
-		l.points = min(l.points+1, mostPoints)
+		l.points = min(l.points+1, maxPoints)
 	}
 	if l.state = free; a.Records == 0 {
 		return false
@@ -106,30 +110,30 @@ func (r *Rhythm) Answered(l *Line, a Answer, now time.Time) (wake bool) {
 	return wake
 }
 
-func (r *Rhythm) anyResting() bool {
-	return slices.ContainsFunc(r.lines, func(l *Line) bool { return l.state == resting })
+func (r *Pacer) anyResting() bool {
+	return slices.ContainsFunc(r.conns, func(l *Conn) bool { return l.state == resting })
 }
 
-// Hold returns how long a poll still waits for the answers of connections that have rested; 0 if it does not.
-func (r *Rhythm) Hold(now time.Time) time.Duration {
+// Hold returns how much longer a poll should wait for the responses of connections that have rested, or 0.
+func (r *Pacer) Hold(now time.Time) time.Duration {
 	if now.Before(r.until) || !r.anyResting() {
 		return 0
 	}
 	return max(r.until.Add(r.patience()).Sub(now), 0)
 }
 
-// Polled has the connections rest whose answers were polled. It reports whether a new rest begins.
-func (r *Rhythm) Polled(now time.Time) (begins bool) {
+// Polled starts the rest of the connections whose responses were polled. It reports whether a new period begins.
+func (r *Pacer) Polled(now time.Time) (begins bool) {
 	over := !now.Before(r.until)
-	for _, l := range r.lines {
+	for _, l := range r.conns {
 		switch {
 		case l.state == ready:
 			l.state, begins = resting, over
-		case over: // if it has rested, its fetch waits for records
+		case over: // a connection that is still resting is in a long poll
 			l.state = free
 		}
 	}
-	if begins { // late timers do not stretch the period
+	if begins { // count from the previous end, so that late timers do not stretch the period
 		if r.from, r.until = now, r.until.Add(r.period); !now.Before(r.until) {
 			r.until = now.Add(r.period)
 		}
@@ -137,8 +141,8 @@ func (r *Rhythm) Polled(now time.Time) (begins bool) {
 	return begins
 }
 
-// Rest returns how long a connection still rests; 0 if it may fetch.
-func (r *Rhythm) Rest(l *Line, now time.Time) time.Duration {
+// Rest returns how much longer a connection must rest, or 0 if it may fetch.
+func (r *Pacer) Rest(l *Conn, now time.Time) time.Duration {
 	if l.state != resting {
 		return 0
 	}

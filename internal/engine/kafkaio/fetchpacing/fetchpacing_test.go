@@ -22,7 +22,7 @@ type broker struct {
 	trip  time.Duration // of a request
 	most  int           // records in an answer; 0: all
 
-	line     *Line
+	line     *Conn
 	log      []time.Time // when each record came that is not fetched yet
 	asked    time.Time   // zero: no fetch is under way
 	answer   []time.Time // not polled yet
@@ -33,7 +33,7 @@ type broker struct {
 
 // A flow is a member that polls as soon as it may.
 type flow struct {
-	*Rhythm
+	*Pacer
 	now     time.Time
 	brokers []*broker
 	late    func() time.Duration // of a timer
@@ -43,9 +43,9 @@ type flow struct {
 }
 
 func newFlow(linger time.Duration, brokers ...*broker) *flow {
-	f := &flow{Rhythm: New(linger), now: time.Unix(1000, 0), brokers: brokers}
+	f := &flow{Pacer: New(linger), now: time.Unix(1000, 0), brokers: brokers}
 	for _, b := range brokers {
-		b.line = f.Line()
+		b.line = f.AddConn()
 	}
 	return f
 }
@@ -96,7 +96,7 @@ func (f *flow) serve(b *broker) {
 			n = min(n, b.most)
 		}
 		b.answer, b.log, b.asked = b.log[:n], b.log[n:], time.Time{}
-		f.Answered(b.line, Answer{Took: took, Records: n, Behind: len(b.log) > 0}, f.now)
+		f.Responded(b.line, Response{Took: took, Records: n, Behind: len(b.log) > 0}, f.now)
 	}
 }
 
@@ -164,11 +164,11 @@ func TestNothingRestsWhereNothingIsGained(t *testing.T) {
 
 func TestEmptyAnswersEarnNoRest(t *testing.T) {
 	r, now := New(linger), time.Unix(1000, 0)
-	l := r.Line()
-	for range mostPoints {
-		r.Answered(l, Answer{}, now)
+	l := r.AddConn()
+	for range maxPoints {
+		r.Responded(l, Response{}, now)
 	}
-	if r.Answered(l, Answer{Records: 5}, now); r.Polled(now) {
+	if r.Responded(l, Response{Records: 5}, now); r.Polled(now) {
 		t.Error("a rest after the first records")
 	}
 }
@@ -236,8 +236,8 @@ func TestAnIdleConnectionNeitherRestsNorEndsARest(t *testing.T) {
 	for f.Rest(busy.line, f.now) == 0 {
 		f.run(1)
 	}
-	idle := f.Line()
-	if f.Answered(idle, Answer{Took: time.Second}, f.now) || f.Rest(busy.line, f.now) == 0 {
+	idle := f.AddConn()
+	if f.Responded(idle, Response{Took: time.Second}, f.now) || f.Rest(busy.line, f.now) == 0 {
 		t.Error("its empty answer ends the rest")
 	}
 	if rest := f.Rest(idle, f.now); rest > 0 {

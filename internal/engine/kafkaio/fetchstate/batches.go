@@ -4,35 +4,36 @@ package fetchstate
 
 import "math/bits"
 
-// A broker returns a batch that is larger than the partition's bound only if it is the first of its answer. With hundreds of
-// partitions, each one's share of the memory is less than a producer's usual batch, and a fetch would bring one batch in all.
-// So a partition is asked for at least as much as the batches of its topic have. Each would come whole anyway.
+// A broker returns a batch that exceeds the partition's byte limit only if it is the first batch of the response. With
+// hundreds of partitions, each partition's share of the memory is smaller than a typical batch, so a whole fetch would
+// return only one batch. Each partition therefore requests at least the batch size of its topic. A batch would be
+// returned whole anyway.
 
 const (
-	lengthEnd = 12      // the length of a batch counts its bytes from here on
-	mostBatch = 1 << 29 // a longer one counts as that
+	lengthEnd     = 12      // a batch's length field counts the bytes from this position on
+	maxBatchBytes = 1 << 29 // larger batches count as this size
 )
 
-// noteBatches notes for each topic with records the largest of the first batches of its partitions. The size is rounded up to
-// a power of two, since a session has to be told of each change.
-func (s *Set) noteBatches(items []Item, answers []*Answer) {
-	if answers == nil {
+// noteBatches records the batch size of each topic with records: the largest first batch of any of its partitions. The
+// size is rounded up to a power of two, because each change must be sent to the fetch session.
+func (s *Set) noteBatches(items []Item, results []*Result) {
+	if results == nil {
 		return
 	}
 	for run := range byTopic(items) {
 		var largest int32
-		for _, a := range answers[:len(run)] {
+		for _, a := range results[:len(run)] {
 			if a != nil {
 				largest = max(largest, a.first)
 			}
 		}
-		if answers = answers[len(run):]; largest > 0 {
+		if results = results[len(run):]; largest > 0 {
 			*run[0].cursor.batchBytes = 1 << bits.Len32(uint32(largest-1))
 		}
 	}
 }
 
-// batchBytesOf returns where the cursors of a topic have the size of its batches.
+// batchBytesOf returns the batch size variable that the cursors of a topic share.
 func (s *Set) batchBytesOf(topic string) *int32 {
 	if s.batchBytes[topic] == nil {
 		s.batchBytes[topic] = new(int32)
@@ -40,7 +41,8 @@ func (s *Set) batchBytesOf(topic string) *int32 {
 	return s.batchBytes[topic]
 }
 
-// Bound keeps the sizes of batches that exceed the bound of a partition, up to most bytes. It reports whether there are any.
+// Bound raises the byte limit of each partition whose batches exceed partitionBytes to its batch size, up to most. It
+// reports whether it has raised any.
 func (r *Request) Bound(partitionBytes, most int32) (exceeds bool) {
 	for i := range r.items {
 		if it := &r.items[i]; it.batchBytes <= partitionBytes {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fetchstate decides what a member fetches, and from which broker. It starts no goroutine, reads
-// no clock and does no I/O: link's fetcher tells a [Set] what has happened, and does what the Set's
-// [Effects] and [Set.Next] say.
+// Package fetchstate decides what a group member fetches, and from which broker. It is a state machine that starts no
+// goroutine, reads no clock and does no I/O. The fetcher of package kafkaio reports events to a [Set], and carries out
+// the Set's [Effects] and the requests from [Set.Next].
 //
-//	Assign, Begin, Resume -> (Next -> a request to a broker -> Done -> Take) again and again -> Drop
+//	Assign, Begin, Resume -> (Next -> a request to a broker -> Done -> Take) repeatedly -> Drop
 package fetchstate
 
 import (
@@ -17,59 +17,59 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A cursor is the position at which one partition is fetched.
+// A cursor is the fetch state of one partition.
 //
-//	assigned -> begun -> epoch checked, if one is known -> fetched, again and again
+//	assigned -> begun -> epoch checked, if one is known -> fetched, repeatedly
 //	              ^                                           |
 //	              \------------- offset out of range <--------/
 //
 // All states but the first need a leader. A paused partition is not fetched.
 type cursor struct {
 	part   assign.Partition
-	term   uint64 // changes whenever answers that are under way have to be ignored
+	term   uint64 // changes whenever responses in flight must be ignored
 	paused bool
-	failed bool // an error has ended it
+	failed bool // stopped by an error
 	begun  bool // offset is set
 	moved  bool // something was fetched since it was assigned
 
 	offset     int64 // to be fetched next
-	end        int64 // of what could be read at the last fetch that brought records
+	end        int64 // the last stable offset at the last fetch that returned records
 	epoch      int32 // leader epoch of the record before offset, -1 if unknown
-	checkEpoch bool  // ask the leader first whether its log has that record (KIP-320)
+	checkEpoch bool  // first ask the leader whether its log has that record (KIP-320)
 
-	id           [16]byte // of the topic, as of its leaders
-	pinned       bool     // something of id was fetched: a topic with another id is a new one of that name
+	id           [16]byte // the topic id, from the metadata
+	pinned       bool     // fetched under id, so another id means that the topic was recreated
 	leader       Leader
-	topicLeaders *TopicLeaders // the last answer, whether leader was taken from it or not
+	topicLeaders *TopicLeaders // the last metadata seen, even if leader was not taken from it
 	leaderless   bool          // the leader has to be looked up
-	tries        int           // failures in a row of lookups and requests
+	tries        int           // consecutive failures of lookups and requests
 
-	batchBytes *int32 // of its topic: see noteBatches
+	batchBytes *int32 // shared by the topic: see noteBatches
 
-	busy         bool // in a request that is under way
-	emptyFetches int  // in a row that returned nothing
+	busy         bool // part of a request in flight
+	emptyFetches int  // consecutive fetches that returned nothing
 	queued       bool // in Set.ready
-	ahead        *ahead
+	pending      *pendingBatch
 }
 
 // A Batch is the records of one partition that one fetch returned.
 type Batch struct {
 	Partition assign.Partition
-	Records   []plan.Raw         // in the order of offsets, not empty
-	More      *batch.Unread      // the records behind them; nil: none
-	Loan      *batch.FetchBuffer // the memory of their keys and values
-	Next      int64              // the offset behind all: markers of transactions and compaction leave gaps
+	Records   []plan.Raw         // in offset order; not empty
+	More      *batch.Unread      // further records, not yet decoded; may be nil
+	Loan      *batch.FetchBuffer // the pooled memory of the keys and values
+	Next      int64              // the offset to fetch next; transaction markers and compaction leave gaps
 	Epoch     int32              // leader epoch of the batch before Next, which may be a marker
-	End       int64              // of what could be read of the partition at the time of the fetch
-	Bytes     int64              // about the memory of Records and More
+	End       int64              // the partition's last stable offset at the time of the fetch
+	Bytes     int64              // approximate memory of Records and More
 }
 
-// ahead is a batch that was fetched and not taken yet.
-type ahead struct {
+// A pendingBatch is a batch that is fetched but not yet taken.
+type pendingBatch struct {
 	Batch
 	memory int64
-	from   int64 // the cursor's offset when it was fetched
-	epoch  int32 // and its epoch
+	from   int64 // the cursor's offset before the fetch
+	epoch  int32 // the cursor's epoch before the fetch
 	conn   Conn
 }
 
@@ -77,51 +77,51 @@ type ahead struct {
 // request at a time.
 type Conn struct {
 	Node   int32
-	Second bool // for partitions that would have to wait for a fetch on the first
+	Second bool // for partitions that would otherwise wait for a long poll on the first connection
 }
 
-// A Set is the cursors of a member. Its methods may not be called concurrently.
+// A Set holds the fetch state of all partitions of a member. Its methods must not be called concurrently.
 type Set struct {
 	parts map[assign.Partition]*cursor
 	order []*cursor // sorted by partition
-	ready []*cursor // with something ahead, in the order in which it came; some may have lost it since
+	ready []*cursor // cursors that got a pending batch, in arrival order; some may have dropped it since
 	terms uint64    // the highest term of a cursor
 
-	keepBytes int64 // bounds keptBytes; 0: no bound
-	keptBytes int64 // memory of what paused cursors have ahead
+	keepBytes int64 // the limit on keptBytes; 0: no limit
+	keptBytes int64 // memory of the pending batches of paused cursors
 
 	batchBytes map[string]*int32 // by topic
 
-	lines   map[Conn]*line
+	conns   map[Conn]*connState
 	busy    int             // cursors in requests
 	lookups map[string]bool // topics whose leaders are being looked up
 
 	// Since the last call of Take:
 	errs []error
 	// Since the last call of Effects:
-	leaderless bool // a cursor has become so
+	leaderless bool // a cursor has become leaderless
 	outOfRange []Item
 	wake       []int32 // brokers for which Next may return a request
 }
 
-// NewSet makes a set without partitions. keepBytes bounds the memory, in bytes, of what paused partitions
-// have fetched and not polled; 0 is no bound.
+// NewSet returns a set without partitions. keepBytes limits the memory of batches that are fetched but not polled for
+// paused partitions; 0 means no limit.
 func NewSet(keepBytes int64) *Set {
 	return &Set{
 		parts: map[assign.Partition]*cursor{}, keepBytes: keepBytes,
-		batchBytes: map[string]*int32{}, lines: map[Conn]*line{}, lookups: map[string]bool{},
+		batchBytes: map[string]*int32{}, conns: map[Conn]*connState{}, lookups: map[string]bool{},
 	}
 }
 
-// Effects is what the caller does after it has told a Set of an event.
+// Effects lists the work that the caller must do after reporting an event to a Set.
 type Effects struct {
 	Pollable   bool     // Take returns something
-	Leaderless []string // topics whose leaders are looked up, until LeaderNeeded reports that none is needed
-	OutOfRange []Item   // offsets that the log does not have: Replace or ReplaceFailed ends each
+	Leaderless []string // topics whose leaders to look up, until LeaderNeeded reports that none is needed
+	OutOfRange []Item   // offsets that are out of range; call Replace or ReplaceFailed for each
 	Nodes      []int32  // brokers for which Next may return a request now; valid until the next event
 }
 
-// Effects returns what has to be done since the last call.
+// Effects returns the work that has come up since the last call.
 func (s *Set) Effects() Effects {
 	e := Effects{Pollable: s.Pollable(), Leaderless: s.startLookups(), OutOfRange: s.outOfRange, Nodes: s.wake}
 	s.outOfRange, s.wake = nil, s.wake[:0]
@@ -145,7 +145,7 @@ func (s *Set) Assign(parts []assign.Partition) {
 func (s *Set) Drop(parts []assign.Partition) {
 	for _, p := range parts {
 		if c := s.parts[p]; c != nil {
-			s.touch(c.leader.Node) // what it has ahead may have blocked the others
+			s.touch(c.leader.Node) // its pending batch may have blocked the other partitions
 			s.discard(c)
 			delete(s.parts, p)
 		}
@@ -153,15 +153,15 @@ func (s *Set) Drop(parts []assign.Partition) {
 	s.order = slices.DeleteFunc(s.order, func(c *cursor) bool { return s.parts[c.part] != c })
 }
 
-// discard drops what a cursor has ahead, and has the answer that is under way ignored.
+// discard drops a cursor's pending batch, and makes the response in flight be ignored.
 func (s *Set) discard(c *cursor) {
 	s.terms++
 	s.free(c)
 	c.term, c.emptyFetches = s.terms, 0
-	if c.ahead != nil && c.paused {
-		s.keptBytes -= c.ahead.memory
+	if c.pending != nil && c.paused {
+		s.keptBytes -= c.pending.memory
 	}
-	c.ahead = nil
+	c.pending = nil
 }
 
 // Begin sets the offset from which a partition is fetched, and the leader epoch of the record before
@@ -177,23 +177,23 @@ func (s *Set) Begin(p assign.Partition, offset int64, epoch int32) {
 	s.touch(c.leader.Node)
 }
 
-// Replace is Begin for an offset that was out of range. It does nothing if the partition was moved,
-// or dropped, since.
+// Replace is Begin for an offset that was out of range. It does nothing if the partition has been repositioned or
+// dropped in the meantime.
 func (s *Set) Replace(it Item, offset int64, epoch int32) {
 	if it.current() != nil {
 		s.Begin(it.Partition, offset, epoch)
 	}
 }
 
-// ReplaceFailed ends a partition for whose offset no other one was found, unless the partition was
-// moved, or dropped, since.
+// ReplaceFailed stops a partition for which no replacement offset was found, unless the partition has been repositioned
+// or dropped in the meantime.
 func (s *Set) ReplaceFailed(it Item, err error) {
 	if c := it.current(); c != nil {
 		s.fail(c, err)
 	}
 }
 
-// current returns the cursor of an item, nil if it was moved or dropped since.
+// current returns the cursor of an item, or nil if the cursor has been repositioned or dropped since the item was made.
 func (it *Item) current() *cursor {
 	if it.cursor.term == it.term {
 		return it.cursor
@@ -201,14 +201,14 @@ func (it *Item) current() *cursor {
 	return nil
 }
 
-// touch notes that Next may have a request for a broker. Node -1 is none.
+// touch notes that Next may have a request for a broker. It ignores node -1.
 func (s *Set) touch(node int32) {
 	if node >= 0 && !slices.Contains(s.wake, node) {
 		s.wake = append(s.wake, node)
 	}
 }
 
-// Pause stops fetching partitions. Take returns nothing of them before Resume.
+// Pause stops fetching partitions. Take returns none of their records until Resume.
 func (s *Set) Pause(parts []assign.Partition) {
 	for _, p := range parts {
 		c := s.parts[p]
@@ -216,19 +216,19 @@ func (s *Set) Pause(parts []assign.Partition) {
 			continue
 		}
 		c.paused = true
-		if c.ahead != nil {
-			s.keptBytes += c.ahead.memory
+		if c.pending != nil {
+			s.keptBytes += c.pending.memory
 			if s.keepBytes > 0 && s.keptBytes > s.keepBytes {
 				s.refetch(c)
 			}
-			s.touch(c.leader.Node) // what it has ahead blocks the others no longer
+			s.touch(c.leader.Node) // a paused cursor's pending batch does not block the other partitions
 		}
 	}
 }
 
-// refetch drops what is ahead, to fetch it again after Resume.
+// refetch drops the pending batch, so that it is fetched again after Resume.
 func (s *Set) refetch(c *cursor) {
-	c.offset, c.epoch = c.ahead.from, c.ahead.epoch
+	c.offset, c.epoch = c.pending.from, c.pending.epoch
 	s.discard(c)
 }
 
@@ -241,8 +241,8 @@ func (s *Set) Resume(parts []assign.Partition) {
 		}
 		c.paused = false
 		c.emptyFetches = 0
-		if c.ahead != nil {
-			s.keptBytes -= c.ahead.memory
+		if c.pending != nil {
+			s.keptBytes -= c.pending.memory
 			s.queue(c)
 		}
 		s.touch(c.leader.Node)
@@ -256,7 +256,7 @@ func (s *Set) queue(c *cursor) {
 	}
 }
 
-// Seek has partitions fetched from other offsets on, those for which Begin was called.
+// Seek sets the fetch offsets of partitions. It ignores partitions for which Begin has not been called.
 func (s *Set) Seek(to map[assign.Partition]int64) {
 	for p, offset := range to {
 		c := s.parts[p]
@@ -271,20 +271,20 @@ func (s *Set) Seek(to map[assign.Partition]int64) {
 
 // Pollable reports whether Take returns something.
 func (s *Set) Pollable() bool {
-	return len(s.errs) > 0 || slices.ContainsFunc(s.ready, (*cursor).flows)
+	return len(s.errs) > 0 || slices.ContainsFunc(s.ready, (*cursor).isTakeable)
 }
 
-// flows reports whether something is ahead that Take may return.
-func (c *cursor) flows() bool { return c.ahead != nil && !c.paused }
+// isTakeable reports whether the cursor has a pending batch that Take may return.
+func (c *cursor) isTakeable() bool { return c.pending != nil && !c.paused }
 
-// Take returns the batches that were fetched since the last call, and the errors that ended partitions.
+// Take returns the batches that were fetched since the last call, and the errors that have stopped partitions.
 func (s *Set) Take() ([]Batch, []error) {
 	var batches []Batch
 	for _, c := range s.ready {
 		c.queued = false
-		if c.flows() {
-			batches = append(batches, c.ahead.Batch)
-			c.ahead = nil
+		if c.isTakeable() {
+			batches = append(batches, c.pending.Batch)
+			c.pending = nil
 			s.touch(c.leader.Node)
 		}
 	}
@@ -295,16 +295,16 @@ func (s *Set) Take() ([]Batch, []error) {
 	return batches, errs
 }
 
-// AddError has Take return an error that is not of a cursor.
+// AddError queues an error for Take that belongs to no partition.
 func (s *Set) AddError(err error) { s.errs = append(s.errs, err) }
 
-// fail ends a cursor with an error, which Take returns.
+// fail stops a cursor with an error, which Take returns.
 func (s *Set) fail(c *cursor, err error) {
 	c.failed = true
 	s.AddError(fmt.Errorf("fetch %s: %w", c.part, clientconfig.Needs("READ", err)))
 }
 
-// needLeader has the leader looked up after a failure.
+// needLeader schedules a leader lookup after a failure.
 func (s *Set) needLeader(c *cursor) {
 	c.leaderless, s.leaderless = true, true
 	c.tries++
@@ -326,10 +326,10 @@ func (s *Set) startLookups() []string {
 	return topics
 }
 
-// LeaderNeeded reports whether partitions of a topic need a leader, how often the lookup or a request
-// has failed for the one that failed least, and whether the cached answer is stale: a request to the
-// leader in it has failed. Once it reports that none is needed, the caller stops its lookups: Effects
-// names the topic again when there is need.
+// LeaderNeeded reports whether any partition of a topic needs a leader. failures is the lowest count of consecutive
+// failures among those partitions. stale reports that a request to a leader from cached has failed.
+//
+// Once needed is false, the caller stops its lookups. Effects lists the topic again when necessary.
 func (s *Set) LeaderNeeded(topic string, cached *TopicLeaders) (failures int, stale, needed bool) {
 	for _, c := range s.order {
 		if !c.leaderless || c.failed || c.part.Topic != topic {
@@ -347,7 +347,7 @@ func (s *Set) LeaderNeeded(topic string, cached *TopicLeaders) (failures int, st
 	return failures, stale, needed
 }
 
-// SetLeaders gives the partitions of a topic that need a leader the one that the cluster names.
+// SetLeaders applies a topic's metadata to those of its partitions that need a leader.
 func (s *Set) SetLeaders(topic string, t *TopicLeaders) {
 	for _, c := range s.order {
 		if c.leaderless && c.part.Topic == topic {
@@ -356,9 +356,9 @@ func (s *Set) SetLeaders(topic string, t *TopicLeaders) {
 	}
 }
 
-// olderTries is how many failures it takes until a leader with an older epoch than the known one is accepted.
-// The answer may be that of a broker that lags behind; but a cluster that was restored from a backup really
-// continues with older epochs.
+// olderTries is the number of failures after which a leader with an older epoch than the known one is accepted. The
+// metadata may come from a lagging broker, but a cluster that was restored from a backup really does continue with
+// older epochs.
 const olderTries = 5
 
 func (s *Set) setLeader(c *cursor, t *TopicLeaders) {
@@ -378,8 +378,8 @@ func (s *Set) setLeader(c *cursor, t *TopicLeaders) {
 	s.touch(c.leader.Node)
 }
 
-// LeaderLookupFailed takes the error of a lookup of a topic's leaders. It is repeated, or ends the
-// topic's partitions that need a leader if permanent is set.
+// LeaderLookupFailed handles a failed lookup of a topic's leaders. If permanent is set, it stops the topic's partitions
+// that need a leader. Otherwise the lookup is repeated.
 func (s *Set) LeaderLookupFailed(topic string, err error, permanent bool) {
 	for _, c := range s.order {
 		switch {

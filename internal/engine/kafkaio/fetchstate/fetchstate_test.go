@@ -66,8 +66,8 @@ func wantNext(t *testing.T, s *Set, w Conn, want ...asked) *Request {
 }
 
 // brought is an answer with records up to an offset, of epoch 5.
-func brought(from, next int64) *Answer {
-	a := &Answer{Fetched: batch.Fetched{Next: next, Epoch: 5, Memory: int(next-from) * 100}, end: next, hasBytes: true}
+func brought(from, next int64) *Result {
+	a := &Result{Fetched: batch.Fetched{Next: next, Epoch: 5, Memory: int(next-from) * 100}, end: next, hasBytes: true}
 	for o := from; o < next; o++ {
 		a.Records = append(a.Records, plan.Raw{Offset: o})
 	}
@@ -75,7 +75,7 @@ func brought(from, next int64) *Answer {
 }
 
 // empty is what a fetch brings when there is nothing.
-func empty(at int64) *Answer { return &Answer{Fetched: batch.Fetched{Next: at, Epoch: -1}} }
+func empty(at int64) *Result { return &Result{Fetched: batch.Fetched{Next: at, Epoch: -1}} }
 
 // offsets gives the first and last offset of each batch that take gives.
 func taken(t *testing.T, s *Set) [][2]int64 {
@@ -124,7 +124,7 @@ func TestACursorIsFetchedWhenItFlowsIsLedAndItsOffsetIsKnown(t *testing.T) {
 func TestWhatIsFetchedIsPolledOnceAndTheNextIsAskedForThen(t *testing.T) {
 	s := flowing(0, 7, -1, cursorA)
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, -1})
-	s.Done(j, []*Answer{brought(7, 10)})
+	s.Done(j, []*Result{brought(7, 10)})
 	wantNext(t, s, first) // a broker is one answer ahead
 	s.wake = nil
 	wantTaken(t, s, [2]int64{7, 9})
@@ -138,12 +138,12 @@ func TestWhatIsFetchedIsPolledOnceAndTheNextIsAskedForThen(t *testing.T) {
 func TestACursorGoesOnOverWhatHasNoRecords(t *testing.T) {
 	s := flowing(0, 7, -1, cursorA)
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, -1})
-	s.Done(j, []*Answer{{Fetched: batch.Fetched{Next: 9, Epoch: 5}, hasBytes: true}})
+	s.Done(j, []*Result{{Fetched: batch.Fetched{Next: 9, Epoch: 5}, hasBytes: true}})
 	if s.Pollable() {
 		t.Error("there is something to poll")
 	}
 	j = wantNext(t, s, first, asked{Fetch, 0, 9, 5})
-	s.Done(j, []*Answer{empty(9)})
+	s.Done(j, []*Result{empty(9)})
 	wantNext(t, s, first, asked{Fetch, 0, 9, 5})
 }
 
@@ -165,16 +165,16 @@ func TestAPausedCursorKeepsWhatHasComeIfThereIsRoom(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				s := flowing(tt.keep, 7, 4, cursorA, cursorB)
-				s.Done(new(s.Next(first)), []*Answer{{offset: 100}, {offset: 100}}) // the check
+				s.Done(new(s.Next(first)), []*Result{{offset: 100}, {offset: 100}}) // the check
 				j := wantNext(t, s, first, asked{Fetch, 0, 7, 4}, asked{Fetch, 1, 7, 4})
 				if late {
 					s.Pause([]assign.Partition{cursorA})
 				}
-				s.Done(j, []*Answer{brought(7, 10), empty(7)})
+				s.Done(j, []*Result{brought(7, 10), empty(7)})
 				s.Pause([]assign.Partition{cursorA})
 				wantTaken(t, s)
 				j = wantNext(t, s, first, asked{Fetch, 1, 7, 4}) // it holds the other not up
-				s.Done(j, []*Answer{empty(7)})
+				s.Done(j, []*Result{empty(7)})
 				s.Resume([]assign.Partition{cursorA})
 				if s.keptBytes != 0 {
 					t.Errorf("%d bytes are counted as kept", s.keptBytes)
@@ -194,16 +194,16 @@ func TestAPausedCursorKeepsWhatHasComeIfThereIsRoom(t *testing.T) {
 
 func TestASoughtCursorForgetsWhatWasAskedForBefore(t *testing.T) {
 	s := flowing(0, 7, 4, cursorA, cursorB)
-	s.Done(new(s.Next(first)), []*Answer{{offset: 100}, {offset: 100}})
+	s.Done(new(s.Next(first)), []*Result{{offset: 100}, {offset: 100}})
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, 4}, asked{Fetch, 1, 7, 4})
-	s.Done(j, []*Answer{empty(7), brought(7, 8)})
+	s.Done(j, []*Result{empty(7), brought(7, 8)})
 	wantTaken(t, s, [2]int64{7, 7})
 	j = wantNext(t, s, first, asked{Fetch, 0, 7, 4}, asked{Fetch, 1, 8, 5})
 	s.Seek(map[assign.Partition]int64{cursorA: 3, {Topic: "other", Num: 0}: 1})
 	k := wantNext(t, s, second, asked{Fetch, 0, 3, -1}) // at once, not after the late answer
-	s.Done(j, []*Answer{brought(7, 9), brought(8, 9)})
+	s.Done(j, []*Result{brought(7, 9), brought(8, 9)})
 	wantTaken(t, s, [2]int64{8, 8})
-	s.Done(k, []*Answer{brought(3, 5)})
+	s.Done(k, []*Result{brought(3, 5)})
 	s.Seek(map[assign.Partition]int64{cursorA: 4}) // drops what is ahead
 	wantTaken(t, s)
 	wantNext(t, s, first, asked{Fetch, 0, 4, -1}, asked{Fetch, 1, 9, 5})
@@ -227,11 +227,11 @@ func TestAPartitionThatComesBackForgetsWhatItWas(t *testing.T) {
 	s.Assign([]assign.Partition{cursorA})
 	s.SetLeaders("t", ledBy(1, 5))
 	s.Begin(cursorA, 3, -1)
-	s.Done(j, []*Answer{brought(7, 9)})
+	s.Done(j, []*Result{brought(7, 9)})
 	s.Resume([]assign.Partition{cursorA})
 	wantTaken(t, s)
 	j = wantNext(t, s, first, asked{Fetch, 0, 3, -1})
-	s.Done(j, []*Answer{brought(3, 5)})
+	s.Done(j, []*Result{brought(3, 5)})
 	s.Drop([]assign.Partition{cursorA})
 	if wantTaken(t, s); len(s.order) > 0 {
 		t.Error("it is there still")
@@ -258,7 +258,7 @@ func TestAnOffsetThatIsOutOfRangeIsReplaced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := flowing(0, 7, -1, cursorA)
 			j := wantNext(t, s, first, asked{Fetch, 0, 7, -1})
-			s.Done(j, []*Answer{{err: errors.New("out of range"), outOfRange: true}})
+			s.Done(j, []*Result{{err: errors.New("out of range"), outOfRange: true}})
 			s.SetLeaders("t", ledBy(1, 5))
 			wantNext(t, s, first)
 			it := wantGone(t, s, 7)
@@ -268,7 +268,7 @@ func TestAnOffsetThatIsOutOfRangeIsReplaced(t *testing.T) {
 				wantNext(t, s, first)
 				return
 			}
-			s.Done(wantNext(t, s, first, asked{EpochEnds, 0, 9, 5}), []*Answer{{offset: 20, epoch: 5}})
+			s.Done(wantNext(t, s, first, asked{EpochEnds, 0, 9, 5}), []*Result{{offset: 20, epoch: 5}})
 			wantNext(t, s, first, asked{Fetch, 0, 9, 5})
 			if _, errs := s.Take(); len(errs) > 0 {
 				t.Errorf("it surfaces: %v", errs)
@@ -281,13 +281,13 @@ func TestANewLeaderIsAskedWhetherItHasWhatWasRead(t *testing.T) {
 	tests := []struct {
 		name  string
 		moved bool // something was fetched before
-		end   Answer
+		end   Result
 		want  asked
 	}{
-		{"it has", true, Answer{offset: 12, epoch: 5}, asked{Fetch, 0, 10, 5}},
-		{"its log is shorter", true, Answer{offset: 8, epoch: 4}, asked{Fetch, 0, 8, 4}},
-		{"it does not know the epoch", true, Answer{offset: -1, epoch: -1}, asked{}},
-		{"it does not know the epoch of what was committed", false, Answer{offset: -1, epoch: -1}, asked{Fetch, 0, 10, 5}},
+		{"it has", true, Result{offset: 12, epoch: 5}, asked{Fetch, 0, 10, 5}},
+		{"its log is shorter", true, Result{offset: 8, epoch: 4}, asked{Fetch, 0, 8, 4}},
+		{"it does not know the epoch", true, Result{offset: -1, epoch: -1}, asked{}},
+		{"it does not know the epoch of what was committed", false, Result{offset: -1, epoch: -1}, asked{Fetch, 0, 10, 5}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -298,17 +298,17 @@ func TestANewLeaderIsAskedWhetherItHasWhatWasRead(t *testing.T) {
 			s := flowing(0, at, epoch, cursorA)
 			if tt.moved {
 				j := wantNext(t, s, first, asked{Fetch, 0, 7, -1})
-				s.Done(j, []*Answer{brought(7, 10)})
+				s.Done(j, []*Result{brought(7, 10)})
 				wantTaken(t, s, [2]int64{7, 9})
 				j = wantNext(t, s, first, asked{Fetch, 0, 10, 5})
-				s.Done(j, []*Answer{{err: errors.New("fenced"), retriable: true}})
+				s.Done(j, []*Result{{err: errors.New("fenced"), retriable: true}})
 				if topics := s.startLookups(); len(topics) > 0 {
 					t.Errorf("leaders are asked for of %v, and are already", topics)
 				}
 				s.SetLeaders("t", ledBy(1, 6))
 			}
 			j := wantNext(t, s, first, asked{EpochEnds, 0, 10, 5})
-			s.Done(j, []*Answer{&tt.end})
+			s.Done(j, []*Result{&tt.end})
 			if tt.want == (asked{}) {
 				wantGone(t, s, 10)
 				return
@@ -333,12 +333,12 @@ func TestACursorThatBeginsToFlowTakesTheSecondWay(t *testing.T) {
 	k := wantNext(t, s, second, asked{Fetch, 1, 7, -1})
 	wantWait(t, j, time.Second)
 	wantWait(t, k, secondWait)
-	s.Done(k, []*Answer{empty(7)})
+	s.Done(k, []*Result{empty(7)})
 	k = wantNext(t, s, second, asked{Fetch, 1, 7, -1})
 	wantWait(t, k, 2*secondWait)
-	s.Done(k, []*Answer{brought(7, 8)})
+	s.Done(k, []*Result{brought(7, 8)})
 	wantNext(t, s, second) // one answer ahead here too
-	s.Done(j, []*Answer{empty(7)})
+	s.Done(j, []*Result{empty(7)})
 	wantTaken(t, s, [2]int64{7, 7})
 	wantNext(t, s, first, asked{Fetch, 0, 7, -1}, asked{Fetch, 1, 8, 5})
 }
@@ -357,13 +357,13 @@ func TestTheSecondWayWaitsBrieflyWhileAnotherPartitionHasABacklog(t *testing.T) 
 		"by its end": func(s *Set, fetch *Request) {
 			more := brought(7, 8)
 			more.end = 100
-			s.Done(fetch, []*Answer{more})
+			s.Done(fetch, []*Result{more})
 			wantTaken(t, s, [2]int64{7, 7})
 			s.Resume([]assign.Partition{cursorB})
 			wantNext(t, s, first, asked{Fetch, 0, 8, 5}, asked{Fetch, 1, 7, -1})
 		},
 		"by its pause": func(s *Set, fetch *Request) {
-			s.Done(fetch, []*Answer{brought(7, 8)})
+			s.Done(fetch, []*Result{brought(7, 8)})
 			s.Pause([]assign.Partition{cursorA})
 			s.Resume([]assign.Partition{cursorB})
 			wantNext(t, s, first, asked{Fetch, 1, 7, -1})
@@ -378,9 +378,9 @@ func TestTheSecondWayWaitsBrieflyWhileAnotherPartitionHasABacklog(t *testing.T) 
 			for _, want := range []time.Duration{backlogWait, 2 * backlogWait, 3 * backlogWait} {
 				k := wantNext(t, s, second, asked{Fetch, 2, 7, -1})
 				wantWait(t, k, want)
-				s.Done(k, []*Answer{empty(7)})
+				s.Done(k, []*Result{empty(7)})
 			}
-			s.Done(wantNext(t, s, second, asked{Fetch, 2, 7, -1}), []*Answer{brought(7, 8)})
+			s.Done(wantNext(t, s, second, asked{Fetch, 2, 7, -1}), []*Result{brought(7, 8)})
 			wantTaken(t, s, [2]int64{7, 7})
 			wantWait(t, wantNext(t, s, second, asked{Fetch, 2, 8, 5}), backlogWait)
 		})
@@ -388,7 +388,7 @@ func TestTheSecondWayWaitsBrieflyWhileAnotherPartitionHasABacklog(t *testing.T) 
 }
 
 func TestAFailureThatPassesHasTheLeadersAskedForAgain(t *testing.T) {
-	for name, answers := range map[string][]*Answer{
+	for name, answers := range map[string][]*Result{
 		"a code":                          {{err: errors.New("not the leader"), retriable: true}},
 		"no answer":                       nil,
 		"an answer that lacks it":         {nil},
@@ -413,7 +413,7 @@ func TestAFailureThatPassesHasTheLeadersAskedForAgain(t *testing.T) {
 				s.SetLeaders("t", now)
 			}
 			j := wantNext(t, s, first, asked{Fetch, 0, 7, -1})
-			s.Done(j, []*Answer{empty(7)})
+			s.Done(j, []*Result{empty(7)})
 			if n := s.parts[cursorA].tries; n != 0 {
 				t.Errorf("%d failures are counted after a success", n)
 			}
@@ -425,7 +425,7 @@ func TestAFailureThatStaysEndsTheCursorAlone(t *testing.T) {
 	s := flowing(0, 7, -1, cursorA, cursorB)
 	j := wantNext(t, s, first, asked{Fetch, 0, 7, -1}, asked{Fetch, 1, 7, -1})
 	broken := errors.New("broken")
-	s.Done(j, []*Answer{{err: broken}, brought(7, 8)})
+	s.Done(j, []*Result{{err: broken}, brought(7, 8)})
 	if !s.Pollable() {
 		t.Error("there is nothing to poll")
 	}
@@ -454,7 +454,7 @@ func TestWhoseLeaderIsNotKnownWaits(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := flowing(0, 7, -1, cursorA)
 			j := wantNext(t, s, first, asked{Fetch, 0, 7, -1})
-			s.Done(j, []*Answer{brought(7, 8)})
+			s.Done(j, []*Result{brought(7, 8)})
 			wantTaken(t, s, [2]int64{7, 7})
 			s.Done(new(s.Next(first)), nil)
 			s.startLookups()
@@ -474,7 +474,7 @@ func TestWhoseLeaderIsNotKnownWaits(t *testing.T) {
 // A cluster that was restored from a copy has older leader epochs than its members have seen.
 func TestAnOlderLeaderEpochThatStaysIsBelieved(t *testing.T) {
 	s := flowing(0, 7, -1, cursorA)
-	s.Done(wantNext(t, s, first, asked{Fetch, 0, 7, -1}), []*Answer{brought(7, 8)})
+	s.Done(wantNext(t, s, first, asked{Fetch, 0, 7, -1}), []*Result{brought(7, 8)})
 	wantTaken(t, s, [2]int64{7, 7})
 	s.Done(new(s.Next(first)), nil)
 	for s.parts[cursorA].tries < olderTries {
@@ -492,7 +492,7 @@ func TestACursorTakesTheTopicThatIsThereWhenItIsFetched(t *testing.T) {
 	s.SetLeaders("t", ledBy(1, 5))
 	s.Begin(cursorA, 7, -1)
 	s.Resume([]assign.Partition{cursorA})
-	s.Done(wantNext(t, s, first, asked{Fetch, 0, 7, -1}), []*Answer{{err: errors.New("unknown topic id"), retriable: true}})
+	s.Done(wantNext(t, s, first, asked{Fetch, 0, 7, -1}), []*Result{{err: errors.New("unknown topic id"), retriable: true}})
 	s.SetLeaders("t", &TopicLeaders{ID: [16]byte{2}, Partitions: []Leader{{1, 0}}})
 	if j := wantNext(t, s, first, asked{Fetch, 0, 7, -1}); j.items[0].id != [16]byte{2} {
 		t.Errorf("the topic with id %v is fetched", j.items[0].id)
@@ -530,7 +530,7 @@ func TestEachPartitionIsTheFirstOfARequestInTurn(t *testing.T) {
 	for range 6 {
 		j := s.Next(first)
 		got = append(got, new(Session).Request(&j, 1).Topics[0].Partitions[0].Partition)
-		s.Done(&j, []*Answer{empty(0), empty(0), empty(0)})
+		s.Done(&j, []*Result{empty(0), empty(0), empty(0)})
 	}
 	if want := []int32{0, 1, 2, 0, 1, 2}; !slices.Equal(got, want) {
 		t.Errorf("the first of each request are %v, want %v", got, want)

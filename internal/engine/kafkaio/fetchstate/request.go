@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// A Kind is what a request asks for.
+// A Kind is the type of a request.
 type Kind uint8
 
 const (
-	// Nothing is the kind when there is nothing to ask now.
+	// Nothing means that there is no request to send now.
 	Nothing Kind = iota
 	// EpochEnds asks where leader epochs end (OffsetForLeaderEpoch).
 	EpochEnds
@@ -24,25 +24,26 @@ const (
 	Fetch
 )
 
-// A Request is one to be sent to a broker. The next fetch but one of its connection overwrites it.
+// A Request is a request to send to a broker. Its memory is reused by the second next fetch on its connection.
 type Request struct {
 	Kind Kind
 	Conn Conn
-	// MaxBytes is the bound on the answer that a fetch was sent with. The sender sets it.
+	// MaxBytes is the response size limit that a fetch was sent with. The sender sets it.
 	MaxBytes int32
 
-	items []Item // in the order of their partitions
+	items []Item // sorted by partition
 	turn  uint   // counts the fetches of the connection
 
-	emptyFetches int  // in a row, of the partition with the fewest
-	idleFetches  int  // in a row, of the connection
-	backlog      bool // of any partition at this broker
+	emptyFetches int  // the fewest consecutive empty fetches of any partition
+	idleFetches  int  // consecutive empty fetches of the connection
+	backlog      bool // some partition at this broker has a backlog
 }
 
-// While a fetch waits on the second connection, a partition that is resumed has no way to the broker.
+// Long polls on the second connection are kept short, because a resumed partition has no free connection until one
+// ends.
 const (
 	secondWait  = 100 * time.Millisecond // doubles with each empty fetch
-	backlogWait = 2 * time.Millisecond   // in its place while a backlog is worked off; each empty fetch adds as much
+	backlogWait = 2 * time.Millisecond   // used instead while there is a backlog; each empty fetch adds the same again
 )
 
 // Wait returns how long the broker may wait for records, up to most.
@@ -66,34 +67,34 @@ type Item struct {
 	term        uint64 // of the cursor
 	id          [16]byte
 	leaderEpoch int32
-	batchBytes  int32 // is asked for at least
+	batchBytes  int32 // the least number of bytes to request
 }
 
-// A line is the state of a connection.
-type line struct {
-	fetching bool      // a fetch is under way
+// A connState is the state of a connection.
+type connState struct {
+	fetching bool      // a fetch is in flight
 	turn     uint      // counts the fetches
-	idle     int       // fetches in a row that returned nothing
-	items    [2][]Item // memory for even and odd turns: a Session keeps the items of the last one
+	idle     int       // consecutive fetches that returned nothing
+	items    [2][]Item // alternating buffers, because a Session keeps the items of the previous fetch
 }
 
-// ended is called for each fetch. progress reports whether it has moved a partition on.
-func (l *line) ended(progress bool) {
+// ended is called after each fetch. progress reports whether the fetch advanced any partition.
+func (l *connState) ended(progress bool) {
 	if l.fetching, l.idle = false, l.idle+1; progress {
 		l.idle = 0
 	}
 }
 
-func (s *Set) line(conn Conn) *line {
-	if s.lines[conn] == nil {
-		s.lines[conn] = new(line)
+func (s *Set) connState(conn Conn) *connState {
+	if s.conns[conn] == nil {
+		s.conns[conn] = new(connState)
 	}
-	return s.lines[conn]
+	return s.conns[conn]
 }
 
-// Idle reports whether Next has nothing for a connection, as far as that is known without a pass over the partitions.
+// Idle is a quick check that Next has nothing for a connection. It may return false although Next has nothing.
 func (s *Set) Idle(conn Conn) bool {
-	return conn.Second && !s.line(Conn{Node: conn.Node}).fetching || s.busy == len(s.order)
+	return conn.Second && !s.connState(Conn{Node: conn.Node}).fetching || s.busy == len(s.order)
 }
 
 // Next returns the request to be sent over a connection now. Done ends it.
@@ -101,15 +102,15 @@ func (s *Set) Next(conn Conn) Request {
 	if s.Idle(conn) {
 		return Request{Conn: conn}
 	}
-	blocked := slices.ContainsFunc(s.ready, func(c *cursor) bool { return c.flows() && c.ahead.conn == conn })
-	l := s.line(conn)
+	blocked := slices.ContainsFunc(s.ready, func(c *cursor) bool { return c.isTakeable() && c.pending.conn == conn })
+	l := s.connState(conn)
 	var checks []Item
 	fetches := l.items[l.turn%2][:0]
 	r := Request{Conn: conn, turn: l.turn, idleFetches: l.idle}
 	for _, c := range s.order {
 		r.backlog = r.backlog || c.leader.Node == conn.Node && c.hasBacklog()
 		switch {
-		case c.leader.Node != conn.Node || c.ahead != nil:
+		case c.leader.Node != conn.Node || c.pending != nil:
 		case c.leaderless || c.busy || c.failed || !c.begun:
 		case c.checkEpoch:
 			checks = append(checks, c.item())
@@ -135,7 +136,7 @@ func (s *Set) Next(conn Conn) Request {
 	return r
 }
 
-// free takes a cursor out of the request that is under way, if it is in one.
+// free removes a cursor from its request in flight, if it has one.
 func (s *Set) free(c *cursor) {
 	if c.busy {
 		c.busy = false
@@ -143,14 +144,15 @@ func (s *Set) free(c *cursor) {
 	}
 }
 
-// hasBacklog reports whether the broker has more of a partition, or may get more while its task is busy.
+// hasBacklog reports whether the broker has more records of a partition, or may get more while the partition's task is
+// busy.
 func (c *cursor) hasBacklog() bool { return c.offset < c.end || c.paused && c.moved }
 
 func (c *cursor) item() Item {
 	return Item{Partition: c.part, cursor: c, term: c.term, id: c.id, leaderEpoch: c.leader.Epoch, Offset: c.offset, Epoch: c.epoch, batchBytes: *c.batchBytes}
 }
 
-// byTopic yields the items of each topic, which stand together.
+// byTopic yields the items of each topic. Items of one topic must be adjacent.
 func byTopic(items []Item) iter.Seq[[]Item] {
 	return func(yield func([]Item) bool) {
 		for rest := items; len(rest) > 0; {
@@ -166,7 +168,7 @@ func byTopic(items []Item) iter.Seq[[]Item] {
 	}
 }
 
-// EpochRequest returns a request of the kind EpochEnds as it is sent.
+// EpochRequest builds the wire request for the kind EpochEnds.
 func (r *Request) EpochRequest() *kmsg.OffsetForLeaderEpochRequest {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
@@ -183,7 +185,8 @@ func (r *Request) EpochRequest() *kmsg.OffsetForLeaderEpochRequest {
 	return req
 }
 
-// fetchTopics returns items as a fetch names them. A broker fills its answer from the first one on, so turn chooses that.
+// fetchTopics converts items to the topics of a fetch request. A broker fills its response in request order, so turn
+// rotates the list for fairness.
 func fetchTopics(items []Item, turn uint, partitionBytes int32) (topics []kmsg.FetchRequestTopic) {
 	if len(items) == 0 {
 		return nil

@@ -14,32 +14,35 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// leastForSession is the number of partitions from which a fetch asks for a session. Brokers have few to give.
-const leastForSession = 16
+// minSessionPartitions is the number of partitions from which a fetch asks for a session. Brokers have a limited number
+// of sessions.
+const minSessionPartitions = 16
 
-// ErrSessionLost says that the broker has refused an incremental fetch. The request can be sent again at once.
+// ErrSessionLost reports that the broker has rejected an incremental fetch. The request can be sent again immediately.
 var ErrSessionLost = errors.New("the fetch session has ended")
 
-// A Session writes the fetches of one connection and reads their answers. Once the broker keeps a session (KIP-227),
-// a fetch names only the partitions that differ from the last one's, and an answer only those with news. After any
-// error, or without an answer, the next fetch names all again. The zero value is ready.
+// A Session builds the fetch requests of one connection and reads their responses. Once the broker keeps a fetch
+// session (KIP-227), a request lists only the partitions that changed since the previous request, and a response only
+// those with new data. After an error or a missing response, the next request lists all partitions again. The zero
+// value is ready to use.
 type Session struct {
-	Disabled bool // it never asks for a session
+	Disabled bool // never ask for a session
 
-	id             int32  // 0: the broker keeps none
-	epoch          int32  // of the last fetch; above 0 if that was incremental
-	known          []Item // what the broker has; nil if that is in doubt
-	partitionBytes int32  // of the last fetch that named all
+	id             int32  // 0: the broker keeps no session
+	epoch          int32  // of the last fetch; above 0 if that fetch was incremental
+	known          []Item // the partitions in the broker's session; nil if uncertain
+	partitionBytes int32  // of the last fetch that listed all partitions
 }
 
-// Request returns a request of the kind Fetch as it is sent, but for how long the broker may wait and
-// how much it may return. partitionBytes bounds what it returns of each partition, to within a quarter.
+// Request builds the wire request for the kind Fetch. The caller sets the maximum wait and the total size.
+// partitionBytes is the limit per partition; small changes of it are not sent, so the limit in effect may differ by up
+// to a quarter.
 func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	named, dropped, incremental := differences(s.known, r.items)
 	switch {
 	case incremental:
 		s.epoch = s.epoch%math.MaxInt32 + 1
-	case s.Disabled || len(r.items) < leastForSession:
+	case s.Disabled || len(r.items) < minSessionPartitions:
 		s.epoch = -1
 	default:
 		s.epoch = 0
@@ -52,7 +55,7 @@ func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.IsolationLevel, req.SessionID, req.SessionEpoch = -1, 1, s.id, s.epoch
 	if slices.ContainsFunc(r.items, func(it Item) bool { return it.id == [16]byte{} }) {
-		req.Version = zerocopy.LastWithNames // also if it lists no topic: a session can't change between names and ids
+		req.Version = zerocopy.LastWithNames // even without topics: a session cannot switch between names and ids
 	}
 	req.Topics = fetchTopics(named, r.turn, partitionBytes)
 	for run := range byTopic(dropped) {
@@ -65,8 +68,8 @@ func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	return req
 }
 
-// differences returns the items that are new or changed, and the known ones that are missing. It returns false if
-// nothing is known, or if a topic was made anew.
+// differences returns the items that are new or changed, and the known items that are missing. It returns false if
+// nothing is known, or if a topic was recreated.
 func differences(known, items []Item) (changed, dropped []Item, ok bool) {
 	if known == nil {
 		return nil, nil, false
@@ -90,21 +93,21 @@ func differences(known, items []Item) (changed, dropped []Item, ok bool) {
 	return append(changed, items...), append(dropped, known...), true
 }
 
-// Answers reads the response to the last request.
-func (s *Session) Answers(r *Request, resp *kmsg.FetchResponse, decode Decode) ([]*Answer, error) {
+// Results reads the response to the last request.
+func (s *Session) Results(r *Request, resp *kmsg.FetchResponse, decode Decode) ([]*Result, error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		if errors.Is(err, kerr.FetchSessionIDNotFound) {
-			s.id = 0 // it may be another client's by now
+			s.id = 0 // the id may belong to another client by now
 		}
 		if s.epoch > 0 {
 			err = fmt.Errorf("%w: %w", ErrSessionLost, err)
 		}
 		return nil, err
 	}
-	answers, sound := r.fetchAnswers(resp, decode), true
-	for i, a := range answers {
+	results, sound := r.fetchResults(resp, decode), true
+	for i, a := range results {
 		if a == nil && s.epoch > 0 {
-			answers[i] = noRecords
+			results[i] = noRecords
 		} else if a == nil || a.err != nil {
 			sound = false
 		}
@@ -112,5 +115,5 @@ func (s *Session) Answers(r *Request, resp *kmsg.FetchResponse, decode Decode) (
 	if s.id = resp.SessionID; s.id != 0 && s.epoch >= 0 && sound {
 		s.known = r.items
 	}
-	return answers, nil
+	return results, nil
 }

@@ -92,9 +92,9 @@ func TestTheBrokerKnowsWhatEachFetchOfASessionAsksFor(t *testing.T) {
 			}
 			continue
 		}
-		answers, err := s.Answers(r, k.answer(req), nil)
+		answers, err := s.Results(r, k.answer(req), nil)
 		if evicted && errors.Is(err, ErrSessionLost) {
-			answers, err = s.Answers(r, k.answer(s.Request(r, limit)), nil)
+			answers, err = s.Results(r, k.answer(s.Request(r, limit)), nil)
 		}
 		if evicted = false; err != nil || slices.Contains(answers, nil) || len(k.parts) != len(r.items) {
 			t.Fatalf("step %d: %v; the broker has %d of %d partitions, answers %v", step, err, len(k.parts), len(r.items), answers)
@@ -127,7 +127,7 @@ func TestAFetchInASessionNamesOnlyWhatHasChanged(t *testing.T) {
 			r.items[3].Offset = offset
 			resp := tt.k.answer(tt.s.Request(r, 1000))
 			resp.Topics[0].Partitions[0].ErrorCode = tt.code
-			if _, err := tt.s.Answers(r, resp, nil); err != nil {
+			if _, err := tt.s.Results(r, resp, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -155,10 +155,10 @@ func TestAPartitionIsAskedForAWholeBatchOfItsTopic(t *testing.T) {
 	}
 	for _, tt := range []struct{ batch, want int32 }{{300_000, 512 << 10}, {0, 512 << 10}, {5_000_000, most}, {1 << 14, share}, {100, share}} {
 		r := s.Next(first)
-		answers := []*Answer{noRecords, noRecords}
+		answers := []*Result{noRecords, noRecords}
 		if tt.batch > 0 {
 			head := binary.BigEndian.AppendUint32(make([]byte, 8), uint32(tt.batch-12))
-			answers[0] = r.items[0].answer(&kmsg.FetchResponseTopicPartition{RecordBatches: head}, decode)
+			answers[0] = r.items[0].result(&kmsg.FetchResponseTopicPartition{RecordBatches: head}, decode)
 		}
 		s.Done(&r, answers)
 		taken(t, s)
@@ -169,7 +169,7 @@ func TestAPartitionIsAskedForAWholeBatchOfItsTopic(t *testing.T) {
 				t.Errorf("after a batch of %d bytes, partition %d is asked for %d, want %d", tt.batch, p.Partition, p.PartitionMaxBytes, tt.want)
 			}
 		}
-		s.Done(&r, []*Answer{noRecords, noRecords})
+		s.Done(&r, []*Result{noRecords, noRecords})
 	}
 }
 

@@ -92,16 +92,16 @@ func (w *walk) answer() {
 		w.s.Done(&j, nil)
 		return
 	}
-	answers := make([]*Answer, len(j.items))
+	answers := make([]*Result, len(j.items))
 	for i, it := range j.items {
 		switch n := w.rnd.IntN(20); {
 		case w.leads[it.Partition].Node != j.Conn.Node:
-			answers[i] = refusal(kerr.NotLeaderForPartition)
+			answers[i] = errorResult(kerr.NotLeaderForPartition)
 		case n == 0:
-			answers[i] = refusal(kerr.OffsetOutOfRange)
+			answers[i] = errorResult(kerr.OffsetOutOfRange)
 		case n == 1: // left out
 		case j.Kind == EpochEnds:
-			answers[i] = &Answer{offset: it.Offset - int64(w.rnd.IntN(2)), epoch: 1}
+			answers[i] = &Result{offset: it.Offset - int64(w.rnd.IntN(2)), epoch: 1}
 		case n < 8:
 			answers[i] = empty(it.Offset)
 		case n < 10: // markers alone
@@ -186,7 +186,7 @@ func (w *walk) check() {
 	}
 	if ready := w.s.Pollable(); !ready {
 		for _, c := range w.s.order {
-			if c.flows() {
+			if c.isTakeable() {
 				w.t.Fatalf("%v has something ahead that is not polled", c.part)
 			}
 		}

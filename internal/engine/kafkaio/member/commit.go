@@ -10,15 +10,15 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// A Commit is offsets on their way to the group. It is the member's for as long as it
-// keeps the partitions: what it loses and gets back has meanwhile been read and
-// committed by another, and a commit from before would take the group back.
+// A Commit tracks the ownership of partitions while their offsets are being committed. An offset may be committed only
+// if the member has owned its partition continuously. If the member lost a partition and got it back, another member
+// may have committed in between, and the old offset would move the group backwards.
 type Commit struct {
 	core  *Core
 	terms map[assign.Partition]int
 }
 
-// Commit begins a commit of those of the partitions that are owned.
+// Commit begins a commit of the given partitions, ignoring any that the member does not own.
 func (c *Core) Commit(parts ...assign.Partition) *Commit {
 	k := &Commit{c, map[assign.Partition]int{}}
 	for _, p := range parts {
@@ -29,26 +29,26 @@ func (c *Core) Commit(parts ...assign.Partition) *Commit {
 	return k
 }
 
-// Holds says whether a partition's offset is still the member's to commit.
+// Holds reports whether the member may still commit a partition's offset.
 func (k *Commit) Holds(p assign.Partition) bool {
 	term, ok := k.terms[p]
 	return ok && k.core.owned[p] == term
 }
 
-// A Verdict is what becomes of a commit after the group's answer.
+// A Verdict is what to do with a commit after the coordinator's response.
 type Verdict int
 
 // The verdicts.
 const (
 	Done   Verdict = iota
-	Again          // after a while, for what is still owned
-	Fenced         // another process runs under the same instance id: this one must stop
+	Again          // retry after a backoff, for the partitions that are still owned
+	Fenced         // another process has the same instance id, so this one must stop
 	Failed
 )
 
-// Judge tells what an error of a committed partition means. Those of a rebalance, or
-// of a coordinator that moves, end with it: a commit that was on its way when its
-// generation ended is tried again in the next, as long as its partitions are owned.
+// Judge returns the verdict for a partition's commit error. Errors caused by a rebalance or a coordinator move are
+// temporary: a commit that was in flight when its generation ended is retried in the next one, as long as its
+// partitions are still owned.
 func Judge(err error) Verdict {
 	switch {
 	case err == nil:
@@ -57,7 +57,7 @@ func Judge(err error) Verdict {
 		return Fenced
 	case kerr.IsRetriable(err), errors.Is(err, kerr.RebalanceInProgress),
 		errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.UnknownMemberID),
-		errors.Is(err, kerr.ConcurrentTransactions): // the transaction before is still ending
+		errors.Is(err, kerr.ConcurrentTransactions): // the previous transaction is still ending
 		return Again
 	}
 	return Failed

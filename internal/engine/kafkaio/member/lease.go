@@ -9,32 +9,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A Lease says whether a member may write. The group gives a member's partitions to others
-// when it has heard nothing for a session, or when the member does not join a rebalance in
-// time, and the member learns of it with its next heartbeat. Until that is answered, what the
-// member writes could overwrite the state of the next owner.
+// A Lease decides whether a member may write. The group reassigns a member's partitions if it gets no heartbeat for a
+// session timeout, or if the member does not rejoin within the rebalance timeout. The member learns this only from its
+// next heartbeat response. Until then, its writes could overwrite the state of the next owner.
 //
-// Silence counts from when the last heartbeat was sent that was answered well: the group heard
-// it later than that.
+// The lease counts from the time at which the last successful heartbeat was sent. That is safe, because the group
+// received the heartbeat later.
 type Lease struct {
 	session, rebalance time.Duration
 
-	asked   time.Time // when the heartbeat was sent that is under way; zero: none is
-	heard   time.Time // of the last one that was answered well; zero: none since End
-	settled time.Time // of the last one that was answered outside of a rebalance
+	asked   time.Time // send time of the heartbeat in flight; zero: none
+	heard   time.Time // send time of the last successful heartbeat; zero: none since End
+	settled time.Time // the same for the last heartbeat outside of a rebalance
 }
 
-// NewLease makes the lease of a member that has to join a rebalance within the given time.
+// NewLease returns the lease of a member with the given session and rebalance timeouts.
 func NewLease(session, rebalance time.Duration) Lease {
 	return Lease{session: session, rebalance: rebalance}
 }
 
-// Ask notes that a heartbeat is sent.
+// Ask records that a heartbeat is being sent.
 func (l *Lease) Ask(now time.Time) { l.asked = now }
 
-// Answer takes the group's answer to the last heartbeat. It reports whether the group has told
-// that the member is out. A generation that is over only ends the lease: the answer to the member's
-// join may still be on its way.
+// Answer applies the response to the last heartbeat, and reports whether the group has evicted the member.
+// ILLEGAL_GENERATION ends the lease but is not an eviction, because the response to the member's join may still be in
+// flight.
 func (l *Lease) Answer(err error) (evicted bool) {
 	asked := l.asked
 	l.asked = time.Time{}
@@ -56,16 +55,15 @@ func (l *Lease) Answer(err error) (evicted bool) {
 	return evicted
 }
 
-// End notes that the member's partitions are gone: it may write when the group has answered a
-// heartbeat that is sent from now on.
+// End ends the lease because the member's partitions are gone. Only a heartbeat sent after this call can renew it.
 func (l *Lease) End() { l.asked, l.heard, l.settled = time.Time{}, time.Time{}, time.Time{} }
 
-// Holds reports whether the group cannot have given the member's partitions away.
+// Holds reports whether the lease is valid: the group cannot have reassigned the member's partitions.
 func (l *Lease) Holds(now time.Time) bool {
 	return !l.heard.IsZero() && between(l.heard, now) < l.session && between(l.settled, now) < l.rebalance
 }
 
-// Left is for how long the lease holds yet, 0 if it does not.
+// Left returns how much longer the lease is valid, or 0.
 func (l *Lease) Left(now time.Time) time.Duration {
 	if !l.Holds(now) {
 		return 0
@@ -73,7 +71,7 @@ func (l *Lease) Left(now time.Time) time.Duration {
 	return min(l.session-between(l.heard, now), l.rebalance-between(l.settled, now))
 }
 
-// Silence is the time since the last heartbeat that was answered well, 0 if there is none.
+// Silence returns the time since the last successful heartbeat, or 0 if there is none.
 func (l *Lease) Silence(now time.Time) time.Duration {
 	if l.heard.IsZero() {
 		return 0
@@ -81,9 +79,9 @@ func (l *Lease) Silence(now time.Time) time.Duration {
 	return between(l.heard, now)
 }
 
-// between is the longer one of the times that two clocks say: the monotonic one does not stand
-// still while a process is stopped, but may while a machine sleeps; the time of day is set
-// right afterwards. One that is set forward without need costs a heartbeat.
+// between returns the elapsed time by the monotonic clock or the wall clock, whichever is longer. The monotonic clock
+// runs while a process is stopped, but may stand still while the machine sleeps; the wall clock is corrected after a
+// sleep. A wall clock that jumps forward by mistake costs only an extra heartbeat.
 func between(then, now time.Time) time.Duration {
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package member is a process's part in its group as a core: it says what the process
-// tells the group, deals the tasks out when it leads, reads what was dealt, knows
-// which partitions are owned, and judges the answers to commits. It starts no
-// goroutine, reads no clock and does no I/O; link drives it from a client of the
-// Kafka protocol, the simulation from a queue of events.
+// Package member is the state machine of a process's group membership. It builds the subscription that the process
+// sends to the group, assigns tasks when the process is the leader, decodes assignments, tracks the owned partitions,
+// and classifies commit errors. It starts no goroutine, reads no clock and does no I/O. Package kafkaio drives it from
+// a Kafka client, and the simulation from a queue of events.
 //
-//	Join -> (Gather -> Deal, at the leader) -> Read -> Revoked, Assigned -> Join ...
+//	Join -> (Gather -> Balance, on the leader) -> Read -> Released, Assigned -> Join ...
 package member
 
 import (
@@ -19,28 +18,27 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// ProtocolName is what members of a group must have in common. Its number changes
-// when members of two versions could not share a group; what they can skip is in the
-// user data, which has a version of its own.
+// ProtocolName is the protocol that all members of a group must share. Its number changes only if members of two
+// versions cannot share a group. Compatible additions go into the user data, which has its own version.
 const ProtocolName = "millrace-1"
 
-// A Core is one member. It belongs to one goroutine at a time.
+// A Core is the state of one member. Only one goroutine may use it at a time.
 type Core struct {
 	subs []assign.Sub
 	cfg  assign.Config
 
-	claimed  map[string][]int32       // what the last join said to own
-	said     uint64                   // and the hash of the topics that match patterns
-	owned    map[assign.Partition]int // since which of the member's terms
-	terms    int                      // counts calls of Assigned
-	read     bool                     // an assignment was read: later ones were made for this process
-	standing standing
-	last     assign.View
-	unserved []string
+	claimed     map[string][]int32       // the partitions that the last join claimed to own
+	matchedHash uint64                   // the last join's hash of the topics that match patterns
+	owned       map[assign.Partition]int // the value of terms when each partition was assigned
+	terms       int                      // counts calls of Assigned
+	read        bool                     // an assignment has been read, so later ones were made for this process
+	standing    standing
+	last        assign.View
+	unserved    []string
 }
 
-// New makes a member that runs subs, or, if there are none, each topic by itself. cfg
-// is what it deals out by when it leads the group.
+// New returns a member that runs subs. If subs is empty, each topic is its own sub-topology. cfg is used to assign
+// tasks when the member leads the group.
 func New(subs []assign.Sub, topics []string, cfg assign.Config) *Core {
 	if len(subs) == 0 {
 		for _, t := range topics {
@@ -50,8 +48,8 @@ func New(subs []assign.Sub, topics []string, cfg assign.Config) *Core {
 	return &Core{subs: subs, cfg: cfg, owned: map[assign.Partition]int{}}
 }
 
-// Subscribe changes the sub-topologies that the member runs, from the next Join on: what
-// matches their patterns. It releases what is owned of topics that are gone.
+// Subscribe replaces the member's sub-topologies from the next Join on, after the topics that match their patterns have
+// changed. It releases the partitions of the topics in gone.
 func (c *Core) Subscribe(subs []assign.Sub, gone []string) {
 	c.subs = subs
 	for p := range c.owned {
@@ -61,11 +59,11 @@ func (c *Core) Subscribe(subs []assign.Sub, gone []string) {
 	}
 }
 
-// Join gives the metadata of a subscription: what the member owned in generation, -1
-// for none, and what it says of itself. The Subs of d are filled in. owned is kept.
+// Join returns the subscription metadata for a JoinGroup request. owned lists the partitions that the member owned in
+// generation, which is -1 if there is none; Join retains the map. d is the member's own data, whose Subs Join fills in.
 func (c *Core) Join(topics []string, owned map[string][]int32, generation int32, d assign.Data) []byte {
 	d.Subs = c.subs
-	c.claimed, c.said = owned, assign.MatchedHash(c.subs)
+	c.claimed, c.matchedHash = owned, assign.MatchedHash(c.subs)
 	meta := kmsg.NewConsumerMemberMetadata()
 	meta.Version = 3
 	meta.Topics = topics
@@ -82,20 +80,20 @@ func (c *Core) Join(topics []string, owned map[string][]int32, generation int32,
 	return meta.AppendTo(nil)
 }
 
-// An Assignment is what one round gave to the member.
+// An Assignment is the member's result of one rebalance.
 type Assignment struct {
 	Partitions map[string][]int32
-	Told       assign.Assignment // what the leader says beside them
-	// Skipped says why Told could not be read: the partitions hold all the same.
+	Data       assign.Assignment // the data that the leader sent along with the partitions
+	// Skipped is the error if Data could not be decoded. The partitions are valid anyway.
 	Skipped error
-	// Again says that the member must join again though it loses nothing, since the share
-	// is that of the process before this one, of the same instance id: others wait for
-	// partitions that it had to release, of which this one owns none, or it did not know of
-	// topics that this one knows, or it may have run other sub-topologies.
+	// Again reports that the member must rejoin although it loses no partition. This happens when a restarted static
+	// member receives its predecessor's assignment, in three cases: other members wait for partitions that the
+	// predecessor had to release; the predecessor did not know topics that this process knows; or it may have run other
+	// sub-topologies.
 	Again bool
 }
 
-// Read takes what the leader dealt. What it gives is owned when Assigned says so.
+// Read decodes an assignment from the leader. The partitions count as owned only after Assigned.
 func (c *Core) Read(data []byte) (Assignment, error) {
 	var msg kmsg.ConsumerMemberAssignment
 	if err := msg.ReadFrom(data); err != nil {
@@ -110,17 +108,17 @@ func (c *Core) Read(data []byte) (Assignment, error) {
 		a.Skipped = err
 		return a, nil
 	}
-	a.Told = told
-	a.Again = told.Release && !loses(c.claimed, a.Partitions) || told.Heard != 0 && told.Heard != c.said
+	a.Data = told
+	a.Again = told.Release && !loses(c.claimed, a.Partitions) || told.Heard != 0 && told.Heard != c.matchedHash
 	a.Again = a.Again || !c.read && told.Layout != assign.LayoutHash(c.subs)
 	c.last, c.read = told.View, true
 	return a, nil
 }
 
-// View is what the leader last said of all members.
+// View returns the leader's latest description of all members.
 func (c *Core) View() assign.View { return c.last }
 
-// Assigned notes partitions that the member owns from now on.
+// Assigned records partitions that the member owns from now on.
 func (c *Core) Assigned(parts ...assign.Partition) {
 	c.terms++
 	for _, p := range parts {
@@ -128,14 +126,14 @@ func (c *Core) Assigned(parts ...assign.Partition) {
 	}
 }
 
-// Released notes partitions that it has given back or lost.
+// Released records partitions that the member has given up or lost.
 func (c *Core) Released(parts ...assign.Partition) {
 	for _, p := range parts {
 		delete(c.owned, p)
 	}
 }
 
-// loses says whether any partition is in before and not in after.
+// loses reports whether any partition is in before and not in after.
 func loses(before, after map[string][]int32) bool {
 	for t, nums := range before {
 		left := make(map[int32]bool, len(after[t]))

@@ -60,7 +60,7 @@ func TestWhatMovesIsReleasedBeforeItIsGiven(t *testing.T) {
 	if diff := cmp.Diff(map[string][]int32{"a": {0, 1}}, read(t, a, shares["a"]).Partitions); diff != "" {
 		t.Errorf("first round, the owner (-want +got):\n%s", diff)
 	}
-	if got := read(t, b, shares["b"]); len(got.Partitions) > 0 || !got.Told.FollowUp {
+	if got := read(t, b, shares["b"]); len(got.Partitions) > 0 || !got.Data.FollowUp {
 		t.Errorf("first round, the new one: %+v", got)
 	}
 	shares = deal(t, a, join(a, "a", 2, 0, 1), join(b, "b", 2))

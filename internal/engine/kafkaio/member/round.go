@@ -11,23 +11,23 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// A Joined is a member of a generation as its leader is told of it.
+// A Joined is a member as listed in the leader's JoinGroup response.
 type Joined struct {
 	ID       string
 	Instance string // "" for a dynamic member
-	Metadata []byte // what its Join gave
+	Metadata []byte // the result of the member's [Core.Join]
 }
 
-// A Round is one generation of the group, at its leader.
+// A Round is the leader's state for one rebalance.
 type Round struct {
 	core    *Core
 	members []assign.Member
-	Topics  []string // of all members' subscriptions, in order
-	// Refused says who cannot be read, and why: they get nothing, and the others go on.
+	Topics  []string // the sorted union of all members' subscriptions
+	// Refused lists the members whose metadata cannot be decoded. They get no tasks, and the rebalance continues.
 	Refused []*RefusedError
 }
 
-// A RefusedError is a member that does not say what it can do.
+// A RefusedError reports a member whose metadata cannot be decoded.
 type RefusedError struct {
 	ID  string
 	err error
@@ -36,8 +36,7 @@ type RefusedError struct {
 func (e *RefusedError) Error() string { return e.err.Error() }
 func (e *RefusedError) Unwrap() error { return e.err }
 
-// Gather begins the leader's part of a round. Of a member that is listed twice the
-// first counts.
+// Gather starts the leader's part of a rebalance. If a member is listed twice, the first entry counts.
 func (c *Core) Gather(joined []Joined) *Round {
 	r := &Round{core: c}
 	seen := map[string]bool{}
@@ -58,7 +57,7 @@ func (c *Core) Gather(joined []Joined) *Round {
 	return r
 }
 
-// Parse reads what a member says when it joins.
+// Parse decodes a member's subscription metadata.
 func Parse(j Joined) (assign.Member, error) {
 	m := assign.Member{ID: j.ID, Instance: j.Instance, Generation: -1}
 	meta := kmsg.NewConsumerMemberMetadata()
@@ -76,15 +75,15 @@ func Parse(j Joined) (assign.Member, error) {
 	return m, err
 }
 
-// A Dealt is what a leader gives to the group.
+// A Dealt is the leader's assignment for the whole group.
 type Dealt struct {
 	Plan assign.Plan
-	// News are the topics that nobody reads from this round on, since the members'
-	// programs differ in who should; nil if they are those of the last round.
-	News []string
+	// Unserved lists the topics that nobody reads from this rebalance on, because the members' programs disagree on
+	// which sub-topology reads them. It is nil if the list is unchanged since the last rebalance.
+	Unserved []string
 }
 
-// Deal deals the tasks out. partitions says how many each topic has.
+// Deal assigns the tasks. partitions has the number of partitions of each topic.
 func (r *Round) Deal(partitions map[string]int32) Dealt {
 	c := r.core
 	d := Dealt{Plan: assign.Balance(assign.Input{
@@ -92,18 +91,18 @@ func (r *Round) Deal(partitions map[string]int32) Dealt {
 	})}
 	if !slices.Equal(c.unserved, d.Plan.Unserved) {
 		c.unserved = d.Plan.Unserved
-		d.News = d.Plan.Unserved
+		d.Unserved = d.Plan.Unserved
 	}
 	return d
 }
 
-// Encode gives the assignments of all members for the wire, in the order of Plan.Shares.
+// Encode returns the encoded assignments of all members, in the order of Plan.Shares.
 func (d *Dealt) Encode() [][]byte {
 	data := d.Plan.Encode()
 	out := make([][]byte, len(data))
 	for i, s := range d.Plan.Shares {
 		msg := kmsg.NewConsumerMemberAssignment()
-		for _, p := range s.Partitions { // in order of topics
+		for _, p := range s.Partitions { // sorted by topic
 			if n := len(msg.Topics); n == 0 || msg.Topics[n-1].Topic != p.Topic {
 				t := kmsg.NewConsumerMemberAssignmentTopic()
 				t.Topic = p.Topic

@@ -2,16 +2,17 @@
 
 package member
 
-// A standing is a member's place in its group.
+// A standing is a member's identity in its group.
 type standing struct {
 	id         string
 	generation int32
-	forfeited  bool // its partitions are gone, and the client has not said so yet
+	forfeited  bool // its partitions are gone, but the client has not reported the loss yet
 }
 
-// Stands notes the id and the generation that the client has now. It reports whether the member's partitions are still its
-// own. They are not if it has a new id, or has missed a generation: others may have had them in between, even if the next
-// round deals them to it again. From then on it owns nothing, and Stands is false until Lost.
+// Stands records the client's current member id and generation, and reports whether the member still owns its
+// partitions. It does not if it has a new id or has missed a generation: other members may have owned the partitions in
+// between, even if the next rebalance assigns them to this member again. From then on the member owns nothing, and
+// Stands returns false until Lost is called.
 func (c *Core) Stands(id string, generation int32) bool {
 	s := &c.standing
 	if len(c.owned) > 0 && (id != s.id || generation > s.generation+1) {
@@ -22,5 +23,5 @@ func (c *Core) Stands(id string, generation int32) bool {
 	return !s.forfeited
 }
 
-// Lost notes that the client has given up all partitions, and that their tasks are dropped.
+// Lost records that the client has given up all partitions, and that their tasks are dropped.
 func (c *Core) Lost() { c.standing.forfeited = false }

@@ -32,7 +32,7 @@ func TestTheCodesOfAFetchAreToldApart(t *testing.T) {
 		{kerr.UnknownServerError, false, false},
 	}
 	for _, tt := range tests {
-		a := new(Item).answer(&kmsg.FetchResponseTopicPartition{ErrorCode: tt.code.Code}, nil)
+		a := new(Item).result(&kmsg.FetchResponseTopicPartition{ErrorCode: tt.code.Code}, nil)
 		if a.retriable != tt.retriable || a.outOfRange != tt.outOfRange || !errors.Is(a.err, tt.code) {
 			t.Errorf("%v: asked again %v, out of range %v, %v", tt.code, a.retriable, a.outOfRange, a.err)
 		}
@@ -44,7 +44,7 @@ func TestWhatMayBeReadEndsAtTheLastStableOffset(t *testing.T) {
 		return batch.Fetched{}, nil
 	}
 	for stable, want := range map[int64]int64{-1: 20, 15: 15} {
-		a := new(Item).answer(&kmsg.FetchResponseTopicPartition{HighWatermark: 20, LastStableOffset: stable, RecordBatches: []byte{0}}, decode)
+		a := new(Item).result(&kmsg.FetchResponseTopicPartition{HighWatermark: 20, LastStableOffset: stable, RecordBatches: []byte{0}}, decode)
 		if a.end != want {
 			t.Errorf("with %d as the last stable offset the end is %d, want %d", stable, a.end, want)
 		}
@@ -52,18 +52,18 @@ func TestWhatMayBeReadEndsAtTheLastStableOffset(t *testing.T) {
 }
 
 func TestAFetchIsBehindIfAPartitionHasMoreOrMayNotHaveFitted(t *testing.T) {
-	of := func(next, end int64, stored int) *Answer {
+	of := func(next, end int64, stored int) *Result {
 		a := brought(0, next)
 		a.end, a.Stored, a.hasBytes = end, stored, true
 		return a
 	}
 	for name, c := range map[string]struct {
-		answers []*Answer
+		answers []*Result
 		behind  bool
 	}{
-		"all there is":   {[]*Answer{of(2, 2, 100), nil, noRecords, of(3, 3, 100)}, false},
-		"one has more":   {[]*Answer{of(2, 9, 100), of(3, 3, 100)}, true},
-		"half the limit": {[]*Answer{of(2, 2, 300), of(3, 3, 200), noRecords}, true},
+		"all there is":   {[]*Result{of(2, 2, 100), nil, noRecords, of(3, 3, 100)}, false},
+		"one has more":   {[]*Result{of(2, 9, 100), of(3, 3, 100)}, true},
+		"half the limit": {[]*Result{of(2, 2, 300), of(3, 3, 200), noRecords}, true},
 	} {
 		if records, behind := Yield(c.answers, 1000); records != 5 || behind != c.behind {
 			t.Errorf("%s: %d records, behind: %v", name, records, behind)
@@ -92,7 +92,7 @@ func TestAnswersFindTheirPartitionsInAnyOrder(t *testing.T) {
 			}
 			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{TopicID: topic.TopicID, Partitions: parts})
 		}
-		for i, a := range r.fetchAnswers(&resp, func(_ assign.Partition, _ int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
+		for i, a := range r.fetchResults(&resp, func(_ assign.Partition, _ int64, rp *kmsg.FetchResponseTopicPartition) (batch.Fetched, error) {
 			return batch.Fetched{Next: int64(rp.RecordBatches[0])}, nil
 		}) {
 			if a == nil || a.Next != r.items[i].Offset {

@@ -22,7 +22,7 @@ func TestGrowthGivesHowMuchToAskFor(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			g := newGrowth()
+			g := newExpansion()
 			for range 100 {
 				g.add(100_000, 100_000*tt.grown)
 			}
@@ -36,7 +36,7 @@ func TestGrowthGivesHowMuchToAskFor(t *testing.T) {
 
 // What came long ago counts no more.
 func TestGrowthForgets(t *testing.T) {
-	g := newGrowth()
+	g := newExpansion()
 	if n := g.bytes(8<<20, 0, math.MaxInt32); n != 256<<10 {
 		t.Errorf("%d bytes are asked for before anything is known", n)
 	}
@@ -56,11 +56,11 @@ func TestEarlyFetchesStayWithinTheirMemoryAndSoonUseMostOfIt(t *testing.T) {
 	const memory = 4 << 20
 	for _, factor := range []int{2, 8, 17, 30} {
 		for _, first := range []int{0, 100, 10_000, 100_000} {
-			g := newGrowth()
+			g := newExpansion()
 			g.add(first, first*factor)
 			asked := 0
 			for fetch := range 4 {
-				asked = int(g.bytes(memory, leastFetch, math.MaxInt32))
+				asked = int(g.bytes(memory, minFetchBytes, math.MaxInt32))
 				if asked*factor > memory {
 					t.Errorf("growth %d, after %d B: fetch %d takes %d B of memory", factor, first, fetch, asked*factor)
 				}

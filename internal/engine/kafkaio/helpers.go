@@ -20,7 +20,7 @@ func Partitions(topic string, n int32) []Partition {
 	return parts
 }
 
-// Each calls fn for the records of a reader, until it fails.
+// Each calls fn for each record of a reader, stopping at the first error.
 func Each(ctx context.Context, r Reader, fn func(*plan.Raw) error) error {
 	for {
 		recs, _, err := r.Next(ctx)
@@ -36,7 +36,7 @@ func Each(ctx context.Context, r Reader, fn func(*plan.Raw) error) error {
 	}
 }
 
-// Last returns the last record in a range of a log, nil if it has none.
+// Last returns the last record in a range of a log, or nil if the range has none.
 func Last(ctx context.Context, c Cluster, p Partition, id [16]byte, have Range) (last *plan.Raw, err error) {
 	for back := int64(1); ; back *= 8 { // markers and compaction leave gaps
 		from := max(have.Start, have.End-back)
@@ -47,22 +47,22 @@ func Last(ctx context.Context, c Cluster, p Partition, id [16]byte, have Range) 
 	}
 }
 
-// Send gives fn a lane, and waits until the records that it has appended are acknowledged.
+// Send calls fn with a new producer, and waits until the records that fn has appended are acknowledged.
 func Send(ctx context.Context, c Cluster, fn func(Producer) error) error {
-	lane := c.Producer()
-	defer lane.Close()
-	defer context.AfterFunc(ctx, lane.Close)()
-	if err := fn(lane); err != nil {
+	producer := c.Producer()
+	defer producer.Close()
+	defer context.AfterFunc(ctx, producer.Close)()
+	if err := fn(producer); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	err := Acknowledged(ctx, lane)
+	err := Acknowledged(ctx, producer)
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// Acknowledged waits until all that was appended to a lane is acknowledged.
-func Acknowledged(ctx context.Context, lane Producer) error {
+// Acknowledged waits until all records that were appended to a producer are acknowledged.
+func Acknowledged(ctx context.Context, producer Producer) error {
 	acked := make(chan error, 1)
-	lane.Barrier(func(err error) { acked <- err })
+	producer.Barrier(func(err error) { acked <- err })
 	select {
 	case err := <-acked:
 		return err

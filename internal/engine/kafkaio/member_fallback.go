@@ -18,38 +18,38 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// records is an intake of the client's own records.
-type records struct {
-	size    *fetchSize
-	goOn    func(ctx context.Context, p Partition, at Position) (Position, error) // where its offset is gone
-	log     *slog.Logger
-	client  *kgo.Client
-	backlog *decompress.Backlog
+// recordConsumer is the consumer of the fallback path, in which franz-go fetches and decodes the records.
+type recordConsumer struct {
+	size         *fetchSize
+	onOutOfRange func(ctx context.Context, p Partition, at Position) (Position, error) // chooses a new position for an offset that is out of range
+	log          *slog.Logger
+	client       *kgo.Client
+	backlog      *decompress.Backlog
 
 	mu   sync.Mutex
-	next map[Partition]Position // where each partition is read; the client does not tell before its first record or commit
+	next map[Partition]Position // read positions; franz-go reports none before the first record or commit
 }
 
-func (r *records) setNext(p Partition, at Position) {
+func (r *recordConsumer) setNext(p Partition, at Position) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.next[p] = at
 }
 
-func (r *records) options() []kgo.Opt {
+func (r *recordConsumer) options() []kgo.Opt {
 	return append(r.backlog.Options(),
 		kgo.WithHooks(r.size),
-		kgo.BlockRebalanceOnPoll(), // what Poll gave is handed on before partitions change hands
+		kgo.BlockRebalanceOnPoll(), // polled records are delivered before partitions are revoked
 	)
 }
 
-func (r *records) use(client *kgo.Client) {
+func (r *recordConsumer) use(client *kgo.Client) {
 	r.client = client
 	r.size.use(client)
 }
 
-// begin gives the client where new partitions begin.
-func (r *records) begin(at map[Partition]Position) map[string]map[int32]kgo.Offset {
+// begin returns the start offsets of new partitions for the client.
+func (r *recordConsumer) begin(at map[Partition]Position) map[string]map[int32]kgo.Offset {
 	offsets := map[string]map[int32]kgo.Offset{}
 	for p, pos := range at {
 		if offsets[p.Topic] == nil {
@@ -61,14 +61,14 @@ func (r *records) begin(at map[Partition]Position) map[string]map[int32]kgo.Offs
 	return offsets
 }
 
-func (r *records) assigned(client *kgo.Client, parts []Partition, handler func()) {
+func (r *recordConsumer) assigned(client *kgo.Client, parts []Partition, handler func()) {
 	client.PauseFetchPartitions(numbers(parts))
 	handler()
 }
 
-func (r *records) gone(_ []Partition, handler func()) { handler() }
+func (r *recordConsumer) gone(_ []Partition, handler func()) { handler() }
 
-func (r *records) poll(ctx context.Context) ([]Batch, error) {
+func (r *recordConsumer) poll(ctx context.Context) ([]Batch, error) {
 	fetches := r.backlog.Polled(r.client.PollFetches(ctx))
 	if fetches.IsClientClosed() {
 		return nil, ErrClosed
@@ -94,10 +94,11 @@ func (r *records) poll(ctx context.Context) ([]Batch, error) {
 	return batches, errors.Join(errs...)
 }
 
-// failed gets over an error of a partition, or returns what ends it. It is called where Seek may be.
-func (r *records) failed(ctx context.Context, p Partition, err error) error {
+// failed recovers from a partition's error, or returns the error that stops the partition. It must be called where Seek
+// is allowed.
+func (r *recordConsumer) failed(ctx context.Context, p Partition, err error) error {
 	if loss, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
-		warnCut(r.log, p, loss.ConsumedTo, loss.ResetTo)
+		warnTruncated(r.log, p, loss.ConsumedTo, loss.ResetTo)
 		r.setNext(p, Position{Offset: loss.ResetTo, Epoch: -1})
 		return nil
 	}
@@ -107,7 +108,7 @@ func (r *records) failed(ctx context.Context, p Partition, err error) error {
 	r.mu.Lock()
 	was := r.next[p]
 	r.mu.Unlock()
-	to, err := r.goOn(ctx, p, was)
+	to, err := r.onOutOfRange(ctx, p, was)
 	if err != nil {
 		return fmt.Errorf("fetch %s: %w", p, clientconfig.Needs("READ", err))
 	}
@@ -115,13 +116,13 @@ func (r *records) failed(ctx context.Context, p Partition, err error) error {
 	return nil
 }
 
-func (r *records) delivered() { r.client.AllowRebalance() }
+func (r *recordConsumer) delivered() { r.client.AllowRebalance() }
 
-func (r *records) pause(parts []Partition) { r.client.PauseFetchPartitions(numbers(parts)) }
+func (r *recordConsumer) pause(parts []Partition) { r.client.PauseFetchPartitions(numbers(parts)) }
 
-func (r *records) resume(parts []Partition) { r.client.ResumeFetchPartitions(numbers(parts)) }
+func (r *recordConsumer) resume(parts []Partition) { r.client.ResumeFetchPartitions(numbers(parts)) }
 
-func (r *records) seek(to map[Partition]int64) {
+func (r *recordConsumer) seek(to map[Partition]int64) {
 	offsets := map[string]map[int32]kgo.EpochOffset{}
 	for p, offset := range to {
 		if offsets[p.Topic] == nil {
@@ -133,12 +134,12 @@ func (r *records) seek(to map[Partition]int64) {
 	r.client.SetOffsets(offsets)
 }
 
-// stop leaves it to the client's end.
-func (r *records) stop() {}
+// stop does nothing, because closing the client is enough.
+func (r *recordConsumer) stop() {}
 
-// wait releases the last poll, which the client makes when it closes. If that poll got anything, it blocks a goroutine
-// that the client has started to leave the group once more.
-func (r *records) wait() { r.delivered() }
+// wait releases the last poll, which the client makes when it closes. If that poll returned anything, it would block a
+// goroutine that the client has started to leave the group once more.
+func (r *recordConsumer) wait() { r.delivered() }
 
 func batchOf(topic string, p *kgo.FetchPartition) Batch {
 	b := Batch{Partition: Partition{Topic: topic, Num: p.Partition}, End: p.HighWatermark}
@@ -149,13 +150,12 @@ func batchOf(topic string, p *kgo.FetchPartition) Batch {
 	for i, r := range p.Records {
 		b.Records[i] = raw(r)
 		b.Bytes += batch.MemoryOf(&b.Records[i])
-		b.Next = r.Offset + 1 // the client tells of no gaps
+		b.Next = r.Offset + 1 // franz-go does not report gaps
 	}
 	return b
 }
 
-// raw gives a fetched record as the engine knows it. Its slices are those of the
-// fetch.
+// raw converts a franz-go record to the engine's type. The result shares the record's slices.
 func raw(r *kgo.Record) plan.Raw {
 	p := plan.Raw{
 		Key: r.Key, Value: r.Value, Timestamp: r.Timestamp.UnixMilli(), Offset: r.Offset, Epoch: r.LeaderEpoch,

@@ -2,13 +2,13 @@
 
 package accumulator
 
-// A loan is a queue's last batch while only the goroutine that appends may touch it.
+// A loan is a queue's open batch while only the appending goroutine may access it.
 type loan struct {
 	batch *Batch // nil: there is no loan
 	limit int
 }
 
-// Lend reserves the last batch of a queue for [PartitionQueue.Lent], until Reclaim. Take and Drop leave it alone.
+// Lend reserves the open batch of a queue for [PartitionQueue.Lent], until Reclaim. Take and Drop skip a lent batch.
 func (o *Accumulator) Lend(q *PartitionQueue) {
 	if !q.onLoan {
 		o.lent = append(o.lent, q)
@@ -16,9 +16,9 @@ func (o *Accumulator) Lend(q *PartitionQueue) {
 	q.onLoan, q.loan = true, loan{q.open, q.limit}
 }
 
-// Lent returns the batch that is lent, for one more record of at most size bytes, which the caller adds. It returns nil
-// if there is none, no room in it, or no queue. The goroutine that appends may call it concurrently with the methods that the
-// others call.
+// Lent returns the lent batch, to which the caller then adds one record of at most size bytes. It returns nil if q is
+// nil, no batch is lent, or the batch is full. The appending goroutine may call it without a lock, concurrently with
+// other goroutines' calls.
 func (q *PartitionQueue) Lent(size int) *Batch {
 	if q == nil {
 		return nil
@@ -31,7 +31,7 @@ func (q *PartitionQueue) Lent(size int) *Batch {
 	return b
 }
 
-// Reclaim ends all loans. It reports whether Take has left out a batch for its loan; such a batch takes no more records.
+// Reclaim ends all loans. It reports whether Take has skipped a due batch because it was lent. Such a batch is sealed.
 func (o *Accumulator) Reclaim() (overdue bool) {
 	for _, q := range o.lent {
 		if q.overdue {

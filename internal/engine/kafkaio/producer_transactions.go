@@ -16,38 +16,38 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// transactions are what a [batchLane] has to be a [TransactionalProducer].
+// transactions is the state that makes a [batchProducer] a [TransactionalProducer].
 type transactions struct {
 	id        string
-	timeout   time.Duration // that is asked for
-	beginning chan struct{} // capacity 1: holds one while a producer id is asked for
-	begun     chan struct{} // closed when there is one
+	timeout   time.Duration // the transaction timeout to request
+	beginning chan struct{} // capacity 1: a lock that is held while a producer id is requested
+	begun     chan struct{} // closed once the producer has an id
 	client    *txnClient    // set before begun is closed
 
-	other    *accumulator.Flight // of what Amend appends; of Append while Amend runs
+	other    *accumulator.AckGroup // the acknowledgement group for Amend; swapped with the producer's while Amend runs
 	amending bool
 
-	// Guarded by batchLane.mu.
+	// Guarded by batchProducer.mu.
 	wrote bool               // something was sent in the open transaction
-	added map[Partition]bool // that the open transaction has, if the client has to announce them
+	added map[Partition]bool // partitions added to the open transaction, if client.announces is set
 }
 
 // TransactionalProducer implements [Cluster].
 func (k *Kafka) TransactionalProducer(id string) TransactionalProducer {
-	l := k.newLane()
+	l := k.newBatchProducer()
 	l.txn = &transactions{
 		id: id, timeout: k.cfg.TransactionTimeout,
-		beginning: make(chan struct{}, 1), begun: make(chan struct{}), other: accumulator.NewFlight(), added: map[Partition]bool{},
+		beginning: make(chan struct{}, 1), begun: make(chan struct{}), other: accumulator.NewAckGroup(), added: map[Partition]bool{},
 	}
 	k.open(l)
 	return l
 }
 
 // Lengthen implements [TransactionalProducer].
-func (l *batchLane) Lengthen(timeout time.Duration) { l.txn.timeout = max(l.txn.timeout, timeout) }
+func (l *batchProducer) Lengthen(timeout time.Duration) { l.txn.timeout = max(l.txn.timeout, timeout) }
 
 // Begin implements [TransactionalProducer].
-func (l *batchLane) Begin(ctx context.Context) error {
+func (l *batchProducer) Begin(ctx context.Context) error {
 	ctx, cancel := l.within(ctx)
 	defer cancel()
 	t := l.txn
@@ -71,14 +71,14 @@ func (l *batchLane) Begin(ctx context.Context) error {
 	}
 	t.client = l.k.txn.Load()
 	l.mu.Lock()
-	l.producer = producer
+	l.identity = producer
 	l.mu.Unlock()
 	close(t.begun)
 	return nil
 }
 
-// within returns a context that ends with the lane as well.
-func (l *batchLane) within(ctx context.Context) (context.Context, context.CancelFunc) {
+// within returns a context that also ends when the producer is closed.
+func (l *batchProducer) within(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(l.ctx, func() { cancel(ErrClosed) })
 	return ctx, func() {
@@ -88,18 +88,18 @@ func (l *batchLane) within(ctx context.Context) (context.Context, context.Cancel
 }
 
 // Cut implements [TransactionalProducer].
-func (l *batchLane) Cut() {
+func (l *batchProducer) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.box.Cut()
+	l.acc.Cut()
 }
 
 // Amend implements [TransactionalProducer].
-func (l *batchLane) Amend(fn func()) {
+func (l *batchProducer) Amend(fn func()) {
 	t := l.txn
 	swap := func(amending bool) {
 		t.amending = amending
-		l.flight, t.other = t.other, l.flight
+		l.acks, t.other = t.other, l.acks
 	}
 	swap(true)
 	defer swap(false)
@@ -107,14 +107,14 @@ func (l *batchLane) Amend(fn func()) {
 }
 
 // Commit implements [TransactionalProducer].
-func (l *batchLane) Commit(ctx context.Context, m Member, offsets map[Partition]Position) error {
-	if err := l.Begin(ctx); err != nil { // offsets alone have not waited for it
+func (l *batchProducer) Commit(ctx context.Context, m Member, offsets map[Partition]Position) error {
+	if err := l.Begin(ctx); err != nil { // a transaction without records has not waited for Begin yet
 		return l.fail(err)
 	}
 	ctx, cancel := l.within(ctx)
 	defer cancel()
 	l.mu.Lock()
-	err, producer, wrote := l.err, l.producer, l.txn.wrote
+	err, producer, wrote := l.err, l.identity, l.txn.wrote
 	l.mu.Unlock()
 	if err != nil {
 		return err
@@ -132,20 +132,21 @@ func (l *batchLane) Commit(ctx context.Context, m Member, offsets map[Partition]
 		return l.fail(l.cause(fmt.Errorf("commit a transaction: %w", clientconfig.Needs("WRITE", err))))
 	}
 	l.mu.Lock()
-	l.producer, l.txn.wrote = next, false
+	l.identity, l.txn.wrote = next, false
 	clear(l.txn.added)
-	l.box.Release(next != producer)
+	l.acc.Release(next != producer)
 	l.mu.Unlock()
-	l.poke()
+	l.wakeSender()
 	return nil
 }
 
-// end commits the open transaction, and returns the producer for the next one. It asks until the outcome is known.
+// end commits the open transaction, and returns the producer id and epoch for the next one. It retries until the
+// outcome is known.
 func (t *transactions) end(ctx context.Context, p batch.Producer) (batch.Producer, error) {
 	for try := 1; ; try++ {
 		req := kmsg.NewPtrEndTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.id, p.ID, p.Epoch, true
-		resp, err := req.RequestWith(ctx, asker{t.client.kafka})
+		resp, err := req.RequestWith(ctx, requestor{t.client.kafka})
 		if err != nil {
 			return p, err
 		}
@@ -162,8 +163,8 @@ func (t *transactions) end(ctx context.Context, p batch.Producer) (batch.Produce
 	}
 }
 
-// announce adds the partitions of a request to the open transaction, if the cluster has to be told of them.
-func (l *batchLane) announce(r *accumulator.Request, p batch.Producer) error {
+// announce adds the partitions of a request to the open transaction, if the cluster requires AddPartitionsToTxn.
+func (l *batchProducer) announce(r *accumulator.Request, p batch.Producer) error {
 	if !l.txn.client.announces {
 		return nil
 	}
@@ -202,9 +203,9 @@ func (l *batchLane) announce(r *accumulator.Request, p batch.Producer) error {
 	return nil
 }
 
-// add sends a request that adds partitions. The error is the first of any partition.
-func (l *batchLane) add(req *kmsg.AddPartitionsToTxnRequest) error {
-	resp, err := req.RequestWith(l.ctx, asker{l.txn.client.kafka})
+// add sends an AddPartitionsToTxn request, and returns the first error of any partition.
+func (l *batchProducer) add(req *kmsg.AddPartitionsToTxnRequest) error {
+	resp, err := req.RequestWith(l.ctx, requestor{l.txn.client.kafka})
 	if err != nil {
 		return err
 	}
@@ -218,8 +219,8 @@ func (l *batchLane) add(req *kmsg.AddPartitionsToTxnRequest) error {
 	return nil
 }
 
-// ProducerFenced reports whether another producer has taken the transactional id: the coordinator does so when a transaction has
-// lasted too long, and so does an instance that takes this one's tasks over.
+// ProducerFenced reports whether err means that the producer was fenced. The coordinator fences a producer whose
+// transaction has timed out, and so does an instance that takes over this one's tasks.
 func ProducerFenced(err error) bool {
 	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
 }

@@ -38,7 +38,7 @@ func TestOptionsOfTheClientKeepTheirMeaning(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer k.Close()
-			_, fetch := k.intake(&MemberConfig{}).(*fetcher)
+			_, fetch := k.newConsumer(&MemberConfig{}).(*fetcher)
 			if k.batches != tt.send || fetch != tt.fetch {
 				t.Errorf("batches are sent: %v, fetched: %v; want %v, %v", k.batches, fetch, tt.send, tt.fetch)
 			}

@@ -16,15 +16,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// recordLane is a [Lane] over a client of its own: closing it drops what was not sent, and nothing of other lanes.
-// Records and their bytes lie in slabs. A slab is used again once all its records are acknowledged, so that
-// appending allocates nothing in the long run.
-type recordLane struct {
+// recordProducer is the [Producer] of the fallback path. It has its own franz-go client, so closing it drops its unsent
+// records without affecting other producers. Records and their bytes are stored in slabs. A slab is reused once all its
+// records are acknowledged, so in the steady state Append allocates nothing.
+type recordProducer struct {
 	client *kgo.Client
 	budget *budget
-	cur    *slab               // being filled; nil at the start and after a barrier
-	flight *accumulator.Flight // of what is appended now
-	names  [16]string          // of the last headers, by their places
+	cur    *slab                 // being filled; nil at the start and after a barrier
+	acks   *accumulator.AckGroup // the records since the last barrier
+	names  [16]string            // the most recent header names, by position
 
 	closed chan struct{}
 	once   sync.Once
@@ -32,12 +32,12 @@ type recordLane struct {
 	failed atomic.Bool
 	mu     sync.Mutex
 	err    error   // the first failure
-	free   []*slab // to be used again
+	free   []*slab // slabs to reuse
 }
 
-// recordLane opens a lane.
-func (k *Kafka) recordLane() *recordLane {
-	l := &recordLane{budget: k.budget, flight: accumulator.NewFlight(), closed: make(chan struct{})}
+// openRecordProducer creates and starts a producer.
+func (k *Kafka) openRecordProducer() *recordProducer {
+	l := &recordProducer{budget: k.budget, acks: accumulator.NewAckGroup(), closed: make(chan struct{})}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
@@ -49,18 +49,18 @@ func (k *Kafka) recordLane() *recordLane {
 		l.fail(err)
 		return l
 	}
-	k.lanes.Go(func() {
+	k.producers.Go(func() {
 		select {
 		case <-l.closed:
 		case <-k.ctx.Done():
 		}
-		l.client.Close() // fails what is left
+		l.client.Close() // fails the remaining records
 	})
 	return l
 }
 
-// Append implements [Lane].
-func (l *recordLane) Append(d *Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
+// Append implements [Producer].
+func (l *recordProducer) Append(d *Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
 	if l.failed.Load() {
 		return l.failure()
 	}
@@ -69,20 +69,21 @@ func (l *recordLane) Append(d *Dest, key, value []byte, timestamp int64, headers
 		size += len(h.Value)
 	}
 	if l.cur == nil || !l.cur.fits(size) {
-		if err := l.turn(size); err != nil {
+		if err := l.nextSlab(size); err != nil {
 			return err
 		}
 	}
 	r := l.cur.add(key, value, headers)
 	r.Topic, r.Partition = d.Topic, d.Num
-	r.LeaderEpoch = int32(d.KeySuffix) // for the partitioner: the client sets it when the record is written
+	r.LeaderEpoch = int32(d.KeySuffix) // smuggled to the partitioner; franz-go overwrites the field later
 	r.Timestamp = time.UnixMilli(timestamp)
 	l.client.Produce(context.Background(), r, d.ack)
 	return nil
 }
 
-// name returns a copy of the name of a record's i-th header. Most records have the names of the one before.
-func (l *recordLane) name(i int, name string) string {
+// name returns a copy of the name of a record's i-th header. It reuses the previous record's copy if the names are
+// equal, as they usually are.
+func (l *recordProducer) name(i int, name string) string {
 	last := &l.names[i%len(l.names)]
 	if *last != name {
 		*last = strings.Clone(name)
@@ -90,13 +91,13 @@ func (l *recordLane) name(i int, name string) string {
 	return *last
 }
 
-// turn retires the current slab and takes another one, with room for size bytes.
-func (l *recordLane) turn(size int) error {
+// nextSlab retires the current slab and takes another one with space for size bytes.
+func (l *recordProducer) nextSlab(size int) error {
 	l.retire()
 	if err := l.budget.take(slabCost(size), l.closed); err != nil {
 		return err
 	}
-	if l.failed.Load() { // while waiting
+	if l.failed.Load() { // failed while waiting
 		l.budget.give(slabCost(size))
 		return l.failure()
 	}
@@ -110,35 +111,35 @@ func (l *recordLane) turn(size int) error {
 		s = newSlab(l, size)
 	}
 	s.left.Store(slabOpen)
-	s.flight = l.flight
-	l.flight.Add()
+	s.acks = l.acks
+	l.acks.Add()
 	l.cur = s
 	return nil
 }
 
-// retire ends the current slab: its last acknowledgement frees it.
-func (l *recordLane) retire() {
+// retire closes the current slab to new records. Its last acknowledgement frees it.
+func (l *recordProducer) retire() {
 	if s := l.cur; s != nil {
 		l.cur = nil
 		s.release(slabOpen - int64(s.used))
 	}
 }
 
-// Barrier implements [Lane].
-func (l *recordLane) Barrier(done func(error)) {
+// Barrier implements [Producer].
+func (l *recordProducer) Barrier(done func(error)) {
 	l.retire()
-	l.flight = l.flight.End(func() { done(l.failure()) })
+	l.acks = l.acks.End(func() { done(l.failure()) })
 }
 
-// Close implements [Lane].
-func (l *recordLane) Close() {
+// Close implements [Producer].
+func (l *recordProducer) Close() {
 	l.once.Do(func() {
 		l.fail(ErrClosed)
 		close(l.closed)
 	})
 }
 
-func (l *recordLane) fail(err error) {
+func (l *recordProducer) fail(err error) {
 	if errors.Is(err, kgo.ErrClientClosed) {
 		err = ErrClosed
 	}
@@ -150,7 +151,7 @@ func (l *recordLane) fail(err error) {
 	l.failed.Store(true)
 }
 
-func (l *recordLane) failure() error {
+func (l *recordProducer) failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
@@ -163,23 +164,23 @@ const (
 	slabOpen    = 1 << 32
 )
 
-// A slab holds records that are not acknowledged. It is the context of each of them, so that the client's
-// callback finds the slab and its lane without a closure per record.
+// A slab holds unacknowledged records. It is also the Context of each record, so that the client's callback finds the
+// slab and its producer without a closure per record.
 type slab struct {
 	context.Context
-	lane    *recordLane
-	flight  *accumulator.Flight
-	cost    int64
-	used    int
-	left    atomic.Int64 // records that are not acknowledged; slabOpen more while it is being filled
-	recs    [slabRecords]kgo.Record
-	bytes   []byte
-	headers []kgo.RecordHeader
+	producer *recordProducer
+	acks     *accumulator.AckGroup
+	cost     int64
+	used     int
+	left     atomic.Int64 // unacknowledged records, plus slabOpen while the slab is being filled
+	recs     [slabRecords]kgo.Record
+	bytes    []byte
+	headers  []kgo.RecordHeader
 }
 
-func newSlab(l *recordLane, size int) *slab {
+func newSlab(l *recordProducer, size int) *slab {
 	return &slab{
-		Context: context.Background(), lane: l, cost: slabCost(size),
+		Context: context.Background(), producer: l, cost: slabCost(size),
 		bytes: make([]byte, 0, max(size, slabBytes)),
 	}
 }
@@ -197,14 +198,14 @@ func (s *slab) add(key, value []byte, headers []plan.Header) *kgo.Record {
 	if len(headers) > 0 {
 		from := len(s.headers)
 		for i, h := range headers {
-			s.headers = append(s.headers, kgo.RecordHeader{Key: s.lane.name(i, h.Key), Value: s.copy(h.Value)})
+			s.headers = append(s.headers, kgo.RecordHeader{Key: s.producer.name(i, h.Key), Value: s.copy(h.Value)})
 		}
 		r.Headers = s.headers[from:len(s.headers):len(s.headers)]
 	}
 	return r
 }
 
-// copy copies b into the slab. Nil stays nil, and an empty slice stays one.
+// copy copies b into the slab, preserving the difference between nil and empty.
 func (s *slab) copy(b []byte) []byte {
 	if b == nil {
 		return nil
@@ -219,10 +220,10 @@ func (s *slab) release(n int64) {
 	if s.left.Add(-n) != 0 {
 		return
 	}
-	f, l := s.flight, s.lane
+	f, l := s.acks, s.producer
 	l.budget.give(s.cost)
 	if cap(s.bytes) == slabBytes {
-		s.used, s.bytes, s.flight = 0, s.bytes[:0], nil
+		s.used, s.bytes, s.acks = 0, s.bytes[:0], nil
 		clear(s.headers)
 		s.headers = s.headers[:0]
 		l.mu.Lock()

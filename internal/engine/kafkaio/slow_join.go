@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// silentJoin is how long a first join may take before the log says what it waits for. Members that are
-// alive join again with their next heartbeat.
-const silentJoin = 5 * time.Second
+// slowJoin is how long the first join may take before the log reports what it waits for. Live members rejoin at their
+// next heartbeat, which is sooner.
+const slowJoin = 5 * time.Second
 
-// tellWait logs that the group waits for its other members before it takes this one in, if that takes long.
-func (m *member) tellWait(ctx context.Context) {
-	timer := time.NewTimer(silentJoin)
+// logSlowJoin logs the members that the group is waiting for, if the first join takes long.
+func (m *member) logSlowJoin(ctx context.Context) {
+	timer := time.NewTimer(slowJoin)
 	defer timer.Stop()
 	for {
 		select {
@@ -32,21 +32,21 @@ func (m *member) tellWait(ctx context.Context) {
 		default:
 		}
 		if len(others) > 0 {
-			m.link.cfg.Log.Info("waiting to join the group until all of its other members have joined again: one that has died counts until its session ends",
+			m.kafka.cfg.Log.Info("waiting to join the group until all of its other members have joined again: one that has died counts until its session ends",
 				"members", others, "session", m.cfg.SessionTimeout)
 			return
 		}
-		timer.Reset(silentJoin)
+		timer.Reset(slowJoin)
 	}
 }
 
-// others names the other members of a group that waits for its members, none if it does not.
+// others returns the names of the other members if the group is waiting for its members to rejoin.
 func (m *member) others(ctx context.Context) (names []string) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{m.link.cfg.Group}
-	resp, err := req.RequestWith(ctx, asker{m.link.main})
+	req.Groups = []string{m.kafka.cfg.Group}
+	resp, err := req.RequestWith(ctx, requestor{m.kafka.main})
 	if err != nil {
-		return nil // the state of the application tells that no broker is there
+		return nil // the application's state already reports unreachable brokers
 	}
 	mine, _ := m.client.GroupMetadata()
 	for _, g := range resp.Groups {

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// wire is how all lanes of a link send their batches.
-type wire struct {
+// sendConfig holds the settings with which all producers of a [Kafka] send their batches.
+type sendConfig struct {
 	compressor kgo.Compressor // nil: none
 	linger     time.Duration
 	limit      func(topic string) int32 // of a batch, in bytes
@@ -21,9 +21,9 @@ type wire struct {
 	counted    bool                     // a hook counts the bytes of requests
 }
 
-// newWire reads the client's options on sending. needs names what of them only the client's own way of sending follows, "" if
-// there is nothing.
-func newWire(cl *kgo.Client) (w wire, needs string, err error) {
+// newSendConfig reads the client's producer options. needs names an option that requires the fallback path, or is "" if
+// there is none.
+func newSendConfig(cl *kgo.Client) (w sendConfig, needs string, err error) {
 	for _, o := range []struct {
 		name   string
 		option any
@@ -60,7 +60,7 @@ func newWire(cl *kgo.Client) (w wire, needs string, err error) {
 	if !ok1 || !ok2 || !ok3 || !ok4 || !ok5 {
 		return w, "an option of the client's that is not known here", nil
 	}
-	w = wire{linger: linger, limit: limit, timeoutMs: int32(timeout.Milliseconds()), unknown: int(unknown), counted: hooked(cl, countsBytes)}
+	w = sendConfig{linger: linger, limit: limit, timeoutMs: int32(timeout.Milliseconds()), unknown: int(unknown), counted: hooked(cl, countsBytes)}
 	if w.compressor, _ = cl.OptValue(kgo.WithCompressor).(kgo.Compressor); w.compressor == nil {
 		if w.compressor, err = kgo.DefaultCompressor(codecs...); err != nil {
 			return w, "", fmt.Errorf("set compression up: %w", err)
@@ -69,7 +69,7 @@ func newWire(cl *kgo.Client) (w wire, needs string, err error) {
 	return w, "", nil
 }
 
-// hooked reports whether a client has a hook of a kind.
+// hooked reports whether a client has a hook for which kind returns true.
 func hooked(cl *kgo.Client, kind func(kgo.Hook) bool) bool {
 	hooks := reflect.ValueOf(cl.OptValue(kgo.WithHooks)) // its type is not exported
 	for i := range hooks.Len() {
