@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package assign deals the tasks of an application out to the members of its
-// group. It is a core: what it answers depends on nothing but its input, not on
-// the order of members, maps or time, so that any member can lead the group.
+// Package assign assigns the tasks of an application to the members of its group. It is deterministic: the result
+// depends only on the input, not on the order of members, map iteration or time, so any member can lead the group.
 //
-// What is assigned are tasks, not partitions: all partitions p of the topics that
-// a sub-topology reads go to one member. [Balance] works in steps, a file each:
+// It assigns tasks, not partitions: partition p of every topic that a sub-topology reads goes to the same member. A
+// round is one rebalance of the group. A copy is a member's local state of a task, whether active, standby or just left
+// on disk. [Balance] works in phases, each in its own file:
 //
-//	layout   which sub-topologies there are (members may run different versions)
-//	claims   who owns what, and who has state of what
-//	quota    how many tasks of each sub-topology a member may have: balance
-//	spread   how many it gets, so that the fewest tasks move: a min-cost flow
-//	place    which ones
-//	warm     tasks whose state is elsewhere stay there until it is copied (KIP-441)
-//	standby  where copies of state are kept
-//	settle   what moves is released first, and assigned in the next round (KIP-429)
+//	layout   which sub-topologies exist (members may run different versions)
+//	claims   which member owns each task, and which members have copies
+//	quota    how many tasks of each sub-topology a member may get, for balance
+//	spread   how many it does get, so that the fewest tasks move (a min-cost flow)
+//	place    which tasks it gets
+//	warmup   a task stays with its state until the new member has a copy (KIP-441)
+//	standby  which members keep standby copies
+//	settle   a task that moves is released first, and assigned in the next round (KIP-429)
 package assign
 
 import (
@@ -25,8 +25,14 @@ import (
 	"github.com/millrace/millrace/processor/observe"
 )
 
-// TaskID is declared in package observe, where programs can look it up.
-type TaskID = observe.TaskID
+// A TaskID identifies a task by its sub-topology and the partition number of its inputs.
+type TaskID struct {
+	Sub       string
+	Partition int32
+}
+
+// String formats the id as in directory names and logs, such as "lines-3".
+func (id TaskID) String() string { return fmt.Sprintf("%s-%d", id.Sub, id.Partition) }
 
 // A Partition is one partition of a topic.
 type Partition struct {
@@ -34,48 +40,46 @@ type Partition struct {
 	Num   int32
 }
 
-// String gives the partition as Kafka's logs write it: topic-3.
+// String formats the partition as Kafka's logs do, such as "topic-3".
 func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Num) }
 
-// A Sub is a sub-topology as a member's program has it.
+// A Sub describes a sub-topology of a member's program.
 type Sub struct {
 	Name     string   // unique in its topology
-	Topics   []string // its source topics, repartition topics among them
-	Patterns []string // of the names of further source topics, as the program writes them
-	Matched  []string // the topics that match them, as far as the member knows
-	Stateful bool     // it has stores that are costly to bring elsewhere
+	Topics   []string // its source topics, including repartition topics
+	Patterns []string // patterns for further source topics, as written in the program
+	Matched  []string // the matching topics that the member knows
+	Stateful bool     // it has stores, which are costly to move
 }
 
 // A Role is what a member does with a task's state.
 type Role uint8
 
-// The roles, from little to much.
+// The roles, from least to most active.
 const (
-	Dormant Role = iota // it lies on disk
-	Standby             // it is kept up to date from the changelogs
-	Active              // the task runs here, or is being restored to
+	Dormant Role = iota // the state is on disk and is not updated
+	Standby             // the state is kept up to date from the changelogs
+	Active              // the task runs here, or is being restored here
 )
 
-// A Copy is a task's state at a member.
+// A Copy is a member's local state of a task.
 type Copy struct {
 	Task TaskID
 	Role Role
-	// Position is the sum of the next offsets of the task's changelogs up to which
-	// the copy is complete, -1 if it is not known. How far copies are behind is told
-	// by comparing them, so that no end offset must be asked for.
+	// Position is the sum of the changelog offsets up to which the copy is complete, or -1 if unknown. Lags are
+	// computed by comparing the positions of copies, so the leader need not fetch end offsets.
 	Position int64
 }
 
-// Data is what a member says of itself when it joins: the user data of its
-// subscription.
+// Data is what a member reports about itself when it joins: the user data of its subscription.
 type Data struct {
 	ClientID string // for logs
-	Address  string // host:port of the program's own, "" if it tells none
-	Queries  string // host:port at which package query is answered, "" if it is not
-	Rack     string // where it stands, "" if it does not say
-	Capacity int32  // how much it can do beside the others: its workers; 1 if less
-	Standbys bool   // it can keep copies up to date
-	Hops     bool   // its release keeps the order of event time behind repartition topics
+	Address  string // host:port that the program advertises for its own use, or ""
+	Queries  string // host:port that serves interactive queries (package query), or ""
+	Rack     string // "" if unknown
+	Capacity int32  // relative capacity, which is its number of workers; at least 1
+	Standbys bool   // it can maintain standby copies
+	Hops     bool   // its Millrace release supports ordered repartition topics
 	Subs     []Sub
 	Copies   []Copy
 }
@@ -83,77 +87,74 @@ type Data struct {
 // A Member is one member of the group as the leader sees it.
 type Member struct {
 	ID         string
-	Instance   string // static membership's id, "" for a dynamic member
-	Generation int32  // the last that it took part in, -1 for none
+	Instance   string // the static instance id; "" for a dynamic member
+	Generation int32  // the last generation that it took part in, or -1
 	Topics     []string
-	Owned      []Partition // what it has not released
+	Owned      []Partition // the partitions that it has not released
 	Data       Data
 }
 
-// Config says how tasks are dealt out. The zero value of a field means the
-// default in its comment.
+// Config configures the assignment.
 type Config struct {
-	Replicas int // 0: copies of each stateful task beside the active one
-	// Warmups is how many tasks may be copied at a time before they move. 0: none
-	// is; a task with state moves at once and is restored at its new place.
+	Replicas int // standby copies of each stateful task. Default: 0.
+	// Warmups is how many tasks may be warming up at a time, that is, having their state copied before they move.
+	// Default: 0, in which case a stateful task moves immediately and is restored on its new member.
 	Warmups int
-	// AcceptableLag is how far, in records, a copy may be behind to take a task
-	// over. 10000, as Kafka Streams has it.
+	// AcceptableLag is how many records a copy may lag and still take over its task. Default: 10000, as in Kafka
+	// Streams.
 	AcceptableLag int64
 }
 
-// Input is what [Balance] works on.
+// Input is the input of [Balance].
 type Input struct {
 	Members    []Member         // in any order
-	Partitions map[string]int32 // how many each topic has
-	// Last is what the leader knows of the last assignment: static members that
-	// were restarted find their tasks by it. It may be empty.
+	Partitions map[string]int32 // the number of partitions of each topic
+	// Last is the leader's view of the previous assignment, by which restarted static members get their tasks back. It
+	// may be empty.
 	Last   View
 	Config Config
 }
 
-// A Plan is what one round of the group assigns.
+// A Plan is the result of one round.
 type Plan struct {
-	Shares []Share // of each member, in order of IDs
-	// FollowUp says that tasks wait for a member to release them: another round is
-	// due when it has.
+	Shares []Share // one per member, sorted by ID
+	// FollowUp reports that tasks are waiting for a member to release them. Another round follows when it has.
 	FollowUp bool
-	// Warming says that tasks will move when their state is copied: another round is
-	// due then.
+	// Warming reports that tasks will move once their state is copied. Another round follows then.
 	Warming bool
-	View    View // what all are told of all
-	// Gone are the fixed ids of members that had a part in the last round and have none in this one.
+	View    View // sent to all members
+	// Gone lists the instance ids of the static members that were in the previous round and are not in this one.
 	Gone []string
-	// Unserved are topics that nobody reads in this round because the members'
-	// programs differ in who should, in order.
+	// Unserved lists, sorted, the topics that nobody reads in this round, because the members' programs disagree on
+	// which sub-topology reads them.
 	Unserved []string
 }
 
-// A Share is what one member gets. The lists are in order.
+// A Share is one member's part of a plan. The lists are sorted.
 type Share struct {
 	ID         string
-	Active     []TaskID    // tasks to run, all of whose partitions are its
-	Partitions []Partition // all that it may read, and no partition that another still owns
-	Standby    []TaskID    // tasks to keep a copy of
-	Warmup     []TaskID    // tasks to copy because they are to move here
-	Heard      uint64      // MatchedHash of what it has said
+	Active     []TaskID    // tasks to run; the member gets all their partitions
+	Partitions []Partition // the partitions to read; none is still owned by another member
+	Standby    []TaskID    // tasks to keep a standby copy of
+	Warmup     []TaskID    // tasks to copy, because they will move here
+	Heard      uint64      // MatchedHash of the sub-topologies that the member reported
 	Layout     uint64      // LayoutHash of the same
-	Release    bool        // others wait for partitions that it owns and that are not among these
+	Release    bool        // other members wait for it to release partitions that are not in Partitions
 }
 
 const defaultAcceptableLag = 10_000
 
-// Balance deals the tasks out.
+// Balance assigns the tasks.
 func Balance(in Input) Plan {
 	if in.Config.AcceptableLag <= 0 {
 		in.Config.AcceptableLag = defaultAcceptableLag
 	}
 	p := newProblem(in)
 	if len(p.members) == 0 {
-		return Plan{} // nobody is left to be told of those that are gone
+		return Plan{} // no member is left to handle Gone
 	}
 	p.place(p.spread())
-	p.warm()
+	p.planWarmups()
 	p.standby()
 	plan := p.settle()
 	plan.Gone = p.gone(in.Last)
@@ -161,8 +162,8 @@ func Balance(in Input) Plan {
 	return plan
 }
 
-// problem is the input by numbers. Members are in an order that survives their
-// restart if they are static, tasks in order of sub-topology and partition.
+// problem is the input with members and tasks numbered. Members are in an order that survives the restart of static
+// members, and tasks are sorted by sub-topology and partition.
 type problem struct {
 	cfg      Config
 	members  []Member
@@ -173,29 +174,29 @@ type problem struct {
 	warming  bool
 }
 
-// A task on its way through the steps. Members are numbers, -1 for none.
+// A task is the working state of one task during Balance. Members are indexes, and -1 means none.
 type task struct {
-	id     TaskID
-	sub    int
-	parts  []Partition
-	owner  int      // has it
-	home   int      // nobody has it, and this one is best prepared for it
-	copies []holder // in order of members
-	size   int64    // the position of the most complete copy: all records of its changelogs, or more
-	sized  bool     // a copy tells it
-	active int      // gets it
-	warmup int      // is to get it once it has a copy
-	spare  []int    // keep copies
+	id       TaskID
+	sub      int
+	parts    []Partition
+	owner    int      // the current owner
+	home     int      // for a task without an owner: the member best prepared to run it
+	copies   []holder // sorted by member
+	size     int64    // the position of the most complete copy; at least the records of its changelogs
+	sized    bool     // size is known
+	active   int      // the member that gets the task
+	warmup   int      // the member that will get it once it has a copy
+	standbys []int    // the members that keep standby copies
 }
 
-// A holder is a member with a copy that is lag records behind the best one.
+// A holder is a member with a copy that is lag records behind the most complete one.
 type holder struct {
 	member int
 	role   Role
 	lag    int64
 }
 
-// unknownLag is that of a copy that does not say how far it is.
+// unknownLag is the lag of a copy whose position is unknown.
 const unknownLag = int64(1) << 62
 
 func newProblem(in Input) *problem {
@@ -209,12 +210,12 @@ func newProblem(in Input) *problem {
 		d := &p.members[i].Data
 		d.Capacity = min(max(d.Capacity, 1), maxCapacity)
 	}
-	p.lay(in.Partitions)
+	p.chooseSubs(in.Partitions)
 	p.claim(in.Last)
 	return p
 }
 
-// maxCapacity keeps one member's claim of its size from taking all, and products in range.
+// maxCapacity stops one member from taking all tasks by claiming a huge capacity, and prevents overflow.
 const maxCapacity = 1 << 12
 
 func boolCompare(a, b bool) int {
@@ -229,7 +230,7 @@ func boolCompare(a, b bool) int {
 
 func (p *problem) capacity(m int) int { return int(p.members[m].Data.Capacity) }
 
-// copyAt finds a member's copy.
+// copyAt returns a member's copy.
 func (t *task) copyAt(m int) (holder, bool) {
 	for _, h := range t.copies {
 		if h.member == m {

@@ -8,24 +8,24 @@ import (
 	"math"
 )
 
-// The fields of [Assignment].
+// The field tags of [Assignment].
 const (
 	assignmentFlags   = 1 // bit 0: FollowUp, 1: Warming, 2: Release, 3: View.Cut
 	assignmentStandby = 2
 	assignmentWarmup  = 3
-	assignmentNames   = 4 // of the sub-topologies that hosts speak of
+	assignmentNames   = 4 // the sub-topology names that the hosts refer to by index
 	assignmentHosts   = 5
 	assignmentHeard   = 6
 	assignmentLayout  = 7
 )
 
-// viewBudget bounds the views that a whole group is sent: they are stored in one
-// record, which Kafka's default for the size of messages limits to 1 MiB.
+// viewBudget limits the total size of the views sent to a group. The coordinator stores them in one record, which Kafka
+// limits to 1 MiB by default.
 const viewBudget = 384 << 10
 
-// Encode gives the user data of each member's assignment, in the order of Shares.
-// Their views are cut down if the group is so large that its brokers might refuse
-// them: first the lags are left out, then all but addresses, then these.
+// Encode returns the user data of each member's assignment, in the order of Shares. If the group is so large that
+// brokers might reject the data, the views are reduced: first the lags are dropped, then everything but the addresses,
+// and then the addresses too.
 func (p *Plan) Encode() [][]byte {
 	view := p.View
 	common := appendView(nil, view)
@@ -113,7 +113,7 @@ func appendView(dst []byte, v View) []byte {
 		}
 		e = appendTasks(e, tasks, name)
 		e = appendLags(e, h.Standby)
-		if h.Queries != "" { // versions that do not know it read no further
+		if h.Queries != "" { // older versions stop reading before this field
 			e = appendString(e, h.Queries)
 		}
 		hosts = appendBytes(hosts, e)
@@ -125,8 +125,8 @@ func appendView(dst []byte, v View) []byte {
 	return appendField(dst, assignmentHosts, hosts)
 }
 
-// appendLags writes the lags plus one, 0 where one is not known; nothing at all
-// where none is.
+// appendLags appends a flag and then each lag plus one, or 0 for an unknown lag. If no lag is known, it appends only
+// the flag.
 func appendLags(dst []byte, standby []Replica) []byte {
 	known := false
 	for _, r := range standby {
@@ -142,9 +142,8 @@ func appendLags(dst []byte, standby []Replica) []byte {
 	return dst
 }
 
-// DecodeAssignment reads the user data of an assignment, of this version or as far
-// as it is known of a later one. None at all is an empty one. The error is
-// [ErrFormat].
+// DecodeAssignment decodes the user data of an assignment, skipping fields from later versions. Empty data is an empty
+// assignment. The error wraps [ErrFormat].
 func DecodeAssignment(b []byte) (Assignment, error) {
 	var a Assignment
 	if len(b) == 0 {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// claim finds each task's owner, the copies of its state, and, if nobody owns it,
-// its home: who would have the least to do to take it.
+// claim finds each task's owner and the copies of its state. For a task without an owner it finds the home: the member
+// that needs the least work to take the task.
 func (p *problem) claim(last View) {
 	p.claims = p.current()
 	for i := range p.tasks {
@@ -34,10 +34,9 @@ func (p *problem) claim(last View) {
 	}
 }
 
-// current gives the owners of each partition: normally one. A member that has
-// missed rounds may still claim what was since given to another; the claim of the
-// later generation counts alone (KIP-792). Where two of one generation claim, both
-// count, and both must release it.
+// current returns the owners of each partition, normally one. A member that has missed rounds may still claim a
+// partition that was reassigned since; only the claim of the later generation counts (KIP-792). If two members of the
+// same generation claim a partition, both count, and both must release it.
 func (p *problem) current() map[Partition][]int {
 	claims := map[Partition][]int{}
 	for i, m := range p.members {
@@ -56,7 +55,7 @@ func (p *problem) current() map[Partition][]int {
 	return claims
 }
 
-// ownerOf is the member that owns most of a task's partitions and can run it.
+// ownerOf returns the member that owns most of a task's partitions and can run the task.
 func (p *problem) ownerOf(t *task) int {
 	owner, most := -1, 0
 	for _, part := range t.parts {
@@ -78,8 +77,7 @@ func (p *problem) ownerOf(t *task) int {
 	return owner
 }
 
-// findCopies collects the copies of stateful tasks. That an owner has one is known
-// even where it does not say so.
+// findCopies collects the copies of stateful tasks. An owner is assumed to have a copy even if it reports none.
 func (p *problem) findCopies() {
 	subs := p.subsByName()
 	type found struct {
@@ -95,10 +93,10 @@ func (p *problem) findCopies() {
 			}
 			f := found{holder{member: i, role: min(c.Role, Active)}, max(c.Position, -1)}
 			if f.role == Active && p.tasks[n].owner != i {
-				f.role = Dormant // released by now
+				f.role = Dormant // the member has released the task since
 			}
 			if k := len(byTask[n]); k > 0 && byTask[n][k-1].member == i {
-				continue // said twice
+				continue // a duplicate
 			}
 			byTask[n] = append(byTask[n], f)
 		}
@@ -148,7 +146,7 @@ func (p *problem) find(subs map[string]int, id TaskID) (int, bool) {
 	return p.subs[s].first + int(id.Partition), true
 }
 
-// gone lists the fixed ids of the last round that no member has.
+// gone lists the instance ids from the previous round that no current member has.
 func (p *problem) gone(last View) []string {
 	var gone []string
 	for _, h := range last.Hosts {
@@ -159,7 +157,7 @@ func (p *problem) gone(last View) []string {
 	return gone
 }
 
-// lastOwners says which task was last at which static member.
+// lastOwners maps each task to the static member that ran it in the previous round.
 func (p *problem) lastOwners(last View) map[TaskID]int {
 	members := map[string]int{}
 	for i, m := range p.members {

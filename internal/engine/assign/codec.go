@@ -9,21 +9,20 @@ import (
 	"slices"
 )
 
-// The user data of members and of assignments are written alike:
+// The user data of subscriptions and of assignments share one encoding:
 //
 //	version byte | field | field | ...
 //	field = tag uvarint | length uvarint | payload
 //
-// A reader skips the tags that it does not know and what follows the part of a
-// payload that it knows, so later versions may add both. Entries of lists have a
-// length of their own for the same reason. Within one version nothing else changes;
-// a change that an older reader would misunderstand is a new protocol name.
+// A reader skips unknown tags and unknown trailing bytes of a payload, so later versions may add both. List entries
+// have their own length for the same reason. Nothing else may change within a version; a change that an older reader
+// would misread needs a new protocol name.
 const formatVersion = 1
 
-// ErrFormat says that user data is not what a member of this protocol writes.
+// ErrFormat reports user data that is not valid in this protocol.
 var ErrFormat = errors.New("user data of the group protocol is malformed")
 
-// maxTasks bounds the tasks that one message can name, however few bytes it has.
+// maxTasks limits the tasks that one message can name, because a few bytes can encode a huge range.
 const maxTasks = 1 << 18
 
 func appendField(dst []byte, tag uint64, payload []byte) []byte {
@@ -41,12 +40,11 @@ func appendString(dst []byte, s string) []byte {
 	return append(dst, s...)
 }
 
-// A reader takes user data apart. The first thing that does not fit makes all that
-// follows read as zero.
+// A reader decodes user data. After the first error, all reads return zero.
 type reader struct {
 	b   []byte
 	bad bool
-	set int // elements of sets that were read
+	set int // set elements read so far
 }
 
 func (r *reader) uvarint() uint64 {
@@ -59,7 +57,7 @@ func (r *reader) uvarint() uint64 {
 	return v
 }
 
-// count reads a number of things that take at least a byte each.
+// count reads the length of a list whose elements take at least one byte each.
 func (r *reader) count() int {
 	n := r.uvarint()
 	if n > uint64(len(r.b)) {
@@ -79,10 +77,10 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) string() string { return string(r.bytes()) }
 
-// entry reads one entry of a list and gives a reader of it.
+// entry reads one entry of a list and returns a reader for it.
 func (r *reader) entry() *reader { return &reader{b: r.bytes(), set: r.set} }
 
-// end takes over what became of an entry's reader.
+// end merges the state of an entry's reader back into r.
 func (r *reader) end(e *reader) {
 	r.set = e.set
 	if e.bad {
@@ -178,7 +176,7 @@ func (r *reader) readSet() []int32 {
 	return set
 }
 
-// take counts elements off from what a message may have.
+// take counts n set elements against maxTasks, and fails the reader if that is exceeded.
 func (r *reader) take(n int) bool {
 	if r.set += n; r.set > maxTasks {
 		r.fail()
@@ -187,7 +185,7 @@ func (r *reader) take(n int) bool {
 	return true
 }
 
-// appendTasks appends tasks, which are in order, as sets by sub-topology.
+// appendTasks appends sorted tasks as one set of partitions per sub-topology.
 func appendTasks(dst []byte, tasks []TaskID, name func(dst []byte, sub string) []byte) []byte {
 	groups := bySub(tasks)
 	dst = binary.AppendUvarint(dst, uint64(len(groups)))
@@ -198,7 +196,7 @@ func appendTasks(dst []byte, tasks []TaskID, name func(dst []byte, sub string) [
 	return dst
 }
 
-// tasks reads what appendTasks has written. A sub-topology comes once.
+// tasks reads what appendTasks has written. Each sub-topology may occur only once.
 func (r *reader) tasks(name func(r *reader) string) []TaskID {
 	var tasks []TaskID
 	read := map[string]bool{}
@@ -216,7 +214,7 @@ func (r *reader) tasks(name func(r *reader) string) []TaskID {
 	return tasks
 }
 
-// bySub cuts tasks, which are in order, into those of one sub-topology each.
+// bySub splits sorted tasks into one slice per sub-topology.
 func bySub(tasks []TaskID) [][]TaskID {
 	var groups [][]TaskID
 	for i := 0; i < len(tasks); {

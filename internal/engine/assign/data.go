@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// The fields of [Data].
+// The field tags of [Data].
 const (
 	dataClientID = 1
 	dataAddress  = 2
@@ -23,12 +23,10 @@ const (
 	dataQueries  = 9
 )
 
-// AppendData appends a member's user data to dst. topics are those of the member's
-// subscription, which stand in front of it on the wire: names that are among them
-// are written as numbers. Copies of sub-topologies that are not in d.Subs are left
-// out.
+// AppendData appends a member's user data to dst. topics is the member's subscription, which precedes the user data on
+// the wire; names that occur in it are written as indexes. Copies of sub-topologies that are not in d.Subs are omitted.
 //
-// 10000 tasks at one member take about 50 kB.
+// 10000 tasks on one member take about 50 kB.
 func AppendData(dst []byte, d Data, topics []string) []byte {
 	dst = append(dst, formatVersion)
 	text := func(tag uint64, s string) {
@@ -62,7 +60,7 @@ func AppendData(dst []byte, d Data, topics []string) []byte {
 	return dst
 }
 
-// appendSubs writes a number, and of each an entry: name, flags, number of topics, topics.
+// appendSubs appends a count, and an entry for each sub-topology: name, flags, number of topics, topics.
 func appendSubs(dst []byte, subs []Sub, topics []string) []byte {
 	name := namer(topics)
 	dst = binary.AppendUvarint(dst, uint64(len(subs)))
@@ -82,7 +80,7 @@ func appendSubs(dst []byte, subs []Sub, topics []string) []byte {
 	return dst
 }
 
-// namer gives how names are written: 0 and a text, or 1 and more, a topic's number.
+// namer returns a function that encodes a name: as its index in topics plus one, or else as 0 followed by the string.
 func namer(topics []string) func(dst []byte, s string) []byte {
 	at := map[string]int{}
 	for i, t := range topics {
@@ -96,8 +94,8 @@ func namer(topics []string) func(dst []byte, s string) []byte {
 	}
 }
 
-// appendPatterns writes of each sub-topology with patterns an entry: its number, number of
-// patterns, patterns, number of topics that match, those topics.
+// appendPatterns appends an entry for each sub-topology with patterns: its index, number of patterns, patterns, number
+// of matching topics, matching topics.
 func appendPatterns(dst []byte, subs []Sub, topics []string) []byte {
 	name := namer(topics)
 	for i, s := range subs {
@@ -118,9 +116,8 @@ func appendPatterns(dst []byte, subs []Sub, topics []string) []byte {
 	return dst
 }
 
-// appendCopies writes of each sub-topology and role an entry: the number of the
-// sub-topology, role, partitions, the lowest position, and of each copy its distance
-// from that plus one, 0 where it is not known.
+// appendCopies appends an entry for each sub-topology and role: the index of the sub-topology, the role, the
+// partitions, the lowest position, and for each copy its distance from that position plus one, or 0 if unknown.
 func appendCopies(dst []byte, d Data) []byte {
 	at := map[string]int{}
 	for i, s := range d.Subs {
@@ -170,9 +167,8 @@ func appendGroup(e []byte, sub int, copies []Copy) []byte {
 	return e
 }
 
-// DecodeData reads a member's user data, of this version or as far as it is known of
-// a later one. topics are those of the member's subscription. The error is
-// [ErrFormat].
+// DecodeData decodes a member's user data, skipping fields from later versions. topics is the member's subscription.
+// The error wraps [ErrFormat].
 func DecodeData(b []byte, topics []string) (Data, error) {
 	var d Data
 	err := fields(b, func(tag uint64, r *reader) {

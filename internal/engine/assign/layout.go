@@ -11,24 +11,23 @@ import (
 	"strings"
 )
 
-// A layout is a sub-topology that tasks are made of in this round.
+// A layout is a sub-topology that gets tasks in this round.
 type layout struct {
-	Sub              // its Topics are all that it reads in this round
-	members    []int // that can run its tasks, ascending
+	Sub              // Topics includes the matched topics
+	members    []int // the members that can run its tasks, ascending
 	can        []bool
-	capacity   int // of members, summed up
-	claimed    int // partitions that they own
-	first, end int // its tasks
+	capacity   int // total capacity of those members
+	claimed    int // the number of its partitions that they own
+	first, end int // range of its tasks in problem.tasks
 }
 
-// lay finds the sub-topologies that count, and makes their tasks.
+// chooseSubs chooses the sub-topologies of this round, and creates their tasks.
 //
-// In a rolling upgrade members may disagree: a sub-topology is new, or has one
-// more topic. Each topic must be read by the tasks of one of them alone, so of
-// those that share a topic the one with the most capacity behind it counts, and
-// when they are level the one whose partitions are owned already. The others wait:
-// what only they read is not served until the upgrade has come further.
-func (p *problem) lay(counts map[string]int32) {
+// In a rolling upgrade, members may disagree: a sub-topology is new, or has one more topic. Each topic must be read by
+// only one sub-topology. Among sub-topologies that share a topic, the one whose members have the most capacity wins,
+// and in a tie the one whose partitions are already owned. Topics that only the losers read stay unserved until the
+// upgrade has progressed.
+func (p *problem) chooseSubs(counts map[string]int32) {
 	counts = p.known(counts)
 	all := p.proposals(counts)
 	slices.SortFunc(all, func(a, b *layout) int {
@@ -63,8 +62,8 @@ func (p *problem) lay(counts map[string]int32) {
 	}
 }
 
-// known fills in the topics that the leader's metadata misses for the moment:
-// what is owned is there.
+// known adds the partition counts of topics that the leader's metadata temporarily lacks. A partition that a member
+// owns must exist.
 func (p *problem) known(counts map[string]int32) map[string]int32 {
 	counts = maps.Clone(counts)
 	if counts == nil {
@@ -82,13 +81,12 @@ func (p *problem) known(counts map[string]int32) map[string]int32 {
 	return counts
 }
 
-// maxPartitions bounds what a member can make us believe of a topic.
+// maxPartitions limits the partition count that a member's claims can imply.
 const maxPartitions = 1 << 16
 
-// proposals lists the sub-topologies of all members, each different one once. Of what
-// matches a pattern those topics count that all its members know: one that has not seen
-// a new topic yet could not read it, and no task is to move because of that. When it
-// has it joins again.
+// proposals lists the distinct sub-topologies of all members. A topic that matches a pattern counts only if all members
+// with that sub-topology know it. A member that has not seen a new topic could not read it, and no task should move for
+// that reason. The member rejoins once it sees the topic.
 func (p *problem) proposals(counts map[string]int32) []*layout {
 	var all []*layout
 	seen := map[string]*layout{}
@@ -135,9 +133,9 @@ func (p *problem) proposals(counts map[string]int32) []*layout {
 	return all
 }
 
-// MatchedHash is a hash of the topics that subs know for their patterns, 0 if there are no
-// patterns. The leader tells a member what it has heard of it: one that came back under its
-// fixed id gets the share of the one before, which may not have known of a topic.
+// MatchedHash returns a hash of the topics that match the patterns of subs, or 0 if there are no patterns. The leader
+// echoes it to each member. A restarted static member gets its predecessor's assignment, and learns from the hash
+// whether the predecessor knew the same topics.
 func MatchedHash(subs []Sub) uint64 {
 	h, patterns := fnv.New64a(), false
 	for _, s := range subs {
@@ -153,8 +151,9 @@ func MatchedHash(subs []Sub) uint64 {
 	return max(h.Sum64(), 1)
 }
 
-// LayoutHash is a hash of the names and topics of subs, in any order; it is never 0. A restarted static member
-// gets its old assignment without a rebalance, and learns by the hash whether that was made for another topology.
+// LayoutHash returns a hash of the names and topics of subs that is independent of their order and never 0. A restarted
+// static member gets its old assignment without a rebalance, and learns from the hash whether that was made for another
+// topology.
 func LayoutHash(subs []Sub) uint64 {
 	var sum uint64
 	for _, s := range subs {
@@ -165,8 +164,8 @@ func LayoutHash(subs []Sub) uint64 {
 	return max(sum, 1)
 }
 
-// makeTasks makes the tasks of a sub-topology: as many as its largest topic has
-// partitions. Each has the partitions of its number of those topics that have one.
+// makeTasks creates the tasks of a sub-topology, one for each partition of its largest topic. Task n gets partition n
+// of every topic that has one.
 func (p *problem) makeTasks(sub int, counts map[string]int32) {
 	l := &p.subs[sub]
 	var n int32
@@ -186,5 +185,5 @@ func (p *problem) makeTasks(sub int, counts map[string]int32) {
 	l.end = len(p.tasks)
 }
 
-// of gives the tasks of a sub-topology.
+// of returns the tasks of a sub-topology.
 func (p *problem) of(sub int) []task { return p.tasks[p.subs[sub].first:p.subs[sub].end] }

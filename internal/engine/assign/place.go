@@ -7,28 +7,27 @@ import (
 	"slices"
 )
 
-// place chooses the tasks, by how many of each sub-topology each member gets: who
-// has a task keeps it, within its number; what is left goes where the least of its
-// state is missing.
+// place chooses the tasks of each member, given how many of each sub-topology it gets. A member keeps its tasks up to
+// that number. The other tasks go where the least of their state is missing.
 func (p *problem) place(numbers [][]int) {
 	for s := range p.subs {
 		newPlacing(p, s, numbers[s]).run()
 	}
 }
 
-// placing is the work on one sub-topology.
+// placing is the state of place for one sub-topology.
 type placing struct {
 	p     *problem
 	sub   int
 	tasks []task
-	shed  []int // by member: how many of the tasks that it owns go
-	leave []int // and how many of those that it is the home of
-	room  []int // how many it gets from elsewhere
+	shed  []int // by member: how many of its owned tasks it must give up
+	leave []int // how many of the tasks whose home it is must go elsewhere
+	slots []int // how many tasks it can take from others
 }
 
 func newPlacing(p *problem, sub int, number []int) *placing {
 	l := &placing{p: p, sub: sub, tasks: p.of(sub)}
-	l.shed, l.leave, l.room = make([]int, len(number)), make([]int, len(number)), slices.Clone(number)
+	l.shed, l.leave, l.slots = make([]int, len(number)), make([]int, len(number)), slices.Clone(number)
 	for i := range l.tasks {
 		switch t := &l.tasks[i]; {
 		case t.owner >= 0:
@@ -37,11 +36,11 @@ func newPlacing(p *problem, sub int, number []int) *placing {
 			l.leave[t.home]++
 		}
 	}
-	for m := range number { // first those that it has stay, then those it is home of
-		kept := min(l.room[m], l.shed[m])
-		l.room[m], l.shed[m] = l.room[m]-kept, l.shed[m]-kept
-		kept = min(l.room[m], l.leave[m])
-		l.room[m], l.leave[m] = l.room[m]-kept, l.leave[m]-kept
+	for m := range number { // a member keeps its owned tasks first, and then the tasks whose home it is
+		kept := min(l.slots[m], l.shed[m])
+		l.slots[m], l.shed[m] = l.slots[m]-kept, l.shed[m]-kept
+		kept = min(l.slots[m], l.leave[m])
+		l.slots[m], l.leave[m] = l.slots[m]-kept, l.leave[m]-kept
 	}
 	return l
 }
@@ -52,8 +51,7 @@ func (l *placing) run() {
 	l.rest()
 }
 
-// toCopies places tasks that may go at members that have room and a copy, the most
-// complete copies first.
+// toCopies moves tasks that may leave to members with a free slot and a copy, the most complete copies first.
 func (l *placing) toCopies() {
 	type pair struct {
 		task int
@@ -66,7 +64,7 @@ func (l *placing) toCopies() {
 			continue
 		}
 		for _, h := range t.copies {
-			if h.member != t.owner && h.member != t.home && l.room[h.member] > 0 {
+			if h.member != t.owner && h.member != t.home && l.slots[h.member] > 0 {
 				pairs = append(pairs, pair{i, h})
 			}
 		}
@@ -77,14 +75,14 @@ func (l *placing) toCopies() {
 	})
 	for _, c := range pairs {
 		t := &l.tasks[c.task]
-		if t.active < 0 && l.mayGo(t) && l.room[c.at.member] > 0 {
+		if t.active < 0 && l.mayGo(t) && l.slots[c.at.member] > 0 {
 			l.take(t)
 			l.give(t, c.at.member)
 		}
 	}
 }
 
-// mayGo says whether a task's owner or home still has to let one go.
+// mayGo reports whether a task's owner or home must still give up a task.
 func (l *placing) mayGo(t *task) bool {
 	switch {
 	case t.owner >= 0:
@@ -95,7 +93,7 @@ func (l *placing) mayGo(t *task) bool {
 	return true
 }
 
-// take counts a task off from those that its owner or home has to let go.
+// take counts a task against the number that its owner or home must give up.
 func (l *placing) take(t *task) {
 	switch {
 	case t.owner >= 0:
@@ -107,10 +105,10 @@ func (l *placing) take(t *task) {
 
 func (l *placing) give(t *task, m int) {
 	t.active = m
-	l.room[m]--
+	l.slots[m]--
 }
 
-// stay keeps tasks where they are, the lowest partitions first: the last ones go.
+// stay keeps tasks where they are. If a member must give up tasks, the highest partitions go.
 func (l *placing) stay() {
 	for i := len(l.tasks) - 1; i >= 0; i-- {
 		t := &l.tasks[i]
@@ -125,14 +123,14 @@ func (l *placing) stay() {
 	}
 }
 
-// rest deals out what has no place yet, in turn: neighbours go to different members.
+// rest assigns the remaining tasks round-robin, so that neighboring partitions go to different members.
 func (l *placing) rest() {
 	members := l.p.subs[l.sub].members
 	next := 0
 	for i := range l.tasks {
 		t := &l.tasks[i]
 		for t.active < 0 {
-			if m := members[next%len(members)]; l.room[m] > 0 {
+			if m := members[next%len(members)]; l.slots[m] > 0 {
 				l.give(t, m)
 			}
 			next++

@@ -4,17 +4,16 @@ package assign
 
 import "math/big"
 
-// A quota says how many tasks each member may get. Its fair part of a
-// sub-topology's n tasks is n times its part of the capacity, which is no whole
-// number; it gets that rounded down or up, and so it is with the sum of all its
-// tasks. Then the loads of two members, by unit of capacity, differ by at most one.
-// That both can be had at once is the theorem of controlled rounding.
+// A quota limits how many tasks each member may get. A member's fair share of a sub-topology's n tasks is n times its
+// fraction of the capacity. It gets that share rounded down or up, and the same holds for its total over all
+// sub-topologies. The loads of two members, per unit of capacity, then differ by at most one. The theorem of controlled
+// rounding guarantees that both conditions can be met together.
 type quota struct {
-	floor [][]int  // by sub-topology and member: what it gets at least
-	more  [][]bool // it may get one more
+	floor [][]int  // by sub-topology and member: the share rounded down
+	more  [][]bool // the member may get one more
 	left  []int    // by sub-topology: tasks above the floors
-	lo    []int    // by member: how many of those it gets at least
-	hi    []int    // and at most
+	lo    []int    // by member: the least number of tasks above its floors
+	hi    []int    // and the most
 }
 
 func (p *problem) quota() *quota {
@@ -42,8 +41,8 @@ func (p *problem) quota() *quota {
 	return q
 }
 
-// A fraction is a sum of fractions. Those with one denominator, nearly always all,
-// are summed up as integers.
+// A fraction is an exact sum of fractions. Terms with the same denominator, usually all of them, are summed as
+// integers.
 type fraction struct {
 	num, den int
 	rest     *big.Rat
@@ -60,7 +59,7 @@ func (f *fraction) add(num, den int) {
 	f.rest.Add(f.rest, big.NewRat(int64(num), int64(den)))
 }
 
-// bounds rounds down and up.
+// bounds returns the sum rounded down and up.
 func (f *fraction) bounds() (lo, hi int) {
 	if f.den == 0 {
 		return 0, 0

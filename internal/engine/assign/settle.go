@@ -4,10 +4,9 @@ package assign
 
 import "slices"
 
-// settle makes the plan of this round. A task that moves is not assigned before its
-// owner has released it: the owner sees that it is not among its partitions any
-// more, releases it and joins again, which begins the round in which the new one
-// gets it (KIP-429).
+// settle builds the plan of this round. A task that moves is not assigned until its owner has released it. The owner
+// sees that the task's partitions are missing from its assignment, releases them and rejoins. That starts the next
+// round, in which the new member gets the task (KIP-429).
 func (p *problem) settle() Plan {
 	plan := Plan{Shares: make([]Share, len(p.members)), Warming: p.warming, Unserved: p.unserved}
 	for m := range p.members {
@@ -29,7 +28,7 @@ func (p *problem) settle() Plan {
 			to := &plan.Shares[t.warmup]
 			to.Warmup = append(to.Warmup, t.id)
 		}
-		for _, m := range t.spare {
+		for _, m := range t.standbys {
 			plan.Shares[m].Standby = append(plan.Shares[m].Standby, t.id)
 		}
 	}
@@ -42,8 +41,8 @@ func (p *problem) settle() Plan {
 	return plan
 }
 
-// view says where everything is in this round. Members that neither answer queries
-// nor come back under their name are of no use to anybody.
+// view describes where the tasks and copies are in this round. It omits dynamic members without an address, because
+// nobody can use their entries.
 func (p *problem) view(shares []Share) View {
 	var v View
 	subs := p.subsByName()
@@ -68,7 +67,7 @@ func (p *problem) view(shares []Share) View {
 	return v
 }
 
-// free says whether nobody but the task's new place owns any of its partitions.
+// free reports whether no member other than the task's new one owns any of its partitions.
 func (p *problem) free(t *task) bool {
 	for _, part := range t.parts {
 		for _, m := range p.claims[part] {
@@ -80,8 +79,8 @@ func (p *problem) free(t *task) bool {
 	return true
 }
 
-// hold keeps a task back. Its new place keeps what it owns of it alone, and a copy
-// that it has; the others are told to release theirs.
+// hold delays a task until the next round. Its new member keeps the partitions that only it owns, and its standby copy.
+// The other owners are told to release their partitions.
 func (p *problem) hold(t *task, shares []Share) {
 	for _, part := range t.parts {
 		claims := p.claims[part]

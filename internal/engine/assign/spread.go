@@ -8,19 +8,16 @@ import (
 	"slices"
 )
 
-// What it costs to give a member one more task of a sub-topology. A task that moves
-// away from its owner costs most; one that nobody has and that does not go to its
-// home half of that, which is why a task that was just released is not drawn back.
-// That a copy waits at the member decides between what is equal otherwise: a task
-// that is being copied keeps its aim.
+// The cost of giving a member one more task of a sub-topology. Taking a task away from its owner costs the most.
+// Sending an unowned task somewhere other than its home costs half of that, so a task that was just released is not
+// pulled back. A copy on the member breaks ties, so a task that is warming up keeps its target.
 const (
 	moveCost     = 1 << 16
 	statefulCost = 16 * moveCost
 	forbidden    = int64(math.MaxInt64)
 )
 
-// spread finds how many tasks of each sub-topology each member gets, within the
-// quota and with the least cost.
+// spread decides how many tasks of each sub-topology each member gets, within the quota and at the least cost.
 func (p *problem) spread() [][]int {
 	q := p.quota()
 	f := &flow{rows: len(p.subs), cols: len(p.members), left: q.left, lo: q.lo, hi: q.hi}
@@ -44,7 +41,7 @@ func (p *problem) spread() [][]int {
 	return q.floor
 }
 
-// costs fills in what it costs to have one task more than the floor.
+// costs fills row with each member's cost of getting one task more than its floor.
 func (p *problem) costs(sub int, q *quota, row []int64) {
 	full := int64(moveCost)
 	if p.subs[sub].Stateful {
@@ -80,27 +77,26 @@ func (p *problem) costs(sub int, q *quota, row []int64) {
 	}
 }
 
-// A flow picks cells of a table: left[r] of row r, and of each column between lo
-// and hi, at the least cost. It begins with the cheapest cells of each row, which is
-// optimal but for the bounds of the columns, and then moves single picks along
-// shortest paths from columns that have too many to columns that have too few:
-// successive shortest paths, with potentials (Ahuja, Magnanti, Orlin).
+// A flow picks cells of a table at the least total cost: left[r] cells in row r, and between lo[c] and hi[c] cells in
+// column c. It starts with the cheapest cells of each row, which is optimal if the column bounds are ignored. It then
+// moves single picks along shortest paths from columns with too many to columns with too few. This is the successive
+// shortest path algorithm with potentials (Ahuja, Magnanti, Orlin).
 //
-// Nodes are the columns, the sink that all columns drain to, and the rows.
+// The nodes are the columns, the sink that all columns drain to, and the rows, in that order.
 type flow struct {
 	rows, cols   int
-	cost         []int64 // by row and column; forbidden: no such cell
+	cost         []int64 // by row and column; forbidden marks a cell that cannot be picked
 	pick         []bool
 	left, lo, hi []int
-	weight       []int // of columns: the one with the least per weight gets what is equal
+	weight       []int // by column; ties go to the column with the fewest picks per weight
 
 	count     []int // picks of a column
-	drain     []int // how many of them go on to the sink: always within the bounds
-	surplus   int   // what the sink has got beyond the number of all picks
+	drain     []int // how many of them flow to the sink; always within the bounds
+	surplus   int   // the sink's inflow minus the number of all picks
 	potential []int64
 	dist      []int64
 	done      []bool
-	from      []int // the node before, on the shortest path
+	from      []int // the previous node on the shortest path
 	queue     nodeQueue
 }
 
@@ -146,7 +142,7 @@ func (f *flow) begin() {
 	}
 }
 
-// excess is what a column or the sink has to pass on; below zero, what it lacks.
+// excess returns the flow that a column or the sink must pass on. A negative value is a deficit.
 func (f *flow) excess(n int) int {
 	if n == f.cols {
 		return f.surplus
@@ -154,7 +150,7 @@ func (f *flow) excess(n int) int {
 	return f.count[n] - f.drain[n]
 }
 
-// compareRoom orders columns by how much they still need, then by how much they can take.
+// compareRoom orders columns by need: first those below lo, then those below hi, and then by picks per weight.
 func (f *flow) compareRoom(a, b int) int {
 	tier := func(c int) int {
 		switch n := f.count[c]; {
@@ -184,8 +180,8 @@ func compareInt64(a, b int64) int {
 	return 0
 }
 
-// search finds the node with too little that is nearest to one with too much,
-// -1 if nothing is out of bounds, and adjusts the potentials.
+// search returns the node with a deficit that is nearest to a node with an excess, or -1 if all are balanced. It also
+// adjusts the potentials.
 func (f *flow) search() int {
 	for n := range f.dist {
 		f.dist[n], f.done[n], f.from[n] = forbidden, false, -1
@@ -280,7 +276,7 @@ type entry struct {
 	node int
 }
 
-// nodeQueue is a heap of nodes, the nearest first, in an order that is always the same.
+// nodeQueue is a heap of nodes, the nearest first. Ties are broken by node number, for determinism.
 type nodeQueue []entry
 
 func (q nodeQueue) Len() int { return len(q) }

@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// standby chooses who keeps copies of stateful tasks: other members than the one
-// that runs the task and than each other, of other racks if there are any (KIP-708),
-// no member more than its part if others have room, and those that have a copy already before others.
+// standby chooses the members that keep standby copies of stateful tasks. The copies and the active task are all on
+// different members. In order of priority it prefers a member in another rack (KIP-708), one that is below its fair
+// share, and one that already has a copy.
 func (p *problem) standby() {
 	if p.cfg.Replicas <= 0 {
 		return
 	}
-	s := &sparing{problem: p, load: make([]int, len(p.members)), part: make([]int, len(p.members))}
+	s := &standbyPlanner{problem: p, load: make([]int, len(p.members)), share: make([]int, len(p.members))}
 	total, capacity := 0, 0
 	for i := range p.tasks {
 		if p.subs[p.tasks[i].sub].Stateful {
@@ -30,7 +30,7 @@ func (p *problem) standby() {
 		return
 	}
 	for m := range p.members {
-		s.part[m] = (total*p.capacity(m) + capacity - 1) / capacity
+		s.share[m] = (total*p.capacity(m) + capacity - 1) / capacity
 	}
 	for i := range p.tasks {
 		t := &p.tasks[i]
@@ -42,24 +42,24 @@ func (p *problem) standby() {
 			if m < 0 {
 				break
 			}
-			t.spare = append(t.spare, m)
+			t.standbys = append(t.standbys, m)
 			s.load[m]++
 		}
-		slices.Sort(t.spare)
+		slices.Sort(t.standbys)
 	}
 }
 
-type sparing struct {
+type standbyPlanner struct {
 	*problem
-	load []int // copies dealt out so far
-	part []int // how many each should have at most
+	load  []int // by member: copies assigned so far
+	share []int // its fair share of the copies
 }
 
-// choose finds the member for one more copy of t, -1 if there is none.
-func (s *sparing) choose(t *task) int {
+// choose returns the member for one more copy of t, or -1 if there is none.
+func (s *standbyPlanner) choose(t *task) int {
 	best := -1
 	for _, m := range s.subs[t.sub].members {
-		if !s.members[m].Data.Standbys || m == t.active || m == t.warmup || slices.Contains(t.spare, m) {
+		if !s.members[m].Data.Standbys || m == t.active || m == t.warmup || slices.Contains(t.standbys, m) {
 			continue
 		}
 		if best < 0 || s.compare(t, m, best) < 0 {
@@ -69,19 +69,19 @@ func (s *sparing) choose(t *task) int {
 	return best
 }
 
-func (s *sparing) compare(t *task, a, b int) int {
-	full := func(m int) bool { return s.load[m] >= s.part[m] }
+func (s *standbyPlanner) compare(t *task, a, b int) int {
+	full := func(m int) bool { return s.load[m] >= s.share[m] }
 	return cmp.Or(
 		boolCompare(s.sameRack(t, a), s.sameRack(t, b)),
 		boolCompare(full(a), full(b)),
-		-cmp.Compare(s.worth(t, a), s.worth(t, b)),
+		-cmp.Compare(s.copyRank(t, a), s.copyRank(t, b)),
 		cmp.Compare(s.load[a]*s.capacity(b), s.load[b]*s.capacity(a)),
 		cmp.Compare(a, b),
 	)
 }
 
-// worth is what a member has of the task already.
-func (s *sparing) worth(t *task, m int) int {
+// copyRank rates the copy that a member already has of a task: none, dormant or up to date.
+func (s *standbyPlanner) copyRank(t *task, m int) int {
 	h, ok := t.copyAt(m)
 	if !ok {
 		return 0
@@ -92,12 +92,12 @@ func (s *sparing) worth(t *task, m int) int {
 	return 2
 }
 
-// sameRack says whether m stands where the task, or a copy of it, is already.
-func (s *sparing) sameRack(t *task, m int) bool {
+// sameRack reports whether m is in the same rack as the task or one of its standby copies.
+func (s *standbyPlanner) sameRack(t *task, m int) bool {
 	rack := s.members[m].Data.Rack
 	if rack == "" {
 		return false
 	}
 	same := func(o int) bool { return s.members[o].Data.Rack == rack }
-	return same(t.active) || slices.ContainsFunc(t.spare, same)
+	return same(t.active) || slices.ContainsFunc(t.standbys, same)
 }

@@ -2,13 +2,11 @@
 
 package assign
 
-// A View is what every member is told of all: where each task runs, where copies of
-// its state are and how far they were behind when the round began. Interactive
-// queries find their way by it.
+// A View describes the whole group to every member: where each task runs, where its standby copies are, and their lags
+// at the start of the round. Interactive queries are routed by it.
 type View struct {
 	Hosts []Host
-	// Cut says that the group is so large that the lags, or all but the addresses of
-	// Hosts, were left out.
+	// Cut reports that the group is so large that the lags, or further fields of Hosts, were omitted.
 	Cut bool
 }
 
@@ -22,20 +20,20 @@ type Host struct {
 	Standby  []Replica
 }
 
-// A Replica is a copy of a task's state that is kept up to date.
+// A Replica is a standby copy of a task's state.
 type Replica struct {
 	Task TaskID
-	Lag  int64 // records behind, -1 if not known
+	Lag  int64 // in records; -1 if unknown
 }
 
-// An Assignment is what the leader tells a member beside its partitions: the user
-// data of its assignment.
+// An Assignment is the data that the leader sends to a member along with its partitions: the user data of its
+// assignment.
 type Assignment struct {
 	FollowUp bool // see Plan
 	Warming  bool
 	Release  bool // see Share
 	Heard    uint64
-	Layout   uint64 // 0: the leader is of a version that does not send it
+	Layout   uint64 // 0: the leader's version does not send it
 	Standby  []TaskID
 	Warmup   []TaskID
 	View     View

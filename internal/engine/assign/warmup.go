@@ -2,10 +2,10 @@
 
 package assign
 
-// warm keeps tasks with state where it is while their new place lacks it, and has
-// it copied there (KIP-441). A task goes to a place that is not caught up only if no
-// member is, or if the place cannot keep copies.
-func (p *problem) warm() {
+// planWarmups keeps a stateful task on a member that has its state until the new member has a copy, and tells the new
+// member to build one (KIP-441). A task moves to a member that is not caught up only if no member is, or if that member
+// cannot keep standby copies.
+func (p *problem) planWarmups() {
 	if p.cfg.Warmups <= 0 {
 		return
 	}
@@ -33,7 +33,7 @@ func (p *problem) warm() {
 	p.limit(waiting)
 }
 
-// limit starts no more copies than allowed; those that have begun go on.
+// limit cancels the new warm-ups that exceed Config.Warmups. Warm-ups in progress continue.
 func (p *problem) limit(waiting []*task) {
 	left := p.cfg.Warmups
 	begun := func(t *task) bool {
@@ -56,15 +56,15 @@ func (p *problem) limit(waiting []*task) {
 	}
 }
 
-// caughtUp reports whether little of a task's state is missing at m. Of a member without a copy that is all of it,
-// which can be little, too.
+// caughtUp reports whether m lacks at most AcceptableLag records of a task's state. A member without a copy lacks the
+// whole state, which may be small enough too.
 func (p *problem) caughtUp(t *task, m int) bool {
 	h, ok := t.copyAt(m)
 	return ok && h.lag <= p.cfg.AcceptableLag || t.sized && t.size <= p.cfg.AcceptableLag
 }
 
-// bestHolder is the member that a task waits at: its owner if that is caught up, or
-// the most complete copy, with the least load where they are equal. -1: nobody.
+// bestHolder returns the member that runs a task during its warm-up: the owner if it is caught up, or else the member
+// with the most complete copy, and in a tie the least load. It returns -1 if no member is caught up.
 func (p *problem) bestHolder(t *task, load []int) int {
 	if t.owner >= 0 && p.caughtUp(t, t.owner) {
 		return t.owner
