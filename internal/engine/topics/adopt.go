@@ -17,9 +17,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Adopt changes the configs in which the internal topics of Kafka Streams differ from those that SetUp makes. Changelogs
-// of windows are compacted, which those of Java's joins are not, and are not deleted by the clock: the error is about
-// these. Records of any event time are taken where the brokers allow it; elsewhere each start warns.
+// Adopt changes the configs of internal topics that Kafka Streams has created to match the ones that SetUp uses.
+//
+// Changelogs of windows become compacted (Java's join changelogs are not) and lose their time-based retention; the
+// error concerns only these changes. Adopt also tries to make topics accept timestamps in the future. If the brokers
+// reject that change, each start logs a warning.
 func Adopt(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, existing map[string]kafkaio.Topic) error {
 	var errs []error
 	expire := expiring(p)
@@ -35,11 +37,12 @@ func Adopt(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, existing map[st
 	return errors.Join(errs...)
 }
 
-// adoptWindows waits until the change shows: SetUp refuses a changelog that is not compacted.
+// adoptWindows reconfigures a window changelog and waits until the change is visible, because SetUp rejects a changelog
+// that is not compacted.
 func adoptWindows(ctx context.Context, c kafkaio.Cluster, topic string) error {
 	err := c.SetTopicConfigs(ctx, topic, trimmedConfigs)
 	if _, rejected := errors.AsType[*kerr.Error](err); rejected {
-		// Confluent Cloud lets a topic that deletes do both only after it has been a compacted one.
+		// Confluent Cloud allows a change from delete to compact,delete only by way of compact.
 		if c.SetTopicConfigs(ctx, topic, map[string]string{cleanupPolicy: "compact"}) == nil {
 			err = c.SetTopicConfigs(ctx, topic, trimmedConfigs)
 		}
@@ -52,7 +55,7 @@ func adoptWindows(ctx context.Context, c kafkaio.Cluster, topic string) error {
 	return err
 }
 
-// Adoptable reports whether Adopt settles a finding.
+// Adoptable reports whether Adopt fixes a finding.
 func Adoptable(p *plan.Plan, f Finding) bool {
 	return strings.Contains(f.Problem, cleanupPolicy) && expiring(p)[f.Topic]
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// trimmedConfigs are those of changelogs from which records are deleted, and by nobody else.
+// trimmedConfigs are the configs of a changelog whose old records the application deletes itself. The brokers'
+// retention is off.
 var trimmedConfigs = map[string]string{cleanupPolicy: "compact,delete", retentionMs: "-1", retentionBytes: "-1"}
 
-// expiring finds the changelogs of stores whose rows expire.
+// expiring reports for each changelog whether the rows of its store expire.
 func expiring(p *plan.Plan) map[string]bool {
 	found := map[string]bool{}
 	for _, sub := range p.Subs {
@@ -26,9 +27,9 @@ func expiring(p *plan.Plan) map[string]bool {
 	return found
 }
 
-// LetTrim makes sure that records of a changelog can be deleted: brokers refuse it where a topic is
-// compacted only, as those are that older versions have made. changed says that the topic was one:
-// its leader may learn that it is none any more a moment later.
+// LetTrim ensures that records of a changelog can be deleted. Brokers reject DeleteRecords for a topic that is only
+// compacted, as changelogs created by older versions are. changed reports that the config was changed; the partition
+// leaders may apply it a moment later.
 func LetTrim(ctx context.Context, c kafkaio.Cluster, topic string) (changed bool, _ error) {
 	policy, err := c.TopicConfig(ctx, topic, cleanupPolicy)
 	if err != nil || strings.Contains(policy, "delete") {

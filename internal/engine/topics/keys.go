@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// checkKeyEncodings finds topics whose records would miss their partners, because equal keys have different bytes.
+// checkKeyEncodings finds co-partitioned topics whose records would not meet, because equal keys have different bytes.
 func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 	for _, c := range p.KeyConflicts() {
 		names, others := s.Matches.Of(c.Source), s.Matches.Of(c.Other)
@@ -25,7 +25,8 @@ func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 	}
 }
 
-// checkSchemes finds topics that meet, and that the topology shows to be partitioned differently, or that cannot be checked.
+// checkSchemes finds co-partitioned topics that the topology declares with different partitioners, or whose
+// partitioning cannot be checked.
 func (s *Survey) checkSchemes(p *plan.Plan) {
 	for _, g := range p.KeyedGroups() {
 		names := plan.Topics(g.Sources, s.Matches)
@@ -44,7 +45,7 @@ func (s *Survey) checkSchemes(p *plan.Plan) {
 	}
 }
 
-// checkKeyIDs finds topics that meet, and whose keys have different schema ids: the id is hashed with the key.
+// checkKeyIDs finds co-partitioned topics whose keys have different schema ids. The id is part of the hashed bytes.
 func (s *Survey) checkKeyIDs(g *plan.KeyedGroup) {
 	var first *plan.Node
 	for _, n := range g.Sources {

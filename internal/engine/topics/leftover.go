@@ -10,10 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Leftovers lists topics that are named as internal ones of the application and belong to
-// nothing in its plan: of a store or a grouping that was removed or has another name now.
-// A topic of another application whose id begins with this one's looks alike, so they are
-// told of and no more.
+// Leftovers lists the topics that are named like internal topics of the application but are not in its plan, such as
+// the changelog of a removed or renamed store. They are only reported, never deleted, because the topics of an
+// application whose id starts with this one's look the same.
 func Leftovers(all map[string]kafkaio.Topic, p *plan.Plan, m plan.Matches) []string {
 	used := map[string]bool{plan.LayoutTopic(p.App): true}
 	for _, input := range sourceTopics(p, m) {

@@ -15,21 +15,22 @@ import (
 
 const (
 	maxMessageBytes = "max.message.bytes"
-	fromArrival     = "retention.from.arrival" // of the bundled broker
+	fromArrival     = "retention.from.arrival" // a config of the bundled broker
 )
 
-// Limits are the bounds on the records of the topics that are written. A topic whose configs are not known has no entry.
+// Limits holds the limits on the records of the topics that are written. A topic whose configs are unknown has no
+// entry.
 type Limits struct {
-	// Bytes has the largest size. A record is checked before it is sent, because a failure that comes back from the broker
-	// would end the whole application.
+	// Bytes has the maximum record size. A record is checked before it is sent, because a rejection by the broker would
+	// end the whole application.
 	Bytes map[string]int
 	// Ages has the age at which a topic deletes a record by its timestamp.
 	Ages map[string]task.Retention
 
-	hidden []string // topics whose configs the user may not see
+	hidden []string // topics whose configs the user may not read
 }
 
-// HiddenOutputs returns a fatal finding for each output topic whose retention the user may not see.
+// HiddenOutputs returns a fatal finding for each output topic whose retention the user may not read.
 func (l Limits) HiddenOutputs() []Finding {
 	var s Survey
 	for _, name := range l.hidden {
@@ -40,7 +41,8 @@ func (l Limits) HiddenOutputs() []Finding {
 	return s.Findings
 }
 
-// LimitsOf returns the limits of the topics that a plan writes by name.
+// LimitsOf returns the limits of the topics that a plan writes, except for dynamically chosen topics. It also sets
+// their batch size limits in c.
 func LimitsOf(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies plan.Policies, log *slog.Logger) Limits {
 	names := p.Written(policies)
 	var internal []string
@@ -58,7 +60,7 @@ func LimitsOf(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies pla
 	if err != nil {
 		log.Debug("the limits of topics are not known", "err", err)
 	}
-	for _, name := range internal { // SetUp sees to their retention
+	for _, name := range internal { // SetUp turns their retention off
 		limits.Ages[name] = task.Retention{Ms: task.Unlimited}
 	}
 	for name, bytes := range limits.Bytes {

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// AwaitOutputs waits until the topics that are written by name exist, so that a missing one is an error of the start and not of
-// the first record. Brokers may create them on demand; those of tables are then compacted.
+// AwaitOutputs waits until the output topics that the plan names exist, so that a missing topic fails the start rather
+// than the first record. Brokers may create them automatically; the topics of tables are then made compacted.
 func AwaitOutputs(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies plan.Policies, log *slog.Logger) error {
 	names := p.Written(policies)
 	found, err := c.Topics(ctx, names...)
@@ -26,7 +26,8 @@ func AwaitOutputs(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies
 	}
 	missing := without(names, found)
 	tables := slices.DeleteFunc(p.TableTopics(), func(name string) bool { return !slices.Contains(missing, name) })
-	// Brokers check the permission before they look for a topic. If it were created first, the next start would accept it.
+	// Test the permission to alter configs before the topic is created; brokers check it even for a missing topic.
+	// Otherwise the topic would be created with the wrong retention, and the next start would accept it.
 	for _, name := range tables {
 		if err := c.SetTopicConfigs(ctx, name, TableConfigs()); errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return &Error{fmt.Errorf("topic %q does not exist, and if the brokers created it on demand, their default retention would delete the rows of its table: "+
@@ -45,8 +46,8 @@ func AwaitOutputs(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies
 	return nil
 }
 
-// awaitCreation asks the brokers for topics until they list them. A busy broker lists a topic long after the controller has
-// created it, so the controller is asked before a topic counts as missing.
+// awaitCreation requests topics until the brokers list them. A busy broker lists a topic long after the controller has
+// created it, so a topic counts as missing only if the controller does not have it either.
 func awaitCreation(ctx context.Context, c kafkaio.Cluster, names []string, log *slog.Logger) error {
 	for try := 1; len(names) > 0; try++ {
 		found, err := c.Outputs(ctx, names...)

@@ -4,7 +4,8 @@ package topics
 
 import "github.com/millrace/millrace/internal/plan"
 
-// checkOwnStores finds operators of the program whose stores would have a part of each key's state in every partition.
+// checkOwnStores finds custom processors with a store downstream of a key change. The state of one key would be
+// scattered over all partitions.
 func (s *Survey) checkOwnStores(p *plan.Plan) {
 	for _, sub := range p.Subs {
 		for _, topic := range sub.Topics(s.Matches) {

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// AddBacklogs has the tasks read the backlogs that a rescale has left among the topics of the cluster. It is called before
-// the set is shared.
+// AddBacklogs adds the backlog topics that a rescale has left in the cluster as inputs. It must be called before the
+// set is shared.
 func (t *Set) AddBacklogs(app string, all map[string]kafkaio.Topic) {
 	t.Backlogs = map[string]string{}
 	for input := range t.Subs {
@@ -35,8 +35,8 @@ func (t *Set) Needed(sub *plan.Sub) []string {
 	return names
 }
 
-// Counts returns how many partitions inputs and internal topics have if the inputs have so many. groups are the topics
-// whose records meet.
+// Counts returns the partition counts of the inputs and the internal topics, given the counts of the inputs. groups
+// lists the co-partitioned topics.
 func Counts(inputs map[string]int32, internals []plan.Internal, groups [][]string) (map[string]int32, error) {
 	s := Survey{Counts: maps.Clone(inputs)}
 	s.settleCounts(internals, groups)

@@ -19,16 +19,18 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// defaultRetention is that of Apache Kafka.
+// defaultRetention is Apache Kafka's default retention.
 const defaultRetention = 7 * 24 * time.Hour
 
-// TableConfigs returns the configs of a topic that is created for a table. It keeps the last record of each key for good, and
-// the others for Kafka's default retention: consumers that read it as a stream, or join a backlog with it, need those.
+// TableConfigs returns the configs for a table's output topic. The topic keeps the last record of each key forever, and
+// older records for Kafka's default retention. Consumers need those to read it as a stream, or to join a backlog with
+// it.
 func TableConfigs() map[string]string {
 	return map[string]string{cleanupPolicy: "compact", "min.compaction.lag.ms": strconv.FormatInt(defaultRetention.Milliseconds(), 10)}
 }
 
-// retention returns the config, as name=value, by which a topic deletes records; "" if it deletes none, or that is not known.
+// retention returns the config by which a topic deletes records, as name=value. It returns "" if the topic deletes
+// none, or if its configs are unknown.
 func retention(configs map[string]string) string {
 	for _, name := range []string{retentionMs, retentionBytes} {
 		if _, deletes := retentionLimit(configs, name); deletes {
@@ -45,12 +47,13 @@ func retentionLimit(configs map[string]string, name string) (limit int64, delete
 	return limit, err == nil && limit >= 0 && (policy == "" || strings.Contains(policy, "delete"))
 }
 
-// RetentionOf returns the retention of an output topic that [Limits] lacks. Brokers that create topics on demand create it first.
+// RetentionOf returns the retention of an output topic that is missing from [Limits]. Brokers with automatic topic
+// creation create the topic first.
 func RetentionOf(ctx context.Context, c kafkaio.Cluster, name string, log *slog.Logger) (task.Retention, error) {
 	for {
 		err := awaitCreation(ctx, c, []string{name}, log)
 		if _, missing := errors.AsType[*Error](err); missing || errors.Is(err, kerr.TopicAuthorizationFailed) {
-			return task.Retention{Ms: task.Unlimited}, nil // the write fails, and reports why
+			return task.Retention{Ms: task.Unlimited}, nil // the write will fail and report the cause
 		}
 		if err != nil {
 			return task.Retention{}, err
@@ -68,7 +71,8 @@ func RetentionOf(ctx context.Context, c kafkaio.Cluster, name string, log *slog.
 	}
 }
 
-// addHidden adds the finding that the retention of a topic cannot be checked. cure begins with the topics that need the permission.
+// addHidden adds the finding that the retention of a topic cannot be checked. cure completes the advice, and begins
+// with the topics that need the permission.
 func (s *Survey) addHidden(topic, cure string) {
 	s.add(true, topic, "could lose records to its retention unnoticed, since the user may not DESCRIBE_CONFIGS it: grant DescribeConfigs on %s", cure)
 }
@@ -96,7 +100,8 @@ func (s *Survey) checkGlobals(ctx context.Context, c kafkaio.Cluster, p *plan.Pl
 	return nil
 }
 
-// stopExpiry turns off the retention of internal topics. The application deletes their records when it is done with them.
+// stopExpiry turns off the retention of internal topics. The application deletes their records itself once it has
+// processed them.
 func (s *Survey) stopExpiry(ctx context.Context, c kafkaio.Cluster) error {
 	for _, name := range s.expiring {
 		if err := c.SetTopicConfigs(ctx, name, map[string]string{retentionMs: "-1", retentionBytes: "-1"}); err != nil {

@@ -10,34 +10,34 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Set is what is known of the topics of an App at one time. It is never changed:
-// when topics come, go or grow another takes its place.
+// A Set is an immutable snapshot of an application's topics. When topics are created, deleted or grown, a new Set
+// replaces it.
 type Set struct {
-	Topics   map[string]kafkaio.Topic // sources, internal ones, and sinks that choose partitions
+	Topics   map[string]kafkaio.Topic // sources, internal topics, and sinks that choose partitions
 	Matches  plan.Matches
 	Subs     map[string]*plan.Sub  // by source topic
 	Globals  map[string]bool       // topics of global tables
 	Internal map[string]bool       // repartition topics
-	Resets   map[string]plan.Reset // of source topics, where it is not the start
+	Resets   map[string]plan.Reset // offset reset policies of source topics, other than the default
 	Limits   Limits
 	Tasks    map[*plan.Sub]Tasks
-	// Base is how many partitions the sources that are named had at the start. A task
-	// begins when it has its partitions of those; what has come since comes as it comes.
+	// Base has the partition counts that the named source topics had at the start. A task starts once it is assigned
+	// its partitions among these; partitions added later join the running task.
 	Base map[string]int32
-	// Backlogs are the topics of [plan.BacklogTopic] that there were at the start, each with its input.
+	// Backlogs maps each [plan.BacklogTopic] that existed at the start to its input topic.
 	Backlogs map[string]string
 	kept     []plan.OtherPlacing
 }
 
-// Tasks are those of a sub-topology.
+// Tasks describes the tasks of a sub-topology.
 type Tasks struct {
 	Partitions int32
-	// Ours says that nobody else writes what they read: each key is in the partition that the plan says.
+	// Ours reports that only this application writes their inputs, so each key is in the partition that the plan
+	// expects.
 	Ours bool
 }
 
-// NewSet makes a set of what was found. before is the set in whose place it comes,
-// nil for the first.
+// NewSet builds a set from a survey. before is the set that it replaces, or nil.
 func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 	t := &Set{
 		Topics: s.Found, Matches: s.Matches,
@@ -77,7 +77,7 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 	for _, other := range before.kept {
 		t.Keep(other)
 	}
-	for name, was := range before.Topics { // sinks keep the partitions that tasks have chosen from
+	for name, was := range before.Topics { // sinks keep the partition counts that running tasks have used
 		if !t.Reads(name) {
 			t.Topics[name] = was
 		}
@@ -88,7 +88,8 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 	return t
 }
 
-// Keep has windowed keys go where stores already have their rows. It is called before the set is shared.
+// Keep makes windowed keys use the partitioning by which stores already hold their rows. It must be called before the
+// set is shared.
 func (t *Set) Keep(other plan.OtherPlacing) {
 	t.kept = append(t.kept, other)
 	t.Tasks[other.Sub] = Tasks{Partitions: t.Tasks[other.Sub].Partitions, Ours: false}
@@ -107,12 +108,12 @@ func (t *Set) KeySuffix(topic string, planned int) int {
 // Reads reports whether tasks or a global table read a topic.
 func (t *Set) Reads(topic string) bool { return t.Subs[topic] != nil || t.Globals[topic] }
 
-// Has tells whether a partition is one of a source's, as far as it is known.
+// Has reports whether p is a known partition of a source topic.
 func (t *Set) Has(p kafkaio.Partition) bool {
 	return t.Subs[p.Topic] != nil && p.Num < t.Topics[p.Topic].Partitions
 }
 
-// Subscription is what the group's member reads.
+// Subscription returns the topics and sub-topologies with which the member joins its group.
 func (t *Set) Subscription(p *plan.Plan) kafkaio.Subscription {
 	s := kafkaio.Subscription{}
 	for topic := range t.Subs {

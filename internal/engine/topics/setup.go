@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// SetUp makes the internal topics that are missing and checks those that are
-// there.
+// SetUp creates the missing internal topics and checks the existing ones.
 func SetUp(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, replication int16) (*Survey, error) {
 	s, err := settledSurvey(ctx, c, p)
 	if err != nil {
@@ -38,7 +37,7 @@ func SetUp(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, replication int
 	if err := c.CreateTopics(ctx, create); err != nil {
 		return nil, err
 	}
-	for try := 0; len(s.missing) > 0; try++ { // a new topic takes a moment to be known everywhere
+	for try := 0; len(s.missing) > 0; try++ { // a new topic takes a moment to reach all brokers
 		if try > 0 {
 			if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 				return nil, err
@@ -47,20 +46,21 @@ func SetUp(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, replication int
 		if s, err = settledSurvey(ctx, c, p); err != nil {
 			return nil, err
 		}
-		if err := s.fatal(); err != nil { // another instance may have been first, with another version
+		if err := s.fatal(); err != nil { // another instance, of another version, may have created it first
 			return nil, &Error{err}
 		}
 	}
 	return s, s.stopExpiry(ctx, c)
 }
 
-// The controller confirms a new topic before the brokers have heard of it. Their answers are asked again so often.
+// The controller confirms a new topic before the brokers know it, so a lookup of a missing topic is repeated this
+// often.
 const (
 	absentTries = 20
 	absentPause = 100 * time.Millisecond
 )
 
-// settledSurvey is survey, but gives topics that were created just now the time to show.
+// settledSurvey is like survey, but waits briefly for newly created topics to appear.
 func settledSurvey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, error) {
 	for try := 0; ; try++ {
 		s, err := survey(ctx, c, p)
@@ -73,14 +73,14 @@ func settledSurvey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Surve
 	}
 }
 
-// A Error is what is wrong with the topics: waiting does not help.
+// An Error is a problem with the topics that retrying does not fix.
 type Error struct{ err error }
 
 func (e *Error) Error() string { return e.err.Error() }
 func (e *Error) Unwrap() error { return e.err }
 
-// NewInternal has the policies of Kafka Streams' InternalTopicConfig, and takes records of
-// any event time: since Kafka 4 a broker refuses those an hour ahead of it.
+// NewInternal describes an internal topic, with the cleanup policies of Kafka Streams' InternalTopicConfig. The topic
+// accepts any timestamp; by default, brokers since Kafka 4 reject timestamps more than an hour ahead.
 func NewInternal(in plan.Internal, partitions int32, replication int16) kafkaio.NewTopic {
 	t := kafkaio.NewTopic{Name: in.Name, Partitions: partitions, Replication: replication}
 	t.Optional = map[string]string{afterMaxMs: strconv.FormatInt(math.MaxInt64, 10)} // brokers before Kafka 3.6 do not know it

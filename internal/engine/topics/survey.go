@@ -16,16 +16,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Finding is something about a topic that an operator of the application should
-// know before it is started.
+// A Finding is a problem or a notice about a topic, found before the application starts.
 type Finding struct {
 	Topic   string
 	Problem string
 	Fatal   bool // the application does not start
-	Pattern bool // Topic is a pattern of names
+	Pattern bool // Topic is a pattern, not a name
 }
 
-// String gives the finding as a sentence.
+// String returns the finding as a sentence.
 func (f Finding) String() string {
 	what := "topic"
 	if f.Pattern {
@@ -34,23 +33,23 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s %q %s", what, f.Topic, f.Problem)
 }
 
-// A Survey is what the cluster has of a plan's topics.
+// A Survey is the result of comparing a plan's topics with the cluster.
 type Survey struct {
 	Found    map[string]kafkaio.Topic
 	Matches  plan.Matches
-	Counts   map[string]int32 // of partitions: as they are, or as they are to be
+	Counts   map[string]int32 // partition counts, actual or planned
 	Findings []Finding
 	missing  []plan.Internal
 	expiring []string // internal topics whose retention SetUp turns off
-	absent   bool     // a topic is missing that the application does not create
+	absent   bool     // a topic that the application does not create is missing
 }
 
 func (s *Survey) add(fatal bool, topic, format string, args ...any) {
 	s.Findings = append(s.Findings, Finding{Topic: topic, Problem: fmt.Sprintf(format, args...), Fatal: fatal})
 }
 
-// Sources describes the source topics of a plan: those that there are, and what its
-// patterns stand for. Overlaps are topics that two of them match.
+// Sources describes the source topics of a plan that exist, and resolves its patterns. overlaps lists the topics that
+// two sources match.
 func Sources(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (found map[string]kafkaio.Topic, m plan.Matches, overlaps []plan.Overlap, err error) {
 	if !p.HasPatterns() {
 		found, err = c.Topics(ctx, sourceTopics(p, nil)...)
@@ -76,8 +75,8 @@ func Sources(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (found map[st
 	return found, m, overlaps, nil
 }
 
-// sourceTopics lists the topics that a plan reads, repartition topics and those of global
-// tables among them, in order.
+// sourceTopics lists, sorted, the topics that a plan reads, including repartition topics and the topics of global
+// tables.
 func sourceTopics(p *plan.Plan, m plan.Matches) []string {
 	var topics []string
 	for _, sub := range slices.Concat(p.Subs, p.Globals) {
@@ -87,7 +86,7 @@ func sourceTopics(p *plan.Plan, m plan.Matches) []string {
 	return slices.Compact(topics)
 }
 
-// survey describes the plan's topics and finds what does not fit.
+// survey describes the plan's topics and collects the findings.
 func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, error) {
 	s := &Survey{Counts: map[string]int32{}}
 	found, matches, overlaps, err := Sources(ctx, c, p)
@@ -141,7 +140,7 @@ func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, erro
 		}
 	}
 	if s.fatal() != nil {
-		return s, nil // the rest follows from the sources
+		return s, nil // the remaining checks depend on the sources
 	}
 	s.settleCounts(internals, p.Copartitioned(matches))
 	s.checkOwnStores(p)
@@ -154,7 +153,7 @@ func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, erro
 	return s, s.checkInternals(ctx, c, internals)
 }
 
-// checkInternals finds which internal topics are missing, and which do not fit.
+// checkInternals finds the internal topics that are missing or do not match the plan.
 func (s *Survey) checkInternals(ctx context.Context, c kafkaio.Cluster, internals []plan.Internal) error {
 	var there []string
 	for _, in := range internals {
@@ -172,7 +171,7 @@ func (s *Survey) checkInternals(ctx context.Context, c kafkaio.Cluster, internal
 	for _, in := range internals {
 		t, ok := s.Found[in.Name]
 		switch n := s.Counts[in.Name]; {
-		case !ok && n == 0: // it follows patterns that match nothing yet
+		case !ok && n == 0: // it derives from patterns that match nothing yet
 		case !ok:
 			s.missing = append(s.missing, in)
 			s.add(false, in.Name, "does not exist: it is created with %d partitions when the application starts", n)
@@ -189,9 +188,8 @@ func (s *Survey) checkInternals(ctx context.Context, c kafkaio.Cluster, internal
 	return nil
 }
 
-// settleCounts finds the partition counts of internal topics: a repartition topic has those
-// of the topics whose records it meets, or, if they are all internal, as many as the
-// largest of the topics that it comes from.
+// settleCounts derives the partition counts of internal topics. A repartition topic gets the count of the topics that
+// it is co-partitioned with. If those are all internal, it gets the count of its largest upstream topic.
 func (s *Survey) settleCounts(internals []plan.Internal, groups [][]string) {
 	for _, in := range internals {
 		if in.Partitions > 0 {
@@ -227,12 +225,12 @@ func (s *Survey) settleCounts(internals []plan.Internal, groups [][]string) {
 			s.add(true, left[0].Name, "follows itself in the number of its partitions: give it another source")
 			return
 		}
-		left, stuck = later, len(later) == len(left) // a loop: one of its topics goes by the sources outside
+		left, stuck = later, len(later) == len(left) // stuck means a loop; one of its topics then follows the sources outside the loop
 	}
 }
 
-// settleGroup gives the repartition topics of a group the count of the others, which
-// must be one.
+// settleGroup gives the repartition topics of a co-partitioned group the count of the group's other topics, which must
+// all be equal.
 func (s *Survey) settleGroup(group []string) {
 	first := ""
 	for _, name := range group {
@@ -269,13 +267,12 @@ const (
 	timestampType  = "message.timestamp.type"
 )
 
-// checkPolicy looks at the configs that an internal topic must have for its records
-// to be there when they are needed.
+// checkPolicy checks the configs that an internal topic needs in order not to lose records.
 func (s *Survey) checkPolicy(in plan.Internal, configs map[string]string) {
 	policy := configs[cleanupPolicy]
 	compacted := strings.Contains(policy, "compact")
 	switch {
-	case policy == "": // the broker does not say
+	case policy == "": // the broker did not report it
 	case in.Changelog && !compacted:
 		s.add(true, in.Name, "has %s=%s: a changelog must be compacted, or state is lost with its records", cleanupPolicy, policy)
 	case !in.Changelog && compacted:
@@ -297,7 +294,7 @@ func (s *Survey) checkPolicy(in plan.Internal, configs map[string]string) {
 // fatal joins the findings that keep the application from starting.
 func (s *Survey) fatal() error { return Fatal(s.Findings) }
 
-// Fatal joins the fatal ones of some findings.
+// Fatal joins the fatal findings into one error. It returns nil if there are none.
 func Fatal(findings []Finding) error {
 	var errs []error
 	for _, f := range findings {
@@ -308,7 +305,7 @@ func Fatal(findings []Finding) error {
 	return errors.Join(errs...)
 }
 
-// chosenSinks are the topics of sinks that choose partitions, true if they must exist.
+// chosenSinks returns the topics of sinks that choose partitions. The value is true if the topic must already exist.
 func chosenSinks(p *plan.Plan) map[string]bool {
 	chosen := map[string]bool{}
 	for _, sub := range p.Subs {
