@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package layout describes which topics and stores an application has, and how keys find their partitions in them. The
-// application keeps the description in a topic, so that package rescale works without the program.
-// docs/reference/rescale.md has the format.
+// Package layout describes an application's topics and stores, and how keys are partitioned in each. The application
+// saves this description in a topic, so that package rescale can work without the program. docs/reference/rescale.md
+// specifies the format.
 package layout
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Version is that of the format.
+// Version is the version of the format.
 const Version = 1
 
 // A Layout describes an application as it was last started.
@@ -23,19 +23,19 @@ type Layout struct {
 	Sources   map[string]Source `json:"sources"` // by topic
 	Stores    []Store           `json:"stores"`
 	Internals []plan.Internal   `json:"internals"`
-	Groups    [][]string        `json:"groups"` // of sources whose records meet in a store
+	Groups    [][]string        `json:"groups"` // co-partitioned sources, whose records meet in a store
 	// Fields has, by changelog or repartition topic, the encodings that its records may be written with.
 	Fields map[string][]plan.EncodingDescription `json:"fields,omitempty"`
 
-	// Rescaled are the inputs of stores that were rescaled since the last start.
+	// Rescaled lists the inputs of stores that were rescaled since the last start.
 	Rescaled []string `json:"rescaled,omitempty"`
 	Past
 }
 
-// A Past is what rescales have left behind. Starts keep it.
+// A Past holds what earlier rescales have recorded. It is preserved across starts.
 type Past struct {
-	Partitioner partitioning.Partitioner `json:"partitioner,omitempty"` // of the producers
-	// Grown has the offsets of inputs before which records lie as an earlier number of partitions has put them.
+	Partitioner partitioning.Partitioner `json:"partitioner,omitempty"` // the partitioner that the inputs' producers use
+	// Grown has, by input topic, the offsets before which records were partitioned with an earlier partition count.
 	Grown map[string][]int64 `json:"grown,omitempty"`
 }
 
@@ -48,7 +48,7 @@ type Source struct {
 	Place      Place      `json:"place"`
 }
 
-// A Store is one with a changelog.
+// A Store is a store with a changelog.
 type Store struct {
 	Name      string    `json:"name"`
 	Changelog string    `json:"changelog"`
@@ -56,20 +56,21 @@ type Store struct {
 	Place     Place     `json:"place"`
 }
 
-// A Place says how keys find their partition: as those of a source, without so many bytes at their end.
+// A Place describes how keys are partitioned: like the keys of the source topic Like, ignoring their last Suffix bytes.
 type Place struct {
 	Like   string `json:"like"`
 	Suffix int    `json:"suffix,omitempty"`
 }
 
-// Equal reports whether two layouts say the same.
+// Equal reports whether two layouts are the same.
 func (l *Layout) Equal(other *Layout) bool {
-	a, _ := json.Marshal(l) // of plain values
+	a, _ := json.Marshal(l) // plain values cannot fail to marshal
 	b, _ := json.Marshal(other)
 	return bytes.Equal(a, b)
 }
 
-// Group returns the sources whose records meet those of a topic in a store, itself among them; none if it reaches no store.
+// Group returns the sources that are co-partitioned with a topic, including the topic itself. It returns nil if the
+// topic reaches no store.
 func (l *Layout) Group(topic string) []string {
 	for _, g := range l.Groups {
 		if slices.Contains(g, topic) {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Of describes a plan whose topics are set up.
+// Of returns the layout of a plan whose topics are set up.
 func Of(p *plan.Plan, known *topics.Set) *Layout {
 	m := known.Matches
 	d := describer{
@@ -39,7 +39,7 @@ func Of(p *plan.Plan, known *topics.Set) *Layout {
 		}
 	}
 	for _, s := range d.Stores {
-		if f := s.Rows.Foreign; f != nil { // answers go to the rows of the left table
+		if f := s.Rows.Foreign; f != nil { // the responses of a foreign-key join are partitioned like the left table
 			answers := d.Sources[f.Answers]
 			answers.Place = d.place(f.Answers, f.Suffix)
 			d.Sources[f.Answers] = answers
@@ -50,7 +50,7 @@ func Of(p *plan.Plan, known *topics.Set) *Layout {
 
 type describer struct {
 	*Layout
-	readers, writers map[string]*plan.Node // by topic; writers of internal ones
+	readers, writers map[string]*plan.Node // by topic; writers only for internal topics
 }
 
 func (d describer) addStore(def *plan.Store, changelog, feeder string) {
@@ -66,8 +66,8 @@ func formatOf(def *plan.Store) plan.RowFormat {
 	return plan.RowFormat(def.Empty().Kind())
 }
 
-// place returns that of keys with a suffix, in the stores that a topic reaches. If a window has come through a repartition
-// topic, it was hashed with its key.
+// place returns the partitioning of keys with a suffix in the stores that a topic reaches. A window that has passed
+// through a repartition topic was hashed together with its key.
 func (d describer) place(topic string, suffix int) Place {
 	place := Place{topic, suffix}
 	for _, peer := range d.Group(topic) {
@@ -82,7 +82,7 @@ func (d describer) place(topic string, suffix int) Place {
 	return place
 }
 
-// feeder returns a topic whose records reach a store, "" if only patterns do that match nothing.
+// feeder returns a topic whose records reach a store, or "" if the store is fed only by patterns that match nothing.
 func feeder(sub *plan.Sub, def *plan.Store, m plan.Matches) string {
 	for _, n := range sub.Nodes {
 		if !slices.Contains(n.Stores, def) {

@@ -12,13 +12,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Hash gives keys their partitions.
+// A Hash maps keys to partitions.
 type Hash struct {
 	By     partitioning.Partitioner
 	Suffix int
 }
 
-// Hash returns that of a place.
+// Hash returns the hash for a place.
 func (l *Layout) Hash(p Place) Hash {
 	if l.Sources[p.Like].Internal {
 		return Hash{partitioning.Murmur2, p.Suffix}
@@ -26,14 +26,15 @@ func (l *Layout) Hash(p Place) Hash {
 	return Hash{l.Partitioner, p.Suffix}
 }
 
-// Of returns the partition of a key, of n.
+// Of returns the partition of a key, out of n.
 func (h Hash) Of(key []byte, n int32) int32 {
 	return h.By.Partition(key[:max(0, len(key)-h.Suffix)], n)
 }
 
 var errFound = errors.New("found")
 
-// Stray names the first record of a reader that is not in the partition of its key, of n; "" if there is none.
+// Stray returns the position of the first record of a reader that is not in its key's partition, out of n. It returns
+// "" if there is none.
 func (h Hash) Stray(ctx context.Context, r kafkaio.Reader, p kafkaio.Partition, n int32) (stray string, err error) {
 	err = kafkaio.Each(ctx, r, func(r *plan.Raw) error {
 		if r.Key == nil || h.Of(r.Key, n) == p.Num {
@@ -48,7 +49,8 @@ func (h Hash) Stray(ctx context.Context, r kafkaio.Reader, p kafkaio.Partition, 
 	return "", err
 }
 
-// Stray names an unread record of an input that is not in the partition of its key; "" if there is none.
+// Stray returns the position of an unread record of an input that is not in its key's partition, or "" if there is
+// none.
 func (l *Layout) Stray(ctx context.Context, c kafkaio.Cluster, input string, t kafkaio.Topic) (string, error) {
 	parts := kafkaio.Partitions(input, t.Partitions)
 	committed, err := c.Committed(ctx, parts)

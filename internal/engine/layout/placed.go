@@ -12,16 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// noChance is how many different keys must fit a placing if they may not be those of the records. With two partitions,
-// one store in a million has so many by chance.
-const noChance = 20
+// conclusiveKeys is how many distinct keys must fit a partitioning if the row keys may differ from the record keys.
+// With two partitions, one store in a million has that many by chance.
+const conclusiveKeys = 20
 
-// Placed names the stores whose rows lie by another placing than the plan's. It asks their changelogs, since an
-// application may have run without leaving a layout.
+// Placed returns the stores whose rows are partitioned by other rather than as the plan says. It reads their
+// changelogs, because an application may have run without saving a layout.
 func Placed(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, other plan.OtherPlacing, found map[string]kafkaio.Topic) (stores []string, err error) {
 	for _, st := range other.Stores {
 		name := p.Changelog(st.Name)
-		w := witness{store: st, keyOf: RowKeys[formatOf(st.Store)], changelog: found[name], moved: map[string]bool{}}
+		w := placementProbe{store: st, keyOf: RowKeys[formatOf(st.Store)], changelog: found[name], moved: map[string]bool{}}
 		if w.keyOf == nil || w.changelog.Partitions < 2 {
 			continue
 		}
@@ -35,17 +35,19 @@ func Placed(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, other plan.Oth
 	return stores, nil
 }
 
-// A witness reads a changelog until its rows tell two placings apart, mostly with the first.
-type witness struct {
+// A placementProbe reads a changelog until its rows distinguish two partitionings. Usually the first row does.
+type placementProbe struct {
 	store     plan.MovedStore
 	keyOf     RowKey
 	changelog kafkaio.Topic
-	moved     map[string]bool // keys that only the other placing explains
+	moved     map[string]bool // keys that fit only the other partitioning
 }
 
-func (w *witness) sure() bool { return len(w.moved) >= noChance || w.store.Exact && len(w.moved) > 0 }
+func (w *placementProbe) sure() bool {
+	return len(w.moved) >= conclusiveKeys || w.store.Exact && len(w.moved) > 0
+}
 
-func (w *witness) read(ctx context.Context, c kafkaio.Cluster, name string) error {
+func (w *placementProbe) read(ctx context.Context, c kafkaio.Cluster, name string) error {
 	parts := kafkaio.Partitions(name, w.changelog.Partitions)
 	ranges, err := c.Ranges(ctx, parts)
 	for i := 0; err == nil && i < len(parts); i++ {
@@ -55,10 +57,10 @@ func (w *witness) read(ctx context.Context, c kafkaio.Cluster, name string) erro
 	return err
 }
 
-// see returns errFound once the answer is known.
-func (w *witness) see(r *plan.Raw, partition int32) error {
+// see examines a row, and returns errFound once the result is known.
+func (w *placementProbe) see(r *plan.Raw, partition int32) error {
 	key, ok := w.keyOf(r)
-	if !ok { // a clock
+	if !ok { // not a row, such as the store's clock record
 		return nil
 	}
 	fits := func(suffix int) bool {

@@ -9,16 +9,18 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A RowKey returns the key of the record that has made a row of a changelog; false: it is no such row.
+// A RowKey extracts from a changelog record the key of the input record that created the row. It returns false if the
+// changelog record is not such a row.
 type RowKey func(*plan.Raw) ([]byte, bool)
 
-// The lengths of what follows the key in rows of windows and sessions.
+// The number of bytes that follow the record key in the row keys of windows and sessions.
 const (
 	WindowEnd  = 8 + 4
 	SessionEnd = 8 + 8
 )
 
-// RowKeys has the formats whose rows have that key in their own. docs/reference/store.md describes them.
+// RowKeys has a RowKey for each format whose row keys contain the record key. docs/reference/store.md describes the
+// formats.
 var RowKeys = map[plan.RowFormat]RowKey{
 	plan.KeyValueRows:     margins{}.key,
 	plan.WindowRows:       margins{0, WindowEnd}.key,
@@ -34,17 +36,17 @@ var RowKeys = map[plan.RowFormat]RowKey{
 	plan.SubscriptionRows: foreignKey,
 }
 
-// margins are the numbers of bytes before and behind the key of the record, in that of a row.
-type margins struct{ before, behind int }
+// margins holds the number of bytes before and after the record key within a row key.
+type margins struct{ before, after int }
 
 func (m margins) key(r *plan.Raw) ([]byte, bool) {
-	if len(r.Key) < m.before+m.behind {
+	if len(r.Key) < m.before+m.after {
 		return nil, false
 	}
-	return r.Key[m.before : len(r.Key)-m.behind], true
+	return r.Key[m.before : len(r.Key)-m.after], true
 }
 
-// byFirstByte has the margins of each kind of row.
+// byFirstByte holds the margins for each kind of row, indexed by the first byte of the row key.
 type byFirstByte []margins
 
 func (kinds byFirstByte) key(r *plan.Raw) ([]byte, bool) {
@@ -77,7 +79,7 @@ func foreignKey(r *plan.Raw) ([]byte, bool) {
 	return front(r.Key[4:], r.Key)
 }
 
-// front returns as many bytes of b as the uint32 in length says.
+// front returns the first n bytes of b, where n is the uint32 at the start of length.
 func front(b, length []byte) ([]byte, bool) {
 	n := binary.BigEndian.Uint32(length)
 	if uint64(n) > uint64(len(b)) {

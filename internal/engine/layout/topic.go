@@ -19,17 +19,17 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// The layout, and the journal of a rescale, are each the last record of a topic: JSON, compressed by gzip.
+// The layout and the journal of a rescale are each stored as the last record of a topic, as gzipped JSON.
 
-// maxDocument bounds such a value when it is unpacked.
+// maxDocument limits the decompressed size of a document.
 const maxDocument = 256 << 20
 
-// Create makes such a topic unless it exists, and waits until it is known.
+// Create creates a topic for a document unless it exists, and waits until the brokers know it.
 func Create(ctx context.Context, c kafkaio.Cluster, name string, replication int16) error {
 	failed := c.CreateTopics(ctx, []kafkaio.NewTopic{topics.NewInternal(plan.Internal{Name: name, Changelog: true}, 1, replication)})
 	for {
 		found, err := c.Topics(ctx, name)
-		if len(found) > 0 { // also for a user who may not create it
+		if len(found) > 0 { // succeeds even if the user may not create topics
 			return nil
 		}
 		if err := cmp.Or(failed, err); err != nil {
@@ -48,15 +48,16 @@ func Save(ctx context.Context, c kafkaio.Cluster, name string, value any) error 
 	if err := errors.Join(json.NewEncoder(z).Encode(value), z.Close()); err != nil {
 		return err
 	}
-	return kafkaio.Send(ctx, c, func(lane kafkaio.Producer) error {
-		return lane.Append(kafkaio.NewDest(name, 0), []byte("json.gz"), b.Bytes(), time.Now().UnixMilli(), nil)
+	return kafkaio.Send(ctx, c, func(producer kafkaio.Producer) error {
+		return producer.Append(kafkaio.NewDest(name, 0), []byte("json.gz"), b.Bytes(), time.Now().UnixMilli(), nil)
 	})
 }
 
-// ErrDamaged says that a value was read, and makes no sense.
+// ErrDamaged reports a stored value that cannot be decoded.
 var ErrDamaged = errors.New("damaged")
 
-// Load reads the last value of a topic. If the topic is not among those found, or is empty, value stays as it is.
+// Load decodes the last record of a topic into value. If the topic is not in found, or is empty, value is left
+// unchanged.
 func Load(ctx context.Context, c kafkaio.Cluster, name string, found map[string]kafkaio.Topic, value any) error {
 	t, ok := found[name]
 	if !ok {
