@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// adopt makes all changes of a take-over.
+// adopt makes all changes of a takeover.
 func (s *survey) adopt(ctx context.Context, h *kafkaio.Holder) error {
 	if err := topics.AwaitOutputs(ctx, s.Cluster, s.Plan, s.Policies, s.Log); err != nil {
 		return err
@@ -25,7 +25,7 @@ func (s *survey) adopt(ctx context.Context, h *kafkaio.Holder) error {
 		return err
 	}
 	maps.Copy(s.topics, made.Found)
-	topics.LimitsOf(ctx, s.Cluster, s.Plan, plan.Policies{}, s.Log) // which tells the link
+	topics.LimitsOf(ctx, s.Cluster, s.Plan, plan.Policies{}, s.Log) // sets the batch size limits in s.Cluster
 	for _, st := range s.stores {
 		if !st.copied {
 			continue
@@ -41,26 +41,26 @@ func (s *survey) adopt(ctx context.Context, h *kafkaio.Holder) error {
 	return s.commit(ctx, h, made.Matches)
 }
 
-// copied marks the records of a copy, so that half a copy is not taken for a changelog of Java's.
+// copied marks copied records, so that a partial copy is not mistaken for a changelog that Java wrote.
 var copied = []plan.Header{{Key: "millrace.copied"}}
 
-// copyRows appends the records of p that Java has read to a changelog.
+// copyRows appends the records of p that Java has consumed to a changelog.
 func (s *survey) copyRows(ctx context.Context, h *kafkaio.Holder, p kafkaio.Partition, have kafkaio.Range, to *kafkaio.Dest) error {
-	lane := s.Cluster.Producer()
-	defer lane.Close()
-	defer context.AfterFunc(ctx, lane.Close)()
+	producer := s.Cluster.Producer()
+	defer producer.Close()
+	defer context.AfterFunc(ctx, producer.Close)()
 	return s.read(ctx, p, have.Start, min(have.End, s.offsets[p].Offset), func(recs []plan.Raw) error {
-		if err := h.Confirm(ctx); err != nil { // after a pause of this process, another one may have written newer rows
+		if err := h.Confirm(ctx); err != nil { // if this process was suspended, another one may have written newer rows
 			return err
 		}
 		for _, r := range recs {
 			if r.Key == nil {
 				continue
 			}
-			if err := lane.Append(to, r.Key, r.Value, r.Timestamp, copied); err != nil {
+			if err := producer.Append(to, r.Key, r.Value, r.Timestamp, copied); err != nil {
 				return err
 			}
 		}
-		return kafkaio.Acknowledged(ctx, lane)
+		return kafkaio.Acknowledged(ctx, producer)
 	})
 }

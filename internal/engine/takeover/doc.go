@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package takeover turns what a Kafka Streams application has left in a cluster into what an instance of ours would have
-// left. It runs before an instance joins its group, so the rest of the engine knows nothing of Java.
+// Package takeover converts the topics and offsets of a Kafka Streams application ("Java" below) into the ones that a
+// Millrace instance would have left. It runs before an instance joins its group, so the rest of the engine knows
+// nothing about Kafka Streams.
 //
-//	takeover.go     waits until Java has gone, and holds the group, which keeps Java and other instances out
-//	inspect.go      compares Java's internal topics with the plan, and changes nothing
-//	rows.go         reads each row with the program's serdes, and finds the times of the steps
-//	repartition.go  looks at the records that Java has not read
-//	adopt.go        makes and configures topics, and fills the changelogs that Java did without
-//	offsets.go      commits Java's offsets again, with metadata of ours
+//	takeover.go     waits until Java has stopped, and locks the group against Java and other instances
+//	inspect.go      compares Java's internal topics with the plan, without changing anything
+//	rows.go         decodes each row with the program's serdes, and finds the operators' event times
+//	repartition.go  checks the records that Java has not consumed
+//	adopt.go        creates and configures topics, and fills the changelogs that Java did not have
+//	offsets.go      commits Java's offsets again, with Millrace's metadata
 //
-// An application is Java's as long as one of its offsets has Java's metadata. That is replaced last, and each step before
-// can be repeated: after a crash the next start begins again.
+// An application counts as Java's while any of its offsets has Java's metadata. The metadata is replaced last, and
+// every earlier step can be repeated, so after a crash the next start simply begins again.
 package takeover

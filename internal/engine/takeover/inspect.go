@@ -21,12 +21,12 @@ import (
 // A survey is one comparison of the cluster with the plan.
 type survey struct {
 	*takeOver
-	topics   map[string]kafkaio.Topic // all of the cluster
+	topics   map[string]kafkaio.Topic // all topics of the cluster
 	stores   []*store
 	ours     []string // internal topics of the plan
-	strays   []string // topics that are named like internal ones, and are not the plan's
+	strays   []string // topics that are named like internal topics but are not in the plan
 	problems []string
-	optional []string // topics whose problems Without would settle
+	optional []string // topics whose problems Config.Without could waive
 }
 
 func (t *takeOver) survey(ctx context.Context) (*survey, error) {
@@ -37,7 +37,7 @@ func (t *takeOver) survey(ctx context.Context) (*survey, error) {
 	}
 	for _, f := range findings {
 		if f.Fatal && !topics.Adoptable(t.Plan, f) {
-			s.refuse("%s", f)
+			s.reject("%s", f)
 		}
 	}
 	if s.topics, err = t.Cluster.AllTopics(ctx); err != nil {
@@ -54,7 +54,7 @@ func (t *takeOver) survey(ctx context.Context) (*survey, error) {
 	return s, nil
 }
 
-// internal reports whether Kafka Streams could have given the name to a topic of an application.
+// internal reports whether a topic is named like an internal topic that Kafka Streams creates for an application.
 func internal(app, topic string) bool {
 	rest, ok := strings.CutPrefix(topic, app+"-")
 	foreignKey := strings.HasSuffix(rest, "-topic") && strings.Contains(strings.ToLower(rest), "-subscription-re")
@@ -64,20 +64,20 @@ func internal(app, topic string) bool {
 
 func isChangelog(topic string) bool { return strings.HasSuffix(topic, "-changelog") }
 
-// nameIn returns the name of the store or step in that of an internal topic.
+// nameIn extracts the name of the store or operator from the name of an internal topic.
 func (s *survey) nameIn(topic string) string {
 	return topic[len(s.Plan.App)+1 : strings.LastIndex(topic, "-")]
 }
 
-func (s *survey) refuse(format string, args ...any) {
+func (s *survey) reject(format string, args ...any) {
 	s.problems = append(s.problems, fmt.Sprintf(format, args...))
 }
 
-// miss notes that only one of the programs has a topic. That is a problem unless Without names it.
+// miss notes that only one of the two programs has a topic. That is a problem unless Config.Without lists the topic.
 func (s *survey) miss(topic, format string, args ...any) {
 	if !slices.Contains(s.Without, topic) {
 		s.optional = append(s.optional, topic)
-		s.refuse(format, args...)
+		s.reject(format, args...)
 	}
 }
 
@@ -94,7 +94,7 @@ func (s *survey) verdict() error {
 	return fmt.Errorf("%w:%s", ErrRefused, text)
 }
 
-// taken lists the stores that get rows.
+// taken lists the stores that take over rows.
 func (s *survey) taken() (names []string) {
 	for _, st := range s.stores {
 		if st.records() > 0 {
@@ -104,7 +104,8 @@ func (s *survey) taken() (names []string) {
 	return names
 }
 
-// awaitTransactions waits until the transactions of Java have ended: an open one hides the committed records behind it.
+// awaitTransactions waits until Java's transactions have ended, because an open transaction hides the committed records
+// after it.
 func (s *survey) awaitTransactions(ctx context.Context) error {
 	var parts []kafkaio.Partition
 	for _, topic := range slices.Concat(s.ours, s.strays) {
@@ -118,7 +119,7 @@ func (s *survey) awaitTransactions(ctx context.Context) error {
 	return err
 }
 
-// checkStores finds the stores of both programs that do not fit the other one.
+// checkStores finds the stores of either program that have no matching store in the other.
 func (s *survey) checkStores(ctx context.Context) error {
 	for _, st := range s.stores {
 		if err := s.checkStore(ctx, st); err != nil {
@@ -140,7 +141,7 @@ func (s *survey) checkStores(ctx context.Context) error {
 	for _, topic := range s.Without {
 		empty := func(st *store) bool { return st.changelog == topic && st.records() == 0 }
 		if !slices.Contains(s.strays, topic) && !slices.ContainsFunc(s.stores, empty) {
-			s.refuse("TakeOverWithout names %q, which is not an internal topic that only one of the programs has", topic)
+			s.reject("TakeOverWithout names %q, which is not an internal topic that only one of the programs has", topic)
 		}
 	}
 	return nil
@@ -156,7 +157,7 @@ func (s *survey) checkStore(ctx context.Context, st *store) error {
 	if st.rows == nil {
 		used, err := s.hasUnread(ctx, st.changelog)
 		if used {
-			s.refuse("store %q (%s) keeps its rows in another form than Java's: to begin it empty, give it another name or delete the topic %s", st.Name, st.Site, st.changelog)
+			s.reject("store %q (%s) keeps its rows in another form than Java's: to begin it empty, give it another name or delete the topic %s", st.Name, st.Site, st.changelog)
 		}
 		return err
 	}
@@ -168,28 +169,30 @@ func (s *survey) checkStore(ctx context.Context, st *store) error {
 	if err == nil && !st.copied {
 		err = s.checkKind(ctx, st)
 	}
-	if bad, ok := errors.AsType[*misfit](err); ok {
-		s.refuse("store %q (%s): %v", st.Name, st.Site, bad)
+	if bad, ok := errors.AsType[*mismatch](err); ok {
+		s.reject("store %q (%s): %v", st.Name, st.Site, bad)
 		return nil
 	}
 	return err
 }
 
-// A misfit says why a topic is not what the program takes it for.
-type misfit struct{ error }
+// A mismatch is an error that explains why a topic's contents do not match the program.
+type mismatch struct{ error }
 
-// misfitAt returns a misfit, unless the cause says nothing about the record.
-func misfitAt(p kafkaio.Partition, r *plan.Raw, cause error) error {
+// mismatchAt returns a mismatch for a record, unless the cause is temporary and unrelated to the record.
+func mismatchAt(p kafkaio.Partition, r *plan.Raw, cause error) error {
 	if errors.Is(cause, schemabinding.ErrUnavailable) {
 		return cause
 	}
-	return &misfit{fmt.Errorf("%s, offset %d: %w", p, r.Offset, cause)}
+	return &mismatch{fmt.Errorf("%s, offset %d: %w", p, r.Offset, cause)}
 }
 
-// versionedLag is what Java adds to the history of a versioned store for the min.compaction.lag.ms of its changelog.
+// versionedLag is what Java adds to the history retention of a versioned store to get the min.compaction.lag.ms of its
+// changelog.
 const versionedLag = 24 * 60 * 60 * 1000
 
-// checkKind finds other stores in the place of a key-value store, whose serdes may read any bytes.
+// checkKind detects that Java has another kind of store where the program has a key-value store. Decoding cannot show
+// this, because the serdes may accept any bytes.
 func (s *survey) checkKind(ctx context.Context, st *store) error {
 	if st.kind != state.KindKeyValue || st.records() == 0 {
 		return nil
@@ -201,10 +204,10 @@ func (s *survey) checkKind(ctx context.Context, st *store) error {
 	}
 	configs := found[st.changelog]
 	if configs[policy] != "compact" && !slices.ContainsFunc(st.scans, func(c *scan) bool { return c.plainKeys }) {
-		return &misfit{fmt.Errorf("it is a key-value store, and Java's has windows or sessions, by the keys and the %s of %s", policy, st.changelog)}
+		return &mismatch{fmt.Errorf("it is a key-value store, and Java's has windows or sessions, by the keys and the %s of %s", policy, st.changelog)}
 	}
 	if ms, _ := strconv.ParseInt(configs[lag], 10, 64); ms > versionedLag {
-		return &misfit{fmt.Errorf("the store in Java is versioned, by %s=%d of %s; if it is not, set that to a day or less", lag, ms, st.changelog)}
+		return &mismatch{fmt.Errorf("the store in Java is versioned, by %s=%d of %s; if it is not, set that to a day or less", lag, ms, st.changelog)}
 	}
 	return nil
 }

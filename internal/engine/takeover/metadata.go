@@ -9,11 +9,11 @@ import (
 
 // javaMetadata is what Kafka Streams commits with an offset: see docs/reference/offset-metadata.md.
 type javaMetadata struct {
-	time    int64            // of the partition; -1: none
-	emitted map[string]int64 // by store: windows that had closed by then were sent on
+	time    int64            // the partition time; -1: none
+	emitted map[string]int64 // by store: windows that had closed by this time were emitted
 }
 
-// parseMetadata returns false if Kafka Streams has not written the text.
+// parseMetadata parses offset metadata. It returns false if Kafka Streams did not write it.
 func parseMetadata(text string) (m javaMetadata, ok bool) {
 	b, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(b) < 9 || b[0] != 1 && b[0] != 2 {

@@ -13,29 +13,29 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A round has the offsets of all partitions of one number. They are committed together, as the times of a task come from
-// all of them. One request for all rounds could be too large.
-type round struct {
+// A commitGroup holds the offsets of all partitions with the same number. They are committed together, because a task
+// derives its times from all of them. A single request for all groups could be too large.
+type commitGroup struct {
 	offsets map[kafkaio.Partition]kafkaio.Position
-	emitted map[string]int64 // by store; Java may have committed it for a repartition topic that we do not have
-	java    bool             // it replaces metadata of Java's
+	emitted map[string]int64 // by store; Java may have committed it for a repartition topic that the plan lacks
+	java    bool             // the commit replaces Java's metadata
 }
 
-type rounds map[int32]*round
+type commitGroups map[int32]*commitGroup
 
-func (all rounds) of(num int32) *round {
+func (all commitGroups) of(num int32) *commitGroup {
 	if all[num] == nil {
-		all[num] = &round{offsets: map[kafkaio.Partition]kafkaio.Position{}, emitted: map[string]int64{}}
+		all[num] = &commitGroup{offsets: map[kafkaio.Partition]kafkaio.Position{}, emitted: map[string]int64{}}
 	}
 	return all[num]
 }
 
-// commit replaces the metadata of all offsets of Java's.
+// commit replaces the metadata of all of Java's offsets.
 func (s *survey) commit(ctx context.Context, h *kafkaio.Holder, m plan.Matches) error {
-	all := rounds{}
+	all := commitGroups{}
 	for p, was := range s.java {
 		r, at := all.of(p.Num), s.offsets[p]
-		at.Metadata = task.NewMetadata() // stays if no task reads p
+		at.Metadata = task.NewMetadata() // remains if no task reads p
 		r.offsets[p], r.java = at, true
 		for name, time := range was.emitted {
 			raise(r.emitted, name, time)
@@ -52,7 +52,7 @@ func (s *survey) commit(ctx context.Context, h *kafkaio.Holder, m plan.Matches) 
 	if len(unread) > 0 {
 		s.Log.Warn("Kafka Streams has read topics that the topology does not read", "topics", unread)
 	}
-	for _, java := range []bool{false, true} { // the take-over is over with the last offset of Java's
+	for _, java := range []bool{false, true} { // Java's offsets go last, because replacing the last one completes the takeover
 		for _, r := range all {
 			if r.java != java || len(r.offsets) == 0 {
 				continue
@@ -65,9 +65,9 @@ func (s *survey) commit(ctx context.Context, h *kafkaio.Holder, m plan.Matches) 
 	return nil
 }
 
-// addTasks adds the offsets of a sub-topology. An input that is internal or empty gets one even if Java has none, or the
-// engine would take the offsets of a task with state for lost.
-func (s *survey) addTasks(ctx context.Context, all rounds, sub *plan.Sub, inputs []string) error {
+// addTasks adds the offsets of a sub-topology. An internal or empty input gets an offset even if Java has none.
+// Otherwise the engine would conclude that a stateful task has lost its offsets.
+func (s *survey) addTasks(ctx context.Context, all commitGroups, sub *plan.Sub, inputs []string) error {
 	tasks := map[int32][]kafkaio.Partition{}
 	for _, topic := range inputs {
 		for _, p := range s.partitions(topic) {
@@ -105,9 +105,9 @@ func (s *survey) streamTime(parts []kafkaio.Partition) int64 {
 	return time
 }
 
-// times finds what the steps and stores of a task have observed. Java commits only the stream time, which is too high for
-// a step behind a filter. So the latest record in a step's stores counts, up to the stream time: later ones were never
-// committed, and come again.
+// times derives the observed times of a task's operators and stores. Java commits only the stream time, which is too
+// high for an operator downstream of a filter. So an operator gets the time of the latest record in its stores, capped
+// at the stream time: later records were never committed, and will be processed again.
 func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[string]int64) task.Inherited {
 	h := task.Inherited{Stream: stream, Steps: map[string]int64{}, Stores: map[string]int64{}}
 	for _, st := range s.stores {
@@ -127,19 +127,19 @@ func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[strin
 		if time, ok := emitted[st.Name]; ok {
 			h.Steps[plan.Emitted(st.Name)] = time
 		} else if st.windows.UntilReleased {
-			rows = step // windows that have closed by the store's time count as sent on, as Java's suppress has done
+			rows = step // windows that have closed by the store's time count as emitted, as by Java's suppress
 		}
 		h.Stores[st.Name] = rows
 	}
 	return h
 }
 
-// observed returns the times of the step and of the store. stream may be plan.NoTime.
+// observed returns the times of the operator and of the store. stream may be plan.NoTime.
 func (c *scan) observed(stream int64) (step, rows int64) {
 	switch {
 	case stream == plan.NoTime:
 		return c.recordTime, c.rowTime
-	case c.records == 0 && c.next > 0: // retention has deleted all
+	case c.records == 0 && c.next > 0: // retention has deleted all records
 		return stream, stream
 	}
 	return min(c.recordTime, stream), min(c.rowTime, stream)

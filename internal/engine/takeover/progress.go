@@ -11,15 +11,16 @@ const (
 	done     = "done"
 )
 
-// Progress is how far a take-over is.
+// Progress reports how far a takeover from Kafka Streams has got.
 type Progress struct {
-	// Phase is "waiting", "checking", "adopting" or "done"; "" if the instance has found nothing of Kafka Streams.
+	// Phase is "waiting", "checking", "adopting" or "done". It is "" if the instance has found no trace of Kafka
+	// Streams.
 	Phase string
-	// Records were read to be checked or copied.
+	// Records is the number of records read so far, for checking or copying.
 	Records int64
 }
 
-// A Meter shows a take-over to other goroutines.
+// A Meter publishes the progress of a takeover to other goroutines.
 type Meter struct {
 	phase   atomic.Value
 	records atomic.Int64

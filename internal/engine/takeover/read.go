@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
-// partitions lists those of a topic, none if it does not exist.
+// partitions lists the partitions of a topic, or none if it does not exist.
 func (s *survey) partitions(topic string) []kafkaio.Partition {
 	return kafkaio.Partitions(topic, s.topics[topic].Partitions)
 }
@@ -28,7 +28,7 @@ func (s *survey) eachPartition(ctx context.Context, topic string, fn func(contex
 	return parallel.UntilError(ctx, len(parts), s.Readers, func(ctx context.Context, i int) error { return fn(ctx, parts[i], ranges[parts[i]]) })
 }
 
-// read calls fn with the committed records of a span of offsets, a fetch at a time.
+// read calls fn with the committed records in a range of offsets, one fetch at a time.
 func (s *survey) read(ctx context.Context, p kafkaio.Partition, from, end int64, fn func([]plan.Raw) error) error {
 	for r := s.Cluster.Read(p, s.topics[p.Topic].ID, from, end); ; {
 		recs, _, err := r.Next(ctx)
@@ -45,15 +45,15 @@ func (s *survey) read(ctx context.Context, p kafkaio.Partition, from, end int64,
 	}
 }
 
-// eachUnread calls fn with the records behind the group's offsets, for several partitions at a time.
+// eachUnread calls fn with the records after the group's offsets, for several partitions at a time.
 func (s *survey) eachUnread(ctx context.Context, topic string, fn func(kafkaio.Partition, []plan.Raw) error) error {
 	return s.eachPartition(ctx, topic, func(ctx context.Context, p kafkaio.Partition, have kafkaio.Range) error {
 		return s.read(ctx, p, max(have.Start, s.offsets[p].Offset), have.End, func(recs []plan.Raw) error { return fn(p, recs) })
 	})
 }
 
-// hasUnread reports whether a topic has a record that the group has not read. Offsets alone do not tell, as markers and
-// aborted records have some too.
+// hasUnread reports whether a topic has a record that the group has not consumed. Comparing offsets is not enough,
+// because markers and aborted records take up offsets too.
 func (s *survey) hasUnread(ctx context.Context, topic string) (bool, error) {
 	found := errors.New("found")
 	err := s.eachUnread(ctx, topic, func(kafkaio.Partition, []plan.Raw) error { return found })
@@ -63,7 +63,7 @@ func (s *survey) hasUnread(ctx context.Context, topic string) (bool, error) {
 	return false, err
 }
 
-// catch turns the panic of a program's serde into an error. It is deferred.
+// catch turns a panic in a serde into an error. It must be deferred.
 func catch(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("the serde panics: %v", cause)

@@ -33,8 +33,8 @@ func (s *survey) checkUnread(ctx context.Context) error {
 				continue
 			}
 			err := s.eachUnread(ctx, n.Topic, func(p kafkaio.Partition, recs []plan.Raw) error { return checkRecords(n, p, recs) })
-			if bad, ok := errors.AsType[*misfit](err); ok {
-				s.refuse("the step at %s cannot take the unread records of its topic (%v): %s", n.Site, bad, drain)
+			if bad, ok := errors.AsType[*mismatch](err); ok {
+				s.reject("the step at %s cannot take the unread records of its topic (%v): %s", n.Site, bad, drain)
 			} else if err != nil {
 				return err
 			}
@@ -43,14 +43,14 @@ func (s *survey) checkUnread(ctx context.Context) error {
 	return nil
 }
 
-// checkRecords returns a misfit unless the sink could have written the records.
+// checkRecords returns a mismatch unless the sink could have written the records.
 func checkRecords(sink *plan.Node, p kafkaio.Partition, recs []plan.Raw) error {
 	if groupsTable(sink) {
-		return misfitAt(p, &recs[0], errors.New("the changes of a table have another form in Java"))
+		return mismatchAt(p, &recs[0], errors.New("the changes of a table have another form in Java"))
 	}
 	for i := range recs {
 		if err := decode(sink, &recs[i]); err != nil {
-			return misfitAt(p, &recs[i], err)
+			return mismatchAt(p, &recs[i], err)
 		}
 	}
 	return nil
@@ -67,7 +67,7 @@ func decode(sink *plan.Node, r *plan.Raw) (err error) {
 	return err
 }
 
-// groupsTable reports whether a sink is that of a table's GroupBy.
+// groupsTable reports whether a sink belongs to a table's GroupBy.
 func groupsTable(sink *plan.Node) bool {
 	return slices.ContainsFunc(sink.Upstream(), func(n *plan.Node) bool { return n.Retracts })
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A scan is what one partition has shown of a store's rows so far.
+// A scan holds the findings so far about a store's rows in one partition.
 type scan struct {
 	next, records int64
 	rowTime       int64            // latest start of a window, or end of a session
-	recordTime    int64            // latest record that the store has taken
-	plainKeys     bool             // a key is neither a window's nor a session's
-	endsWithJava  bool             // the last record is not ours
-	bad           map[string]error // by key: rows that are of no use, unless a later record replaces them
+	recordTime    int64            // latest timestamp of a record in the store
+	plainKeys     bool             // some key is neither a window key nor a session key
+	endsWithJava  bool             // Millrace did not write the last record
+	bad           map[string]error // by key: unusable rows, unless a later record replaces them
 }
 
 type scanID struct {
@@ -30,10 +30,10 @@ type scanID struct {
 	topic [16]byte
 }
 
-// maxBad bounds the memory of a scan. A store with more bad rows at one time is refused, whatever follows.
+// maxBad limits the memory of a scan. A store with more unusable rows at one time is rejected, whatever follows.
 const maxBad = 100_000
 
-// scanRows reads the rows of a store from its changelog, or from its source as far as Java has read that.
+// scanRows reads the rows of a store from its changelog, or from its source topic up to Java's committed offset.
 func (s *survey) scanRows(ctx context.Context, st *store, topic string) error {
 	st.scans = nil
 	for _, p := range s.partitions(topic) {
@@ -72,12 +72,12 @@ func (c *scan) add(st *store, p kafkaio.Partition, recs []plan.Raw) error {
 }
 
 func (c *scan) addRow(st *store, p kafkaio.Partition, r *plan.Raw) error {
-	if r.Key == nil || st.kind != state.KindKeyValue && string(r.Key) == "clock" { // ours, from before a return to Java
+	if r.Key == nil || st.kind != state.KindKeyValue && string(r.Key) == "clock" { // written by Millrace, before a rollback to Java
 		return nil
 	}
 	key, time, err := st.split(r.Key)
 	if err != nil {
-		return misfitAt(p, r, err)
+		return mismatchAt(p, r, err)
 	}
 	c.records++
 	c.plainKeys = c.plainKeys || plainKey(r.Key)
@@ -88,9 +88,9 @@ func (c *scan) addRow(st *store, p kafkaio.Partition, r *plan.Raw) error {
 	}
 	if err := st.check(p.Num, key, time, r); err != nil {
 		if len(c.bad) == maxBad || errors.Is(err, schemabinding.ErrUnavailable) {
-			return misfitAt(p, r, err)
+			return mismatchAt(p, r, err)
 		}
-		c.bad[string(r.Key)] = misfitAt(p, r, err)
+		c.bad[string(r.Key)] = mismatchAt(p, r, err)
 	}
 	return nil
 }

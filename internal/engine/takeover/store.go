@@ -14,23 +14,23 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A store is one of the plan's, with what was found of it.
+// A store is a store of the plan, with the findings about it.
 type store struct {
 	*plan.Store
 	sub       *plan.Sub
 	changelog string
 	kind      string
 	windows   state.WindowOptions
-	rows      rowChecker // nil: it cannot use rows of Java's
-	hashed    bool       // the engine looks for each key in the partition of its hash
+	rows      rowChecker // nil: the store cannot use Java's rows
+	hashed    bool       // the engine expects each key in the partition of its hash
 
-	copied bool    // its rows are in Java.Source alone
+	copied bool    // its rows exist only in the topic Java.Source, and must be copied
 	scans  []*scan // by partition
 }
 
 type rowChecker interface{ CheckRow(key, value []byte) error }
 
-// storesOf opens the stores of a plan in memory, for their kinds and serdes.
+// storesOf opens the stores of a plan in memory, to learn their kinds and serdes.
 func storesOf(p *plan.Plan) (stores []*store) {
 	for _, sub := range p.Subs {
 		for _, def := range sub.Stores {
@@ -48,7 +48,7 @@ func storesOf(p *plan.Plan) (stores []*store) {
 	return stores
 }
 
-// hashed reports whether a step of the DSL keeps the store by the keys of a repartition topic.
+// hashed reports whether a DSL operator keys the store by the keys of a repartition topic.
 func hashed(sub *plan.Sub, def *plan.Store) bool {
 	from := sub.Sources[0]
 	return len(sub.Sources) == 1 && from.Internal && from.KeySuffix == 0 && slices.ContainsFunc(from.Children, func(n *plan.Node) bool {
@@ -63,7 +63,7 @@ func (st *store) records() (n int64) {
 	return n
 }
 
-// split takes the key of a changelog record apart. The time is the start of a window or the end of a session.
+// split parses the key of a changelog record. The time is the start of a window or the end of a session.
 func (st *store) split(record []byte) (key []byte, time int64, _ error) {
 	key, time, ok := record, plan.NoTime, true
 	switch st.kind {
@@ -78,8 +78,9 @@ func (st *store) split(record []byte) (key []byte, time int64, _ error) {
 	return key, time, nil
 }
 
-// latest bounds the times in keys: 8 bytes of text are above it, microseconds since 1970 below.
-const latest = 1 << 53
+// maxKeyTime limits the times in keys. Eight bytes of text read as a higher number, and microseconds since 1970 are
+// lower.
+const maxKeyTime = 1 << 53
 
 func windowKey(b []byte, duplicates bool) (key []byte, start int64, ok bool) {
 	n := len(b) - 12
@@ -87,7 +88,7 @@ func windowKey(b []byte, duplicates bool) (key []byte, start int64, ok bool) {
 		return nil, 0, false
 	}
 	at, seq := binary.BigEndian.Uint64(b[n:]), binary.BigEndian.Uint32(b[n+8:])
-	return b[:n], int64(at), at < latest && (duplicates || seq == 0)
+	return b[:n], int64(at), at < maxKeyTime && (duplicates || seq == 0)
 }
 
 func sessionKey(b []byte) (key []byte, end int64, ok bool) {
@@ -96,17 +97,17 @@ func sessionKey(b []byte) (key []byte, end int64, ok bool) {
 		return nil, 0, false
 	}
 	last, first := binary.BigEndian.Uint64(b[n:]), binary.BigEndian.Uint64(b[n+8:])
-	return b[:n], int64(last), first <= last && last < latest
+	return b[:n], int64(last), first <= last && last < maxKeyTime
 }
 
-// plainKey reports whether a key can be neither a window's nor a session's.
+// plainKey reports whether a key can be neither a window key nor a session key.
 func plainKey(b []byte) bool {
 	_, _, window := windowKey(b, true)
 	_, _, session := sessionKey(b)
 	return !window && !session
 }
 
-// check returns why the store cannot use the row of r, of which split has returned key and time.
+// check returns an error if the store cannot use the row in r. key and time are the results of split.
 func (st *store) check(partition int32, key []byte, time int64, r *plan.Raw) (err error) {
 	defer catch(&err)
 	if step := st.Java.Advance; step > 0 && (time%step != 0 || r.Timestamp > st.windows.End(time)) {

@@ -17,10 +17,10 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrRefused says that a take-over would lose or misread something.
+// ErrRefused reports that a takeover would lose or misread data.
 var ErrRefused = errors.New("the Kafka Streams application cannot be taken over, and its topics and offsets are unchanged")
 
-// A Cluster is one whose group can be seen and held from outside.
+// A Cluster is a [kafkaio.Cluster] whose group can be inspected and locked without a normal join.
 type Cluster interface {
 	kafkaio.Cluster
 	Occupants(ctx context.Context) (kafkaio.Occupants, error)
@@ -30,11 +30,11 @@ type Cluster interface {
 
 var _ Cluster = (*kafkaio.Kafka)(nil)
 
-// Config is what a take-over needs. Only Without and Policies may be zero.
+// Config configures a takeover. All fields except Without and Policies are required.
 type Config struct {
 	Cluster     Cluster
 	Plan        *plan.Plan
-	Without     []string // internal topics that only one of the two programs may have
+	Without     []string // internal topics that may exist in only one of the two programs
 	Policies    plan.Policies
 	Replication int16
 	Session     time.Duration
@@ -44,22 +44,23 @@ type Config struct {
 }
 
 const (
-	lookEvery = 500 * time.Millisecond
-	tellEvery = 30 * time.Second
+	pollEvery = 500 * time.Millisecond
+	logEvery  = 30 * time.Second
 )
 
 // A takeOver is one call of Run.
 type takeOver struct {
 	Config
-	offsets   map[kafkaio.Partition]kafkaio.Position // of the group, as of the last look
-	java      map[kafkaio.Partition]javaMetadata     // of those that Java has committed
-	scans     map[scanID]*scan                       // each inspection goes on where the last one ended
-	rehearsed bool
-	told      string // why it waits
-	toldAt    time.Time
+	offsets    map[kafkaio.Partition]kafkaio.Position // the group's offsets, as last read
+	java       map[kafkaio.Partition]javaMetadata     // the metadata of the offsets that Java has committed
+	scans      map[scanID]*scan                       // kept so that each inspection resumes where the previous one ended
+	dryRunDone bool
+	logged     string // the last logged reason for waiting
+	loggedAt   time.Time
 }
 
-// Run returns when the instance may join its group: at once, unless the group has members or offsets of Kafka Streams.
+// Run returns when the instance may join its group. That is immediately, unless the group has members or offsets of
+// Kafka Streams.
 func Run(ctx context.Context, cfg Config) error {
 	t := &takeOver{Config: cfg, scans: map[scanID]*scan{}}
 	for {
@@ -81,18 +82,18 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-// step looks at the group and does what is due. It reports whether nothing is left to do.
+// step inspects the group and takes the next action. It reports whether nothing is left to do.
 func (t *takeOver) step(ctx context.Context) (over bool, _ error) {
 	in, err := t.Cluster.Occupants(ctx)
 	if err != nil {
 		return false, err
 	}
-	if err := t.readOffsets(ctx, false); err != nil { // an open transaction may be ours, which a later part of the start ends
+	if err := t.readOffsets(ctx, false); err != nil { // do not wait for an open transaction: it may be ours, and is ended later in the start
 		return false, err
 	}
 	switch {
-	case len(in.Java) > 0 && len(t.java) > 0 && !t.rehearsed:
-		return false, t.rehearse(ctx)
+	case len(in.Java) > 0 && len(t.java) > 0 && !t.dryRunDone:
+		return false, t.dryRun(ctx)
 	case len(in.Java) > 0:
 		return false, t.wait(ctx, "waiting for Kafka Streams to leave the group: stop its instances; one that has stopped stays a member for its session.timeout.ms", "members", in.Java)
 	case len(in.Holders) > 0:
@@ -117,7 +118,7 @@ func (t *takeOver) readOffsets(ctx context.Context, stable bool) (err error) {
 	return err
 }
 
-// javaInputs lists the topics that the group has offsets of.
+// javaInputs lists the topics for which the group has offsets.
 func (t *takeOver) javaInputs() []string {
 	names := map[string]bool{}
 	for p := range t.offsets {
@@ -126,18 +127,18 @@ func (t *takeOver) javaInputs() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// wait pauses until the next look, and logs why now and then.
+// wait sleeps until the next inspection, and periodically logs the reason.
 func (t *takeOver) wait(ctx context.Context, why string, args ...any) error {
-	if why != t.told || time.Since(t.toldAt) >= tellEvery {
-		t.told, t.toldAt = why, time.Now()
+	if why != t.logged || time.Since(t.loggedAt) >= logEvery {
+		t.logged, t.loggedAt = why, time.Now()
 		t.Log.Warn(why, args...)
 	}
 	t.Meter.phase.Store(waiting)
-	return backoff.Sleep(ctx, lookEvery)
+	return backoff.Sleep(ctx, pollEvery)
 }
 
-// rehearse checks the stores while Java runs, so that a refusal costs no downtime.
-func (t *takeOver) rehearse(ctx context.Context) error {
+// dryRun checks the stores while Java is still running, so that a rejection causes no downtime.
+func (t *takeOver) dryRun(ctx context.Context) error {
 	t.Meter.phase.Store(checking)
 	t.Log.Info("Kafka Streams runs this application: checking whether its stores can be taken over")
 	s, err := t.survey(ctx)
@@ -147,18 +148,18 @@ func (t *takeOver) rehearse(ctx context.Context) error {
 	if err := s.checkStores(ctx); err != nil {
 		return err
 	}
-	if err := t.readOffsets(ctx, false); err != nil || len(t.java) == 0 { // another instance was faster, and has written rows
+	if err := t.readOffsets(ctx, false); err != nil || len(t.java) == 0 { // another instance was faster, and has already written rows
 		return err
 	}
 	if err := s.verdict(); err != nil {
 		return err
 	}
-	t.rehearsed = true
+	t.dryRunDone = true
 	t.Log.Info("the stores of Kafka Streams can be taken over", "stores", s.taken())
 	return nil
 }
 
-// take is the take-over itself.
+// take performs the takeover while h holds the group.
 func (t *takeOver) take(ctx context.Context, h *kafkaio.Holder) error {
 	began := time.Now()
 	t.Log.Info("taking over from Kafka Streams: checking its topics")
