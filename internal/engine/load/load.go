@@ -1,51 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package load decides whether the tasks of an instance share few workers or are spread over all. It starts no
-// goroutine, reads no clock and does no I/O.
+// Package load decides whether the tasks of an instance share a few workers or are spread over all of them. It starts
+// no goroutine, reads no clock and does no I/O.
 //
-// Each worker sends requests and commits transactions of its own, however few records it has. Under a light load these
-// cost more than the records. So tasks then share workers, until one of those no longer keeps up.
+// Each worker sends its own requests and commits its own transactions, however few records it has. Under a light load
+// this overhead costs more than the records. Tasks then share workers, until one of those workers falls behind.
 //
-//	spread -> the hold is over, and two looks in a row are light -> shared -> a long spell, or a heavy look -> spread
+// Load is measured in spells: a spell is one busy period of a worker, from a wake-up until it has caught up. Once per
+// interval, a [Judge] classifies the spells as light, heavy or neither.
+//
+//	spread -> the hold is over, and two intervals in a row are light -> shared -> a long spell or a heavy interval -> spread
 package load
 
 import "time"
 
 const (
-	// LongSpell is the time from which a worker does not keep up. So long records may wait before tasks are spread.
+	// LongSpell is the length of a spell at which a worker counts as falling behind. Records may wait this long before
+	// tasks are spread.
 	LongSpell = 100 * time.Millisecond
 
-	// look is the time over which spells are summed.
-	look = time.Second
-	// leastRate is the number of spells with records per second from which sharing saves requests.
-	leastRate = 100
-	// Tasks stay spread for a hold. It doubles after each sharing that has lasted less than calm.
+	// interval is the period over which spells are summed.
+	interval = time.Second
+	// minRate is the number of spells with records per second above which sharing saves requests.
+	minRate = 100
+	// After sharing ends, tasks stay spread for a hold time. The hold doubles after each period of sharing that was
+	// shorter than calm.
 	firstHold, longestHold, calm = 2 * time.Second, 10 * time.Minute, 2 * time.Minute
 )
 
-// Spells times a worker. A spell lasts from a wake-up until the worker has caught up: a wait for room or for the broker
-// with records in hand is part of it. The zero value is that of a worker that sleeps.
+// Spells measures a worker's spells. A spell includes waits for backpressure or for the broker while the worker has
+// unprocessed records. The zero value is a sleeping worker.
 type Spells struct {
-	began  time.Time // of the one in hand; zero: there is none
-	summed time.Time // up to when that one is in sum, or was taken
+	began  time.Time // start of the current spell; zero: there is none
+	summed time.Time // the current spell is counted up to this time
 	sum    Sum
 }
 
-// A Sum is the spells of a worker within a look.
+// A Sum summarizes the spells of a worker in one interval.
 type Sum struct {
-	Count   int // of those with records
+	Count   int // the spells that had records
 	Total   time.Duration
 	Longest time.Duration
 }
 
-// Begin begins a spell, unless one lasts.
+// Begin starts a spell, unless one is in progress.
 func (s *Spells) Begin(now time.Time) {
 	if s.began.IsZero() {
 		s.began, s.summed = now, now
 	}
 }
 
-// End ends the spell. records says whether the worker has processed any since it last slept.
+// End ends the spell. records reports whether the worker has processed any records since it last slept.
 func (s *Spells) End(now time.Time, records bool) {
 	s.add(now)
 	if s.began = (time.Time{}); records {
@@ -53,12 +58,12 @@ func (s *Spells) End(now time.Time, records bool) {
 	}
 }
 
-// Long reports whether the spell in hand has lasted for [LongSpell]. It reads nothing that Take writes.
+// Long reports whether the current spell has lasted for [LongSpell]. It reads no field that Take writes.
 func (s *Spells) Long(now time.Time) bool {
 	return !s.began.IsZero() && now.Sub(s.began) >= LongSpell
 }
 
-// Take returns the spells since the last call, with the one in hand.
+// Take returns the sum of the spells since the last call, including the current one.
 func (s *Spells) Take(now time.Time) Sum {
 	s.add(now)
 	sum := s.sum
@@ -73,12 +78,12 @@ func (s *Spells) add(now time.Time) {
 	}
 }
 
-// A Judge decides from the spells of all workers. In its zero value tasks are spread. Its methods may not be called
-// concurrently.
+// A Judge decides between sharing and spreading from the spells of all workers. In the zero value, tasks are spread.
+// Its methods must not be called concurrently.
 type Judge struct {
-	shared   time.Time // since when; zero: tasks are spread
+	shared   time.Time // when sharing began; zero: tasks are spread
 	looked   time.Time
-	wasLight bool // the last look
+	wasLight bool // the previous interval was light
 	hold     time.Duration
 	holdEnds time.Time
 }
@@ -86,20 +91,23 @@ type Judge struct {
 // Shared reports whether tasks share workers.
 func (j *Judge) Shared() bool { return !j.shared.IsZero() }
 
-// Due reports whether it is time for a look.
-func (j *Judge) Due(now time.Time) bool { return now.Sub(j.looked) >= look }
+// Due reports whether an interval has passed since the last Look.
+func (j *Judge) Due(now time.Time) bool { return now.Sub(j.looked) >= interval }
 
-// Look takes the spells of each worker since the last look. gains says whether sharing would put any tasks together.
-// A long spell is left to its worker, which may be blocked: it could then give no task away, and would hold up those that it got.
+// Look evaluates the spells of each worker since the previous call. gains reports whether sharing would put any tasks
+// together.
+//
+// Look ignores a worker in a long spell, which must call Spread itself. That worker may be blocked; it could then hand
+// over no task, and would delay any tasks that it received.
 func (j *Judge) Look(now time.Time, workers []Sum, gains bool) {
 	took := now.Sub(j.looked)
-	var all Sum // as though the longest spells came at once, as the punctuations of all tasks do
+	var all Sum // assumes that the longest spells coincide, as the punctuations of all tasks do
 	heavy := false
 	for _, w := range workers {
 		all = Sum{all.Count + w.Count, all.Total + w.Total, all.Longest + w.Longest}
 		heavy = heavy || w.Total > took/2 && w.Longest < LongSpell
 	}
-	light := all.Total < took/4 && all.Longest < LongSpell/2 && float64(all.Count) >= leastRate*took.Seconds()
+	light := all.Total < took/4 && all.Longest < LongSpell/2 && float64(all.Count) >= minRate*took.Seconds()
 	again := light && j.wasLight
 	j.looked, j.wasLight = now, light
 	switch {
@@ -110,7 +118,7 @@ func (j *Judge) Look(now time.Time, workers []Sum, gains bool) {
 	}
 }
 
-// Spread ends the sharing, if there is any.
+// Spread ends sharing, if tasks are shared.
 func (j *Judge) Spread(now time.Time) {
 	if !j.Shared() {
 		return
@@ -121,7 +129,7 @@ func (j *Judge) Spread(now time.Time) {
 	j.shared, j.wasLight, j.holdEnds = time.Time{}, false, now.Add(j.hold)
 }
 
-// Hold is Spread, and keeps tasks spread at least for the given time.
+// Hold calls Spread, and keeps tasks spread for at least the given time.
 func (j *Judge) Hold(now time.Time, d time.Duration) {
 	if j.Spread(now); j.holdEnds.Before(now.Add(d)) {
 		j.holdEnds = now.Add(d)
