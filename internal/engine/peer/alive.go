@@ -10,31 +10,31 @@ import (
 	"time"
 )
 
-// AlivePath is where an instance is sent an [Alive].
+// AlivePath is the URL path for an [Alive] request.
 const AlivePath = "/peers/alive"
 
-// Alive asks an instance whether it runs.
+// Alive is a liveness request to an instance.
 type Alive struct {
-	Hold bool // delay the answer, so that a request is open when the instance closes or dies
+	Hold bool // delay the response, so that a request is open when the instance closes or dies
 }
 
-// memberHeader has the member id of an instance that runs. The group gives a restarted process another one.
+// memberHeader carries the member id of a running instance. A restarted process gets a different id from the group.
 const memberHeader = "Millrace-Member"
 
 const (
-	// holdTime is how long an answer is delayed. An HTTP server that shuts down waits for it.
+	// holdTime is how long a response is delayed. An HTTP server that shuts down waits for it.
 	holdTime = 2 * time.Second
-	// answerTime bounds a request.
-	answerTime = holdTime + 3*time.Second
-	// A process is dead if its port refuses so many connections in a row, with refusalGap between them.
+	// requestTimeout limits a request.
+	requestTimeout = holdTime + 3*time.Second
+	// A process is dead if its port refuses this many connections in a row, refusalGap apart.
 	refusals   = 4
 	refusalGap = 100 * time.Millisecond
-	// retryGap is the time between two requests to an instance that is not known to run.
+	// retryGap is the time between two requests to an instance that is not known to be running.
 	retryGap = time.Second
 )
 
-// Answer answers q. member returns the instance's id in its group, "" if it has none. closing is closed when the
-// instance begins to close.
+// Answer responds to q. member returns the instance's member id, or "" if it has none. closing is closed when the
+// instance begins to shut down.
 func (q Alive) Answer(ctx context.Context, w http.ResponseWriter, member func() string, closing <-chan struct{}) {
 	if q.Hold {
 		wait(ctx, holdTime, closing)
@@ -57,11 +57,11 @@ func (c Client) AwaitRunning(ctx context.Context, addr string) string {
 	return ""
 }
 
-// AwaitEnd waits until the instance that runs at addr as member has closed or died, or until ctx ends. It returns the
-// last member id of a process that has died, else "".
+// AwaitEnd waits until the instance at addr, whose member id is member, has closed or died, or until ctx ends. If the
+// process has died, it returns its last member id, and otherwise "".
 //
-// A process has died if its machine refuses connections to its port, and it has not said that it closes. Silence proves
-// nothing: the process may be paused or cut off.
+// A process has died if its machine refuses connections to its port and it has not announced a shutdown. A missing
+// response proves nothing, because the process may be suspended or unreachable.
 func (c Client) AwaitEnd(ctx context.Context, addr, member string) (dead string) {
 	for refused := 0; ctx.Err() == nil && member != ""; {
 		said, err := c.askAlive(ctx, addr, Alive{Hold: true})
@@ -80,9 +80,9 @@ func (c Client) AwaitEnd(ctx context.Context, addr, member string) (dead string)
 	return ""
 }
 
-// askAlive returns the member id in the answer, "" if it has none.
+// askAlive sends q, and returns the member id in the response, or "".
 func (c Client) askAlive(ctx context.Context, addr string, q Alive) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := c.Request(ctx, addr, AlivePath, q)
 	if err != nil {

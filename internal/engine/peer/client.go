@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package peer sends requests from an instance of an application to another one, and tells when the process of the
-// other has died. query.Handler answers them.
+// Package peer sends HTTP requests from one instance of an application to another, and detects when the other process
+// has died. query.Handler serves the requests.
 package peer
 
 import (
@@ -12,8 +12,8 @@ import (
 	"net/http"
 )
 
-// AppHeader has the id of the application that asks: an address of the loopback interface, told to another machine, may
-// be that of another application there.
+// AppHeader carries the id of the requesting application. The receiver checks it, because an advertised loopback
+// address may belong to a different application on another machine.
 const AppHeader = "Millrace-Application"
 
 // A Client sends the requests of one instance. Its methods may be called concurrently.
@@ -24,7 +24,7 @@ type Client struct {
 	HTTP  *http.Client
 }
 
-// Request returns a POST of body, as JSON, to the instance at addr.
+// Request builds a POST request for the instance at addr, with body encoded as JSON.
 func (c Client) Request(ctx context.Context, addr, path string, body any) (*http.Request, error) {
 	text, err := json.Marshal(body)
 	if err != nil {
