@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kafkaiotest is the in-memory twin of the link: a cluster without a broker,
-// a network or files, whose faults a test chooses. It works in a
-// testing/synctest bubble.
+// Package kafkaiotest is an in-memory implementation of [kafkaio.Cluster] for tests. It needs no broker, network or
+// files, and a test chooses its faults. It works in a testing/synctest bubble.
 package kafkaiotest
 
 import (
@@ -16,22 +15,21 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Cluster holds topics and groups. Links to it are opened by Connect. Its methods
-// may be called concurrently.
+// A Cluster holds topics and groups. Connect opens connections to it. Its methods may be called concurrently.
 type Cluster struct {
 	id string
 
-	mu        sync.Mutex
-	cond      *sync.Cond // something changed
-	topics    map[string]*topic
-	offsets   map[string]map[kafkaio.Partition]kafkaio.Position // by group
-	groups    map[string]*group
-	producers map[string]*txnLane // by transactional id
-	away      bool
-	held      bool // acknowledgements wait
-	links     []*conn
-	fault     func(step string, p kafkaio.Partition) error
-	wg        goroutines
+	mu          sync.Mutex
+	cond        *sync.Cond // signalled at every change
+	topics      map[string]*topic
+	offsets     map[string]map[kafkaio.Partition]kafkaio.Position // by group
+	groups      map[string]*group
+	producers   map[string]*txnProducer // by transactional id
+	unreachable bool
+	held        bool // acknowledgements are held back
+	conns       []*conn
+	fault       func(step string, p kafkaio.Partition) error
+	wg          goroutines
 }
 
 type topic struct {
@@ -42,15 +40,15 @@ type topic struct {
 
 type log struct {
 	start int64
-	recs  []plan.Raw // of offsets that are there, ascending
+	recs  []plan.Raw // sorted by offset; there may be gaps
 	end   int64
 	epoch int32
-	cuts  map[int32]int64 // end of each epoch that is over
-	open  map[int64]bool  // offsets of records whose transactions are not over
+	cuts  map[int32]int64 // end offset of each past leader epoch
+	open  map[int64]bool  // offsets of records in open transactions
 }
 
-// goroutines is a sync.WaitGroup to which others may add while somebody waits: links end one after the other, and those
-// that are left go on.
+// goroutines is a sync.WaitGroup that allows Go during Wait. Connections close one at a time, and the remaining ones
+// keep starting goroutines.
 type goroutines struct {
 	mu    sync.Mutex
 	ended *sync.Cond
@@ -82,18 +80,18 @@ func (g *goroutines) Wait() {
 	}
 }
 
-// New makes a cluster without topics.
+// New returns a cluster without topics.
 func New(id string) *Cluster {
 	c := &Cluster{
 		id: id, topics: map[string]*topic{}, groups: map[string]*group{},
-		offsets: map[string]map[kafkaio.Partition]kafkaio.Position{}, producers: map[string]*txnLane{},
+		offsets: map[string]map[kafkaio.Partition]kafkaio.Position{}, producers: map[string]*txnProducer{},
 	}
 	c.cond = sync.NewCond(&c.mu)
 	c.wg.ended = sync.NewCond(&c.wg.mu)
 	return c
 }
 
-// Create makes a topic with an id of its own, in place of one of that name.
+// Create creates a topic with a new id, replacing any topic of that name.
 func (c *Cluster) Create(name string, partitions int32, configs map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,7 +100,7 @@ func (c *Cluster) Create(name string, partitions int32, configs map[string]strin
 
 func (c *Cluster) create(name string, partitions int32, configs map[string]string) {
 	t := &topic{info: kafkaio.Topic{Partitions: partitions}, configs: configs}
-	copy(t.info.ID[:], fmt.Sprintf("%d-%s", len(c.topics)+len(c.links), name))
+	copy(t.info.ID[:], fmt.Sprintf("%d-%s", len(c.topics)+len(c.conns), name))
 	for range partitions {
 		t.logs = append(t.logs, &log{cuts: map[int32]int64{}, open: map[int64]bool{}})
 	}
@@ -110,7 +108,7 @@ func (c *Cluster) create(name string, partitions int32, configs map[string]strin
 	c.cond.Broadcast()
 }
 
-// Delete takes a topic away, with what groups have committed of it.
+// Delete deletes a topic and all committed offsets for it.
 func (c *Cluster) Delete(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,7 +123,7 @@ func (c *Cluster) Delete(name string) {
 	c.cond.Broadcast()
 }
 
-// Grow adds partitions to a topic, up to so many.
+// Grow adds partitions to a topic until it has the given number.
 func (c *Cluster) Grow(name string, partitions int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,7 +135,7 @@ func (c *Cluster) Grow(name string, partitions int32) {
 	c.cond.Broadcast()
 }
 
-// Append adds a record to a partition, AnyPartition for that of its key.
+// Append adds a record to a partition. With AnyPartition, the key chooses the partition.
 func (c *Cluster) Append(topic string, partition int32, r plan.Raw) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,7 +162,7 @@ func (c *Cluster) Skip(p kafkaio.Partition, n int64) {
 	c.log(p).end += n
 }
 
-// Records gives what readers see of a partition's log.
+// Records returns the committed records of a partition.
 func (c *Cluster) Records(p kafkaio.Partition) []plan.Raw {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,14 +171,14 @@ func (c *Cluster) Records(p kafkaio.Partition) []plan.Raw {
 	return slices.Clone(l.recs[:recs])
 }
 
-// Start is the first offset of a partition's log.
+// Start returns the log start offset of a partition.
 func (c *Cluster) Start(p kafkaio.Partition) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.log(p).start
 }
 
-// DeleteBefore takes away what lies before an offset, as retention does.
+// DeleteBefore deletes the records before an offset, as retention does.
 func (c *Cluster) DeleteBefore(p kafkaio.Partition, offset int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -194,8 +192,7 @@ func (l *log) deleteBefore(offset int64) {
 	}
 }
 
-// Truncate cuts a log at an offset and begins a new leader epoch: what an unclean
-// election does.
+// Truncate truncates a log at an offset and begins a new leader epoch, as an unclean leader election does.
 func (c *Cluster) Truncate(p kafkaio.Partition, end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,7 +205,7 @@ func (c *Cluster) Truncate(p kafkaio.Partition, end int64) {
 	l.epoch++
 }
 
-// Committed gives a group's committed offset, -1 if there is none.
+// Committed returns a group's committed offset, or -1 if there is none.
 func (c *Cluster) Committed(groupID string, p kafkaio.Partition) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -218,7 +215,7 @@ func (c *Cluster) Committed(groupID string, p kafkaio.Partition) int64 {
 	return -1
 }
 
-// Commit sets a group's committed offsets, as an operator does.
+// Commit sets a group's committed offsets, as an administrator would.
 func (c *Cluster) Commit(groupID string, offsets map[kafkaio.Partition]int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -230,8 +227,8 @@ func (c *Cluster) Commit(groupID string, offsets map[kafkaio.Partition]int64) {
 	}
 }
 
-// Forget deletes a group's committed offsets, as a broker does when it had no members for long:
-// those of some partitions, or all.
+// Forget deletes a group's committed offsets for the given partitions, or for all if none is given. A broker does that
+// when a group has been empty for long.
 func (c *Cluster) Forget(groupID string, parts ...kafkaio.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -253,16 +250,17 @@ func (c *Cluster) Topic(name string) (kafkaio.Topic, map[string]string) {
 	return kafkaio.Topic{}, nil
 }
 
-// Fault installs a function that is asked before each step of a link: "append",
-// "ack", "commit", "committed", "ranges", "ends", "read", "deliver", "delete", and of transactions "begin", "fence" and "end",
-// which comes when one is committed already. Its error is the step's. It is called without a lock and may Kill. Nil takes it away.
+// Fault installs a function that is called before each operation of a connection, and whose error fails the operation.
+// The steps include "append", "ack", "commit", "committed", "ranges", "ends", "read" and "delete", and for transactions
+// "begin", "fence" and "end", which comes after the transaction is committed. fn is called without a lock and may call
+// Kill. Nil removes the function.
 func (c *Cluster) Fault(fn func(step string, p kafkaio.Partition) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fault = fn
 }
 
-// Hold keeps acknowledgements back until it is called with false.
+// Hold holds acknowledgements back until it is called with false.
 func (c *Cluster) Hold(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -270,22 +268,20 @@ func (c *Cluster) Hold(on bool) {
 	c.cond.Broadcast()
 }
 
-// Away makes all brokers unreachable, or reachable again: what waits for them
-// waits.
+// Away makes all brokers unreachable, or reachable again. Operations block while they are unreachable.
 func (c *Cluster) Away(on bool) {
 	c.mu.Lock()
-	c.away = on
-	links := slices.DeleteFunc(slices.Clone(c.links), func(k *conn) bool { return k.closed || k.killed })
+	c.unreachable = on
+	links := slices.DeleteFunc(slices.Clone(c.conns), func(k *conn) bool { return k.closed || k.killed })
 	c.cond.Broadcast()
 	c.mu.Unlock()
 	for _, k := range links {
-		k.tellAway(on)
+		k.reportUnreachable(on)
 	}
 }
 
-// Kill ends all links at once, as the end of their processes would: nothing that
-// they have begun takes effect any more, and their members are gone. lose tells
-// whether what they have appended and not seen acknowledged never arrived.
+// Kill ends all connections at once, as if their processes had died. Their pending operations have no effect, and their
+// members leave. If lose is set, their unacknowledged records are lost.
 func (c *Cluster) Kill(lose bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -293,7 +289,7 @@ func (c *Cluster) Kill(lose bool) {
 	c.groups = map[string]*group{}
 }
 
-// KillClient is Kill for the links with a client id. Its members' partitions go to others.
+// KillClient is Kill for the connections with a client id. Their partitions are reassigned to other members.
 func (c *Cluster) KillClient(id string, lose bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -304,12 +300,12 @@ func (c *Cluster) KillClient(id string, lose bool) {
 }
 
 func (c *Cluster) kill(lose bool, which func(k *conn) bool) {
-	for _, k := range c.links {
+	for _, k := range c.conns {
 		if !which(k) {
 			continue
 		}
 		k.killed = true
-		for _, l := range k.lanes {
+		for _, l := range k.producers {
 			if lose {
 				l.lose()
 			}
@@ -320,14 +316,14 @@ func (c *Cluster) kill(lose bool, which func(k *conn) bool) {
 			}
 		}
 	}
-	c.links = slices.DeleteFunc(c.links, which)
+	c.conns = slices.DeleteFunc(c.conns, which)
 	c.cond.Broadcast()
 }
 
-// Wait returns when the handlers that rebalances have called are done.
+// Wait waits until the handlers that rebalances have called have returned.
 func (c *Cluster) Wait() { c.wg.Wait() }
 
-// log gives a partition's log, nil if there is none.
+// log returns a partition's log, or nil if there is none.
 func (c *Cluster) log(p kafkaio.Partition) *log {
 	if t := c.topics[p.Topic]; t != nil && int(p.Num) < len(t.logs) {
 		return t.logs[p.Num]
@@ -335,7 +331,7 @@ func (c *Cluster) log(p kafkaio.Partition) *log {
 	return nil
 }
 
-// wait blocks under c.mu until ready, an end of ctx, or the end of the link.
+// wait blocks until ready returns true, ctx ends, or the connection ends. c.mu must be held.
 func (c *Cluster) wait(ctx context.Context, k *conn, ready func() bool) error {
 	stop := context.AfterFunc(ctx, func() {
 		c.mu.Lock()
@@ -349,7 +345,7 @@ func (c *Cluster) wait(ctx context.Context, k *conn, ready func() bool) error {
 			return context.Cause(ctx)
 		case k.closed || k.killed:
 			return kafkaio.ErrClosed
-		case !c.away && ready():
+		case !c.unreachable && ready():
 			return nil
 		}
 		c.cond.Wait()

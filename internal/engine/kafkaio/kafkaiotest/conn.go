@@ -15,43 +15,43 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// conn is one process's link.
+// conn is one process's connection to the cluster.
 type conn struct {
-	c      *Cluster
-	cfg    kafkaio.Config
-	closed bool // guarded by c.mu, as what follows
-	killed bool
-	lanes  []*lane
+	c         *Cluster
+	cfg       kafkaio.Config
+	closed    bool // guarded by c.mu, like the fields below
+	killed    bool
+	producers []*producer
 }
 
 var _ kafkaio.Cluster = (*conn)(nil)
 
-// Connect opens a link: for runtime.Config.Connect.
+// Connect opens a connection. It is meant for engine.Config.Connect.
 func (c *Cluster) Connect(cfg kafkaio.Config) (kafkaio.Cluster, error) {
 	k := &conn{c: c, cfg: cfg}
 	c.mu.Lock()
-	c.links = append(c.links, k)
-	away := c.away
+	c.conns = append(c.conns, k)
+	away := c.unreachable
 	c.mu.Unlock()
 	if away {
-		k.tellAway(true)
+		k.reportUnreachable(true)
 	}
 	return k, nil
 }
 
-var errAway = errors.New("connection refused")
+var errUnreachable = errors.New("connection refused")
 
-func (k *conn) tellAway(away bool) {
+func (k *conn) reportUnreachable(away bool) {
 	switch {
 	case k.cfg.OnAway == nil:
 	case away:
-		k.cfg.OnAway(errAway)
+		k.cfg.OnAway(errUnreachable)
 	default:
 		k.cfg.OnAway(nil)
 	}
 }
 
-// step waits for the broker and asks for a fault.
+// step waits until the cluster is reachable, and then calls the fault function.
 func (k *conn) step(ctx context.Context, name string, p kafkaio.Partition) error {
 	k.c.mu.Lock()
 	err := k.c.wait(ctx, k, func() bool { return true })
@@ -63,7 +63,7 @@ func (k *conn) step(ctx context.Context, name string, p kafkaio.Partition) error
 	return err
 }
 
-// do is step, then fn under the lock, unless the link has ended meanwhile.
+// do calls step and then runs fn under the lock, unless the connection has ended in the meantime.
 func (k *conn) do(ctx context.Context, name string, p kafkaio.Partition, fn func()) error {
 	if err := k.step(ctx, name, p); err != nil {
 		return err
@@ -286,7 +286,7 @@ func (k *conn) DeleteRecords(ctx context.Context, before map[kafkaio.Partition]i
 	derr := k.do(ctx, "delete", kafkaio.Partition{}, func() {
 		for p, offset := range before {
 			if k.c.topics[p.Topic].configs["cleanup.policy"] == "compact" {
-				err = errors.New("the topic is compacted only") // as Kafka has it
+				err = errors.New("the topic is compacted only") // as in Kafka
 				continue
 			}
 			k.c.log(p).deleteBefore(offset)
@@ -317,7 +317,7 @@ func (k *conn) Find(ctx context.Context, p kafkaio.Partition, offset int64) (fou
 	return found, err
 }
 
-// Members implements kafkaio.Cluster. The members of this one are all of the present release, and are not listed.
+// Members implements kafkaio.Cluster. It lists no members, because all are of the current release.
 func (k *conn) Members(context.Context) ([]assign.Member, error) { return nil, nil }
 
 // Yield implements kafkaio.Cluster.
@@ -332,7 +332,7 @@ func (k *conn) Yield(ctx context.Context, instance string) (others bool, err err
 	return others, err
 }
 
-// Limit implements kafkaio.Cluster: this one takes records of any size.
+// Limit implements kafkaio.Cluster. This cluster accepts records of any size.
 func (k *conn) Limit(string, int32) {}
 
 // Close implements kafkaio.Cluster.
@@ -356,7 +356,7 @@ type reader struct {
 	end  int64
 }
 
-// chunk is how many records a read or a poll brings of a partition.
+// chunk is the most records that a read or a poll returns of one partition.
 const chunk = 100
 
 func (r *reader) Next(ctx context.Context) (recs []plan.Raw, _ kafkaio.Position, err error) {
@@ -380,7 +380,7 @@ func (r *reader) Next(ctx context.Context) (recs []plan.Raw, _ kafkaio.Position,
 	return recs, r.next, err
 }
 
-// read gives up to chunk records of [from, end) and the offset after them.
+// read returns up to chunk records of [from, end), and the offset after them.
 func (l *log) read(from, end int64) ([]plan.Raw, int64) {
 	var recs []plan.Raw
 	first, _ := slices.BinarySearchFunc(l.recs, from, func(r plan.Raw, offset int64) int { return int(r.Offset - offset) })

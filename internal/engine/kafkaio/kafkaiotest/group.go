@@ -12,34 +12,33 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A group gives its members tasks as the real one does, with the balancer of the
-// engine: what moves is revoked from the old owner in one round and given to the new
-// one in the next, and the rest flows on.
+// A group assigns tasks like a real group, with the engine's assignor. A task that moves is revoked from its old owner
+// in one rebalance and assigned to the new one in the next, while the other tasks keep running.
 type group struct {
 	c          *Cluster
 	id         string
 	members    []*member
-	joined     int // members ever
+	joined     int // the number of members that have ever joined
 	generation int32
 	view       assign.View
-	round      bool // a rebalance runs
-	again      bool // and another is due
+	round      bool // a rebalance is running
+	again      bool // another rebalance must follow
 }
 
 // member is a process in its group. Its fields are guarded by the cluster's lock.
 type member struct {
-	k       *conn
-	id      string
-	cfg     kafkaio.MemberConfig
-	g       *group
-	owned   map[kafkaio.Partition]*fetching
-	left    bool
-	handing bool // Poll's last answer may not be handed on yet
+	k          *conn
+	id         string
+	cfg        kafkaio.MemberConfig
+	g          *group
+	owned      map[kafkaio.Partition]*fetching
+	left       bool
+	delivering bool // the last Poll's batches may not be delivered yet
 }
 
 type fetching struct {
 	next   int64 // -1: not known yet
-	epoch  int32 // of what is before it
+	epoch  int32 // leader epoch of the record before next
 	paused bool
 }
 
@@ -70,8 +69,7 @@ func (k *conn) Join(cfg kafkaio.MemberConfig) (kafkaio.Member, error) {
 	return m, nil
 }
 
-// rebalance starts a round, or has the one that runs followed by another. Under
-// the lock.
+// rebalance starts a rebalance, or schedules another after the running one. The lock must be held.
 func (g *group) rebalance() {
 	if g.round {
 		g.again = true
@@ -86,7 +84,7 @@ func (g *group) run() {
 	defer g.c.mu.Unlock()
 	for {
 		g.again = false
-		wanted := g.deal()
+		wanted := g.assignTasks()
 		for _, m := range slices.Clone(g.members) {
 			var gone []kafkaio.Partition
 			for p := range m.owned {
@@ -120,12 +118,12 @@ func (g *group) run() {
 	}
 }
 
-// call runs a handler without the lock, once Poll's answer is handed on.
+// call runs a handler without the lock, once the last Poll's batches are delivered.
 func (m *member) call(handler func([]kafkaio.Partition), parts []kafkaio.Partition) {
 	if m.left || m.k.closed || m.k.killed {
 		return
 	}
-	for m.handing && !m.k.closed && !m.k.killed && !m.left {
+	for m.delivering && !m.k.closed && !m.k.killed && !m.left {
 		m.g.c.cond.Wait()
 	}
 	m.g.c.mu.Unlock()
@@ -139,9 +137,9 @@ func (m *member) drop(parts []kafkaio.Partition) {
 	}
 }
 
-// deal has the balancer deal the tasks out, and tells the members what the leader
-// says beside their partitions. Under the lock, but for what members say of themselves.
-func (g *group) deal() map[kafkaio.Partition]*member {
+// assignTasks runs the assignor, and passes the leader's assignment data to the members. The lock must be held; it is
+// released during callbacks.
+func (g *group) assignTasks() map[kafkaio.Partition]*member {
 	wanted := map[kafkaio.Partition]*member{}
 	gone := func(m *member) bool { return m.left || m.k.closed || m.k.killed }
 	g.members = slices.DeleteFunc(g.members, gone)
@@ -189,7 +187,7 @@ func (g *group) deal() map[kafkaio.Partition]*member {
 	return wanted
 }
 
-// joins is what a member says to the group. Under the lock.
+// joins returns the member as the leader sees it. The lock must be held.
 func (m *member) joins(d assign.Data, generation int32) assign.Member {
 	d.Subs = m.cfg.Balancing.Subs
 	if len(d.Subs) == 0 {
@@ -204,7 +202,8 @@ func (m *member) joins(d assign.Data, generation int32) assign.Member {
 	return j
 }
 
-// begin has the member say where new partitions begin. Under the lock, but for the member's part.
+// begin asks the member for the start positions of new partitions. The lock must be held; it is released during the
+// callback.
 func (m *member) begin(parts []kafkaio.Partition) {
 	if len(parts) == 0 || m.left || m.k.closed || m.k.killed {
 		return
@@ -241,14 +240,14 @@ func (m *member) Poll(ctx context.Context) ([]kafkaio.Batch, error) {
 	if err == nil && m.left {
 		err = kafkaio.ErrClosed
 	}
-	m.handing = err == nil
+	m.delivering = err == nil
 	return batches, err
 }
 
 func (m *member) Delivered() {
 	m.g.c.mu.Lock()
 	defer m.g.c.mu.Unlock()
-	m.handing = false
+	m.delivering = false
 	m.g.c.cond.Broadcast()
 }
 
@@ -266,8 +265,8 @@ func (m *member) Seek(to map[kafkaio.Partition]int64) {
 	m.g.c.cond.Broadcast()
 }
 
-// replace has the member say where a partition goes on whose offset is gone. Under the lock,
-// but for the member's part.
+// replace asks the member for a new position for an offset that is out of range. The lock must be held; it is released
+// during the callback.
 func (m *member) replace(ctx context.Context, p kafkaio.Partition) error {
 	f := m.owned[p]
 	m.g.c.mu.Unlock()
@@ -277,7 +276,7 @@ func (m *member) replace(ctx context.Context, p kafkaio.Partition) error {
 	return err
 }
 
-// fetch gives what has come, and the partitions whose logs do not have what is next.
+// fetch returns the new records, and the partitions whose next offset is out of range.
 func (m *member) fetch() (batches []kafkaio.Batch, gone []kafkaio.Partition) {
 	var parts []kafkaio.Partition
 	for p := range m.owned {
@@ -325,7 +324,7 @@ func (m *member) pause(parts []kafkaio.Partition, on bool) {
 	m.g.c.cond.Broadcast()
 }
 
-// Paused lists what a group's members have paused, for tests of back-pressure.
+// Paused lists the partitions that a group's members have paused, for tests of backpressure.
 func (c *Cluster) Paused(groupID string) []kafkaio.Partition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -343,7 +342,7 @@ func (c *Cluster) Paused(groupID string) []kafkaio.Partition {
 	return parts
 }
 
-// Fetched is the next offset that a group's owner of p will fetch, 0 if there is none.
+// Fetched returns the next offset that a group's owner of p will fetch, or 0 if p has no owner.
 func (c *Cluster) Fetched(groupID string, p kafkaio.Partition) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -386,7 +385,7 @@ func (m *member) Leave(ctx context.Context, stay bool) error {
 	c := m.g.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m.handing = false
+	m.delivering = false
 	c.cond.Broadcast()
 	if m.left || m.k.killed {
 		return nil
@@ -409,8 +408,7 @@ func (m *member) Leave(ctx context.Context, stay bool) error {
 	return nil
 }
 
-// Evict takes all partitions from a group's members without asking, as the end of
-// their sessions does, and has the members join again.
+// Evict takes all partitions from a group's members, as a session timeout does, and makes the members rejoin.
 func (c *Cluster) Evict(groupID string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A transaction is records in the logs that are not committed yet.
+// A transaction lists the offsets of records that are in the logs but not yet committed.
 type transaction struct{ recs map[kafkaio.Partition][]int64 }
 
-// stable is the end of what readers see: the first offset of an open transaction, or the end.
+// stable returns the last stable offset: the first offset of an open transaction, or else the log end.
 func (l *log) stable() int64 {
 	end := l.end
 	for offset := range l.open {
@@ -26,7 +26,7 @@ func (l *log) stable() int64 {
 	return end
 }
 
-// finish ends a transaction: its records are seen from now on, or gone. A marker lies behind them. Under the lock.
+// finish commits or aborts a transaction, and appends a marker after its records. The lock must be held.
 func (c *Cluster) finish(t *transaction, commit bool) {
 	if t == nil {
 		return
@@ -47,16 +47,16 @@ func (c *Cluster) finish(t *transaction, commit bool) {
 	c.cond.Broadcast()
 }
 
-// txnLane is a lane of transactions. Its fields are guarded by the cluster's lock.
-type txnLane struct {
+// txnProducer is a transactional producer. Its fields are guarded by the cluster's lock.
+type txnProducer struct {
 	k        *conn
 	id       string
 	begun    bool
 	err      error
 	closed   bool
 	open     *transaction
-	cut      *transaction // the one that ends
-	held     []pending    // for the next one, as long as there is one that ends
+	cut      *transaction // the transaction that is being committed
+	held     []pending    // records for the next transaction, held while cut is set
 	amending bool
 }
 
@@ -67,7 +67,7 @@ type pending struct {
 }
 
 func (k *conn) TransactionalProducer(id string) kafkaio.TransactionalProducer {
-	return &txnLane{k: k, id: id}
+	return &txnProducer{k: k, id: id}
 }
 
 // CheckTransactionLog implements [kafkaio.Cluster].
@@ -82,8 +82,8 @@ func (k *conn) Fence(ctx context.Context, prefix string, from int) error {
 	})
 }
 
-// abort ends the lane and its transactions. Under the lock.
-func (l *txnLane) abort(err error) {
+// abort fails the producer and aborts its transactions. The lock must be held.
+func (l *txnProducer) abort(err error) {
 	if l == nil {
 		return
 	}
@@ -95,10 +95,10 @@ func (l *txnLane) abort(err error) {
 	l.cut, l.open, l.held = nil, nil, nil
 }
 
-// Lengthen changes nothing: transactions of this cluster never time out.
-func (l *txnLane) Lengthen(time.Duration) {}
+// Lengthen does nothing, because transactions of this cluster never time out.
+func (l *txnProducer) Lengthen(time.Duration) {}
 
-func (l *txnLane) Begin(ctx context.Context) error {
+func (l *txnProducer) Begin(ctx context.Context) error {
 	err := l.k.do(ctx, "begin", kafkaio.Partition{}, func() {
 		if !l.begun {
 			l.k.c.producers[l.id].abort(kerr.InvalidProducerEpoch)
@@ -113,10 +113,10 @@ func (l *txnLane) Begin(ctx context.Context) error {
 	return err
 }
 
-func (l *txnLane) Append(d *kafkaio.Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
+func (l *txnProducer) Append(d *kafkaio.Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
 	c := l.k.c
 	c.mu.Lock()
-	for c.away && !l.closed && !l.k.closed && !l.k.killed {
+	for c.unreachable && !l.closed && !l.k.closed && !l.k.killed {
 		c.cond.Wait()
 	}
 	err := l.failure()
@@ -142,8 +142,8 @@ func (l *txnLane) Append(d *kafkaio.Dest, key, value []byte, timestamp int64, he
 	}))
 }
 
-// write appends a record to a log, as part of a transaction. Under the lock.
-func (l *txnLane) write(t *transaction, p pending) *transaction {
+// write appends a record to a log, as part of a transaction. The lock must be held.
+func (l *txnProducer) write(t *transaction, p pending) *transaction {
 	if t == nil {
 		t = &transaction{map[kafkaio.Partition][]int64{}}
 	}
@@ -154,15 +154,15 @@ func (l *txnLane) write(t *transaction, p pending) *transaction {
 	return t
 }
 
-// failure is the lane's, or that of its link. Under the lock.
-func (l *txnLane) failure() error {
+// failure returns the error of the producer or of its connection. The lock must be held.
+func (l *txnProducer) failure() error {
 	if l.err == nil && (l.closed || l.k.closed || l.k.killed) {
 		return kafkaio.ErrClosed
 	}
 	return l.err
 }
 
-func (l *txnLane) fail(err error) error {
+func (l *txnProducer) fail(err error) error {
 	l.k.c.mu.Lock()
 	defer l.k.c.mu.Unlock()
 	if l.err == nil {
@@ -171,7 +171,7 @@ func (l *txnLane) fail(err error) error {
 	return err
 }
 
-func (l *txnLane) Barrier(done func(error)) {
+func (l *txnProducer) Barrier(done func(error)) {
 	c := l.k.c
 	c.mu.Lock()
 	held := len(l.held) > 0 && !l.amending
@@ -193,7 +193,7 @@ func (l *txnLane) Barrier(done func(error)) {
 	})
 }
 
-func (l *txnLane) Cut() {
+func (l *txnProducer) Cut() {
 	l.k.c.mu.Lock()
 	defer l.k.c.mu.Unlock()
 	l.cut, l.open = l.open, nil
@@ -202,7 +202,7 @@ func (l *txnLane) Cut() {
 	}
 }
 
-func (l *txnLane) Amend(fn func()) {
+func (l *txnProducer) Amend(fn func()) {
 	set := func(on bool) {
 		l.k.c.mu.Lock()
 		defer l.k.c.mu.Unlock()
@@ -213,24 +213,24 @@ func (l *txnLane) Amend(fn func()) {
 	fn()
 }
 
-func (l *txnLane) Commit(ctx context.Context, m kafkaio.Member, offsets map[kafkaio.Partition]kafkaio.Position) error {
+func (l *txnProducer) Commit(ctx context.Context, m kafkaio.Member, offsets map[kafkaio.Partition]kafkaio.Position) error {
 	var refused error
 	err := l.k.do(ctx, "commit", kafkaio.Partition{}, func() {
-		if refused = l.refusal(m.(*member), offsets); refused == nil {
+		if refused = l.rejection(m.(*member), offsets); refused == nil {
 			l.apply(m.(*member), offsets)
 		}
 	})
 	if err == nil {
 		err = refused
 	}
-	if err == nil { // it is committed, and the answer may be lost
+	if err == nil { // the transaction is committed, but the response may be lost
 		err = l.k.step(ctx, "end", kafkaio.Partition{})
 	}
 	return l.fail(err)
 }
 
-// refusal is why the cluster does not commit a transaction. Under the lock.
-func (l *txnLane) refusal(m *member, offsets map[kafkaio.Partition]kafkaio.Position) error {
+// rejection returns the reason why the cluster rejects a commit, or nil. The lock must be held.
+func (l *txnProducer) rejection(m *member, offsets map[kafkaio.Partition]kafkaio.Position) error {
 	if err := l.failure(); err != nil {
 		return err
 	}
@@ -242,8 +242,8 @@ func (l *txnLane) refusal(m *member, offsets map[kafkaio.Partition]kafkaio.Posit
 	return nil
 }
 
-// apply commits the transaction that was cut, with the offsets, and begins the next one. Under the lock.
-func (l *txnLane) apply(m *member, offsets map[kafkaio.Partition]kafkaio.Position) {
+// apply commits the transaction that was cut, with the offsets, and begins the next one. The lock must be held.
+func (l *txnProducer) apply(m *member, offsets map[kafkaio.Partition]kafkaio.Position) {
 	c := l.k.c
 	c.finish(l.cut, true)
 	l.cut = nil
@@ -261,7 +261,7 @@ func (l *txnLane) apply(m *member, offsets map[kafkaio.Partition]kafkaio.Positio
 	}
 }
 
-func (l *txnLane) Close() {
+func (l *txnProducer) Close() {
 	l.k.c.mu.Lock()
 	defer l.k.c.mu.Unlock()
 	l.closed = true

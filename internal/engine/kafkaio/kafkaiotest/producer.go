@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// lane appends at once and acknowledges at the barrier. Its fields are guarded by
-// the cluster's lock.
-type lane struct {
-	k      *conn
-	err    error
-	closed bool
-	unsure []ack // appended and not acknowledged
-	acked  int   // how many records were acknowledged
+// producer appends records immediately and acknowledges them at a barrier. Its fields are guarded by the cluster's
+// lock.
+type producer struct {
+	k       *conn
+	err     error
+	closed  bool
+	unacked []ack // appended and not acknowledged
+	acked   int   // how many records were acknowledged
 }
 
 type ack struct {
@@ -29,15 +29,14 @@ type ack struct {
 func (k *conn) Producer() kafkaio.Producer {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
-	l := &lane{k: k}
-	k.lanes = append(k.lanes, l)
+	l := &producer{k: k}
+	k.producers = append(k.producers, l)
 	return l
 }
 
-// lose takes back what is not acknowledged, as far as nothing came after it. Under
-// the lock.
-func (l *lane) lose() {
-	for _, a := range slices.Backward(l.unsure) {
+// lose removes the unacknowledged records that are still at the end of their logs. The lock must be held.
+func (l *producer) lose() {
+	for _, a := range slices.Backward(l.unacked) {
 		log := l.k.c.log(a.at)
 		if n := len(log.recs); n > 0 && log.recs[n-1].Offset == a.offset && log.end == a.offset+1 {
 			log.recs, log.end = log.recs[:n-1], a.offset
@@ -45,12 +44,12 @@ func (l *lane) lose() {
 	}
 }
 
-func (l *lane) Append(d *kafkaio.Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
+func (l *producer) Append(d *kafkaio.Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	c := l.k.c
 	c.mu.Lock()
-	for c.away && !l.closed && !l.k.closed && !l.k.killed {
+	for c.unreachable && !l.closed && !l.k.closed && !l.k.killed {
 		c.cond.Wait()
 	}
 	err := l.failure()
@@ -65,20 +64,20 @@ func (l *lane) Append(d *kafkaio.Dest, key, value []byte, timestamp int64, heade
 			num = d.PartitionOf(key, c.topics[d.Topic].info.Partitions)
 		}
 		at, offset := c.append(d.Topic, num, r)
-		l.unsure = append(l.unsure, ack{d, at, offset})
+		l.unacked = append(l.unacked, ack{d, at, offset})
 	})
 	return l.fail(err)
 }
 
-// failure is the lane's, or that of its link. Under the lock.
-func (l *lane) failure() error {
+// failure returns the error of the producer or of its connection. The lock must be held.
+func (l *producer) failure() error {
 	if l.err == nil && (l.closed || l.k.closed || l.k.killed) {
 		return kafkaio.ErrClosed
 	}
 	return l.err
 }
 
-func (l *lane) fail(err error) error {
+func (l *producer) fail(err error) error {
 	l.k.c.mu.Lock()
 	defer l.k.c.mu.Unlock()
 	if l.err == nil {
@@ -87,10 +86,10 @@ func (l *lane) fail(err error) error {
 	return err
 }
 
-func (l *lane) Barrier(done func(error)) {
+func (l *producer) Barrier(done func(error)) {
 	c := l.k.c
 	c.mu.Lock()
-	before := l.acked + len(l.unsure)
+	before := l.acked + len(l.unacked)
 	c.mu.Unlock()
 	c.wg.Go(func() {
 		c.mu.Lock()
@@ -106,10 +105,10 @@ func (l *lane) Barrier(done func(error)) {
 		}
 		if err == nil {
 			n := max(0, before-l.acked) // another barrier may have been reached since
-			for _, a := range l.unsure[:n] {
+			for _, a := range l.unacked[:n] {
 				a.dest.Acked(a.offset)
 			}
-			l.unsure = slices.Clone(l.unsure[n:])
+			l.unacked = slices.Clone(l.unacked[n:])
 			l.acked += n
 		}
 		c.mu.Unlock()
@@ -117,7 +116,7 @@ func (l *lane) Barrier(done func(error)) {
 	})
 }
 
-func (l *lane) Close() {
+func (l *producer) Close() {
 	l.k.c.mu.Lock()
 	defer l.k.c.mu.Unlock()
 	l.closed = true
