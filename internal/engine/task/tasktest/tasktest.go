@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tasktest has nodes, plans and outputs made by hand, for tests of tasks and of what runs them.
+// Package tasktest provides minimal nodes, plans and outputs for tests of tasks and of the code that runs them.
 package tasktest
 
 import (
@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A Record is what the nodes pass on.
+// A Record is the value that the nodes pass to each other.
 type Record struct {
 	Key, Value string
 	Time       int64
 }
 
-// An Entry is called with each record for a node.
+// An Entry is the function through which a node receives records.
 type Entry = func(Record) error
 
 // Source reads a topic. It cannot decode the value "garbage".
@@ -52,7 +52,7 @@ func each(outs []any, r Record) error {
 	return nil
 }
 
-// Operator is a node whose entry build makes. next passes a record to the nodes behind it.
+// Operator returns a node whose entry is made by build. next passes a record to the node's children.
 func Operator(op string, build func(env plan.Env, next Entry) Entry, stores ...*plan.Store) *plan.Node {
 	return &plan.Node{
 		Kind: plan.Operator, Op: op, Site: "test:2", Stores: stores,
@@ -88,7 +88,7 @@ func CountStore(name string) *plan.Store {
 	}}
 }
 
-// Count builds an operator that counts in stores, all alike, and sends each new count on.
+// Count builds an operator that counts records per key in each of the named stores, and forwards each new count.
 func Count(names ...string) func(env plan.Env, next Entry) Entry {
 	return func(env plan.Env, next Entry) Entry {
 		var stores []*state.KeyValueStore[string, int64]
@@ -110,7 +110,7 @@ func Count(names ...string) func(env plan.Env, next Entry) Entry {
 	}
 }
 
-// Counting is in -> count -> out, over stores of the given names.
+// Counting returns the plan in -> count -> out, with stores of the given names.
 func Counting(t testing.TB, names ...string) *plan.Plan {
 	t.Helper()
 	g := plan.NewGraph("app")
@@ -124,7 +124,7 @@ func Counting(t testing.TB, names ...string) *plan.Plan {
 	return Build(t, g)
 }
 
-// Joined is a and b -> merge -> out. The merge passes records on if it is not given.
+// Joined returns the plan a, b -> merge -> out. By default, merge forwards its records unchanged.
 func Joined(t testing.TB, merge ...func(plan.Env, Entry) Entry) *plan.Plan {
 	t.Helper()
 	g := plan.NewGraph("app")
@@ -137,7 +137,7 @@ func Joined(t testing.TB, merge ...func(plan.Env, Entry) Entry) *plan.Plan {
 	return Build(t, g)
 }
 
-// Build makes the plan of a graph.
+// Build returns the plan of a graph.
 func Build(t testing.TB, g *plan.Graph) *plan.Plan {
 	t.Helper()
 	p, err := g.Build()
@@ -147,7 +147,7 @@ func Build(t testing.TB, g *plan.Graph) *plan.Plan {
 	return p
 }
 
-// Records are records with the given keys, at offsets from 0.
+// Records returns records with the given keys, at offsets from 0.
 func Records(keys ...string) []plan.Raw {
 	var recs []plan.Raw
 	for i, k := range keys {
@@ -156,7 +156,7 @@ func Records(keys ...string) []plan.Raw {
 	return recs
 }
 
-// Outputs keep what a task sends.
+// Outputs records everything that a task writes.
 type Outputs struct {
 	Got []string // "topic key=value"
 }
@@ -169,7 +169,7 @@ func (o *Outputs) Output(topic string) plan.Output {
 	}
 }
 
-// Nowhere are outputs that keep nothing.
+// Nowhere discards everything that a task writes.
 type Nowhere struct{}
 
 // Output implements task.Outputs.
