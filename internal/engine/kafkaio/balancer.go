@@ -140,7 +140,7 @@ func (b *balancer) ParseSyncAssignment(bytes []byte) (map[string][]int32, error)
 	case err != nil:
 		return nil, err
 	case a.Skipped != nil:
-		b.log.Warn("what the group's leader says beside the partitions is left aside", "err", a.Skipped)
+		b.log.Warn("ignoring the user data of the assignment: it cannot be decoded", "err", a.Skipped)
 		return a.Partitions, nil
 	}
 	if b.cfg.Told != nil {
@@ -180,7 +180,7 @@ func (b *balancer) MemberBalancer(members []kmsg.JoinGroupResponseMember) (kgo.G
 	r := b.core.Gather(joined)
 	b.mu.Unlock()
 	for _, e := range r.Refused {
-		b.log.Warn("a member of the group does not say what it can do: it gets no tasks", "member", e.ID, "err", e)
+		b.log.Warn("a member of the group gets no tasks: its subscription cannot be decoded", "member", e.ID, "err", e)
 	}
 	topics := make(map[string]struct{}, len(r.Topics))
 	for _, t := range r.Topics {
@@ -206,7 +206,7 @@ func (r *round) Balance(topics map[string]int32) kgo.IntoSyncAssignment {
 		b.cfg.Gone(d.Plan.Gone)
 	}
 	if len(d.Unserved) > 0 {
-		b.log.Warn("topics are not read for now: members run versions of the program that differ in what reads them", "topics", d.Unserved)
+		b.log.Warn("topics are not read for now: members run versions of the program that disagree on which sub-topology reads them", "topics", d.Unserved)
 	}
 	return encodedPlan{&d}
 }

@@ -31,12 +31,12 @@ func (f *fetcher) request(ctx context.Context, session *fetchstate.Session, r *f
 	case fetchstate.Fetch:
 		results, err := f.fetch(ctx, broker, session, r)
 		if errors.Is(err, fetchstate.ErrSessionLost) {
-			f.kafka.cfg.Log.Debug("a fetch names all its partitions again", "node", r.Conn.Node, "err", err)
+			f.kafka.cfg.Log.Debug("the fetch session was lost: sending a full fetch", "node", r.Conn.Node, "err", err)
 			return f.fetch(ctx, broker, session, r)
 		}
 		return results, err
 	default:
-		return nil, errors.New("nothing to ask")
+		return nil, errors.New("no request to send")
 	}
 }
 

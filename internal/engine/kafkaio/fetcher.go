@@ -208,7 +208,7 @@ func (f *fetcher) runConn(ctx context.Context, conn fetchstate.Conn, line *fetch
 		}
 		results, err := f.request(ctx, &session, &r)
 		if err != nil {
-			f.kafka.cfg.Log.Debug("a broker does not answer a member's fetches", "node", conn.Node, "err", err)
+			f.kafka.cfg.Log.Debug("a broker does not respond to fetches", "node", conn.Node, "err", err)
 			if conn.Second {
 				f.client.ForceMetadataRefresh()
 			}
@@ -244,7 +244,7 @@ func (f *fetcher) done(r *fetchstate.Request, results []*fetchstate.Result, line
 
 // warnTruncated logs that records which were already read have been truncated from the log.
 func warnTruncated(log *slog.Logger, p Partition, was, to int64) {
-	log.Warn("the log of a partition was cut, and is read on from there: what was read beyond is not in it any more",
+	log.Warn("the log of a partition was truncated below records that were already read: reading continues at the truncation point",
 		"topic", p.Topic, "partition", p.Num, "was", was, "offset", to, "lost", was-to)
 }
 

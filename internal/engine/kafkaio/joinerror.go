@@ -16,10 +16,10 @@ import (
 // permanentJoinErrors maps the group errors that no retry can fix to an explanation.
 var permanentJoinErrors = map[*kerr.Error]string{
 	kerr.InvalidSessionTimeout:     "the session timeout is outside of the brokers' bounds, group.min.session.timeout.ms and group.max.session.timeout.ms",
-	kerr.InconsistentGroupProtocol: "the group has members of another kind: the application's id is that of another consumer group",
+	kerr.InconsistentGroupProtocol: "the group has members of another kind: another consumer group uses the application's id",
 	kerr.GroupAuthorizationFailed:  "the user may not READ the group",
 	kerr.TopicAuthorizationFailed:  "the user may not DESCRIBE or READ a topic",
-	kerr.InvalidGroupID:            "the brokers do not take the application's id as that of a group",
+	kerr.InvalidGroupID:            "the brokers reject the application's id as a group id",
 	kerr.SaslAuthenticationFailed:  "the brokers do not know the user or the password",
 }
 
@@ -53,5 +53,5 @@ func (j *joinErrors) OnGroupManageError(err error) {
 		return
 	}
 	j.last, j.at = err.Error(), time.Now()
-	j.log.Warn("the group cannot be joined for now: it is tried again", "err", err)
+	j.log.Warn("the group cannot be joined for now: retrying", "err", err)
 }

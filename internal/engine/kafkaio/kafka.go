@@ -95,7 +95,7 @@ func (k *Kafka) Producer() Producer {
 // Open checks the configuration and creates the clients. It does not connect to a broker yet.
 func Open(cfg Config) (*Kafka, error) {
 	if err := cfg.Check(); err != nil {
-		return nil, fmt.Errorf("link: %w", err)
+		return nil, fmt.Errorf("kafka client: %w", err)
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -128,23 +128,23 @@ func Open(cfg Config) (*Kafka, error) {
 	k.guard.hold = func() bool { return k.session().hold() != nil }
 	if k.guard.dial, err = cfg.dialer(); err != nil {
 		cancel()
-		return nil, fmt.Errorf("link: %w", err)
+		return nil, fmt.Errorf("kafka client: %w", err)
 	}
 	k.watchdog = watchdog.New(k.guard.open, cfg.Log, k.reachability.failed)
 	if k.main, err = k.client(ctx, k.produceOptions()...); err != nil {
 		cancel()
-		return nil, fmt.Errorf("link: %w", err)
+		return nil, fmt.Errorf("kafka client: %w", err)
 	}
 	if k.reads, err = k.client(ctx); err != nil {
 		cancel()
 		k.main.Close()
-		return nil, fmt.Errorf("link: %w", err)
+		return nil, fmt.Errorf("kafka client: %w", err)
 	}
 	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
 	var needs string // the option that requires the fallback path, if any
 	if k.send, needs, err = newSendConfig(k.main); err != nil {
 		k.Close()
-		return nil, fmt.Errorf("link: %w", err)
+		return nil, fmt.Errorf("kafka client: %w", err)
 	}
 	if cfg.ByRecord {
 		needs = "Config.ByRecord"
@@ -152,7 +152,7 @@ func Open(cfg Config) (*Kafka, error) {
 	k.batches = needs == ""
 	if cfg.Transactions && !k.batches {
 		k.Close()
-		return nil, fmt.Errorf("%w with %s: do without it", ErrNoTransactions, needs)
+		return nil, fmt.Errorf("%w with %s: remove that option", ErrNoTransactions, needs)
 	}
 	return k, nil
 }

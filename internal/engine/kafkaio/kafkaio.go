@@ -26,7 +26,7 @@ var (
 	// ErrNoTransactions reports that the cluster, the user's permissions or a client option rule out transactions.
 	ErrNoTransactions = errors.New("exactly-once is not possible")
 	// ErrClosed reports that the cluster connection, the member or the producer has been closed.
-	ErrClosed = errors.New("link: closed")
+	ErrClosed = errors.New("kafka client: closed")
 )
 
 // A Cluster is one application's connection to a Kafka cluster. Its methods may be called concurrently. Methods with a

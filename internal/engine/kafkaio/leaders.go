@@ -90,7 +90,7 @@ func (s *leaders) ask(ctx context.Context, topic string, have *fetchstate.TopicL
 func (s *leaders) take(topic string, resp *kmsg.MetadataResponse) (*fetchstate.TopicLeaders, error) {
 	now := time.Now()
 	var found *fetchstate.TopicLeaders
-	err := errors.New("the answer lacks it")
+	err := errors.New("the response omits the topic")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range resp.Topics {

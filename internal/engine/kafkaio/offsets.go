@@ -240,7 +240,7 @@ func (k *Kafka) EpochEnd(ctx context.Context, p Partition, epoch int32) (Positio
 			return Position{}, fmt.Errorf("ask for the end of epoch %d of %s: %w", epoch, p, err)
 		}
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return Position{}, fmt.Errorf("ask for the end of epoch %d of %s: the answer lacks it", epoch, p)
+			return Position{}, fmt.Errorf("ask for the end of epoch %d of %s: the response omits the partition", epoch, p)
 		}
 		end := resp.Topics[0].Partitions[0]
 		err = kerr.ErrorForCode(end.ErrorCode)

@@ -75,7 +75,7 @@ func (l *recordProducer) Append(d *Dest, key, value []byte, timestamp int64, hea
 	}
 	r := l.cur.add(key, value, headers)
 	r.Topic, r.Partition = d.Topic, d.Num
-	r.LeaderEpoch = int32(d.KeySuffix) // smuggled to the partitioner; franz-go overwrites the field later
+	r.LeaderEpoch = int32(d.KeySuffix) // for the partitioner; franz-go overwrites the field later
 	r.Timestamp = time.UnixMilli(timestamp)
 	l.client.Produce(context.Background(), r, d.ack)
 	return nil

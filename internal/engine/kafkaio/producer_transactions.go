@@ -62,7 +62,7 @@ func (l *batchProducer) Begin(ctx context.Context) error {
 	}
 	producer, err := l.k.initTransactions(ctx, t.id, t.timeout)
 	for errors.Is(err, kerr.InvalidTransactionTimeout) && t.timeout > l.k.cfg.TransactionTimeout {
-		l.k.cfg.Log.Warn("the brokers' transaction.max.timeout.ms is below the time that transactions ask for", "timeout", t.timeout)
+		l.k.cfg.Log.Warn("the brokers' transaction.max.timeout.ms is below the requested transaction timeout", "timeout", t.timeout)
 		t.timeout = max(t.timeout/2, l.k.cfg.TransactionTimeout)
 		producer, err = l.k.initTransactions(ctx, t.id, t.timeout)
 	}

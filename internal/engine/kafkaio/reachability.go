@@ -43,7 +43,7 @@ func (r *reachability) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ 
 func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
 	switch {
 	case errors.Is(err, io.EOF):
-		r.failed(fmt.Errorf("the broker closes connections instead of answering: it may want SASL or TLS, or be stopping: %w", err))
+		r.failed(fmt.Errorf("the broker closes connections instead of responding: it may require SASL or TLS, or be stopping: %w", err))
 	case err != nil:
 	case key == kmsg.ApiVersions.Int16(), key == kmsg.SASLHandshake.Int16(), key == kmsg.SASLAuthenticate.Int16():
 		// a broker responds to these even if it rejects the client afterwards

@@ -80,7 +80,7 @@ func (l *batchProducer) isolateRejected(b *accumulator.Batch, err error, rp *kms
 func reportRejected(at Partition, it accumulator.Record, cause error) error {
 	d := it.Dest.(*Dest) // Append adds no other type to the accumulator
 	if d.Refused == nil {
-		return fmt.Errorf("the broker refuses the record with key %q: %w", short(it.Raw.Key), cause)
+		return fmt.Errorf("the broker rejects the record with key %q: %w", short(it.Raw.Key), cause)
 	}
 	return d.Refused(Refused{at, it.Raw.Clone(), cause}) // cloned, because the bytes belong to the batch
 }

@@ -22,7 +22,7 @@ func (k *Kafka) Yield(ctx context.Context, instance string) (others bool, _ erro
 		known, others = known || m.Instance == instance, others || m.Instance != instance
 	}
 	if known && others {
-		err = k.remove(ctx, "", instance, "its process ends again and again")
+		err = k.remove(ctx, "", instance, "its process keeps exiting")
 	}
 	return others, err
 }

@@ -58,7 +58,7 @@ func newSendConfig(cl *kgo.Client) (w sendConfig, needs string, err error) {
 	unknown, ok4 := cl.OptValue(kgo.UnknownTopicRetries).(int64)
 	codecs, ok5 := cl.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
 	if !ok1 || !ok2 || !ok3 || !ok4 || !ok5 {
-		return w, "an option of the client's that is not known here", nil
+		return w, "an unrecognized client option", nil
 	}
 	w = sendConfig{linger: linger, limit: limit, timeoutMs: int32(timeout.Milliseconds()), unknown: int(unknown), counted: hooked(cl, countsBytes)}
 	if w.compressor, _ = cl.OptValue(kgo.WithCompressor).(kgo.Compressor); w.compressor == nil {

@@ -317,7 +317,7 @@ func (l *batchProducer) produce(to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg
 	return l.k.guard.transport.Produce(l.ctx, to, req)
 }
 
-var errMissingPartition = errors.New("the broker's answer lacks it")
+var errMissingPartition = errors.New("the broker's response omits the partition")
 
 // readResponse sets the outcomes of a request's batches from the broker's response.
 func (l *batchProducer) readResponse(r *accumulator.Request, outcomes []outcome, leaders map[string]*fetchstate.TopicLeaders, resp *kmsg.ProduceResponse) {

@@ -97,7 +97,7 @@ func (j *Judge) Due(now time.Time) bool { return now.Sub(j.looked) >= interval }
 // Look evaluates the spells of each worker since the previous call. gains reports whether sharing would put any tasks
 // together.
 //
-// Look ignores a worker in a long spell, which must call Spread itself. That worker may be blocked; it could then hand
+// A long spell does not make Look spread the tasks: its worker calls Spread. That worker may be blocked; it could then hand
 // over no task, and would delay any tasks that it received.
 func (j *Judge) Look(now time.Time, workers []Sum, gains bool) {
 	took := now.Sub(j.looked)

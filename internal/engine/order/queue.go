@@ -116,7 +116,7 @@ func (q *queue) pop(s *store, r *plan.Raw) error {
 		r.Headers = append(r.Headers, plan.Header{Key: string(in.bytes()), Value: in.bytes()})
 	}
 	if in.failed || in.left() > 0 && in.left() < entryBytes {
-		return errors.New("a record that waited for its turn is damaged")
+		return errors.New("a record in the reordering buffer is corrupt")
 	}
 	if q.read = in.at; in.left() == 0 {
 		s.spent = append(s.spent, q.chunks[0].block)

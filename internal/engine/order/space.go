@@ -99,7 +99,7 @@ func (s *store) spillIfFull(c *chunk) error {
 	if f == nil || f.size >= segmentBytes {
 		file, err := os.CreateTemp(s.space.Dir, "waiting-*.tmp")
 		if err != nil {
-			return fmt.Errorf("make a file for records that wait for their turn: %w", err)
+			return fmt.Errorf("create a spill file for the reordering buffer: %w", err)
 		}
 		_ = os.Remove(file.Name()) // so that a crash leaves nothing behind; fails on Windows, where an open file cannot be removed
 		f = &segment{File: file}
@@ -108,7 +108,7 @@ func (s *store) spillIfFull(c *chunk) error {
 		if f.chunks == 0 {
 			f.discard()
 		}
-		return fmt.Errorf("write records that wait for their turn: %w", err)
+		return fmt.Errorf("spill the reordering buffer to disk: %w", err)
 	}
 	spilled := chunk{file: f, at: f.size, size: len(c.bytes)}
 	bufpool.Give(c.block) // none of its records has been taken
@@ -129,7 +129,7 @@ func (s *store) load(c *chunk) error {
 	*c = s.allocate(c.size)
 	c.bytes = c.bytes[:spilled.size]
 	if _, err := spilled.file.ReadAt(c.bytes, spilled.at); err != nil {
-		return fmt.Errorf("read records that wait for their turn: %w", err)
+		return fmt.Errorf("read the spilled reordering buffer: %w", err)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ type Client struct {
 func (c Client) Request(ctx context.Context, addr, path string, body any) (*http.Request, error) {
 	text, err := json.Marshal(body)
 	if err != nil {
-		return nil, fmt.Errorf("write a question: %w", err)
+		return nil, fmt.Errorf("encode the request: %w", err)
 	}
 	scheme := "http://"
 	if c.TLS {

@@ -88,7 +88,7 @@ func (s *survey) verdict() error {
 	}
 	text := "\n- " + strings.Join(s.problems, "\n- ")
 	if len(s.optional) > 0 {
-		text += "\nTo go on without what only one of the programs has: --take-over-without " +
+		text += "\nTo continue without the topics that only one of the programs has: --take-over-without " +
 			strings.Join(slices.Concat(s.Without, s.optional), ",") + " (Config.TakeOverWithout)"
 	}
 	return fmt.Errorf("%w:%s", ErrRefused, text)
@@ -157,7 +157,7 @@ func (s *survey) checkStore(ctx context.Context, st *store) error {
 	if st.rows == nil {
 		used, err := s.hasUnread(ctx, st.changelog)
 		if used {
-			s.reject("store %q (%s) keeps its rows in another form than Java's: to begin it empty, give it another name or delete the topic %s", st.Name, st.Site, st.changelog)
+			s.reject("store %q (%s) stores its rows in another format than Java's: to start it empty, give it another name or delete the topic %s", st.Name, st.Site, st.changelog)
 		}
 		return err
 	}

@@ -24,7 +24,7 @@ func (s *survey) checkUnread(ctx context.Context) error {
 			return err
 		}
 		if unread {
-			s.miss(topic, "topic %s has unread records, and no step reads it: %s, or, if it is a stream's, name the step %q", topic, drain, s.nameIn(topic))
+			s.miss(topic, "topic %s has unread records, and no operator reads it: %s, or, if it is a stream's, name the operator %q", topic, drain, s.nameIn(topic))
 		}
 	}
 	for _, sub := range s.Plan.Subs {
@@ -34,7 +34,7 @@ func (s *survey) checkUnread(ctx context.Context) error {
 			}
 			err := s.eachUnread(ctx, n.Topic, func(p kafkaio.Partition, recs []plan.Raw) error { return checkRecords(n, p, recs) })
 			if bad, ok := errors.AsType[*mismatch](err); ok {
-				s.reject("the step at %s cannot take the unread records of its topic (%v): %s", n.Site, bad, drain)
+				s.reject("the operator at %s cannot take the unread records of its topic (%v): %s", n.Site, bad, drain)
 			} else if err != nil {
 				return err
 			}
@@ -46,7 +46,7 @@ func (s *survey) checkUnread(ctx context.Context) error {
 // checkRecords returns a mismatch unless the sink could have written the records.
 func checkRecords(sink *plan.Node, p kafkaio.Partition, recs []plan.Raw) error {
 	if groupsTable(sink) {
-		return mismatchAt(p, &recs[0], errors.New("the changes of a table have another form in Java"))
+		return mismatchAt(p, &recs[0], errors.New("the changes of a table have another format in Java"))
 	}
 	for i := range recs {
 		if err := decode(sink, &recs[i]); err != nil {

@@ -90,10 +90,10 @@ func TestWhatWouldBeLostOrMisreadIsRefused(t *testing.T) {
 		{"shorter windows", func(w *world) { w.store("windows", windowOf("ann", 25_000), long(1)) }, shop.windows, "another size"},
 		{"longer windows", func(w *world) { w.store("windows", windowOf("ann", 0), long(1)) }, shop.windows, "another size"},
 		{"versions in Java", func(w *world) { w.store("counts", "ann", long(1), "min.compaction.lag.ms=90000000") }, shop.counts, "is versioned"},
-		{"versions here", table, func(s shop) { s.clicks.ToTable("t", ktable.Versioned(time.Hour)) }, "another form"},
-		{"a suppress buffer", table, func(s shop) { s.users().Suppress("t", ktable.UntilTimeLimit(time.Hour)) }, "another form"},
+		{"versions here", table, func(s shop) { s.clicks.ToTable("t", ktable.Versioned(time.Hour)) }, "another format"},
+		{"a suppress buffer", table, func(s shop) { s.users().Suppress("t", ktable.UntilTimeLimit(time.Hour)) }, "another format"},
 		{"a renamed store", table, shop.counts, "--take-over-without a-counts-changelog,a-t-changelog "},
-		{"unread records", func(w *world) { w.repartition("KSTREAM-7", "a", "a") }, shop.names, `name the step "KSTREAM-7"`},
+		{"unread records", func(w *world) { w.repartition("KSTREAM-7", "a", "a") }, shop.names, `name the operator "KSTREAM-7"`},
 		{"unread changes of a table", func(w *world) { w.repartition("g", "a", "\x00\x00") }, func(s shop) { s.users().GroupBy("g", second) }, "changes of a table"},
 		{"unread records of another serde", func(w *world) { w.repartition("g", "a", "a") }, func(s shop) { s.clicks.Keys(broken).Repartition("g") }, "cannot take the unread"},
 		{"another partitioner", func(w *world) {

@@ -29,24 +29,24 @@ const (
 // A concurrentOp distributes the calls of a concurrent operator over jobs. All bookkeeping is done on the task's
 // goroutine, so goroutines synchronize only once per job.
 type concurrentOp struct {
-	t      *Task
-	node   *plan.Node
-	policy *plan.Policy
-	level  int
-	unordered  bool // results may overtake each other
+	t         *Task
+	node      *plan.Node
+	policy    *plan.Policy
+	level     int
+	unordered bool // results may overtake each other
 
-	seeds   [2]maphash.Seed
-	chains  map[keyHash]*keyChain
-	ready   fifo[keyChain] // chains with waiting calls and no call in a job
+	seeds     [2]maphash.Seed
+	chains    map[keyHash]*keyChain
+	ready     fifo[keyChain] // chains with waiting calls and no call in a job
 	fullChain *keyChain      // the chain that most recently reached depth
-	added   int            // calls since the last dispatch
-	open    int            // calls that have not ended
-	jobs    int            // in the pool
-	made    int64          // all calls ever added
+	added     int            // calls since the last dispatch
+	open      int            // calls that have not ended
+	jobs      int            // in the pool
+	made      int64          // all calls ever added
 
-	mean  time.Duration // moving average of the duration of a call
-	batch int           // calls per job
-	depth int           // open calls per key and per goroutine
+	mean    time.Duration // moving average of the duration of a call
+	batch   int           // calls per job
+	depth   int           // open calls per key and per goroutine
 	maxJobs int           // the most jobs to have in the pool
 
 	spareChains plan.Spares[keyChain]

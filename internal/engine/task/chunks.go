@@ -22,7 +22,7 @@ import (
 // chunks_order.go decides where chunks can be used without changing the order of the results.
 
 // errStopped unwinds the loop over records when the task has become unfinished.
-var errStopped = errors.New("the task goes on in portions")
+var errStopped = errors.New("the task continues in chunks")
 
 // errDue unwinds the same loop when a timer may be due before the next record.
 var errDue = fmt.Errorf("a timer is due: %w", errStopped)
@@ -49,7 +49,7 @@ type chunkedOp struct {
 
 // emitChunks is a task's state for emitting in chunks.
 type emitChunks struct {
-	ops   []*chunkedOp // downstream first, so that an operator finishes before it receives more
+	ops     []*chunkedOp // downstream first, so that an operator finishes before it receives more
 	called  *plan.Node   // the node that the task is calling outside of a record, if operators may stop in that call
 	pending bool         // the task is unfinished, and the fields below are valid
 	current plan.Current // a copy of the record that made the rows due, if any

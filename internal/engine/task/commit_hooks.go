@@ -52,9 +52,9 @@ func (t *Task) WantsCommit() bool {
 // A quota limits the records between two commits if a commit hook emits into a concurrent operator. Such a task has no
 // other backpressure, and the calls for all changed rows could outlast a transaction or a rebalance.
 type quota struct {
-	ops   []*concurrentOp // the concurrent operators downstream of commit hooks
-	made    []int64 // their call counts before the hooks ran
-	from    int64   // the task's record count at the last commit
+	ops     []*concurrentOp // the concurrent operators downstream of commit hooks
+	made    []int64         // their call counts before the hooks ran
+	from    int64           // the task's record count at the last commit
 	records int64
 }
 

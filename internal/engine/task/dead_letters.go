@@ -107,13 +107,13 @@ func ReadLetter(r plan.Raw) (Letter, error) {
 	names := []string{letterException, letterMessage, letterStack, letterTopic, letterPartition, letterOffset}
 	own := len(r.Headers) - len(names)
 	if own < 0 || !slices.EqualFunc(r.Headers[own:], names, func(h plan.Header, name string) bool { return h.Key == name }) {
-		return Letter{}, errors.New("the record has no headers that tell of a failure: it is no dead letter")
+		return Letter{}, errors.New("the record is no dead letter: it lacks the __streams.errors headers")
 	}
 	told := func(i int) string { return string(r.Headers[own+i].Value) }
 	num, err := strconv.ParseInt(told(4), 10, 32)
 	offset, err2 := strconv.ParseInt(told(5), 10, 64)
 	if err := errors.Join(err, err2); err != nil {
-		return Letter{}, fmt.Errorf("read where a dead letter came from: %w", err)
+		return Letter{}, fmt.Errorf("parse the origin of a dead letter: %w", err)
 	}
 	l := Letter{From: assign.Partition{Topic: told(3), Num: int32(num)}, Record: r}
 	l.Step, _, _ = strings.Cut(told(2), "\n")

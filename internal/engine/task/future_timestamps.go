@@ -16,11 +16,11 @@ import (
 // outlierCheck is the state that an input needs to detect outliers.
 type outlierCheck struct {
 	checksOutliers bool
-	decode  func(*plan.Raw, plan.PartitionTime) (int64, error) // the first source's decoder, without key checks and interceptors
+	decode         func(*plan.Raw, plan.PartitionTime) (int64, error) // the first source's decoder, without key checks and interceptors
 
-	checkedTo  int64 // the offset after the record that was checked last
-	movesTo int64 // the time to which that record advances its partition
-	ahead   int64 // the time of the last record that was ahead of the wall clock; 0: none
+	checkedTo int64 // the offset after the record that was checked last
+	movesTo   int64 // the time to which that record advances its partition
+	ahead     int64 // the time of the last record that was ahead of the wall clock; 0: none
 
 	beyond  *plan.Raw  // the record after the last one in buf, if the owner has supplied it
 	isLast  bool       // no record follows the last one in buf

@@ -41,7 +41,7 @@ func (t *Task) poisonHeaders(source *plan.Input) {
 
 // A headerCopy temporarily replaces the headers of a record with a copy that can be overwritten.
 type headerCopy struct {
-	record    *plan.Raw
+	record      *plan.Raw
 	own, copied []plan.Header
 }
 

@@ -82,7 +82,9 @@ func (t *Task) Input(topic string) Input { return Input{t.byTopic[topic]} }
 func (in Input) Pending() int { return len(in.of.offered()) }
 
 // Wants reports whether the task should get the next batch. An ordered input reads no further ahead than it must.
-func (in Input) Wants() bool { return in.Pending() == 0 && (in.of.ordered == nil || in.of.ordered.starved) }
+func (in Input) Wants() bool {
+	return in.Pending() == 0 && (in.of.ordered == nil || in.of.ordered.starved)
+}
 
 func (in *input) offered() []plan.Raw {
 	if in.ordered != nil {

@@ -27,7 +27,7 @@ type Pool interface {
 type Job struct {
 	Took time.Duration // how long Run took; set by the pool
 
-	op    *concurrentOp
+	op      *concurrentOp
 	calls   []*entry
 	retries int64
 }

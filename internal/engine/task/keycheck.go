@@ -196,7 +196,7 @@ func (c *keyCheck) explain(key, hashed []byte) error {
 	text := fmt.Sprintf("key %q is in the wrong partition, where it would miss the other records of its key: ", key[:min(len(key), shown)])
 	switch {
 	case c.Group.Repartition != nil:
-		text += fmt.Sprintf("the topic meets repartition topic %q, which is partitioned by %s", c.Group.Repartition.Topic, c.set)
+		text += fmt.Sprintf("the topic is co-partitioned with repartition topic %q, which is partitioned by %s", c.Group.Repartition.Topic, c.set)
 	case c.Group.Declared:
 		text += fmt.Sprintf("the keys of %q are declared to be partitioned by %s", c.Topics, c.set)
 	case c.set == c.Group.Allowed:

@@ -16,7 +16,7 @@ import (
 // the committed offset is the first unprocessed one.
 type orderedInput struct {
 	*order.Buffer
-	cursor order.Cursor
+	cursor   order.Cursor
 	skipOnly bool // the plan does not order this topic: just skip the records that the cursor marks as processed
 
 	offered []plan.Raw
@@ -27,7 +27,7 @@ type orderedInput struct {
 
 	watermark order.Watermark
 	promised  order.Key
-	pending    []watermarkAt
+	pending   []watermarkAt
 }
 
 // A watermarkAt is a watermark that takes effect once the partition is read up to the offset end.

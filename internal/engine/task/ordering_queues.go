@@ -31,7 +31,7 @@ type orderingQueues struct {
 	pool   Pool
 	levels map[*plan.Node]int
 	all    []orderingQueue // all[i] leads from level i to the next
-	ops  []*concurrentOp
+	ops    []*concurrentOp
 	timed  int       // the last level that may need event time
 	span   *span     // trace of the current record; nil: it is not traced
 	spans  list.List // the spans that have not ended
@@ -42,9 +42,9 @@ type orderingQueues struct {
 type orderingQueue struct {
 	level       int // the level that feeds the queue
 	ordered     fifo[entry]
-	unordered       fifo[entry] // results of unordered operators, which may leave at once
+	unordered   fifo[entry] // results of unordered operators, which may leave at once
 	held, bytes int         // including unordered calls that have not ended
-	ops       []*concurrentOp
+	ops         []*concurrentOp
 }
 
 // An entry is an event in an ordering queue, with a snapshot of the task's context at the time of the event.

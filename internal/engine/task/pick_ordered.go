@@ -18,7 +18,7 @@ import (
 
 // merge is the state of the merge by order key.
 type merge struct {
-	ordered    []*input
+	ordered []*input
 	stages  []*stage // the lowest first
 	timers  []*timer // of all stages
 	sweeps  []*sweep

@@ -135,7 +135,7 @@ func (t *Task) rejectedByBroker(n *plan.Node, r Refused) (then func() error, _ e
 	}
 	e := &RecordError{
 		Task: t.id, Topic: r.Partition.Topic, Partition: r.Partition.Num, Offset: -1, Node: Describe(n), Stage: plan.Producing,
-		Err: fmt.Errorf("the broker refuses the record with key %q and time %s for %s: %w", r.Record.Key[:min(len(r.Record.Key), 100)],
+		Err: fmt.Errorf("the broker rejects the record with key %q and time %s for %s: %w", r.Record.Key[:min(len(r.Record.Key), 100)],
 			time.UnixMilli(r.Record.Timestamp).UTC().Format(time.RFC3339), r.Partition, r.Err),
 	}
 	if p.Action == plan.Fail {

@@ -17,10 +17,10 @@ type Queue interface {
 
 // prefetchState is the state that an input needs to tell its stores which keys come next.
 type prefetchState struct {
-	prefetchers  []state.Prefetcher
-	lookahead iter.Seq[[]byte] // the method value of laterKeys, allocated once
-	prefetched   int              // the stores have received the keys of buf up to this index
-	queue    Queue            // nil: unknown
+	prefetchers []state.Prefetcher
+	lookahead   iter.Seq[[]byte] // the method value of laterKeys, allocated once
+	prefetched  int              // the stores have received the keys of buf up to this index
+	queue       Queue            // nil: unknown
 
 	since  int64 // wall-clock time from which hinted counts
 	hinted int64

@@ -15,18 +15,18 @@ import (
 // An input is one topic partition of a task, with its fetched but unprocessed records and its position.
 type input struct {
 	topic       string
-	shownTopic       string   // the topic that operators see; for a backlog, the original topic
+	shownTopic  string   // the topic that operators see; for a backlog, the original topic
 	backlog     bool     // see backlog.go
-	exhausted       bool     // the input is a backlog that has been read to its end
+	exhausted   bool     // the input is a backlog that has been read to its end
 	sources     []source // in graph order; each receives every record
 	extracts    bool     // the time of a record is known only when it is decoded
 	first       int32    // ID of the first source
 	order       plan.Precedence
-	place       int32 // see [plan.Sub.PlaceOf]
-	ordered         *orderedInput  // nil: records are processed in offset order
-	ownerOrders        bool  // the plan orders this topic, and the owner sets the instant of each record
-	internal    bool  // it is a repartition topic
-	stamped     bool  // its records may carry an [order.Stamp]
+	place       int32         // see [plan.Sub.PlaceOf]
+	ordered     *orderedInput // nil: records are processed in offset order
+	ownerOrders bool          // the plan orders this topic, and the owner sets the instant of each record
+	internal    bool          // it is a repartition topic
+	stamped     bool          // its records may carry an [order.Stamp]
 	stage       *stage
 	watermark   plan.Watermark // of its sources
 	seen        int64          // see [Task.Seen]
@@ -39,16 +39,16 @@ type input struct {
 	clocks   []*plan.Clock // of the operators downstream of the sources, at level 0
 	later    []*plan.Clock // the same at higher levels
 
-	early     []*chunkedOp // operators whose chunks may run before a record
+	early    []*chunkedOp // operators whose chunks may run before a record
 	chunksAt int64        // a record with this time or later waits for those chunks
-	endTrace  func(error)  // ends the trace of the waiting record; may be nil
+	endTrace func(error)  // ends the trace of the waiting record; may be nil
 
 	prefetchState
 
 	borrowsHeaders bool // see headers.go
 
-	readChain *readChain   // nil: no interceptor reads
-	fetched []plan.Raw // buf before the interceptors, if there are any
+	readChain *readChain // nil: no interceptor reads
+	fetched   []plan.Raw // buf before the interceptors, if there are any
 
 	buf     []plan.Raw
 	done    int   // number of processed records in buf

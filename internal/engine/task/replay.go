@@ -101,10 +101,10 @@ func (t *Task) findOperator(description string) (*plan.Node, error) {
 			return found[0], nil
 		}
 		if len(found) > 1 {
-			return nil, fmt.Errorf("%w: several steps may be %s", ErrNoReplay, description)
+			return nil, fmt.Errorf("%w: several operators match %s", ErrNoReplay, description)
 		}
 	}
-	return nil, fmt.Errorf("%w: the program has no step %s any more", ErrNoReplay, description)
+	return nil, fmt.Errorf("%w: the program has no operator %s any more", ErrNoReplay, description)
 }
 
 // inputTo builds an input whose records follow only the path to n.
@@ -119,7 +119,7 @@ func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.
 	for i := len(path) - 2; i > 0; i-- {
 		step := path[i]
 		if len(step.Stores) > 0 {
-			return in, nil, fmt.Errorf("%s stands before the step that failed, and its state has the record already", Describe(step))
+			return in, nil, fmt.Errorf("%s is upstream of the operator that failed, and its state has the record already", Describe(step))
 		}
 		if step.Op == "peek" { // it has already seen the record
 			continue
@@ -134,7 +134,7 @@ func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.
 		outs = t.only(source, path[1:], next)
 	}
 	if in, err = source.Input(env, outs); err == nil && lasting {
-		err = errors.New("a step before the one that failed keeps timers, and has the record already")
+		err = errors.New("an operator upstream of the one that failed keeps timers, and has the record already")
 	}
 	return in, source, err
 }
@@ -172,11 +172,11 @@ func (t *Task) pathTo(n *plan.Node, topic string) ([]*plan.Node, error) {
 	}
 	switch len(paths) {
 	case 0:
-		return nil, fmt.Errorf("records of %s do not come to %s", topic, Describe(n))
+		return nil, fmt.Errorf("records of %s do not reach %s", topic, Describe(n))
 	case 1:
 		return paths[0], nil
 	}
-	return nil, fmt.Errorf("records of %s come to %s in several ways", topic, Describe(n))
+	return nil, fmt.Errorf("records of %s reach %s by several paths", topic, Describe(n))
 }
 
 // replayEnv detects operators that register callbacks which outlive a record.

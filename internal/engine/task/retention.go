@@ -62,7 +62,7 @@ func (t *Task) output(outputs SinkOutputs, to Way) plan.Output {
 func (r Retention) expired(topic string, timestamp int64) error {
 	cause := fmt.Sprintf("keeps records for %s. Give the topic a longer retention.ms, or -1, or message.timestamp.type=LogAppendTime", time.Duration(r.Ms)*time.Millisecond)
 	if r.Hidden {
-		cause = "has a retention that the user may not see: grant DescribeConfigs on it"
+		cause = "has a retention that the user may not read: grant DescribeConfigs on it"
 	}
 	return fmt.Errorf("%w: its time is %s, and topic %q %s; --write-expired-results (Config.WriteExpiredResults) writes it as it is",
 		ErrExpiredResult, time.UnixMilli(timestamp).UTC().Format(time.RFC3339), topic, cause)

@@ -58,7 +58,7 @@ func (m committedTimes) setIfFits(name string, v int64) {
 }
 
 // formatName and upgradesName return the names under which the format fingerprint of a store is committed.
-func formatName(store string) string     { return "form " + store }
+func formatName(store string) string   { return "form " + store }
 func upgradesName(store string) string { return "upgrades " + store }
 
 // fieldsName is the name under which the fingerprint of the fields of all stored types is committed.

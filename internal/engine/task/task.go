@@ -60,50 +60,50 @@ type Position struct {
 // A Task runs the operators of a sub-topology on one partition. It starts no goroutine, reads no clock, and does no I/O
 // except through its stores and outputs. Only one goroutine may use it at a time.
 type Task struct {
-	id             assign.TaskID
-	cfg            Config
-	stores         []state.Core // in the order of the plan
-	byName         map[string]state.Core
-	nodes          map[int32]*plan.Node
-	entries        map[*plan.Node]any   // entry points of all nodes except sources
-	outs           map[*plan.Node][]any // for each source, the entry points of its children
-	inputs         []*input             // by rank, and then by topic
-	live           []*input             // the inputs that records are currently taken from
-	heads          heads                // heap over live, valid during a call of Run
-	byTopic        map[string]*input
-	hooks          []hook
-	timed          []timed
-	watermarks     []*operatorWatermark // not changed after New
-	pauseHooks     []pauseHook
-	drops          map[drop]*dropCount
-	lastDrop       *dropCount             // saves the lookup: an inner join may drop most of its records
-	dropped        int64                  // total of drops
-	clocks         []*plan.Clock          // of operators, in graph order
-	lateRouted         map[*plan.Node]int64   // late records sent to a late-record stream, by the operator that rejected them
-	lateRoutedTotal          int64                  // total of lateRouted
-	times          map[string]*int64      // the observed times of operators, by name
-	committedTimes namedTimes             // the committed times of operators and stores
-	resumed        bool                   // committedTimes was written by this engine
-	fresh          bool                   // nothing was ever committed
-	number         int64                  // number of the last commit that was begun
-	deadLetters           map[string]plan.Output // outputs for dead-letter topics
-	retries        []*retries             // for the operators that retry later; not changed after New
-	keyChecks      []*keyCheck
+	id              assign.TaskID
+	cfg             Config
+	stores          []state.Core // in the order of the plan
+	byName          map[string]state.Core
+	nodes           map[int32]*plan.Node
+	entries         map[*plan.Node]any   // entry points of all nodes except sources
+	outs            map[*plan.Node][]any // for each source, the entry points of its children
+	inputs          []*input             // by rank, and then by topic
+	live            []*input             // the inputs that records are currently taken from
+	heads           heads                // heap over live, valid during a call of Run
+	byTopic         map[string]*input
+	hooks           []hook
+	timed           []timed
+	watermarks      []*operatorWatermark // not changed after New
+	pauseHooks      []pauseHook
+	drops           map[drop]*dropCount
+	lastDrop        *dropCount             // saves the lookup: an inner join may drop most of its records
+	dropped         int64                  // total of drops
+	clocks          []*plan.Clock          // of operators, in graph order
+	lateRouted      map[*plan.Node]int64   // late records sent to a late-record stream, by the operator that rejected them
+	lateRoutedTotal int64                  // total of lateRouted
+	times           map[string]*int64      // the observed times of operators, by name
+	committedTimes  namedTimes             // the committed times of operators and stores
+	resumed         bool                   // committedTimes was written by this engine
+	fresh           bool                   // nothing was ever committed
+	number          int64                  // number of the last commit that was begun
+	deadLetters     map[string]plan.Output // outputs for dead-letter topics
+	retries         []*retries             // for the operators that retry later; not changed after New
+	keyChecks       []*keyCheck
 
-	current    plan.Current
-	at         plan.At    // the running node, as reported by the nodes
-	watch      *stopwatch // nil: records are not timed
-	src        int        // index of the source that is processing the current record
-	now        int64      // the last wall-clock time that the owner has given
-	activeAt   int64      // wall-clock time at which a record was last processed
-	latest     int64      // the highest time that a record may have: see Config.MaxAhead
-	idle       idlePeriod
-	records    int64
-	failure    error // the last failure that an error policy has skipped
-	panics     panics
-	building   bool
-	wallPuncts punctuations
-	prefetchKeys   [prefetchRecords][]byte // reused
+	current      plan.Current
+	at           plan.At    // the running node, as reported by the nodes
+	watch        *stopwatch // nil: records are not timed
+	src          int        // index of the source that is processing the current record
+	now          int64      // the last wall-clock time that the owner has given
+	activeAt     int64      // wall-clock time at which a record was last processed
+	latest       int64      // the highest time that a record may have: see Config.MaxAhead
+	idle         idlePeriod
+	records      int64
+	failure      error // the last failure that an error policy has skipped
+	panics       panics
+	building     bool
+	wallPuncts   punctuations
+	prefetchKeys [prefetchRecords][]byte // reused
 
 	streams      []*streamClock              // the lowest stage first
 	streamByNode map[*plan.Node]*streamClock // nil: there is only one
@@ -120,9 +120,9 @@ type Task struct {
 
 	retiming retiming
 
-	queues   *orderingQueues // nil: the task has no concurrent operator
-	held    int64  // see Hold
-	sealing bool   // between BeginSeal and Seal
+	queues  *orderingQueues // nil: the task has no concurrent operator
+	held    int64           // see Hold
+	sealing bool            // between BeginSeal and Seal
 }
 
 type hook struct {
@@ -151,10 +151,10 @@ type drop struct {
 
 // A dropCount is how many records were dropped in one place for one reason.
 type dropCount struct {
-	key      drop
-	all      int64
-	unreported   int64    // the part of all since the last call of NewDrops
-	lateness Lateness // of the unreported records, if the reason is Late
+	key        drop
+	all        int64
+	unreported int64    // the part of all since the last call of NewDrops
+	lateness   Lateness // of the unreported records, if the reason is Late
 }
 
 // Config configures a task.
@@ -237,10 +237,10 @@ func New(cfg Config) (*Task, error) {
 		outs:           map[*plan.Node][]any{},
 		byTopic:        map[string]*input{},
 		drops:          map[drop]*dropCount{},
-		lateRouted:         map[*plan.Node]int64{},
+		lateRouted:     map[*plan.Node]int64{},
 		times:          map[string]*int64{},
 		committedTimes: namedTimes{},
-		deadLetters:           map[string]plan.Output{},
+		deadLetters:    map[string]plan.Output{},
 		current:        plan.Current{Partition: cfg.Partition},
 		now:            cfg.Now,
 		activeAt:       cfg.Now,
@@ -350,7 +350,7 @@ type Sealed struct {
 	Number int64               // number of the commit, higher than all earlier ones
 	// Metadata holds the task's encoded times, to be committed with the offsets.
 	Metadata map[string]string // by topic
-	// Unfinished says that records before Next may have further results.
+	// Unfinished reports that records before Next may have further results.
 	Unfinished bool
 }
 

@@ -168,7 +168,7 @@ func (t *Task) runTimerBy(x *timer, run func(*plan.Node, func() error) error) er
 	x.ran, t.merge.moved = due-x.LagMs, true
 	err := run(x.node, func() error { return x.run(x.ran) })
 	if invariant.Enabled {
-		invariant.Check(err != nil || t.Unfinished() || t.failure != nil || x.next() > x.ran, "an operator has left results that are due")
+		invariant.Check(err != nil || t.Unfinished() || t.failure != nil || x.next() > x.ran, "an operator has not emitted all due results")
 	}
 	return err
 }

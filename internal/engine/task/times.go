@@ -28,11 +28,11 @@ import (
 // Every input repeats the task-wide entries, and the highest value found wins. An ordered input uses version 2, in
 // which its cursor follows the entries.
 const (
-	timesMagic   = "Mr"
-	timesVersion = 1
-	cursorVersion   = 2
-	timesHead    = len(timesMagic) + 1 + 8 + 8 + 2
-	maxObserved  = 180 // entries per task, stores included, so that the metadata fits
+	timesMagic    = "Mr"
+	timesVersion  = 1
+	cursorVersion = 2
+	timesHead     = len(timesMagic) + 1 + 8 + 8 + 2
+	maxObserved   = 180 // entries per task, stores included, so that the metadata fits
 )
 
 // An Origin is the committed position of an input when a task starts.

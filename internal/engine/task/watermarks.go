@@ -67,7 +67,7 @@ func (t *Task) limitStores(nodes []*plan.Node) {
 // An operatorWatermark is the event time that an operator has reached in one task.
 type operatorWatermark struct {
 	operator string
-	time atomic.Int64 // NoTime before the first record
+	time     atomic.Int64 // NoTime before the first record
 
 	of *int64
 }

@@ -37,7 +37,7 @@ func LetTrim(ctx context.Context, c kafkaio.Cluster, topic string) (changed bool
 	}
 	err = c.SetTopicConfigs(ctx, topic, trimmedConfigs)
 	if err != nil {
-		return false, fmt.Errorf("let records of changelog %q be deleted: %w", topic, err)
+		return false, fmt.Errorf("enable record deletion for changelog %q: %w", topic, err)
 	}
 	return true, nil
 }

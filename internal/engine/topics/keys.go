@@ -20,7 +20,7 @@ func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 		} else if exists {
 			help += ", and give the repartition topic a new name"
 		}
-		s.add(true, names[0], "(%s) encodes its keys as %s and topic %q, whose records it meets, as %s, so equal keys lie in different partitions: %s",
+		s.add(true, names[0], "(%s) encodes its keys as %s and topic %q, which it is joined or aggregated with, as %s, so equal keys lie in different partitions: %s",
 			c.Source.Site, c.Source.Keys.Encoding().Name(), others[0], c.Other.Keys.Encoding().Name(), help)
 	}
 }
@@ -54,7 +54,7 @@ func (s *Survey) checkKeyIDs(g *plan.KeyedGroup) {
 		case first == nil:
 			first = n
 		case n.KeySchema.KeyID() != first.KeySchema.KeyID():
-			s.add(true, n.Topic, "has schema id %d in its keys and topic %q, whose records it meets, has %d, so equal keys lie in different partitions: "+
+			s.add(true, n.Topic, "has schema id %d in its keys and topic %q, which it is joined or aggregated with, has %d, so equal keys lie in different partitions: "+
 				"call Keys with the other side's encoding on its stream, and then Repartition", n.KeySchema.KeyID(), first.Topic, first.KeySchema.KeyID())
 		}
 	}

@@ -35,7 +35,7 @@ func (l Limits) HiddenOutputs() []Finding {
 	var s Survey
 	for _, name := range l.hidden {
 		if _, internal := l.Ages[name]; !internal {
-			s.addHidden(name, "it; or, if old results may be deleted at once, say --write-expired-results (Config.WriteExpiredResults)")
+			s.addHidden(name, "it; or, if old results may be deleted at once, pass --write-expired-results (Config.WriteExpiredResults)")
 		}
 	}
 	return s.Findings

@@ -14,7 +14,7 @@ func (s *Survey) checkOwnStores(p *plan.Plan) {
 			}
 			for _, n := range sub.Nodes {
 				if n.Strewn {
-					s.add(true, topic, "has %d partitions, and %s %q at %s has a store behind an operator that may change the key, so each partition would see only some records of a key: "+
+					s.add(true, topic, "has %d partitions, and %s %q at %s has a store downstream of an operator that may change the key, so each partition would see only some records of a key: "+
 						"call Repartition before it, and give a store that already has rows a new name. If the key stays the same, or rows per partition are intended, pass processor.PerPartition(store)",
 						s.Counts[topic], n.Op, n.Name, n.Place())
 				}

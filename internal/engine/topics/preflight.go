@@ -31,7 +31,7 @@ func Preflight(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies pl
 		return nil, err
 	}
 	for _, topic := range Leftovers(all, p, s.Matches) {
-		s.add(false, topic, "belongs to nothing in the topology, and is named as if it did: if it is of a step that was removed or renamed, and of no other application, it can be deleted")
+		s.add(false, topic, "is named like an internal topic but belongs to nothing in the topology: it can be deleted if it is left from a removed or renamed operator, and no other application uses it")
 	}
 	return s.Findings, nil
 }

@@ -93,7 +93,7 @@ func (s *Survey) checkGlobals(ctx context.Context, c kafkaio.Cluster, p *plan.Pl
 		if kafkaio.Hidden(configs, name) {
 			s.addHidden(name, "it; or use ktable.GlobalWith and ktable.AllowRetention if rows may expire")
 		} else if limit := retention(configs[name]); limit != "" {
-			s.add(true, name, "is that of a global table and has %s, so an instance with an empty store would miss the rows that were deleted: "+
+			s.add(true, name, "feeds a global table and has %s, so an instance with an empty store would miss the rows that were deleted: "+
 				"compact it (millrace configs alter topic %s --set %s=compact), or use ktable.GlobalWith and ktable.AllowRetention if rows may expire", limit, name, cleanupPolicy)
 		}
 	}

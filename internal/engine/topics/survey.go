@@ -121,14 +121,14 @@ func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, erro
 	}
 	for _, expr := range p.Patterns() {
 		if len(matches[expr]) == 0 {
-			s.Findings = append(s.Findings, Finding{Topic: expr, Pattern: true, Problem: "matches no topic yet: what is created later is read"})
+			s.Findings = append(s.Findings, Finding{Topic: expr, Pattern: true, Problem: "matches no topic yet: matching topics are read once they are created"})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(external)) {
 		t, ok := s.Found[name]
 		if !ok {
 			s.absent = true
-			s.add(true, name, "does not exist: it is a source topic, to be created before the application is started")
+			s.add(true, name, "does not exist: it is a source topic, so create it before the application is started")
 			continue
 		}
 		s.Counts[name] = t.Partitions
@@ -136,7 +136,7 @@ func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, erro
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		if _, ok := s.Found[name]; !ok && chosen[name] {
 			s.absent = true
-			s.add(true, name, "does not exist: records are put into partitions of it that the program chooses, so it is to be created before the application is started")
+			s.add(true, name, "does not exist: the program chooses the partitions of its records, so create it before the application is started")
 		}
 	}
 	if s.fatal() != nil {
@@ -222,7 +222,7 @@ func (s *Survey) settleCounts(internals []plan.Internal, groups [][]string) {
 			}
 		}
 		if stuck && len(later) == len(left) {
-			s.add(true, left[0].Name, "follows itself in the number of its partitions: give it another source")
+			s.add(true, left[0].Name, "takes its number of partitions from itself, in a loop: give it another source")
 			return
 		}
 		left, stuck = later, len(later) == len(left) // stuck means a loop; one of its topics then follows the sources outside the loop
@@ -239,7 +239,7 @@ func (s *Survey) settleGroup(group []string) {
 		case first == "":
 			first = name
 		case n != s.Counts[first]:
-			s.add(true, name, "has %d partitions and topic %q, whose records it meets, has %d: repartition one of the streams, or give the topics as many partitions as each other. Records keep their partitions when a topic gets more: write them again, all of them, into a new topic", n, first, s.Counts[first])
+			s.add(true, name, "has %d partitions and topic %q, which it is joined or aggregated with, has %d: repartition one of the streams, or give the topics as many partitions as each other. Records keep their partitions when a topic gets more: write them again, all of them, into a new topic", n, first, s.Counts[first])
 		}
 	}
 	for _, name := range group {
@@ -284,7 +284,7 @@ func (s *Survey) checkPolicy(in plan.Internal, configs map[string]string) {
 	}
 	v := configs[afterMaxMs]
 	if ms, err := strconv.ParseInt(v, 10, 64); err == nil && ms < math.MaxInt64 {
-		s.add(false, in.Name, "has %s=%s: records of times further in the future are refused, which ends the application", afterMaxMs, v)
+		s.add(false, in.Name, "has %s=%s: records with timestamps further in the future are rejected, which ends the application", afterMaxMs, v)
 	}
 	if v := configs[timestampType]; v == "LogAppendTime" {
 		s.add(true, in.Name, "has %s=%s: event times would be lost", timestampType, v)
