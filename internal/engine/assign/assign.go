@@ -25,14 +25,8 @@ import (
 	"github.com/millrace/millrace/processor/observe"
 )
 
-// A TaskID identifies a task by its sub-topology and the partition number of its inputs.
-type TaskID struct {
-	Sub       string
-	Partition int32
-}
-
-// String formats the id as in directory names and logs, such as "lines-3".
-func (id TaskID) String() string { return fmt.Sprintf("%s-%d", id.Sub, id.Partition) }
+// TaskID is declared in package observe, where programs can look it up.
+type TaskID = observe.TaskID
 
 // A Partition is one partition of a topic.
 type Partition struct {

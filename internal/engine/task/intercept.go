@@ -14,17 +14,8 @@ import (
 // Interceptor is declared in package observe, where programs can look it up.
 type Interceptor = observe.Interceptor
 
-// An Intercepted is a record that is passed to an [Interceptor].
-type Intercepted struct {
-	Topic     string
-	Partition int32 // -1 in Write, and for a global table
-	Offset    int64 // -1 in Write
-	Internal  bool  // Topic is a repartition topic of the application
-
-	Key, Value []byte // nil is a null
-	Timestamp  int64  // ms since the Unix epoch
-	Headers    plan.Headers
-}
+// Intercepted is declared in package observe, where programs can look it up.
+type Intercepted = observe.Intercepted
 
 // CheckInterceptors returns an error for an interceptor that does nothing.
 func CheckInterceptors(list []Interceptor) error {

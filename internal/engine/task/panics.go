@@ -13,27 +13,8 @@ import (
 	"github.com/millrace/millrace/processor/observe"
 )
 
-// A PanicError is a panic of user code.
-type PanicError struct {
-	Value any
-	Site  string // file:line of the innermost call outside of this module and Go's runtime
-	// Stack is the output of [debug.Stack]. If the same call stack panics again, the goroutine id and arguments may be
-	// from the first panic.
-	Stack []byte
-}
-
-func (e *PanicError) Error() string {
-	if e.Site == "" {
-		return fmt.Sprintf("panic: %v", e.Value)
-	}
-	return fmt.Sprintf("panic at %s: %v", e.Site, e.Value)
-}
-
-// Unwrap returns the value of the panic, if that is an error.
-func (e *PanicError) Unwrap() error {
-	err, _ := e.Value.(error)
-	return err
-}
+// PanicError is declared in package observe, where programs can look it up.
+type PanicError = observe.PanicError
 
 // panics caches the stacks of recent panics. Printing a stack takes as long as processing hundreds of records, and a
 // bug that panics for one record usually does so for many. Any goroutine may use it.
