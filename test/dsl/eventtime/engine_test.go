@@ -97,12 +97,7 @@ func (s *scenario) engineResults(t *testing.T, instances int) []event {
 		}
 	}
 	if instances == 1 { // watermarks overtake the records that they follow
-		site.Fault(func(step string, _ kafkaio.Partition) error {
-			if step == "deliver" {
-				time.Sleep(300 * time.Millisecond) // of the bubble
-			}
-			return nil
-		})
+		site.DelayFetches(300 * time.Millisecond)
 	}
 	var results atomic.Int64
 	slow := func() *processor.Topology {

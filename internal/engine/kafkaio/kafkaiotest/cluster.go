@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
@@ -17,6 +18,8 @@ import (
 
 // A Cluster holds topics and groups. Connect opens connections to it. Its methods may be called concurrently.
 type Cluster struct {
+	fetchDelay atomic.Int64 // see DelayFetches
+
 	id string
 
 	mu          sync.Mutex

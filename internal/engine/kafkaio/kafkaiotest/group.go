@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
@@ -220,6 +221,20 @@ func (m *member) begin(parts []kafkaio.Partition) {
 }
 
 func (m *member) Poll(ctx context.Context) ([]kafkaio.Batch, error) {
+	batches, err := m.poll(ctx)
+	if delay := time.Duration(m.g.c.fetchDelay.Load()); err == nil && delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
+	}
+	return batches, err
+}
+
+// DelayFetches makes every fetch response arrive d after the broker has read its records.
+func (c *Cluster) DelayFetches(d time.Duration) { c.fetchDelay.Store(int64(d)) }
+
+func (m *member) poll(ctx context.Context) ([]kafkaio.Batch, error) {
 	c := m.g.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
