@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Abandoned finds carts that were filled and not paid for within half an hour: partial matches
-// that expire. (Examples/carts does the same with a step and a timer of its own.)
+// Abandoned finds carts that were filled but not paid for within half an hour, as the expired partial matches of a
+// pattern. (examples/carts does the same with a custom processor and a timer.)
 //
 //	go run ./examples/abandoned
 //	echo 'ann:{"event":"add","item":"tea"}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t shopping -K:
@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// An Event is what a shopper does.
+// An Event is one action of a shopper.
 type Event struct {
 	Event string `json:"event"` // add or pay
 	Item  string `json:"item,omitempty"`
 }
 
-// The topics, whose keys are shoppers. Their values are the items.
+// The topics, keyed by shopper. The values of Sold and Abandoned are the items in the cart.
 var (
 	Shopping  = topic.JSON[string, Event]("shopping")
 	Sold      = topic.JSON[string, []string]("sold")
@@ -54,6 +54,6 @@ func topology() *processor.Topology {
 }
 
 func main() {
-	// Time goes on when nobody shops, too.
+	// SourceIdleness advances event time while there is no input, so that carts still expire.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{SourceIdleness: time.Minute}})
 }

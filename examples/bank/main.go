@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Bank moves money between accounts. Each account belongs to one task: a transfer is debited in
-// the task of the account that pays, which sends it on to the task of the account that is paid. It is
-// refused if there is too little money.
+// Bank moves money between accounts. Each account belongs to one task. The payer's task debits a transfer and forwards
+// it to the payee's task, which credits it. A transfer is rejected if the payer's balance is too low.
 //
 //	go run ./examples/bank
 //	alias transfer='kcat -P -b 127.0.0.1:9092 -t transfers'
@@ -32,10 +31,10 @@ type Transfer struct {
 	Status Status `json:"status"`
 }
 
-// Status is how far a transfer has come. Booked and Refused are final.
+// Status is the state of a transfer. Booked and Refused are final.
 type Status string
 
-// The steps of a transfer.
+// The states of a transfer.
 const (
 	Requested Status = "requested"
 	Debited   Status = "debited"
@@ -43,14 +42,14 @@ const (
 	Refused   Status = "refused"
 )
 
-// The topics. Postings have the account that is next as their key, outcomes the transfer's id.
+// The topics. Postings are keyed by the account to update next, and outcomes by the transfer's id.
 var (
 	Transfers = topic.JSON[topic.NoKey, Transfer]("transfers")
 	Postings  = topic.JSON[string, Transfer]("postings")
 	Outcomes  = topic.JSON[string, Transfer]("outcomes")
 )
 
-// Balances are those of the accounts, in cents.
+// Balances stores the balance of each account, in cents.
 var Balances = state.KeyValue[string, int64]("balances")
 
 func topology() *processor.Topology {
@@ -73,7 +72,8 @@ func topology() *processor.Topology {
 	return t
 }
 
-// accept refuses a transfer that makes no sense. A deposit has nobody to debit.
+// accept sets a transfer's initial status. It rejects invalid transfers. A deposit has no account to debit, so it
+// starts as Debited.
 func accept(tr Transfer) Transfer {
 	switch {
 	case tr.ID == "", tr.To == "", tr.Amount <= 0:
@@ -86,7 +86,7 @@ func accept(tr Transfer) Transfer {
 	return tr
 }
 
-// post applies the next step of a transfer to the balance of its account.
+// post debits or credits one account. It returns the new balance and the transfer's new status.
 func post(balance int64, tr Transfer) (int64, Status) {
 	switch {
 	case tr.Status == Debited:
@@ -98,7 +98,7 @@ func post(balance int64, tr Transfer) (int64, Status) {
 	}
 }
 
-// route sends transfers to the account that is next, and those that are done to the outcomes.
+// route sends finished transfers to Outcomes, and the others to Postings under the account to update next.
 func route[K any](transfers *kstream.KStream[K, Transfer]) {
 	done, open := transfers.Branch(func(_ K, tr Transfer) bool { return tr.Status == Booked || tr.Status == Refused })
 	done.SelectKey(func(_ K, tr Transfer) string { return tr.ID }).To(Outcomes)

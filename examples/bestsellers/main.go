@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Bestsellers tells the three products that have sold best in each minute, while the minute goes on.
+// Bestsellers reports the three best-selling products of each minute, and updates the ranking during that minute.
 //
 //	go run ./examples/bestsellers
 //	echo '{"product":"tea","pieces":2}' | kcat -P -b 127.0.0.1:9092 -t sales
 //	kcat -C -b 127.0.0.1:9092 -t bestsellers -K ' '
 //
-// The pieces are added up per product, in all partitions. Once a second the sums that have changed go on to the
-// ranking of their minute. The last record of a minute in the topic is its result. A return is a sale of less than 0 pieces.
+// Sales are summed per product, across all partitions. Once a second, the sums that have changed update the ranking of
+// their minute. The last record for a minute in the output topic is the final result. A return is a sale with a
+// negative number of pieces.
 //
-// A ranking is deleted after a day, in the store and by a tombstone in the topic.
+// After a day, a ranking is deleted from the store, and a tombstone is written to the topic.
 package main
 
 import (
@@ -25,7 +26,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Sale is so many pieces of a product: of one purchase, or of a minute.
+// A Sale is a quantity of a product: either one purchase or the total of a minute.
 type Sale struct {
 	Product string `json:"product"`
 	Pieces  int64  `json:"pieces"`
@@ -33,7 +34,7 @@ type Sale struct {
 
 func pieces(s Sale) int64 { return s.Pieces }
 
-// The topics. The keys of the bestsellers are minutes.
+// The topics. Bestsellers is keyed by minute.
 var (
 	Sales       = topic.JSON[topic.NoKey, Sale]("sales")
 	Bestsellers = topic.JSON[string, agg.Ranking[Sale]]("bestsellers")

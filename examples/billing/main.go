@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Billing adds up what customers have used, and bills each use once, however often a meter reports it.
+// Billing sums each customer's usage. It bills each use once, even if a meter reports it several times.
 //
 //	go run ./examples/billing
 //	alias send='kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -K:'
@@ -9,8 +9,8 @@
 //	echo 'ann:{"id":"u2","cents":100}' | send -t usage
 //	kcat -C -b 127.0.0.1:9092 -t bills -f '%k %s\n'
 //
-// Duplicates have two causes. A meter that gets no answer sends its report again: DropDuplicates removes those. The program
-// processes records again after a crash: exactly-once undoes the first time.
+// Duplicates have two causes. A meter that gets no response resends its report: DropDuplicates removes these copies.
+// The program reprocesses records after a crash: exactly-once processing discards the results of the first attempt.
 package main
 
 import (
@@ -24,21 +24,21 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// What the topics hold.
+// The value types of the topics.
 type (
-	// A Use is one report of a meter. Its ID is unique among those of its customer.
+	// A Use is one report from a meter. Its ID is unique per customer.
 	Use struct {
 		ID    string `json:"id"`
 		Cents int64  `json:"cents"`
 	}
-	// A Bill is what a customer has used so far.
+	// A Bill is a customer's total usage so far.
 	Bill struct {
 		Uses  int64 `json:"uses"`
 		Cents int64 `json:"cents"`
 	}
 )
 
-// The topics. Their key is the customer.
+// The topics, keyed by customer.
 var (
 	Usage = topic.JSON[string, Use]("usage")
 	Bills = topic.JSON[string, Bill]("bills")
@@ -61,7 +61,7 @@ func topology() *processor.Topology {
 	return t
 }
 
-// check refuses reports without an id, which would all count as one.
+// check rejects reports without an id, which would all count as duplicates of each other.
 func check(u Use) (Use, error) {
 	if u.ID == "" {
 		return u, errors.New("the use has no id")

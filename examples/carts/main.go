@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Carts finds the shopping carts that were left: filled, and not touched for half an hour.
+// Carts finds abandoned shopping carts: carts with items that have not changed for half an hour.
 //
 //	go run ./examples/carts
 //	echo 'ann:{"event":"add","item":"tea"}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t shopping -K:
 //	kcat -C -b 127.0.0.1:9092 -t left-carts -f '%k %s\n'
 //
-// It is a step with a store and a timer, for what no operator does.
+// It shows a custom processor with a store and a timer, for logic that no built-in operator covers.
 package main
 
 import (
@@ -20,25 +20,25 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// An Event is what a shopper does.
+// An Event is one action of a shopper.
 type Event struct {
 	Event string `json:"event"` // add, remove or pay
 	Item  string `json:"item,omitempty"`
 }
 
-// A Cart is what a shopper has chosen.
+// A Cart holds a shopper's items and the time of the last event.
 type Cart struct {
 	Items   []string  `json:"items"`
 	Touched time.Time `json:"touched"`
 }
 
-// The topics, whose keys are shoppers.
+// The topics, keyed by shopper.
 var (
 	Shopping  = topic.JSON[string, Event]("shopping")
 	LeftCarts = topic.JSON[string, Cart]("left-carts")
 )
 
-// left is how long a cart is not touched before it counts as left.
+// left is how long a cart must be untouched to count as abandoned.
 const left = 30 * time.Minute
 
 func topology() *processor.Topology {
@@ -79,7 +79,7 @@ func topology() *processor.Topology {
 	return t
 }
 
-// after is the cart as an event leaves it. The one before belongs to the store.
+// after returns the cart with e applied. It copies the items, because the store owns the old slice.
 func (c Cart) after(e Event, at time.Time) Cart {
 	now := Cart{Items: slices.Clone(c.Items), Touched: at}
 	switch e.Event {
@@ -96,6 +96,6 @@ func (c Cart) after(e Event, at time.Time) Cart {
 }
 
 func main() {
-	// Time goes on when nobody shops, too: carts are left then.
+	// SourceIdleness advances event time while there is no input, so that the timer still fires.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{SourceIdleness: time.Minute}})
 }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Catalog keeps each order complete with the name and the price of its product, and sums up the value of the orders per
-// product name. Both follow each change of an order or a product.
+// Catalog joins each order with its product's name and price, and sums the value of the orders per product name. Both
+// results are updated whenever an order or a product changes.
 //
 //	go run ./examples/catalog
 //	echo 'p1={"name":"Pencil","cents":120}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t products -K=
 //	echo 'o1={"product":"p1","count":3}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t orders -K=
 //	kcat -C -b 127.0.0.1:9092 -t order-lines -f '%k %s\n'
 //
-// Orders and products are tables with different keys, so they are joined by foreign key. Unlike a global table, the
-// products are spread over the instances, and a new price changes the orders that exist.
+// Orders and products are tables with different keys, so they need a foreign-key join. Unlike with a global table, the
+// products are partitioned across the instances, and a new price updates existing orders.
 package main
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// An Order is for some pieces of a product.
+// An Order is a quantity of one product.
 type Order struct {
 	Product string `json:"product"`
 	Count   int64  `json:"count"`
@@ -32,7 +32,7 @@ type Product struct {
 	Cents int64  `json:"cents"`
 }
 
-// A Line is an order with what it costs.
+// A Line is an order's product name and total price.
 type Line struct {
 	Name  string `json:"name"`
 	Cents int64  `json:"cents"`

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Clickstream gathers the clicks of each user into visits: clicks that are at most half
-// an hour apart are one visit, whose pages are told once, when it is over.
+// Clickstream groups each user's clicks into visits, using session windows. Clicks that are at most half an hour apart
+// belong to one visit. A visit's pages are emitted once, when the visit ends.
 //
 //	go run ./examples/clickstream
 //	printf 'ann:/home\nann:/cart\nbob:/home\n' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t clicks -K:
 //	kcat -C -b 127.0.0.1:9092 -t visits -f '%k %s\n'
 //
-// A visit is over when the clicks, of whichever user, are half an hour further on, and a
-// grace period of a quarter: time is that of the clicks, not that of the day. So the two
-// users above are still reading. Clicks that come late join the visits that they belong
-// to, also two into one.
+// A visit ends when event time is 30 minutes past its last click, plus a grace period of 15 minutes. The clicks of all
+// users advance event time, but the wall clock does not, so the two visits above stay open. An out-of-order click joins
+// the visit that it belongs to, and can merge two visits into one.
 package main
 
 import (
@@ -29,14 +28,13 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// The topics: a click is a page that a user has opened, a visit what became of it.
+// The topics, keyed by user. A click is a page that the user opened, and a visit is a one-line summary.
 var (
 	Clicks = topic.Of[string, string]("clicks")
 	Visits = topic.Of[string, string]("visits")
 )
 
-// pages gathers the pages of a visit. Of two visits that a late click joins the earlier
-// comes first.
+// pages collects the pages of a visit. When two visits merge, the earlier visit's pages come first.
 var pages = agg.Of(
 	func() []string { return nil },
 	func(seen []string, page string) []string { return append(slices.Clip(seen), page) },
@@ -48,7 +46,7 @@ func topology() *processor.Topology {
 		GroupByKey().
 		Sessions(window.Session(30*time.Minute).Grace(15*time.Minute)).
 		Emit(window.OnClose).
-		// Clicks may pause for a day: visits are kept until then, to be told.
+		// Keep visits for a day, so that they are still emitted if the clicks pause that long.
 		Aggregate("visits", pages, ktable.Retention(24*time.Hour))
 	kstream.FromTable(visits).
 		Map(func(visit window.SessionKey[string], seen opt.V[[]string]) (string, string) {
@@ -58,7 +56,7 @@ func topology() *processor.Topology {
 	return t
 }
 
-// summary tells of a visit in a line.
+// summary describes a visit in one line.
 func summary(visit window.SessionKey[string], seen []string) string {
 	length := time.Duration(visit.End-visit.Start) * time.Millisecond
 	return fmt.Sprintf("%d clicks in %s: %s", len(seen), length, strings.Join(seen, " "))

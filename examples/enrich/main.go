@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Enrich completes orders: with the customer who placed them, and with the name and the
-// price of the product.
+// Enrich joins each order with the customer who placed it, and with the product's name and price.
 //
 //	go run ./examples/enrich
 //	printf 'ann:Ann,gold\n' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t customers -K:
@@ -9,12 +8,13 @@
 //	printf 'ann:p1,3\nbob:p1,1\n' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t orders -K:
 //	kcat -C -b 127.0.0.1:9092 -t enriched -f '%k %s\n'
 //
-// Orders have the customer's id as their key, as the customers have: a table of
-// customers is split over the instances like the orders, and an order meets the customer
-// as it was at the order's time. A product is named in the order's value: the products
-// are few, so each instance holds them all in a global table, and the orders need not be
-// sent around; an order meets the product as the instance knows it by then. Orders of a
-// customer or a product that is not known are told all the same.
+// Orders and customers are both keyed by customer id, so the customer table is partitioned like the orders. An order is
+// joined with the customer's row as of the order's timestamp.
+//
+// The product id is in the order's value. There are few products, so each instance holds all of them in a global table,
+// and the orders need no repartitioning. An order is joined with the latest product row that the instance has read.
+//
+// Both joins are left joins: orders with an unknown customer or product are still emitted.
 package main
 
 import (
@@ -38,7 +38,7 @@ var (
 	Enriched  = topic.Of[string, string]("enriched")
 )
 
-// An order is what Orders says.
+// An order is a parsed value of Orders.
 type order struct {
 	product string
 	count   int
@@ -86,7 +86,7 @@ func tell(p priced, customer opt.V[string]) string {
 	return fmt.Sprintf("%s: %d x %s for %d.%02d", who, p.count, p.name, p.count*p.cents/100, p.count*p.cents%100)
 }
 
-// pair reads a text and a number with a comma between them.
+// pair parses "text,number".
 func pair(s string) (text string, n int, err error) {
 	text, number, ok := strings.Cut(s, ",")
 	if !ok {

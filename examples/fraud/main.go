@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Fraud finds cards that are tried out: three small payments, then a large one, within ten
-// minutes, and nothing paid back in between.
+// Fraud detects card testing: three small payments followed by a large one, within ten minutes and with no refund in
+// between.
 //
 //	go run ./examples/fraud
 //	printf 'c1:{"amount":%s}\n' 1 2 1 900 | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t payments -K:
@@ -18,18 +18,18 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// A Payment is one of a card; what is paid back is below 0.
+// A Payment is one card transaction. A refund has a negative amount.
 type Payment struct {
 	Amount float64 `json:"amount"`
 }
 
-// An Alert says what was suspicious.
+// An Alert lists the amounts of the suspicious payments.
 type Alert struct {
 	Small []float64 `json:"small"`
 	Large float64   `json:"large"`
 }
 
-// The topics, whose keys are cards.
+// The topics, keyed by card.
 var (
 	Payments   = topic.JSON[string, Payment]("payments")
 	Suspicious = topic.JSON[string, Alert]("suspicious")

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Lateness counts the rides of each city by the minute in which they began, and loses
-// none: a ride that is told when its minute has been counted and closed goes to a
-// topic of its own, with its key, value and time, where a nightly job, or a person, can
-// take it up.
+// Lateness counts each city's rides by the minute in which they began, without losing late records. A ride that arrives
+// after its window has closed goes to a separate topic, with its key, value and timestamp. A nightly job or a person
+// can handle it there.
 //
 //	go run ./examples/lateness
 //	echo 'oslo:17' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t rides -K:
 //	kcat -C -b 127.0.0.1:9092 -t late-rides -f '%k %s %T\n'
 //
-// A minute stays open for ten seconds after its end, by the time of the rides.
+// A window stays open for ten seconds of event time after its end.
 package main
 
 import (
@@ -25,7 +24,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// The topics: keys are cities, a ride is told by its number.
+// The topics, keyed by city. A ride's value is its number.
 var (
 	Rides     = topic.Of[string, string]("rides")
 	PerMinute = topic.Of[string, string]("rides-per-minute")

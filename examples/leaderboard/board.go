@@ -25,7 +25,7 @@ type place struct {
 	Points int64  `json:"points"`
 }
 
-// A board has the best players, and tells those who watch of each change.
+// A board holds the best players, and notifies its watchers of each change.
 type board struct {
 	mu      sync.Mutex
 	best    []place
@@ -34,12 +34,12 @@ type board struct {
 
 func newBoard() *board { return &board{changed: make(chan struct{})} }
 
-// follow keeps the board up to date until ctx ends. Points only grow, so that nobody outside of the best can come back
-// without a change.
+// follow keeps the board up to date until ctx ends. Totals only grow, so a player can enter the board only through a
+// change of their own total. The board therefore need not remember the other players.
 func (b *board) follow(ctx context.Context, totals query.Rows[string, int64]) error {
 	for ctx.Err() == nil {
 		for change, err := range totals.Watch(ctx, opt.None[string](), opt.None[string]()) {
-			if errors.Is(err, query.ErrBrokenOff) { // a task has moved while the rows were read: begin anew
+			if errors.Is(err, query.ErrBrokenOff) { // a task moved while the rows were read: start over
 				break
 			}
 			if err != nil && ctx.Err() == nil {
@@ -89,7 +89,7 @@ func (b *board) serve(w http.ResponseWriter, r *http.Request) {
 			err = http.NewResponseController(w).Flush()
 		}
 		if err != nil {
-			return // the browser has gone
+			return // the browser has disconnected
 		}
 		select {
 		case <-changed:

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Leaderboard shows the best players of a game on a web page, live, from the table that the topology keeps.
+// Leaderboard shows a game's best players live on a web page, by querying the topology's table.
 //
 //	go run ./examples/leaderboard
 //
-// and open http://127.0.0.1:8080. Who plays there sees the own total at once: the page asks for it with the record
-// that it has written. The board follows the changes of the table. With --brokers several instances share the work,
-// and the page of any of them shows all players.
+// Then open http://127.0.0.1:8080. Players see their new total immediately, because the query waits for the record that
+// was just written (query.After). The board watches the table for changes. With --brokers, several instances share the
+// work, and each instance's page shows all players.
 package main
 
 import (
@@ -36,7 +36,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Points that a player has won.
+// Points is the input topic: points won, keyed by player.
 var Points = topic.Of[string, int64]("points")
 
 func topology() (*processor.Topology, *ktable.KTable[string, int64]) {
@@ -93,7 +93,7 @@ func run(ctx context.Context, cfg millrace.Config, at string) (err error) {
 	return err
 }
 
-// A game is what the page asks.
+// A game serves the page's HTTP requests.
 type game struct {
 	client *kgo.Client
 	totals query.Rows[string, int64]
@@ -111,7 +111,7 @@ func (g *game) routes() http.Handler {
 	return http.NewCrossOriginProtection().Handler(mux)
 }
 
-// play wins some points for a player, and answers with the new total.
+// play awards random points to a player, and responds with the new total.
 func (g *game) play(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
 	defer cancel()

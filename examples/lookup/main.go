@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Lookup enriches orders with the names of their customers, which a slow HTTP service knows.
+// Lookup enriches orders with customer names from a slow HTTP service.
 //
 //	go run ./examples/lookup
 //	printf 'ann:pencil\nbob:ink\neve:paper\n' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t orders -K:
 //	kcat -C -b 127.0.0.1:9092 -t addressed -f '%k %s\n'
 //
-// The program brings a service that takes 200 ms per answer; --service URL asks another one. Calls in
-// turn would manage 5 orders a second. With 64 at a time, each partition manages about 300. An order
-// goes to the topic unaddressed if the service fails three times.
+// The program includes a service that takes 200 ms per request; --service URL selects another one. Sequential calls
+// would handle 5 orders per second. With 64 concurrent calls, each partition handles about 300. An order goes to the
+// topic "unaddressed" if the service fails three times.
 package main
 
 import (
@@ -27,14 +27,14 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// The topics, whose keys are the ids of customers.
+// The topics, keyed by customer id.
 var (
 	Orders      = topic.Of[string, string]("orders")
 	Addressed   = topic.Of[string, string]("addressed")
 	Unaddressed = topic.Of[string, string]("unaddressed")
 )
 
-// client keeps a connection for each call. Go's default client keeps two per host.
+// client keeps enough idle connections for all concurrent calls. Go's default client keeps two per host.
 var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1024}}
 
 func topology(service string) *processor.Topology {
@@ -63,7 +63,7 @@ func nameOf(ctx context.Context, service, customer string) (string, error) {
 	switch resp.StatusCode {
 	case http.StatusOK:
 		return string(name), err
-	case http.StatusNotFound: // an answer, which no retry would change
+	case http.StatusNotFound: // a definite response, so do not retry
 		return "an unknown customer", nil
 	}
 	return "", fmt.Errorf("customer %q: %s", customer, resp.Status)

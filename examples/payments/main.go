@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Payments puts orders, their payments and the customers together, and loses none that
-// stay alone.
+// Payments joins orders with their payments and customers, and also reports orders and payments that find no match.
 //
 //	go run ./examples/payments
 //	alias send='kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -K:'
@@ -10,8 +9,8 @@
 //	echo 'o1:{"method":"card","amount":2500}' | send -t payments
 //	kcat -C -b 127.0.0.1:9092 -t paid-orders -f '%k %s\n'
 //
-// An order that is not paid within a quarter of an hour goes to unpaid-orders, a payment
-// without an order to stray-payments, and what is neither to bad-orders or bad-payments.
+// An order that is not paid within 15 minutes goes to unpaid-orders, and a payment without an order goes to
+// stray-payments. Records that cannot be decoded go to bad-orders or bad-payments.
 package main
 
 import (
@@ -26,7 +25,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// What the topics hold. Amounts are in cents.
+// The value types of the topics. Amounts are in cents.
 type (
 	Customer struct {
 		Name    string `json:"name"`
@@ -40,7 +39,7 @@ type (
 		Method string `json:"method"`
 		Amount int64  `json:"amount"`
 	}
-	// A Deal is an order with all that belongs to it, as far as it came.
+	// A Deal is an order with its payment and customer. Any of them can be missing.
 	Deal struct {
 		Order    opt.V[Order]    `json:"order,omitzero"`
 		Payment  opt.V[Payment]  `json:"payment,omitzero"`
@@ -48,7 +47,7 @@ type (
 	}
 )
 
-// The topics. Orders and payments have the order's number as their key, customers theirs.
+// The topics. Orders and payments are keyed by order number, and customers by customer id.
 var (
 	Customers = topic.JSON[string, Customer]("customers")
 	Orders    = topic.JSON[string, Order]("orders")
@@ -83,6 +82,6 @@ func topology() *processor.Topology {
 }
 
 func main() {
-	// Orders are unpaid in time also when no other order comes.
+	// SourceIdleness advances event time while there is no input, so that unpaid orders are still reported.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{SourceIdleness: time.Minute}})
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 
-# Copies the large paid orders of a CSV file to a file of JSON lines. In this folder:
+# Copies the large paid orders of a CSV file to a file of JSON lines. Run in this directory:
 #
 #   millrace connect test pipeline.yaml
 #   millrace connect run pipeline.yaml --dry-run

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Rides is the backend of a ride-hailing service. It joins each completed trip with its driver's city, sums up the last
-// hour of each city every 15 minutes, finds the drivers' shifts in their pings, and reports riders who cancel three
+// Rides is the backend of a ride-hailing service. It joins each completed trip with its driver's city, summarizes each
+// city's last hour every 15 minutes, derives the drivers' shifts from their pings, and reports riders who cancel three
 // trips in a row.
 //
 //	go run ./examples/rides
 //	go run ./examples/rides/feed --span 6h --speed 600
 //	kcat -C -b 127.0.0.1:9092 -t city-hours -f '%k %s\n'
 //
-// Everything goes by the time in the records. Trips and pings may be out of order by up to the grace period. The tables
-// keep no history, so a trip that arrives after a later change of its driver can meet the new row: [ktable.Versioned]
-// prevents that.
+// All operators use the event time in the records' values. Trips and pings may be out of order by up to the grace
+// period. The tables keep no history, so a trip that arrives after a later change of its driver can be joined with the
+// new row. [ktable.Versioned] prevents that.
 package main
 
 import (
@@ -29,7 +29,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Trip was completed or cancelled. Its key is the region that has dispatched it.
+// A Trip is a completed or cancelled trip. Its key is the region that dispatched it.
 type Trip struct {
 	ID        string    `json:"id"`
 	Rider     string    `json:"rider"`
@@ -44,13 +44,13 @@ type Ping struct {
 	At time.Time `json:"at"`
 }
 
-// A Driver works in a city since a time.
+// A Driver is the city in which a driver works, valid from Since.
 type Driver struct {
 	City  string    `json:"city"`
 	Since time.Time `json:"since"`
 }
 
-// A City has a name since a time.
+// A City is a city's name, valid from Since.
 type City struct {
 	Name  string    `json:"name"`
 	Since time.Time `json:"since"`
@@ -84,7 +84,7 @@ type Earner struct {
 	Cents  int64  `json:"cents"`
 }
 
-// A Shift is a driver's pings that are at most ten minutes apart.
+// A Shift is a series of a driver's pings that are at most ten minutes apart.
 type Shift struct {
 	From  time.Time `json:"from"`
 	To    time.Time `json:"to"`

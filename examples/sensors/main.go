@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Sensors gives a moving average of each sensor's readings: over its last 20 readings,
-// after every 5, however fast or slowly they come. The first comes with the 20th
-// reading. A sensor that falls silent is not forgotten with what it said last: a minute
-// after the first reading of an average it is told over what has come.
+// Sensors computes a moving average per sensor, using count windows: the average of the last 20 readings, after every 5
+// readings, regardless of their timing. The first average is emitted with the 20th reading. If a sensor falls silent,
+// its last readings are not lost: a minute after a window's first reading, the average of the readings so far is
+// emitted.
 //
 //	go run ./examples/sensors
 //	seq 1 60 | sed 's/^/boiler:/' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t readings -K:
 //	kcat -C -b 127.0.0.1:9092 -t averages -f '%k %s\n'
 //
-// The minute is one of the readings' time, of any sensor of the same partition.
+// The minute is event time, which the readings of any sensor in the same partition advance.
 package main
 
 import (
@@ -26,11 +26,11 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// The topics: keys are sensors, readings are numbers as text.
+// The topics, keyed by sensor. Readings are numbers as text.
 var (
 	Readings = topic.Of[string, string]("readings")
 	Averages = topic.Of[string, string]("averages")
-	Garbled  = "garbled-readings" // those that are no numbers, as they came
+	Garbled  = "garbled-readings" // dead letters: readings that are not numbers
 )
 
 // A Sum is a number of readings and their sum.
@@ -39,8 +39,7 @@ type Sum struct {
 	Total float64
 }
 
-// sums can be merged, so that a reading is added to one sum and not to each of the four
-// windows that it is in.
+// sums has a Merge function, so each reading is added to one partial sum instead of to each of its four windows.
 var sums = agg.Of(
 	func() Sum { return Sum{} },
 	func(s Sum, reading float64) Sum { return Sum{s.Count + 1, s.Total + reading} },

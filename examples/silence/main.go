@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Silence finds sensors that have stopped to report: no reading for a minute after the last one.
+// Silence finds sensors that have stopped reporting: no reading for a minute after the last one.
 //
 //	go run ./examples/silence
 //	echo 'boiler:71.5' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t readings -K:
@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// The topics, whose keys are sensors. A value of silent is the last reading.
+// The topics, keyed by sensor. A value in Silent is the sensor's last reading.
 var (
 	Readings = topic.Of[string, string]("readings")
 	Silent   = topic.Of[string, string]("silent")
@@ -37,6 +37,6 @@ func topology() *processor.Topology {
 }
 
 func main() {
-	// Time goes on when no sensor reports, too.
+	// SourceIdleness advances event time even if every sensor is silent.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{SourceIdleness: 10 * time.Second}})
 }

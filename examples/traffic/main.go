@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Traffic tells for each minute how an HTTP service did, endpoint by endpoint: from the
-// requests that its access log has as JSON.
+// Traffic computes per-minute statistics for each endpoint of an HTTP service, from its JSON access log.
 //
 //	go run ./examples/traffic
 //	echo '{"endpoint":"/cart","status":200,"ms":12.5}' | kcat -P -b 127.0.0.1:9092 -t requests
 //	kcat -C -b 127.0.0.1:9092 -t minutes
 //
-// A minute comes out once, ten seconds after its end. Requests that come later go to
-// late-requests, and what is no request to bad-requests, with the reason in its headers.
+// Each minute is emitted once, ten seconds after its end. Requests that arrive later go to late-requests. Records that
+// cannot be decoded go to bad-requests, with the reason in their headers.
 package main
 
 import (
@@ -30,15 +29,15 @@ type Request struct {
 	Millis   float64 `json:"ms"`
 }
 
-// A Minute is what an endpoint did in one minute.
+// A Minute holds one endpoint's statistics for one minute.
 type Minute struct {
 	From     time.Time `json:"from"`
 	Requests int       `json:"requests"`
-	Errors   int       `json:"errors"` // of the server: status 500 and above
+	Errors   int       `json:"errors"` // server errors: status 500 and above
 	Slowest  float64   `json:"slowest_ms"`
 }
 
-// The topics. The keys of the requests do not matter, those of the minutes are endpoints.
+// The topics. The keys of Requests are ignored. Minutes is keyed by endpoint.
 var (
 	Requests     = topic.JSON[topic.NoKey, Request]("requests")
 	LateRequests = topic.JSON[string, Request]("late-requests")
@@ -71,7 +70,7 @@ func add(m Minute, r Request) Minute {
 	return m
 }
 
-// settings have a minute close also when no request comes any more.
+// SourceIdleness closes a minute even if no more requests arrive.
 var settings = processor.Config{
 	OnDecodeError:  processor.DeadLetter("bad-requests"),
 	SourceIdleness: 10 * time.Second,

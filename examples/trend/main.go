@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// The topics, whose keys are shares.
+// The topics, keyed by stock symbol.
 var (
 	Prices = topic.JSON[string, float64]("prices")
 	Rising = topic.JSON[string, []float64]("rising")
@@ -25,7 +25,7 @@ var (
 
 func price(float64) bool { return true }
 
-// above looks at what the match has so far.
+// above reports whether p is higher than the last price in the partial match, or is the first price.
 func above(p float64, m cep.Match[float64]) bool {
 	last, ok := m.Last("rise")
 	return !ok || p > last

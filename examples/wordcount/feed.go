@@ -16,17 +16,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// filesTopic holds, a partition for each of the lines topic, the list of the
-// files that are fed into that partition: a record a file, in the order of
-// feeding. Each line says in a header which file of the list it is from and where
-// it ends there. So the last line of a partition tells how far its feeding came,
-// and a run that follows a crash goes on exactly there: nothing is fed twice.
+// filesTopic makes feeding resumable. Its partition N lists the files that are fed into partition N of the lines topic,
+// one record per file, in feeding order. Each line has a header with its file's offset in that list, and the byte
+// position at which the line ends. After a crash, the next run reads the header of each partition's last line and
+// resumes exactly there, so no line is fed twice.
 const filesTopic = "wordcount-files"
 
-// A place is how far the feeding of a partition has come.
+// A place is a position in the files that are fed into one partition.
 type place struct {
 	file int64 // offset in the partition's list of files; -1 before the first
-	end  int64 // bytes of it that are fed
+	end  int64 // bytes of that file already fed
 }
 
 const placeHeader = "at"
@@ -55,8 +54,7 @@ type feeder struct {
 	failed       atomic.Pointer[error]
 }
 
-// files feeds all that earlier runs listed and did not finish, and then those of
-// the given files that are in no list.
+// files first finishes the files that earlier runs listed, and then feeds the given files that are not listed yet.
 func (f *feeder) files(ctx context.Context, given []file) error {
 	lists, known, err := f.readLists(ctx)
 	if err != nil {
@@ -115,8 +113,7 @@ func (f *feeder) feedList(ctx context.Context, p int32, l fileList) error {
 	return nil
 }
 
-// feedFile sends a file's lines from at on. A file that has gone since it was
-// listed is left out.
+// feedFile sends a file's lines, starting at position at. It skips a file that was deleted after it was listed.
 func (f *feeder) feedFile(ctx context.Context, p int32, path string, at place) error {
 	r, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -135,7 +132,7 @@ func (f *feeder) feedFile(ctx context.Context, p int32, path string, at place) e
 	})
 }
 
-// send hands a line to the client, which waits when it holds too many.
+// send produces a line asynchronously. It blocks while the client's buffer is full.
 func (f *feeder) send(ctx context.Context, p int32, line []byte, at place) error {
 	if err := f.failed.Load(); err != nil {
 		return *err

@@ -11,16 +11,14 @@ import (
 	"path/filepath"
 )
 
-// A file is one to be fed.
+// A file is an input file.
 type file struct {
 	path string // absolute
 	size int64  // bytes, when it was listed
 }
 
-// textFiles lists the text files under the given files and folders, in the order
-// of the arguments and, in a folder, of the names. A file with a NUL byte near
-// its start is taken for a binary one and left out, as are links and what may
-// not be read.
+// textFiles lists the text files under the given files and directories, in argument order, and by name within a
+// directory. It skips symbolic links, unreadable files and binary files (files with a NUL byte near the start).
 func textFiles(args []string) ([]file, error) {
 	var files []file
 	for _, arg := range args {

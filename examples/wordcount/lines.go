@@ -12,9 +12,8 @@ import (
 // maxLine is the longest piece, in bytes, that is sent as one line.
 const maxLine = 256 << 10
 
-// eachLine calls f with each line of r, without its end, and the number of bytes
-// read up to and with that end. line is valid during the call. A line longer
-// than maxLine is cut where a word ends.
+// eachLine calls f for each line of r. It passes the line without its line ending, and the number of bytes read so far,
+// including that ending. line is valid only during the call. A line longer than maxLine is split at a word boundary.
 func eachLine(r io.Reader, f func(line []byte, end int64) error) error {
 	var end int64
 	sc := bufio.NewScanner(r)
@@ -32,8 +31,8 @@ func eachLine(r io.Reader, f func(line []byte, end int64) error) error {
 	return sc.Err()
 }
 
-// nextLine finds the first line of data: how many bytes it takes with its end,
-// and the line. Zero asks for more data.
+// nextLine returns the length of the first line of data, including its line ending, and the line without that ending. A
+// length of 0 means that more data is needed.
 func nextLine(data []byte, atEOF bool) (int, []byte) {
 	if i := bytes.IndexByte(data, '\n'); i >= 0 {
 		return i + 1, bytes.TrimSuffix(data[:i:i], []byte{'\r'})
@@ -47,7 +46,7 @@ func nextLine(data []byte, atEOF bool) (int, []byte) {
 			n--
 		}
 		if n == 1 {
-			n = len(data) // one word as long as that is cut
+			n = len(data) // split a single word that fills the buffer
 		}
 	}
 	return n, data[:n:n]

@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A fileList is what is fed into one partition, in order.
+// A fileList holds the files that are fed into one partition, in order.
 type fileList struct {
 	first int64 // offset of files[0] in the list's partition
 	from  int64 // bytes of files[0] that are fed already
 	files []file
 }
 
-// skip drops what is fed according to the last line of the partition.
+// skip drops the input before at, the position in the partition's last line.
 func (l *fileList) skip(at place) {
 	n := min(at.file-l.first, int64(len(l.files)))
 	if n < 0 {
@@ -28,7 +28,7 @@ func (l *fileList) skip(at place) {
 	l.files, l.first, l.from = l.files[n:], l.first+n, at.end
 }
 
-// bytes is how much is left to feed.
+// bytes returns the number of bytes left to feed.
 func (l *fileList) bytes() int64 {
 	sum := -l.from
 	for _, f := range l.files {
@@ -37,13 +37,13 @@ func (l *fileList) bytes() int64 {
 	return max(sum, 0)
 }
 
-// listed is a file as a record of the files topic holds it.
+// listed is the JSON value of a record in filesTopic.
 type listed struct {
 	Path string `json:"path"`
 	Size int64  `json:"size"`
 }
 
-// readLists reads what earlier runs listed, and the paths in it.
+// readLists returns the file lists of earlier runs, and the set of paths in them.
 func (f *feeder) readLists(ctx context.Context) ([]fileList, map[string]bool, error) {
 	lists, known := make([]fileList, f.partitions), map[string]bool{}
 	err := f.read(ctx, filesTopic, startOf, func(r *kgo.Record) error {
@@ -58,8 +58,8 @@ func (f *feeder) readLists(ctx context.Context) ([]fileList, map[string]bool, er
 	return lists, known, err
 }
 
-// extend puts the files that are in no list at the end of the shortest ones, and
-// has that on record before any of their lines is sent.
+// extend appends each new file to the list with the fewest bytes left. It writes the additions to filesTopic before any
+// of their lines is sent.
 func (f *feeder) extend(ctx context.Context, lists []fileList, known map[string]bool, given []file) error {
 	sizes := make([]int64, len(lists))
 	for i := range lists {
@@ -83,7 +83,7 @@ func (f *feeder) extend(ctx context.Context, lists []fileList, known map[string]
 	return f.client.ProduceSync(ctx, records...).FirstErr()
 }
 
-// lastPlaces finds how far the feeding of each partition has come.
+// lastPlaces returns the position at which feeding stopped in each partition.
 func (f *feeder) lastPlaces(ctx context.Context) ([]place, error) {
 	places, found := make([]place, f.partitions), make([]bool, f.partitions)
 	for p := range places {
@@ -99,7 +99,7 @@ func (f *feeder) lastPlaces(ctx context.Context) ([]place, error) {
 		return nil, err
 	}
 	if slices.Contains(found, false) {
-		// Somebody else has written to the topic, or a partition is empty.
+		// Another producer has written to the topic, or a partition is empty.
 		if err := f.read(ctx, Lines.Name(), startOf, note); err != nil {
 			return nil, err
 		}
@@ -111,8 +111,8 @@ func startOf(start, _ int64) int64 { return start }
 
 func lastOf(start, end int64) int64 { return max(start, end-1) }
 
-// read calls f with the records of a topic, from where from says, given a
-// partition's first offset and its end, up to its present end.
+// read calls each for the records of a topic, up to the current end of each partition. from chooses a partition's first
+// offset to read, given its start and end offsets.
 func (f *feeder) read(ctx context.Context, topic string, from func(start, end int64) int64, each func(*kgo.Record) error) error {
 	admin := kadm.NewClient(f.client)
 	starts, err := admin.ListStartOffsets(ctx, topic)

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Wordcount counts the words of files and folders, or of standard input, with a
-// streaming job: the lines go through a broker, the counts into a store with a
-// changelog, the results into a topic, from which this program shows the top.
-// It may be killed at any time and run again: it goes on where it was.
+// Wordcount counts the words in files, directories or standard input with a streaming job. The lines go through a
+// broker, the counts are kept in a store with a changelog, and the results go to a topic, from which the program shows
+// the most frequent words. You can kill it at any time: the next run resumes where it stopped.
 package main
 
 import (
@@ -110,7 +109,7 @@ func run(ctx context.Context, f flags, stdin io.Reader, stdout io.Writer) (err e
 		bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
 		if cerr := i.Close(bound); err == nil {
-			err = cerr // else it is the first failure once more, or what followed from it
+			err = cerr // an earlier error wins: Close would only repeat it or report its consequence
 		}
 	}()
 	if err := i.CreateTopics(ctx, int32(f.partitions), filesTopic); err != nil {
@@ -135,7 +134,7 @@ func logger(verbose bool) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 }
 
-// open opens a client for the lines and the files' lists.
+// open returns a client for the lines topic and filesTopic.
 func open(i *millrace.Instance) (*kgo.Client, error) {
 	return i.NewClient(
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),

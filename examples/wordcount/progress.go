@@ -15,9 +15,8 @@ import (
 // progressEvery is the time between two lines of a progress file.
 const progressEvery = 50 * time.Millisecond
 
-// A sample is a line of a progress file: how far this instance is, at one moment.
-// It is for a look at a run from outside (tail -f FILE | jq), and tells after a
-// crash how far the process had come.
+// A sample is one line of the progress file: this instance's progress at one moment. Use the file to watch a run (tail
+// -f FILE | jq), or to see how far the process got before a crash.
 type sample struct {
 	Time    int64        `json:"time"` // ms since the Unix epoch
 	State   string       `json:"state"`
@@ -25,7 +24,7 @@ type sample struct {
 	Tasks   []taskSample `json:"tasks"`
 }
 
-// taskSample is how far a task is: see processor.TaskProgress.
+// taskSample is the JSON form of processor.TaskProgress.
 type taskSample struct {
 	ID        string        `json:"id"`
 	Running   bool          `json:"running"`
@@ -35,7 +34,7 @@ type taskSample struct {
 	Inputs    []inputSample `json:"inputs"`
 }
 
-// inputSample is how far an input is: see processor.InputProgress.
+// inputSample is the JSON form of processor.InputProgress.
 type inputSample struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -56,8 +55,8 @@ func newSample(now time.Time, p processor.Progress) sample {
 	return s
 }
 
-// report appends a sample to the progress file every 50 ms until ctx ends. Each
-// line is one write: a crash leaves none half written.
+// report appends a sample to the progress file every 50 ms until ctx ends. Each line is a single write, so a crash
+// leaves no partial line.
 func (w *work) report(ctx context.Context) error {
 	f, err := os.OpenFile(w.progress, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {

@@ -25,7 +25,7 @@ type count struct {
 	n    int64
 }
 
-// results follows the topic of the counts from its start.
+// results consumes the counts topic from its start.
 type results struct {
 	client *kgo.Client
 
@@ -39,7 +39,7 @@ func newResults(i *millrace.Instance) (*results, error) {
 	client, err := i.NewClient(
 		kgo.ConsumeTopics(Counts.Name()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.KeepControlRecords(), // a partition ends with the marker of a transaction
+		kgo.KeepControlRecords(), // a partition's last offset can be a transaction marker
 	)
 	if err != nil {
 		return nil, err
@@ -84,12 +84,12 @@ func (r *results) take(fetches kgo.Fetches) error {
 	return nil
 }
 
-// caughtUp gives a check that all that is in the topic now has been read.
+// caughtUp returns a function that reports whether the counts topic has been read to its current end.
 func (r *results) caughtUp(client *kgo.Client) func(context.Context) (bool, error) {
 	return func(ctx context.Context) (bool, error) {
 		ends, err := kadm.NewClient(client).ListEndOffsets(ctx, Counts.Name())
 		if err := cmp.Or(err, ends.Error()); err != nil {
-			return false, unlessAway(err)
+			return false, ignoreRetriable(err)
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -101,7 +101,7 @@ func (r *results) caughtUp(client *kgo.Client) func(context.Context) (bool, erro
 	}
 }
 
-// top gives the n most frequent words, the number of words and of different ones.
+// top returns the n most frequent words, the total number of words and the number of distinct words.
 func (r *results) top(n int) ([]count, int64, int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +123,7 @@ func order(a, b count) int {
 	return cmp.Or(cmp.Compare(b.n, a.n), cmp.Compare(a.word, b.word))
 }
 
-// writeTo writes all counts to a file, sorted by word: "count word" a line.
+// writeTo writes all counts to a file, one "count word" line per word, sorted by word.
 func (r *results) writeTo(path string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,26 +143,24 @@ func (r *results) writeTo(path string) error {
 	return errors.Join(w.Flush(), f.Close())
 }
 
-// unlessAway drops the errors that pass, as of brokers that cannot be reached: who
-// asks asks again.
-func unlessAway(err error) error {
+// ignoreRetriable returns nil for temporary errors, such as an unreachable broker, because the callers poll again.
+func ignoreRetriable(err error) error {
 	if kgo.IsRetryableBrokerErr(err) || kerr.IsRetriable(err) {
 		return nil
 	}
 	return err
 }
 
-// committed tells whether the group has committed its way to the present end of
-// a topic.
+// committed reports whether the group's committed offsets have reached the current end of a topic.
 func (w *work) committed(ctx context.Context, topic string) (bool, error) {
 	admin := kadm.NewClient(w.feeder.client)
 	offsets, err := admin.FetchOffsets(ctx, "wordcount")
 	if err != nil {
-		return false, unlessAway(err)
+		return false, ignoreRetriable(err)
 	}
 	ends, err := admin.ListEndOffsets(ctx, topic)
 	if err := cmp.Or(err, ends.Error()); err != nil {
-		return false, unlessAway(err)
+		return false, ignoreRetriable(err)
 	}
 	done := true
 	ends.Each(func(end kadm.ListedOffset) {

@@ -15,16 +15,15 @@ import (
 // A view is what the screen shows at one moment.
 type view struct {
 	elapsed             time.Duration
-	lines, bytes, total int64 // fed: acknowledged, and bytes to feed in all
-	processed, lag      int64 // records: taken by the tasks, and waiting for them
+	lines, bytes, total int64 // lines and bytes acknowledged so far, and total bytes to feed
+	processed, lag      int64 // records that the tasks have processed, and records still waiting
 	words               int64
 	distinct            int
 	top                 []count
 	state               processor.State
 }
 
-// A screen draws views one over the other on a terminal; elsewhere it prints a
-// line every few seconds.
+// A screen displays views. On a terminal it redraws in place; otherwise it prints a line every few seconds.
 type screen struct {
 	out      io.Writer
 	terminal bool
@@ -72,7 +71,7 @@ func (s *screen) show(v view) {
 	s.last = v
 }
 
-// leave prints the last top words where no table was drawn.
+// leave prints the final top words if the output is not a terminal, where show omits them.
 func (s *screen) leave() {
 	if s.terminal {
 		return

@@ -21,7 +21,7 @@ var (
 	Counts = topic.Of[string, int64]("wordcount-counts")
 )
 
-// wordCount is the whole of the streaming job.
+// wordCount builds the streaming job.
 func wordCount() *processor.Topology {
 	t := processor.NewTopology("wordcount")
 	kstream.From(t, Lines).
@@ -32,8 +32,7 @@ func wordCount() *processor.Topology {
 	return t
 }
 
-// words yields the words of a line: runs of letters, in lower case. An accent that
-// follows its letter as a character of its own belongs to it.
+// words yields the words of a line: runs of letters, in lower case. A combining accent counts as part of its word.
 func words(line string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for start := 0; start < len(line); {
@@ -61,7 +60,7 @@ func words(line string) iter.Seq[string] {
 
 func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 
-// wordEnd is where the letters from at on end, of whatever script.
+// wordEnd returns the end of the run of Unicode letters that starts at index at.
 func wordEnd(line string, at int) int {
 	for i, r := range line[at:] {
 		if !unicode.IsLetter(r) && !unicode.IsMark(r) {
@@ -71,7 +70,7 @@ func wordEnd(line string, at int) int {
 	return len(line)
 }
 
-// lower copies only words that have another letter than a to z.
+// lower returns word in lower case. It takes a fast path for words that consist only of a to z.
 func lower(word string) string {
 	for i := range len(word) {
 		if word[i]-'a' > 'z'-'a' {

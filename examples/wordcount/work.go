@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace"
 )
 
-// work is one run of the program around the streaming job.
+// work is one run of the program: it feeds the streaming job and displays the results.
 type work struct {
 	flags
 	instance *millrace.Instance
@@ -23,7 +23,7 @@ type work struct {
 	started  time.Time
 }
 
-// run feeds, shows and waits for the end: everything fed and counted, or ctx.
+// run feeds the input and shows progress, until everything is counted or ctx ends.
 func (w *work) run(ctx context.Context, stdin io.Reader) error {
 	client, err := open(w.instance)
 	if err != nil {
@@ -63,7 +63,7 @@ func (w *work) run(ctx context.Context, stdin io.Reader) error {
 	return w.watch(ctx, fed)
 }
 
-// end ends the run with err, if it is one.
+// end cancels the run if err is not nil.
 func (w *work) end(ctx context.Context, cancel context.CancelCauseFunc, err error) {
 	if err != nil && ctx.Err() == nil {
 		cancel(err)
@@ -85,7 +85,7 @@ func (w *work) feed(ctx context.Context, stdin io.Reader) error {
 	return w.feeder.files(ctx, files)
 }
 
-// watch shows how it goes until everything is counted.
+// watch shows progress until everything is counted.
 func (w *work) watch(ctx context.Context, fed <-chan struct{}) error {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
@@ -109,9 +109,8 @@ func (w *work) watch(ctx context.Context, fed <-chan struct{}) error {
 	}
 }
 
-// settle waits until what was fed is counted, committed and here: the group has
-// committed its way through the lines, then through the words, and the results
-// have come up to the end of their topic.
+// settle waits until all input is counted and the results have arrived. It checks in order that the group has committed
+// all lines, that it has committed all repartitioned words, and that the results are read to the end of their topic.
 func (w *work) settle(ctx context.Context, tick <-chan time.Time) error {
 	const words = "wordcount-by-word-repartition"
 	for _, step := range []func(context.Context) (bool, error){
@@ -135,7 +134,7 @@ func (w *work) settle(ctx context.Context, tick <-chan time.Time) error {
 	return nil
 }
 
-// farewell says what was done and where to look next.
+// farewell prints a summary and pointers for further reading.
 func (w *work) farewell(interrupted bool) {
 	w.screen.leave()
 	var b strings.Builder
@@ -155,7 +154,7 @@ func (w *work) farewell(interrupted bool) {
 	fmt.Fprint(w.screen.out, b.String())
 }
 
-// view gathers what the screen shows.
+// view collects the data for the screen.
 func (w *work) view() view {
 	v := view{
 		elapsed: time.Since(w.started),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package live runs the topology of an example on a bundled broker in the process of a
-// test, with one partition a topic, so that what comes out can be told exactly.
+// Package live runs an example's topology on a bundled broker inside a test process. Each topic has one partition, so
+// the output order is deterministic.
 package live
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// patience bounds what takes a second on an idle machine.
+// patience is the timeout for operations that take about a second on an idle machine.
 const patience = 2 * time.Minute
 
 // A Run is a topology that runs until the test ends.
@@ -26,7 +26,7 @@ type Run struct {
 	in *millrace.Instance
 }
 
-// Start starts t's topology, all in memory.
+// Start runs a topology, with the broker and the stores in memory.
 func Start(t testing.TB, top *processor.Topology) *Run {
 	t.Helper()
 	in, err := millrace.Start(t.Context(), top, millrace.Config{

@@ -19,17 +19,18 @@ const (
 	maxDelay = 62                     // in ticks: just under a minute
 )
 
-// The regions are the keys of the trips. Each has its own of four partitions. The quiet one has a trip every six hours.
+// Trips are keyed by region. With four partitions, each region has its own. The quiet region has one trip every six
+// hours.
 var busyRegions = []string{"west", "north", "south"}
 
 const quietRegion = "outback"
 
-// History returns the records from begin to end in the order of their arrival, which is their timestamp. The same
+// History returns the records from begin to end in arrival order. A record's timestamp is its arrival time. The same
 // arguments give the same records.
 //
-// Trips and pings arrive up to a minute after their event time, which no two of them share. Drivers move, are deleted
-// and come back, and cities are renamed. Such a change never overtakes a trip that it concerns. The last records are a
-// ping of each driver and a trip, all at the end.
+// Trips and pings arrive up to a minute after their event time, and their event times are unique. Drivers move, are
+// deleted and come back, and cities are renamed. A table change never arrives before an earlier trip that it affects.
+// The last records are one ping per driver and one trip, all at time end.
 func History(seed uint64, begin, end time.Time) []*kgo.Record {
 	g := generator{rnd: rand.New(rand.NewPCG(seed, 0)), now: begin}
 	for c := range cities {
@@ -110,11 +111,7 @@ func id(prefix string, n int) string { return fmt.Sprint(prefix, n) }
 
 func format(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Send writes a history at speed times the pace of its timestamps, or slower if the broker cannot keep up.
-//
-// An application can only order the records that are on the broker. So Send writes batches, and waits for the
-// acknowledgement of each. A batch is either changes of one table or trips and pings, and spans at most 30 s, which the
-// grace period covers.
+// Send produces a history, sped up by the factor speed, or slower if the broker cannot keep up.
 func Send(ctx context.Context, client *kgo.Client, history []*kgo.Record, speed float64) error {
 	began := time.Now()
 	for rest := history; len(rest) > 0; {
