@@ -1,24 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command rocksdb gets the RocksDB that package state/rocksdb links with, for any module
-// that uses Millrace. It prints what a build needs, as lines for a shell:
+// Command rocksdb sets up the RocksDB library that package state/rocksdb links with. It prints the environment that a
+// build needs, as shell commands. Run it in a clone of Millrace, or in any module that requires Millrace, also through
+// a replace directive:
 //
-//	eval "$(go run github.com/millrace/millrace/cmd/rocksdb@latest)"
+//	eval "$(go run github.com/millrace/millrace/cmd/rocksdb)"
 //	go build .
 //
-// The program looks for the library, librocksdb.so or librocksdb.dylib, in its own folder
-// first, then where the build has found it. To run it on another machine, put the file
-// named by $ROCKSDB_LIBRARY beside it.
+// The built program looks for the library, librocksdb.so or librocksdb.dylib, first in its own directory and then at
+// the build's location. To run the program on another machine, put the file named by $ROCKSDB_LIBRARY next to it.
 //
-// The command takes a RocksDB 11.1 of the system if there is one, else the release build
-// within the Maven artifact org.rocksdb:rocksdbjni, verified and unpacked once into a
-// cache folder. Where neither can be had it says why in one line, and the lines are those
-// of a build without RocksDB. Under CI=true that is an error.
+// The command uses the system's RocksDB 11.1 if there is one. Otherwise it uses the release build in the Maven artifact
+// org.rocksdb:rocksdbjni, which it verifies and unpacks once into a cache directory. If neither is available, it
+// reports the reason in one line and prints the environment for a build without RocksDB. With CI=true it fails instead.
 //
-// Either way the tag pebblegozstd saves compiling zstd's C code, which takes a minute.
+// In both cases it sets the build tag pebblegozstd, which avoids a minute of compiling zstd's C code.
 //
-// The command needs nothing but the standard library, so that it runs before any module
-// has been downloaded.
+// The command imports only the standard library, so it runs before any module has been downloaded.
 package main
 
 import (
@@ -64,7 +62,7 @@ func run(ctx context.Context, stdout, stderr io.Writer) error {
 		if os.Getenv("CI") == "true" {
 			return fmt.Errorf("needed under CI=true: %w", err)
 		}
-		s.say("building without it, Pebble serves: " + err.Error())
+		s.say("building without it, stores will use Pebble: " + err.Error())
 		f = flags{}
 	}
 	_, err = io.WriteString(stdout, f.shell(os.Getenv))
@@ -170,7 +168,7 @@ func cacheRoot(getenv func(string) string, home func() (string, error)) (string,
 	if dir == "" {
 		h, err := home()
 		if err != nil {
-			return "", fmt.Errorf("choose a cache folder: %w", err)
+			return "", fmt.Errorf("choose a cache directory: %w", err)
 		}
 		dir = filepath.Join(h, ".cache", "millrace")
 	}

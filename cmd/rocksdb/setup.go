@@ -91,17 +91,17 @@ func (s *setup) ready(dir string) bool {
 // seen to link and run. Of two builds at once the second to end is dropped.
 func (s *setup) build(ctx context.Context, dir, member, library string) error {
 	if err := os.MkdirAll(s.cache, 0o755); err != nil {
-		return fmt.Errorf("make the cache folder: %w", err)
+		return fmt.Errorf("create the cache directory: %w", err)
 	}
 	tmp, err := os.MkdirTemp(s.cache, "rocksdb-new-")
 	if err != nil {
-		return fmt.Errorf("make the cache folder: %w", err)
+		return fmt.Errorf("create the cache directory: %w", err)
 	}
 	defer os.RemoveAll(tmp)
 	made := filepath.Join(tmp, "made")
 	for _, d := range []string{"include/rocksdb", "lib"} {
 		if err := os.MkdirAll(filepath.Join(made, d), 0o755); err != nil {
-			return fmt.Errorf("make the cache folder: %w", err)
+			return fmt.Errorf("create the cache directory: %w", err)
 		}
 	}
 	jar, err := s.fetch(ctx, tmp)
@@ -189,7 +189,7 @@ func (s *setup) header(ctx context.Context, dst string) error {
 	}
 	var mod struct{ Dir string }
 	if err := json.Unmarshal(out, &mod); err != nil || mod.Dir == "" {
-		return fmt.Errorf("download %s: no folder in the go command's answer", s.pins.header)
+		return fmt.Errorf("download %s: no directory in the go command's output", s.pins.header)
 	}
 	b, err := os.ReadFile(filepath.Join(mod.Dir, "c.h"))
 	if err != nil {
