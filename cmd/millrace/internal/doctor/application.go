@@ -12,73 +12,78 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
 )
 
-// mends say what helps against records that are dropped, by the reason that the application gives.
-var mends = map[string]string{
-	"late":                         "the records came after the grace period of a window, and Late can keep them. The log says how late they were. Possible causes: disorder at the producer, a producer that lags, or a record that is dated ahead",
-	"null key":                     "the producer leaves out keys: write records with keys, or choose one by GroupBy or SelectKey",
-	"null value":                   "the producer leaves out values, and the step's type has no null: read the topic as a table, or as pointers",
-	"no row to join":               "the table had no row for the key at the record's time: check that both sides have the same keys and declare their event time, or use a left join if misses are expected",
-	"negative timestamp":           "the record has no time, or TimeBy gives none: a time of 0 is taken",
-	"partial match over the limit": "the pattern begins more matches for a key than it may keep: bound it by Within, or give it a higher Limit",
+// remedies maps each drop reason that an application reports to advice.
+var remedies = map[string]string{
+	"late":                         "the records arrived after the window's grace period: raise Grace, or keep them with Late. The log shows how late they were. Possible causes: out-of-order input, a lagging producer, or a record with a future timestamp",
+	"null key":                     "the producer sends records without keys: add keys there, or derive one with GroupBy or SelectKey",
+	"null value":                   "the producer sends null values, which the operator's value type cannot represent: read the topic as a table, or use a pointer type",
+	"no row to join":               "the table had no row for the key at the record's timestamp: check that both sides have the same keys and declare their event time, or use a left join if misses are expected",
+	"negative timestamp":           "the record has no timestamp, or TimeBy returns a negative one: fix the producer or the function; 0 is the lowest valid timestamp",
+	"partial match over the limit": "a key has more partial matches than the pattern may keep: bound the pattern with Within, or raise its Limit",
 }
 
-// aheadTime is how far the time of a task may be ahead of the clock: more than clocks differ.
-const aheadTime = 5 * time.Second
+// stallRemedy is the advice for an instance that has input but does not commit. An application serves no profiles, so
+// the goroutine stacks have to come from the Go runtime's handling of SIGQUIT.
+const stallRemedy = "check the instance's log for an unresponsive broker, and the cluster with millrace brokers list. " +
+	"To see where an operator is blocked, run kill -QUIT PID: the process prints all goroutine stacks to standard error and exits"
 
-// ofApplication judges how the instances of an application are, and what has changed since a look before.
-func ofApplication(before, now *running.Overview) []Finding {
+// maxClockSkew is how far a task's stream time may be ahead of the wall clock without being reported.
+const maxClockSkew = 5 * time.Second
+
+// diagnoseApplication returns the problems of an application's instances. It compares drop counts with the earlier
+// overview to distinguish ongoing drops from past ones.
+func diagnoseApplication(before, now *running.Overview) []Finding {
 	var all []Finding
-	say := func(mend, what string, args ...any) {
-		all = append(all, Finding{What: fmt.Sprintf(what, args...), Mend: mend})
+	report := func(remedy, format string, args ...any) {
+		all = append(all, Finding{Problem: fmt.Sprintf(format, args...), Remedy: remedy})
 	}
 	for _, s := range now.Silent {
-		say(mendOf(s.Error, now.Instances[0].Application), "instance %s does not answer: %s", cmp.Or(s.Address, s.Instance), s.Error)
+		report(remedyFor(s.Error, now.Instances[0].Application), "instance %s does not respond: %s", cmp.Or(s.Address, s.Instance), s.Error)
 	}
-	earlier := dropsOf(before)
+	earlier := dropCounts(before)
 	for n, i := range now.Instances {
 		at := cmp.Or(i.Address, i.Instance, "this one")
 		switch {
 		case i.Error != "":
-			say("mend the cause, or choose a policy for records that fail: see OnProcessError", "instance %s has failed: %s", at, i.Error)
+			report("fix the cause, or set an error policy for failing records: see OnProcessError", "instance %s has failed: %s", at, i.Error)
 		case i.Paused:
-			say("curl -X POST http://METRICS-ADDRESS/resume", "instance %s is paused", at)
+			report("restart it, or if it runs with --control: curl -X POST http://METRICS-ADDRESS/resume", "instance %s is paused", at)
 		}
 		if i.Stall != "" {
-			say("its log names a broker that does not respond, and millrace brokers list shows the cluster's view; with --pprof, /debug/pprof/goroutine?debug=1 shows where a step waits",
-				"instance %s is stalled: %s", at, i.Stall)
+			report(stallRemedy, "instance %s is stalled: %s", at, i.Stall)
 		}
 		if n > 0 && i.Topology != now.Instances[0].Topology {
-			say("end the roll-out: start all instances from one build", "instance %s runs another topology than %s", at, cmp.Or(now.Instances[0].Address, "the first one"))
+			report("finish the rollout: run the same build on all instances", "instance %s runs a different topology than %s", at, cmp.Or(now.Instances[0].Address, "the first one"))
 		}
 		if i.Misplaced > 0 {
-			say("write the topics that meet with one partitioner: librdkafka's clients need partitioner=murmur2_random; the application's log names the topics",
-				"keys of %s lie in other partitions than those of the topics that they are to meet, so that records miss each other", cli.Count(i.Misplaced, "source topic"))
+			report("produce to co-partitioned topics with the same partitioner: librdkafka clients need partitioner=murmur2_random; the application's log names the topics",
+				"keys of %s are in the wrong partitions, so records with the same key do not reach the same task", cli.Count(i.Misplaced, "source topic"))
 		}
-		all = append(all, stallsOf(&i, at)...)
-		ahead := aheadOf(&i)
+		all = append(all, stalledWatermarks(&i, at)...)
+		ahead := streamTimeAhead(&i)
 		if ahead != nil {
 			all = append(all, *ahead)
 		}
 		for _, t := range i.Tasks {
 			if left := t.ToRestore - t.Restored; !t.Running && left > 0 {
-				say("wait; to restore less after a move keep the data folder, and let instances come back under their id", "task %s-%d is being restored: %s are left", t.Sub, t.Partition, cli.Count(left, "record"))
+				report("wait. To shorten future restores, keep the data directory and restart instances with the same id", "task %s-%d is restoring its state: %s left", t.Sub, t.Partition, cli.Count(left, "record"))
 			}
 		}
 		for _, s := range i.Steps {
 			for _, d := range s.Dropped {
-				mend := cmp.Or(mends[d.Reason], "the application's log has an example of them")
+				remedy := cmp.Or(remedies[d.Reason], "the application's log shows an example record")
 				switch {
 				case d.Failed && len(i.DeadLetters) > 0:
-					mend = fmt.Sprintf("the log and dead letters have the cause: millrace consume %s --offset -1 --exit --json", i.DeadLetters[0])
+					remedy = fmt.Sprintf("the log and the dead letters show the cause: millrace consume %s --offset -1 --exit --json", i.DeadLetters[0])
 				case d.Reason == "late" && ahead != nil:
-					mend = ahead.Mend
+					remedy = ahead.Remedy
 				}
-				fresh := d.Count - earlier[drop{at, s.Place, d.Reason}]
-				f := Finding{Mend: mend, Past: fresh <= 0}
+				fresh := d.Count - earlier[dropKey{at, s.Place, d.Reason}]
+				f := Finding{Remedy: remedy, Past: fresh <= 0}
 				if f.Past {
 					fresh = d.Count
 				}
-				f.What = fmt.Sprintf("%s dropped at instance %s: %s, by %s", cli.Count(fresh, "record"), at, d.Reason, s.Place)
+				f.Problem = fmt.Sprintf("%s dropped at instance %s: %s, by %s", cli.Count(fresh, "record"), at, d.Reason, s.Place)
 				all = append(all, f)
 			}
 		}
@@ -86,24 +91,24 @@ func ofApplication(before, now *running.Overview) []Finding {
 	return all
 }
 
-// stallsOf finds the watermarks that have stood still for long.
-func stallsOf(i *running.Instance, at string) (all []Finding) {
+// stalledWatermarks reports the watermarks that have not advanced for at least 10 s.
+func stalledWatermarks(i *running.Instance, at string) (all []Finding) {
 	for _, w := range i.Watermarks {
 		if stalled := i.Stalled(w); stalled >= 10*time.Second {
 			all = append(all, Finding{
-				What: fmt.Sprintf("records of %s wait at instance %s: partition %s has held their watermark back for %s", w.Topic, at, w.HeldBy, stalled),
-				Mend: "see whether the task of that partition is restoring, paused, slow or without an instance; millrace txns find-hanging shows open transactions",
+				Problem: fmt.Sprintf("records of %s are waiting at instance %s: partition %s has held their watermark back for %s", w.Topic, at, w.HeldBy, stalled),
+				Remedy:  "check whether that partition's task is restoring, paused, slow or unassigned; millrace txns find-hanging shows hanging transactions",
 			})
 		}
 	}
 	return all
 }
 
-// aheadOf finds a task whose time is ahead of the clock, the furthest one.
-func aheadOf(i *running.Instance) *Finding {
+// streamTimeAhead reports the task whose stream time is furthest ahead of the wall clock, or nil if none is ahead.
+func streamTimeAhead(i *running.Instance) *Finding {
 	var worst *running.Task
 	for n := range i.Tasks {
-		if t := &i.Tasks[n]; t.StreamTime > i.Time+aheadTime.Milliseconds() && (worst == nil || t.StreamTime > worst.StreamTime) {
+		if t := &i.Tasks[n]; t.StreamTime > i.Time+maxClockSkew.Milliseconds() && (worst == nil || t.StreamTime > worst.StreamTime) {
 			worst = t
 		}
 	}
@@ -112,34 +117,35 @@ func aheadOf(i *running.Instance) *Finding {
 	}
 	by := time.Duration(worst.StreamTime-i.Time) * time.Millisecond
 	return &Finding{
-		What: fmt.Sprintf("the time of task %s-%d is %s ahead of the clock, as a record was dated so: until then what comes is late for its windows", worst.Sub, worst.Partition, by.Round(time.Second)),
-		Mend: "mend the clock of the producer; --max-ahead 10s, or Config.MaxAhead, refuses such records from now on",
+		Problem: fmt.Sprintf("the stream time of task %s-%d is %s ahead of the wall clock, because a record had a future timestamp: until the clock catches up, new records are late for its windows", worst.Sub, worst.Partition, by.Round(time.Second)),
+		Remedy:  "fix the producer's clock; to reject such records, start the application with --max-ahead 10s or set Config.MaxAhead",
 	}
 }
 
-type drop struct{ at, place, reason string }
+// A dropKey identifies a drop counter by instance, operator and reason.
+type dropKey struct{ at, place, reason string }
 
-func dropsOf(o *running.Overview) map[drop]int64 {
-	drops := map[drop]int64{}
+func dropCounts(o *running.Overview) map[dropKey]int64 {
+	drops := map[dropKey]int64{}
 	for _, i := range o.Instances {
 		for _, s := range i.Steps {
 			for _, d := range s.Dropped {
-				drops[drop{cmp.Or(i.Address, i.Instance, "this one"), s.Place, d.Reason}] = d.Count
+				drops[dropKey{cmp.Or(i.Address, i.Instance, "this one"), s.Place, d.Reason}] = d.Count
 			}
 		}
 	}
 	return drops
 }
 
-// mendOf says what helps when an instance does not answer.
-func mendOf(why, group string) string {
+// remedyFor returns advice for an unreachable instance, based on the text of the error.
+func remedyFor(cause, group string) string {
 	switch {
-	case strings.Contains(why, "token"):
-		return "start all instances with one token, --http-token or $MILLRACE_HTTP_TOKEN"
-	case strings.Contains(why, "x509") || strings.Contains(why, "tls"):
-		return "give all instances certificates of one authority, and put its own behind theirs in the file of --http-cert"
-	case strings.Contains(why, "refused"):
-		return fmt.Sprintf("start it again; if it is gone for good its tasks move when its session ends, or at once by: millrace groups remove-member %s", group)
+	case strings.Contains(cause, "token"):
+		return "start all instances with the same token: --http-token or $MILLRACE_HTTP_TOKEN"
+	case strings.Contains(cause, "x509") || strings.Contains(cause, "tls"):
+		return "give all instances certificates from the same CA, and append the CA's certificate to each --http-cert file"
+	case strings.Contains(cause, "refused"):
+		return fmt.Sprintf("restart it. If it is gone for good, its tasks move when its session times out, or immediately with: millrace groups remove-member %s", group)
 	}
-	return "is its address right, and may this machine reach it? It is that of --http, or of Engine.Queries.Address"
+	return "check that the instance's address is correct and reachable from this machine; --http or Engine.Queries.Address sets it"
 }

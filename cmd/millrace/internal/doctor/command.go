@@ -22,32 +22,34 @@ import (
 
 const (
 	sampleEvery = time.Second
-	leastTime   = 5 * time.Second
+	minWatch    = 5 * time.Second
 )
 
-// New is "millrace doctor".
+// New returns the "millrace doctor" command.
 func New(f *cli.Flags) *cobra.Command {
 	var group string
 	var watch time.Duration
 	app := running.New(f)
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "Find why records are missing, a lag grows or a group never comes to rest", Args: cli.Args(cobra.NoArgs),
-		Long: `Find why records are missing, a lag grows or a group never comes to rest, and what mends it.
+		Use: "doctor", Short: "Diagnose missing records, growing lag and repeated rebalances", Args: cli.Args(cobra.NoArgs),
+		Long: `Diagnose missing records, growing lag and repeated rebalances, and suggest a fix for each problem.
 
-The application at --http is asked, and its group is watched; with --group any consumer group of the
-cluster. It takes some seconds, and up to 40 while records wait and nothing is committed.
-It ends with 1 if something is wrong now; what has been before is told as well.`,
+The command queries the application at --http and watches its consumer group. With --group it
+watches any consumer group instead. It takes about 5 seconds, or as long as --watch if the group
+has lag and commits nothing.
+
+The exit code is 1 if there is a current problem. Past problems are reported too, marked "earlier".`,
 		Example: "  millrace doctor\n  millrace doctor --group billing --brokers kafka.example.com:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			watched := group
 			var before running.Overview
 			if group == "" {
 				if err := app.Get(cmd.Context(), "/api/app", &before); err != nil {
-					return fmt.Errorf("%w; to look at a consumer group say --group", err)
+					return fmt.Errorf("%w; to diagnose a consumer group, use --group", err)
 				}
 				watched = before.Instances[0].Application
 			}
-			samples, err := take(cmd.Context(), f, watched, watch, cli.NewProgress(cmd.ErrOrStderr()))
+			samples, err := watchGroup(cmd.Context(), f, watched, watch, cli.NewProgress(cmd.ErrOrStderr()))
 			if err != nil {
 				return err
 			}
@@ -57,13 +59,13 @@ It ends with 1 if something is wrong now; what has been before is told as well.`
 				if err := app.Get(cmd.Context(), "/api/app", &now); err != nil {
 					return err
 				}
-				findings = append(findings, ofApplication(&before, &now)...)
+				findings = append(findings, diagnoseApplication(&before, &now)...)
 			}
-			findings = append(findings, ofGroup(samples)...)
+			findings = append(findings, diagnoseGroup(samples)...)
 			if err := f.Print(cmd.OutOrStdout(), findings, func(w io.Writer) error { return write(w, watched, samples, findings) }); err != nil {
 				return err
 			}
-			if slices.ContainsFunc(findings, isPresent) {
+			if slices.ContainsFunc(findings, isCurrent) {
 				return errFound
 			}
 			return nil
@@ -71,40 +73,41 @@ It ends with 1 if something is wrong now; what has been before is told as well.`
 	}
 	f.Add(cmd)
 	app.Add(cmd)
-	cmd.Flags().StringVarP(&group, "group", "g", "", "look at this consumer `group`")
-	cmd.Flags().DurationVar(&watch, "watch", 40*time.Second, "how long to wait for a commit while records wait: longer than the time between two")
+	cmd.Flags().StringVarP(&group, "group", "g", "", "diagnose this consumer `group` instead of an application")
+	cmd.Flags().DurationVar(&watch, "watch", 40*time.Second, "how long to wait for a commit while the group has lag; must exceed the consumers' commit interval")
 	_ = cmd.RegisterFlagCompletionFunc("group", f.Groups())
 	return cmd
 }
 
-// errFound is the end of a command that has found something.
+// errFound makes the command exit with code 1 when it has found a current problem.
 var errFound = errors.New("something is wrong")
 
-func isPresent(f Finding) bool { return !f.Past }
+func isCurrent(f Finding) bool { return !f.Past }
 
 func write(w io.Writer, group string, samples []sample, findings []Finding) error {
 	g := samples[len(samples)-1].group
 	var errs []error
-	say := func(format string, args ...any) {
+	printf := func(format string, args ...any) {
 		_, err := fmt.Fprintf(w, format, args...)
 		errs = append(errs, err)
 	}
-	say("group %s: %s, %s, lag %d\n", cli.Clean(group), g.State, cli.Count(len(g.Members), "member"), g.Lag)
-	if !slices.ContainsFunc(findings, isPresent) {
-		say("nothing is wrong now\n")
+	printf("group %s: %s, %s, lag %d\n", cli.Clean(group), g.State, cli.Count(len(g.Members), "member"), g.Lag)
+	if !slices.ContainsFunc(findings, isCurrent) {
+		printf("nothing is wrong now\n")
 	}
 	for _, f := range findings {
 		when := ""
 		if f.Past {
 			when = "earlier: "
 		}
-		say("\n%s%s\n  -> %s\n", when, cli.Clean(f.What), cli.Clean(f.Mend))
+		printf("\n%s%s\n  -> %s\n", when, cli.Clean(f.Problem), cli.Clean(f.Remedy))
 	}
 	return errors.Join(errs...)
 }
 
-// take looks at a group each second: for a few, and on while records wait and nothing of them is committed.
-func take(ctx context.Context, f *cli.Flags, group string, longest time.Duration, progress *cli.Progress) ([]sample, error) {
+// watchGroup samples a group every second for minWatch, and beyond that while a commit is awaited. It stops after
+// longest in any case.
+func watchGroup(ctx context.Context, f *cli.Flags, group string, longest time.Duration, progress *cli.Progress) ([]sample, error) {
 	cl, err := f.Client(ctx)
 	if err != nil {
 		return nil, err
@@ -115,12 +118,12 @@ func take(ctx context.Context, f *cli.Flags, group string, longest time.Duration
 	defer tick.Stop()
 	var all []sample
 	for {
-		s, err := look(ctx, f, cl, group)
+		s, err := takeSample(ctx, f, cl, group)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, s)
-		if took := span(all); took >= longest || took >= leastTime && !waits(all) {
+		if took := span(all); took >= longest || took >= minWatch && !awaitingCommit(all) {
 			return all, nil
 		}
 		progress.Show("watching group %s", group)
@@ -132,17 +135,17 @@ func take(ctx context.Context, f *cli.Flags, group string, longest time.Duration
 	}
 }
 
-// waits reports whether members have records before them of which they have committed nothing yet.
-func waits(samples []sample) bool {
-	for _, m := range movements(samples) {
-		if m.alwaysBusy && m.out == 0 && m.now.Member != "" {
+// awaitingCommit reports whether an assigned partition has had lag in every sample, without any commit.
+func awaitingCommit(samples []sample) bool {
+	for _, m := range trendsOf(samples) {
+		if m.alwaysLagging && m.out == 0 && m.now.Member != "" {
 			return true
 		}
 	}
 	return false
 }
 
-func look(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string) (s sample, err error) {
+func takeSample(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string) (s sample, err error) {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
 	adm := kadm.NewClient(cl)
@@ -165,7 +168,7 @@ func look(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string) (s sa
 		return s, nil
 	}
 	committed, err := adm.ListCommittedOffsets(ctx, topics...)
-	if errors.Is(err, kerr.LeaderNotAvailable) { // a finding, and no failure
+	if errors.Is(err, kerr.LeaderNotAvailable) { // diagnoseGroup reports this as a finding
 		err = nil
 	}
 	for _, p := range s.group.Partitions {

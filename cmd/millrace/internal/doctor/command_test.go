@@ -43,7 +43,7 @@ func TestAGroupOfAClusterIsLookedAt(t *testing.T) {
 	if err := cmd.ExecuteContext(ctx); err == nil {
 		t.Error("the doctor finds nothing wrong")
 	}
-	if want := "no member of group billing runs, and 1 record wait\n  -> start the consumers"; !strings.Contains(out.String(), want) {
+	if want := "group billing has no members, and a lag of 1 record\n  -> start the consumers"; !strings.Contains(out.String(), want) {
 		t.Errorf("it says\n%swant %q", out.String(), want)
 	}
 }

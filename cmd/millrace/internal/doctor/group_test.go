@@ -34,13 +34,13 @@ func watched(n int, change func(i int, g *groups.Progress, stable map[groups.Top
 	return all
 }
 
-func TestTheCauseIsNamedWithWhatMendsIt(t *testing.T) {
+func TestGroupProblemsAreReportedWithRemedies(t *testing.T) {
 	type change = func(i int, g *groups.Progress, stable map[groups.TopicPartition]int64)
 	for _, test := range []struct {
 		name   string
 		change change
 		what   string // "": nothing is wrong
-		mend   string
+		remedy string
 	}{
 		{"all is well", func(int, *groups.Progress, map[groups.TopicPartition]int64) {}, "", ""},
 		{"a lag that shrinks", func(i int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
@@ -48,41 +48,41 @@ func TestTheCauseIsNamedWithWhatMendsIt(t *testing.T) {
 		}, "", ""},
 		{"nobody runs", func(_ int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			g.Members, g.State, g.Partitions[1].End, g.Partitions[1].Member = nil, "Empty", 150, ""
-		}, "no member of group shop runs, and 50 records wait", "start the consumers"},
+		}, "group shop has no members, and a lag of 50 records", "start the consumers"},
 		{"members come and go", func(i int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			g.Members[0].Member = fmt.Sprint("m", i)
-		}, "does not come to rest: its members have changed 5 times", "max.poll.interval.ms"},
+		}, "keeps rebalancing: its members changed 5 times", "max.poll.interval.ms"},
 		{"retention was faster", func(_ int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			g.Partitions[2].Start, g.Partitions[2].End = 130, 130
 		}, "30 records of partition orders:2 deleted before they were read", "configs alter topic orders --set retention.ms"},
 		{"the topic was made anew", func(_ int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			g.Partitions[3].End = 7
-		}, "offset 100 is committed of partition orders:3, which ends at 7", "millrace offsets reset shop --topic orders:3 --to-earliest"},
+		}, "offset 100 is committed for partition orders:3, which ends at 7", "millrace offsets reset shop --topic orders:3 --to-earliest"},
 		{"a partition without a member", func(_ int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			g.Partitions[0].Member, g.Partitions[0].End = "", 101
-		}, "no member reads partition orders:0, where 1 record wait", "millrace groups members shop"},
+		}, "no member consumes partition orders:0, which has a lag of 1 record", "millrace groups members shop"},
 		{"a record that nobody gets over", func(i int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			g.Partitions[1].End = int64(200 + i)
-		}, "c has committed nothing of partition orders:1 for 5s", "millrace consume orders --partition 1 --offset 100 --count 1"},
+		}, "c has not committed partition orders:1 for 5s", "millrace consume orders --partition 1 --offset 100 --count 1"},
 		{"a transaction that stays open", func(i int, g *groups.Progress, stable map[groups.TopicPartition]int64) {
 			g.Partitions[1].End, stable[g.Partitions[1].TopicPartition] = int64(200+i), 100
-		}, "a transaction that stays open holds back readers of partition orders:1 at offset 100", "transaction.timeout.ms"},
+		}, "an open transaction blocks read_committed consumers of partition orders:1 at offset 100", "transaction.timeout.ms"},
 		{"no leader", func(_ int, g *groups.Progress, _ map[groups.TopicPartition]int64) { g.Partitions[1].End = -1 }, "partition orders:1 has no leader", "millrace topics describe orders"},
 		{"too few consumers", func(i int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			for p := range g.Partitions {
 				g.Partitions[p].End, g.Partitions[p].Committed = int64(1000+100*i), int64(100+50*i)
 			}
-		}, "the lag of group shop grows: 400 records come each second, and 200 are read", "start more consumers: there are 1, and up to 4 have work"},
+		}, "the lag of group shop is growing: 400 records are produced per second, and 200 are consumed", "start more consumers: the group has 1, and can use up to 4"},
 		{"one key has it all", func(i int, g *groups.Progress, _ map[groups.TopicPartition]int64) {
 			for p := range g.Partitions {
 				g.Partitions[p].End, g.Partitions[p].Committed = int64(1000+10*i), int64(100+5*i)
 			}
 			g.Partitions[2].End = int64(1000 + 900*i)
-		}, "most come into partition orders:2", "spread the keys"},
+		}, "most go to partition orders:2", "spread the keys"},
 	} {
-		got := ofGroup(watched(6, test.change))
-		if test.what == "" && len(got) > 0 || test.what != "" && (len(got) != 1 || !strings.Contains(got[0].What, test.what) || !strings.Contains(got[0].Mend, test.mend)) {
-			t.Errorf("%s: %+v, want %q with %q", test.name, got, test.what, test.mend)
+		got := diagnoseGroup(watched(6, test.change))
+		if test.what == "" && len(got) > 0 || test.what != "" && (len(got) != 1 || !strings.Contains(got[0].Problem, test.what) || !strings.Contains(got[0].Remedy, test.remedy)) {
+			t.Errorf("%s: %+v, want %q with %q", test.name, got, test.what, test.remedy)
 		}
 	}
 }
