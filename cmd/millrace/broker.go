@@ -49,35 +49,35 @@ func newBroker() *cobra.Command {
 		Short: "Run a broker until SIGTERM or SIGINT",
 		Long: `Run one durable Kafka-compatible broker until SIGTERM or SIGINT.
 
-Once it serves it prints one line, "listening on HOST:PORT", to standard output;
-everything else is logged to standard error. With --registry a second line follows,
-"registry at URL".
+When the broker is ready it prints one line, "listening on HOST:PORT", to standard
+output; everything else is logged to standard error. With --registry a second line
+follows, "registry at URL".
 
---flush says what an acknowledgement promises:
-  auto      as batch for a partition with one replica, as all of a single broker
-            are; as os for one that other brokers have copies of
+--flush sets what an acknowledgement guarantees:
+  auto      batch for a partition with one replica, which is every partition of a
+            single broker; os for a replicated partition
   os        the batch is in the page cache: it survives a kill -9 of the broker,
-            not a crash of the machine (Kafka's default)
-  batch     an fsync has made it durable
-  interval  as os, with an fsync at most --flush-interval after the batch
+            but not a crash of the machine (Kafka's default)
+  batch     the batch has been fsynced
+  interval  like os, with an fsync at most --flush-interval after the batch
 
---cluster makes the broker one of several, which replicate each other's partitions:
+--cluster joins several brokers, which replicate each other's partitions:
   millrace broker --data DIR --cluster host1,host2,host3 --cluster-secret-file FILE
-docs/guide/cluster.md says how to start, grow, replace and upgrade them.
+docs/guide/cluster.md explains how to start, add, replace and upgrade brokers.
 
---tls-cert encrypts the address of --listen; --sasl and --tls-client-ca make its clients
-authenticate, and then all is refused that no ACL allows, except to --admin.
+--tls-cert enables TLS on --listen. --sasl and --tls-client-ca require clients to
+authenticate; the broker then rejects any request that no ACL allows, except from --admin.
 docs/guide/security.md has the steps, and the configs for several listeners.
 
---mirror-from keeps copies of another cluster's topics with equal offsets, which
-"millrace mirrors" lists and promotes. docs/guide/mirror-topics.md has the steps.
+--mirror-from copies another cluster's topics and preserves their offsets. "millrace
+mirrors" lists and promotes the copies. docs/guide/mirror-topics.md has the steps.
 
---set and the file of --config take broker configs by Kafka's names
-(log.retention.ms, group.consumer.session.timeout.ms ...): those that "millrace
-configs describe broker ID --all" lists, and a few in other units
-(log.retention.hours). Of the file, what has no meaning here is ignored with a
-warning; what promises more than the broker does (replicas without --cluster) is refused, and
-so is an unknown name. A flag wins over the file, --set over both.`,
+--set and the --config file take broker configs by their Kafka names (log.retention.ms,
+group.consumer.session.timeout.ms ...): the configs that "millrace configs describe
+broker ID --all" lists, and a few variants in other units (log.retention.hours).
+A config in the file that does not apply to this broker is ignored with a warning.
+Unknown names are rejected, and so are guarantees that the broker cannot give, such as
+replicas without --cluster. Flags override the file, and --set overrides both.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.configure(cmd.Context(), &cfg, cmd.Flags()); err != nil {
@@ -104,27 +104,27 @@ so is an unknown name. A flag wins over the file, --set over both.`,
 
 // register adds the flags to f.
 func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
-	f.StringVar(&cfg.Dir, "data", "", "data `directory`; empty: in memory, all is forgotten at the end")
-	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9092", "TCP address to listen on; port 0 for any. With --cluster the default has this broker's host")
-	f.StringVar(&cfg.Advertise, "advertise", "", "`host:port` that clients are told to connect to (default: the address listened on)")
-	f.Int32Var(&cfg.NodeID, "node-id", 0, "node id (default 1; in a cluster the one that --data has had, or the place in --cluster)")
-	f.BoolVar(&cfg.AutoCreateTopics, "auto-create", true, "create a topic when a client asks for it, as Apache Kafka does; --auto-create=false: only by command")
-	f.Int32Var(&cfg.NumPartitions, "partitions", 1, "partitions of topics created without a number")
-	f.StringVar(&flags.flush, "flush", "auto", "what an acknowledgement promises: auto (batch without replicas, else os), os, batch or interval")
-	f.DurationVar(&cfg.Flush.Interval, "flush-interval", time.Second, "interval of --flush interval")
-	f.Int64Var(&cfg.SegmentBytes, "segment-bytes", 1<<30, "length at which a log segment is rolled")
-	f.IntVar(&cfg.MessageMaxBytes, "message-max-bytes", 1048588, "largest record batch")
-	f.Int64Var(&cfg.RequestMemory, "request-memory", 256<<20, "bytes of all requests in memory together")
+	f.StringVar(&cfg.Dir, "data", "", "data `directory`; empty: keep everything in memory and lose it on exit")
+	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9092", "TCP address to listen on; port 0 picks a free port. With --cluster the default uses this broker's host")
+	f.StringVar(&cfg.Advertise, "advertise", "", "`host:port` that clients are told to connect to (default: the listen address)")
+	f.Int32Var(&cfg.NodeID, "node-id", 0, "node id (default 1; in a cluster, the id stored in --data, or else the broker's position in --cluster)")
+	f.BoolVar(&cfg.AutoCreateTopics, "auto-create", true, "create a topic when a client first requests it, as Apache Kafka does; --auto-create=false turns this off")
+	f.Int32Var(&cfg.NumPartitions, "partitions", 1, "default number of partitions for new topics")
+	f.StringVar(&flags.flush, "flush", "auto", "what an acknowledgement guarantees: auto (batch without replicas, else os), os, batch or interval")
+	f.DurationVar(&cfg.Flush.Interval, "flush-interval", time.Second, "longest delay of an fsync with --flush interval")
+	f.Int64Var(&cfg.SegmentBytes, "segment-bytes", 1<<30, "size in bytes at which a log segment is rolled")
+	f.IntVar(&cfg.MessageMaxBytes, "message-max-bytes", 1048588, "maximum size of a record batch, in bytes")
+	f.Int64Var(&cfg.RequestMemory, "request-memory", 256<<20, "memory limit for all requests in flight, in bytes")
 	f.Int64Var(&flags.memoryLimit, "memory-limit", 0,
-		"bytes of memory that the garbage collector aims at; -1: none (default: 256 MiB and twice --request-memory, with --data and without GOMEMLIMIT)")
-	f.DurationVar(&cfg.RequestTimeout, "request-timeout", 30*time.Second, "how long a request may take to arrive, and an answer to go on")
-	f.IntVar(&cfg.MaxPartitions, "max-partitions", 20_000, "partitions of all topics together")
-	f.IntVar(&cfg.MaxOpenSegments, "max-open-segments", 4096, "segment files open at a time, beside those that are not synced")
+		"soft memory limit for the garbage collector, in bytes; -1: none (default with --data and without GOMEMLIMIT: 256 MiB plus twice --request-memory)")
+	f.DurationVar(&cfg.RequestTimeout, "request-timeout", 30*time.Second, "how long a request may take to arrive, and how long sending a response may stall")
+	f.IntVar(&cfg.MaxPartitions, "max-partitions", 20_000, "maximum number of partitions across all topics")
+	f.IntVar(&cfg.MaxOpenSegments, "max-open-segments", 4096, "maximum number of open segment files, not counting unsynced ones")
 	f.DurationVar(&cfg.GroupInitialRebalanceDelay, "group-initial-rebalance-delay", 0, "how long a new group waits for more members")
-	f.StringVar(&flags.config, "config", "", "`file` of broker configs, in the shape of Kafka's server.properties")
-	f.StringArrayVar(&flags.set, "set", nil, "a broker config, `name=value`, by Kafka's name; may be repeated")
-	f.StringVar(&flags.metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus) and /healthz; without a host 127.0.0.1; empty: none")
-	f.BoolVar(&flags.pprof, "pprof", false, "serve Go's profiles too, under /debug/pprof/ of --metrics")
+	f.StringVar(&flags.config, "config", "", "`file` of broker configs, in the format of Kafka's server.properties")
+	f.StringArrayVar(&flags.set, "set", nil, "a broker config, `name=value`, by its Kafka name; may be repeated")
+	f.StringVar(&flags.metrics, "metrics", "", "`host:port` that serves /metrics (Prometheus) and /healthz; the host defaults to 127.0.0.1; empty: disabled")
+	f.BoolVar(&flags.pprof, "pprof", false, "also serve Go's profiles under /debug/pprof/ on the --metrics address")
 	f.StringVar(&flags.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.BoolVar(&flags.withRegistry, "registry", false, "run a schema registry too")
 	flags.cluster.register(f, &cfg.Cluster)

@@ -31,9 +31,9 @@ type clusterFlags struct {
 }
 
 func (c *clusterFlags) register(f *pflag.FlagSet, cfg *broker.Cluster) {
-	f.StringVar(&c.peers, "cluster", "", "the `hosts` of a cluster's brokers, this one among them, separated by commas: host or host:port (port 9093)")
-	f.StringVar(&c.secretFile, "cluster-secret-file", "", "`file` with the secret that all brokers of the cluster have; or $"+envClusterSecret)
-	f.StringVar(&cfg.Addr, "cluster-addr", "", "this broker's `entry` of --cluster (default: the one that is an address of this machine)")
+	f.StringVar(&c.peers, "cluster", "", "comma-separated `hosts` of the cluster's brokers, including this one: host or host:port (default port 9093)")
+	f.StringVar(&c.secretFile, "cluster-secret-file", "", "`file` with the secret that the cluster's brokers share; or $"+envClusterSecret)
+	f.StringVar(&cfg.Addr, "cluster-addr", "", "this broker's `entry` in --cluster (default: the entry that is an address of this machine)")
 	f.StringVar(&cfg.Listen, "cluster-listen", "", "`address` that the listener for other brokers binds to (default: --cluster-addr)")
 	f.StringVar(&cfg.Rack, "rack", "", "`name` of this broker's rack or zone in a cluster")
 }
@@ -75,7 +75,7 @@ func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 // config names an address.
 func settleCluster(ctx context.Context, cfg *broker.Config) error {
 	if len(cfg.Cluster.Peers) > 0 && cfg.Dir == "" {
-		return cli.Usagef("--cluster needs --data: without it the broker would replace the one that has run here, and forget all at its end")
+		return cli.Usagef("--cluster needs --data: without it this broker would replace the one that ran here before, and lose all data on exit")
 	}
 	if cfg.Listen != onClusterHost {
 		return nil

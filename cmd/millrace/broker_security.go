@@ -31,9 +31,9 @@ type securityFlags struct {
 }
 
 func (s *securityFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&s.tls.Cert, "tls-cert", "", "`file` of the certificate that encrypts --listen, PEM or PKCS #12; reloaded when it changes")
-	f.StringVar(&s.tls.Key, "tls-key", "", "`file` of its private key (default: --tls-cert)")
-	f.StringVar(&s.tls.ClientCA, "tls-client-ca", "", "`file` of authorities: clients of --listen must show a certificate of one of them")
+	f.StringVar(&s.tls.Cert, "tls-cert", "", "certificate `file` for TLS on --listen, PEM or PKCS #12; reloaded when it changes")
+	f.StringVar(&s.tls.Key, "tls-key", "", "private key `file` for --tls-cert (default: the --tls-cert file)")
+	f.StringVar(&s.tls.ClientCA, "tls-client-ca", "", "`file` of CA certificates; clients of --listen must present a certificate signed by one of them")
 	f.StringVar(&s.sasl, "sasl", "", "clients of --listen must log in with one of these `mechanisms`: "+clientconfig.Mechanisms)
 	f.StringVar(&s.admin, "admin", "", "`name` of a super user; it is created with the given password if the data directory has no user")
 	f.StringVar(&s.passwordFile, "admin-password-file", "", "`file` with the password of --admin; or $"+envAdminPassword)
@@ -57,7 +57,7 @@ func (s *securityFlags) apply(cfg *broker.Config, f *pflag.FlagSet) error {
 		return cli.Usagef("--tls-key and --tls-client-ca need --tls-cert")
 	case l.TLS == nil && l.SASL == nil:
 	case l.Addr == "":
-		return cli.Usagef("--tls-cert and --sasl secure --listen, which the config listeners has replaced: use the configs ssl.* and sasl.*")
+		return cli.Usagef("--tls-cert and --sasl apply to --listen, which the listeners config overrides: use the configs ssl.* and sasl.*")
 	default:
 		cfg.Listen, cfg.Advertise, cfg.Listeners = "", "", []broker.Listener{l}
 	}
@@ -105,7 +105,7 @@ func (flags *brokerFlags) guardHTTP(listeners []broker.Endpoint, metricsAddr str
 		return nil, nil
 	}
 	if r := &flags.registry; flags.withRegistry && r.cfg.User == "" && r.http.tls.CA == "" {
-		return nil, cli.Usagef("the broker authenticates, so its registry must: give --registry-http-user and $MILLRACE_HTTP_PASSWORD, or --registry-http-ca")
+		return nil, cli.Usagef("the broker requires authentication, so its registry must too: set --registry-http-user and $MILLRACE_HTTP_PASSWORD, or --registry-http-ca")
 	}
 	if token := os.Getenv(envHTTPToken); token != "" {
 		return func(r *http.Request) bool {
@@ -113,7 +113,7 @@ func (flags *brokerFlags) guardHTTP(listeners []broker.Endpoint, metricsAddr str
 		}, nil
 	}
 	if at, _ := netip.ParseAddrPort(metricsAddr); metricsAddr != "" && !at.Addr().IsLoopback() {
-		return nil, cli.Usagef("the broker authenticates, and metrics name topics and users: set $%s, or give --metrics a loopback address", envHTTPToken)
+		return nil, cli.Usagef("the broker requires authentication, and metrics reveal topic and user names: set $%s, or give --metrics a loopback address", envHTTPToken)
 	}
 	return nil, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/app/monitor"
 )
 
-var errStarting = errors.New("the broker is starting: it recovers its logs, or waits for the brokers that its log names")
+var errStarting = errors.New("the broker is starting: it is recovering its logs, or waiting for the other brokers of its cluster")
 
 // openMonitored opens a broker, which may wait for its cluster for long. Meanwhile it answers probes at addr, unless
 // that is empty, and serves the metrics of the process, which name no topic or user. It returns the address that it had, with its real port.

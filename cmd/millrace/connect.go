@@ -62,18 +62,18 @@ func newConnect(f *cli.Flags) *cobra.Command {
 	flags := &connectFlags{worker: connect.Config{Plugins: bundledPlugins()}}
 	cmd := &cobra.Command{
 		Use: "connect", Short: "Move records between topics and files, databases and services", Args: cli.Args(cobra.NoArgs),
-		Long: `Run a worker with the REST API of Kafka Connect until SIGTERM or SIGINT. Workers of one
---group share their connectors' tasks, and keep configs and offsets in the cluster.
+		Long: `Run a worker with Kafka Connect's REST API until SIGTERM or SIGINT. Workers in the same
+--group share their connectors' tasks, and store configs and offsets in the cluster.
 
-Once it serves it prints one line, "connect at URL", to standard output; everything else
-is logged to standard error. The flags --http-... are about the API's clients; the other
-flags of TLS and SASL are about the brokers.
+When the worker is ready it prints one line, "connect at URL", to standard output;
+everything else is logged to standard error. The --http-... flags secure the REST API;
+the other TLS and SASL flags configure the connection to the brokers.
 
 The commands below run one connector or one pipeline, without the API.`,
 		Example: "  millrace connect --brokers kafka.example.com:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if flags.guarantee != "exactly-once" && flags.guarantee != "at-least-once" {
-				return cli.Usagef("--guarantee %q: it is exactly-once or at-least-once", flags.guarantee)
+				return cli.Usagef("--guarantee %q: want exactly-once or at-least-once", flags.guarantee)
 			}
 			options, err := f.Options()
 			if err = cmp.Or(err, flags.http.complete()); err != nil {
@@ -91,13 +91,13 @@ The commands below run one connector or one pipeline, without the API.`,
 	f.Add(cmd)
 	cmd.AddCommand(pipeline.Commands(f, flags.worker.Plugins)...)
 	set := cmd.Flags()
-	set.StringVar(&flags.listen, "listen", "127.0.0.1:8083", "`host:port` of the API; port 0 is a free one")
+	set.StringVar(&flags.listen, "listen", "127.0.0.1:8083", "`host:port` of the API; port 0 picks a free port")
 	flags.http.register(set, "", "the API")
-	set.StringVar(&flags.worker.Group, "group", "millrace-connect", "the workers' group; it begins the names of their topics")
-	set.StringVar(&flags.worker.ID, "id", "", "tells this worker from the others, also after a restart (default: host name and port)")
-	set.StringVar(&flags.guarantee, "guarantee", "exactly-once", "of sources: exactly-once, or at-least-once, which needs no transactions")
-	set.Int16Var(&flags.worker.ReplicationFactor, "replication-factor", 0, "replicas of the workers' topics, if they are created (default: 3, or what a smaller cluster allows)")
-	set.StringVar(&flags.metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus), /healthz and /readyz; without a host 127.0.0.1; empty: none")
+	set.StringVar(&flags.worker.Group, "group", "millrace-connect", "the workers' group id, also the prefix of their topics")
+	set.StringVar(&flags.worker.ID, "id", "", "unique id of this worker, stable across restarts (default: host name and port)")
+	set.StringVar(&flags.guarantee, "guarantee", "exactly-once", "delivery guarantee of sources: exactly-once, or at-least-once, which needs no transactions")
+	set.Int16Var(&flags.worker.ReplicationFactor, "replication-factor", 0, "replication factor for creating the workers' topics (default: 3, or less on a smaller cluster)")
+	set.StringVar(&flags.metrics, "metrics", "", "`host:port` that serves /metrics (Prometheus), /healthz and /readyz; the host defaults to 127.0.0.1; empty: disabled")
 	set.TextVar(&flags.level, "log-level", new(slog.LevelVar), "`level`: debug, info, warn or error")
 	return cmd
 }
@@ -136,7 +136,7 @@ func (flags *connectFlags) serve(ctx context.Context, w *connect.Worker, l net.L
 	h, log, url := &flags.http, flags.worker.Logger, "http://"+l.Addr().String()
 	public := !l.Addr().(*net.TCPAddr).IP.IsLoopback()
 	if public && h.user == "" && h.tls.CA == "" {
-		log.Warn("whoever reaches the API can read and write this machine's files: set --http-user or --http-ca")
+		log.Warn("anyone who can reach the API can read and write this machine's files: set --http-user or --http-ca")
 	}
 	if h.server != nil {
 		url, l = "https://"+l.Addr().String(), tls.NewListener(l, h.server)

@@ -21,9 +21,9 @@ func newConsole(f *cli.Flags) *cobra.Command {
 	var listen, token string
 	cmd := &cobra.Command{
 		Use: "console", Short: "Show a cluster's topics, records and groups in a browser", Args: cli.Args(cobra.NoArgs),
-		Long: `Show a cluster's topics, records and groups in a browser, until interrupted. Nothing can be
-changed. Applications of Millrace have a console of their own, at their --http, which shows their
-topology and state as well.`,
+		Long: `Show a cluster's topics, records and groups in a browser, until interrupted. The console is
+read-only. A Millrace application serves its own console at its --http address, which also
+shows its topology and state.`,
 		Example: "  millrace console --brokers kafka.example.com:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			options, err := f.Options()
@@ -47,8 +47,8 @@ topology and state as well.`,
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8093", "`host:port` to listen at; port 0 is a free one")
-	cmd.Flags().StringVar(&token, "http-token", os.Getenv("MILLRACE_HTTP_TOKEN"), "what a browser has to give; better: $MILLRACE_HTTP_TOKEN")
+	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8093", "`host:port` to listen on; port 0 picks a free port")
+	cmd.Flags().StringVar(&token, "http-token", os.Getenv("MILLRACE_HTTP_TOKEN"), "token that browsers must present; prefer $MILLRACE_HTTP_TOKEN")
 	cmd.Flags().Lookup("http-token").DefValue = ""
 	return cmd
 }

@@ -24,11 +24,11 @@ type httpFlags struct {
 func (flags *httpFlags) register(f *pflag.FlagSet, prefix, api string) {
 	prefix += "http-"
 	flags.tls.Of = prefix
-	f.StringVar(&flags.user, prefix+"user", "", "the user that clients of "+api+" must give; $MILLRACE_HTTP_USER")
-	f.StringVar(&flags.password, prefix+"password", "", "the password of that user; better: $MILLRACE_HTTP_PASSWORD")
-	f.StringVar(&flags.tls.Cert, prefix+"cert", "", "`file` of the certificate (PEM) that encrypts "+api)
-	f.StringVar(&flags.tls.Key, prefix+"key", "", "`file` of its private key (PEM)")
-	f.StringVar(&flags.tls.CA, prefix+"ca", "", "`file` of certificates (PEM): "+api+" answers only clients with one of theirs")
+	f.StringVar(&flags.user, prefix+"user", "", "user name that clients of "+api+" must log in with; $MILLRACE_HTTP_USER")
+	f.StringVar(&flags.password, prefix+"password", "", "password of that user; prefer $MILLRACE_HTTP_PASSWORD")
+	f.StringVar(&flags.tls.Cert, prefix+"cert", "", "TLS certificate `file` (PEM) for "+api)
+	f.StringVar(&flags.tls.Key, prefix+"key", "", "private key `file` (PEM) for that certificate")
+	f.StringVar(&flags.tls.CA, prefix+"ca", "", "`file` of CA certificates (PEM); "+api+" accepts only clients with a certificate signed by one of them")
 }
 
 // complete reads the environment and the files that the flags name.
@@ -38,7 +38,7 @@ func (flags *httpFlags) complete() error {
 	case err != nil:
 		return cli.Usagef("%v", err)
 	case (flags.user == "") != (flags.password == ""):
-		return cli.Usagef("--%[1]suser and --%[1]spassword are given together or not at all", flags.tls.Of)
+		return cli.Usagef("--%[1]suser and --%[1]spassword must be set together", flags.tls.Of)
 	case security != nil && flags.tls.Cert == "":
 		return cli.Usagef("--%[1]sca needs --%[1]scert and --%[1]skey", flags.tls.Of)
 	case security != nil:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command millrace is the one binary of Millrace: a broker that speaks Kafka's
-// protocol, and commands for any cluster that does.
+// Command millrace runs Millrace's Kafka-compatible broker, and provides client and admin commands for any
+// Kafka-compatible cluster.
 //
 //	millrace broker --data DIR --listen HOST:PORT
 //	millrace registry --brokers HOST:PORT
@@ -16,11 +16,12 @@
 //	millrace app status|topology|stores|query|snapshot|reset|rescale
 //	millrace acls list|add|remove|explain
 //	millrace contexts set|use|list|delete
+//	millrace doctor
 //	millrace topology diff OLD NEW
 //	millrace produce|consume TOPIC
 //	millrace perf produce|consume|latency TOPIC
 //
-// docs/guide/cli.md shows them all.
+// docs/reference/cli.md describes every command.
 package main
 
 import (
@@ -74,10 +75,10 @@ func newRoot(f *cli.Flags) *cobra.Command {
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.
 
-"millrace broker" is the broker. The other commands talk to any Kafka cluster.
+"millrace broker" runs the broker. The other commands work with any Kafka cluster.
 
-Exit codes: 0 done, 1 refused by the cluster in whole or in part, 2 a mistake in the
-command line, 3 no broker answers, 130 interrupted.`
+Exit codes: 0 success, 1 the cluster rejected all or part of the command,
+2 invalid command line, 3 no broker responded, 130 interrupted.`
 	root.Version = version.Line()
 	root.SetVersionTemplate("millrace {{.Version}}\n")
 	root.SilenceUsage, root.SilenceErrors = true, true

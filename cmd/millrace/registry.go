@@ -34,16 +34,16 @@ const inBroker = "registry-"
 // register adds the flags to f, with a prefix before each name.
 func (flags *registryFlags) register(f *pflag.FlagSet, prefix string) {
 	c := &flags.cfg
-	f.StringVar(&c.Listen, prefix+"listen", "127.0.0.1:8081", "`host:port` of the registry's API; port 0 is a free one")
+	f.StringVar(&c.Listen, prefix+"listen", "127.0.0.1:8081", "`host:port` of the registry's API; port 0 picks a free port")
 	f.StringVar(&c.Topic, prefix+"topic", subjects.DefaultTopic, "the compacted topic that holds the schemas")
-	f.StringVar(&c.Compatibility, prefix+"compatibility", "BACKWARD", "the `level` where no config sets one: NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE")
+	f.StringVar(&c.Compatibility, prefix+"compatibility", "BACKWARD", "default compatibility `level`: NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE")
 	flags.http.register(f, prefix, "the registry")
 }
 
 // complete reads the environment and the files that the flags name.
 func (flags *registryFlags) complete() error {
 	if flags.cfg.Listen == "" {
-		return cli.Usagef("the registry's address to listen on is empty")
+		return cli.Usagef("the registry's listen address is empty")
 	}
 	err := flags.http.complete()
 	flags.cfg.User, flags.cfg.Password, flags.cfg.TLS = flags.http.user, flags.http.password, flags.http.server
@@ -77,13 +77,13 @@ func newRegistry(f *cli.Flags) *cobra.Command {
 	var level slog.Level
 	cmd := &cobra.Command{
 		Use: "registry", Short: "Run a schema registry until SIGTERM or SIGINT", Args: cli.Args(cobra.NoArgs),
-		Long: `Run a schema registry for Avro, Protobuf and JSON Schema until SIGTERM or SIGINT. It has the
-API that Confluent's clients use, and keeps the schemas in a topic of the cluster.
-Several registries may serve one topic.
+		Long: `Run a schema registry for Avro, Protobuf and JSON Schema until SIGTERM or SIGINT. It serves the
+API that Confluent's clients use, and stores the schemas in a topic of the cluster.
+Several registries may share one topic.
 
-Once it serves it prints one line, "registry at URL", to standard output; everything
-else is logged to standard error. The flags --http-... are about the registry's
-clients; the other flags of TLS and SASL are about the brokers.`,
+When the registry is ready it prints one line, "registry at URL", to standard output;
+everything else is logged to standard error. The --http-... flags secure the registry's
+API; the other TLS and SASL flags configure the connection to the brokers.`,
 		Example: "  millrace registry --brokers kafka.example.com:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			options, err := f.Options()
@@ -103,8 +103,8 @@ clients; the other flags of TLS and SASL are about the brokers.`,
 	f.Add(cmd)
 	cmd.PersistentFlags().Lookup("json").Usage = "log as JSON"
 	flags.register(cmd.Flags(), "")
-	cmd.Flags().Int16Var(&flags.cfg.ReplicationFactor, "replication-factor", 0, "replicas of the topic, if it is created (default: 3, or what a smaller cluster allows)")
-	cmd.Flags().StringVar(&metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus) and /healthz; without a host 127.0.0.1; empty: none")
+	cmd.Flags().Int16Var(&flags.cfg.ReplicationFactor, "replication-factor", 0, "replication factor for creating the topic (default: 3, or less on a smaller cluster)")
+	cmd.Flags().StringVar(&metrics, "metrics", "", "`host:port` that serves /metrics (Prometheus) and /healthz; the host defaults to 127.0.0.1; empty: disabled")
 	cmd.Flags().TextVar(&level, "log-level", slog.LevelInfo, "`level`: debug, info, warn or error")
 	return cmd
 }

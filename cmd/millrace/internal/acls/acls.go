@@ -22,7 +22,7 @@ import (
 
 // New is "millrace acls".
 func New(f *cli.Flags) *cobra.Command {
-	cmd := cli.Group("acls", "List, add, remove and explain who may do what", newList(f), newAdd(f), newRemove(f), newExplain(f))
+	cmd := cli.Group("acls", "List, add, remove and explain ACLs", newList(f), newAdd(f), newRemove(f), newExplain(f))
 	f.Add(cmd)
 	return cmd
 }

@@ -65,12 +65,12 @@ func expect(t *testing.T, cfg broker.Config, script ...string) {
 func TestMistakesAreNamed(t *testing.T) {
 	expect(t, broker.Config{},
 		"add --producer --topic t", "exit 2: name a user",
-		"add --allow shop --topic t", "exit 2: say what",
+		"add --allow shop --topic t", "exit 2: choose the operations",
 		"add --allow shop --operation read", "exit 2: name a resource",
 		"add --allow shop --operation eat --topic t", `exit 2: unknown operation "eat"`,
 		"add --allow shop --operation write --group g", "exit 2: a Group has no operation Write",
 		"add --allow shop --consumer --topic t", "exit 2: --consumer needs",
-		"add --allow shop --producer --topic t --group g", `no rights on Group "g"`,
+		"add --allow shop --producer --topic t --group g", `no permissions on Group "g"`,
 		"add --allow shop --producer --topic t-*", "use --prefix",
 		"add --allow user:shop --producer --topic t", "with a capital",
 		"add --allow shop --producer --topic t --host localhost", "want an IP address",
@@ -107,7 +107,7 @@ func TestExplainNamesWhatDecides(t *testing.T) {
 		"explain --as shop --do write+topic+t --host 10.1.2.3", "from 10.0.0.0/8\nnote: this overrides allow User:shop",
 		"explain --as shop --do create+topic+new", "allowed: the ACL says allow User:shop Create on Cluster")
 	expect(t, broker.Config{Authorizer: func(broker.Access) bool { return true }},
-		"explain --as shop --do alter+cluster", "own authorizer has the last word")
+		"explain --as shop --do alter+cluster", "custom authorizer makes the final decision")
 }
 
 func TestAnApplicationRunsWithTheRightsOfItsShorthand(t *testing.T) {

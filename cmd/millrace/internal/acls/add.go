@@ -23,7 +23,7 @@ import (
 func newAdd(f *cli.Flags) *cobra.Command {
 	var s selection
 	cmd := &cobra.Command{
-		Use: "add", Short: "Allow or deny users operations on resources", Args: cli.Args(cobra.NoArgs),
+		Use: "add", Short: "Add ACLs that allow or deny operations on resources", Args: cli.Args(cobra.NoArgs),
 		Example: `  millrace acls add --allow shop --producer --topic orders
   millrace acls add --allow billing --application billing --reads orders --writes invoices
   millrace acls add --deny '*' --operation delete --topic audit- --prefix`,
@@ -59,11 +59,11 @@ func checkEffect(a acl.ACL) error {
 	case r.Type == acl.AnyType:
 		return cli.Usagef("name a resource with --topic, --group, --transactional-id or --cluster")
 	case a.Operation == acl.AnyOperation:
-		return cli.Usagef("say what with --operation, --producer, --consumer or --application")
+		return cli.Usagef("choose the operations with --operation, --producer, --consumer or --application")
 	case a.Host != acl.Wildcard && !acl.Network(a.Host).IsValid():
 		return cli.Usagef("--host %q: want an IP address or a network such as 10.0.0.0/8", a.Host)
 	case strings.HasPrefix(a.Principal, "user:"):
-		return cli.Usagef("%q matches no client: the type is User, with a capital", a.Principal)
+		return cli.Usagef("%q matches no client: the principal type is User, with a capital U", a.Principal)
 	case strings.HasSuffix(r.Name, acl.Wildcard) && (r.Name != acl.Wildcard || a.Pattern == acl.Prefixed):
 		return cli.Usagef("%v: '*' alone means all names; for a prefix, leave the star out and use --prefix", r)
 	case a.Operation == acl.All:

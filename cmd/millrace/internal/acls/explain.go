@@ -36,7 +36,7 @@ type explanation struct {
 func newExplain(f *cli.Flags) *cobra.Command {
 	var user, action, host string
 	cmd := &cobra.Command{
-		Use: `explain --as USER --do "OPERATION TYPE NAME"`, Short: "Say whether a user may do something, and why", Args: cli.Args(cobra.NoArgs),
+		Use: `explain --as USER --do "OPERATION TYPE NAME"`, Short: "Explain whether a user may perform an operation, and why", Args: cli.Args(cobra.NoArgs),
 		Example: `  millrace acls explain --as shop --do "write topic orders"
   millrace acls explain --as billing --do "alter cluster" --host 10.0.0.7`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,9 +53,9 @@ func newExplain(f *cli.Flags) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&user, "as", "", "the `user`")
-	cmd.Flags().StringVar(&action, "do", "", "the `action`: an operation, a type of resource and its name")
-	cmd.Flags().StringVar(&host, "host", "", "IP `address` of the client (default: one that no ACL names)")
+	cmd.Flags().StringVar(&user, "as", "", "the `user` to check")
+	cmd.Flags().StringVar(&action, "do", "", "the `action` to check: an operation, a resource type and the resource's name")
+	cmd.Flags().StringVar(&host, "host", "", "IP `address` of the client (default: an address that no ACL names)")
 	return cmd
 }
 

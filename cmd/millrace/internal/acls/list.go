@@ -20,7 +20,7 @@ func newList(f *cli.Flags) *cobra.Command {
 	var user string
 	cmd := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List ACLs", Args: cli.Args(cobra.NoArgs),
-		Long: "List all ACLs, or those that apply to a user or to resources, with prefixes and wildcards.",
+		Long: "List all ACLs, or only the ACLs that apply to a user or to resources, including prefix and wildcard matches.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
 				var filters []acl.Filter

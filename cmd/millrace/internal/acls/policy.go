@@ -63,7 +63,7 @@ func (p policy) doubts(allowed bool) (notes []string) {
 		notes = append(notes, "the broker does not show "+strings.Join(p.hidden, " and ")+", which may allow it")
 	}
 	if p.authorizer != "" && !acl.IsStandard(p.authorizer) {
-		notes = append(notes, "the broker's own authorizer has the last word: "+p.authorizer)
+		notes = append(notes, "the broker's custom authorizer makes the final decision: "+p.authorizer)
 	}
 	return notes
 }

@@ -23,8 +23,8 @@ func newRemove(f *cli.Flags) *cobra.Command {
 	var s selection
 	cmd := &cobra.Command{
 		Use: "remove", Aliases: []string{"rm"}, Short: "Remove ACLs", Args: cli.Args(cobra.NoArgs),
-		Long: `Remove the ACLs that "add" makes with the same flags. Without resources, operations or hosts
-it removes the user's ACLs for all of them.`,
+		Long: `Remove the ACLs that "add" creates with the same flags. Omitting the resources, operations or
+hosts removes the user's ACLs for all resources, operations or hosts.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			filters, err := s.toRemove()
 			if err != nil {

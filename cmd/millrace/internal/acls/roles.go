@@ -23,7 +23,7 @@ func (s *selection) roleRights() (all []acl.ACL, _ error) {
 	}
 	for _, r := range s.resources() {
 		if ops[r.Type] == nil {
-			return nil, cli.Usagef("the shorthand has no rights on %v: use --reads, --writes, or a command of its own with --operation", r)
+			return nil, cli.Usagef("the shorthand grants no permissions on %v: use --reads, --writes, or a separate command with --operation", r)
 		}
 		all = append(all, rightsOn(r, s.pattern(r), ops[r.Type]...)...)
 	}

@@ -22,9 +22,9 @@ type resourceFlags struct {
 
 func (r *resourceFlags) register(cmd *cobra.Command, f *cli.Flags) {
 	p := cmd.Flags()
-	p.StringSliceVar(&r.topics, "topic", nil, "`names` of topics; '*' is all")
-	p.StringSliceVar(&r.groups, "group", nil, "`ids` of groups; '*' is all")
-	p.StringSliceVar(&r.transactionalIDs, "transactional-id", nil, "transactional `ids`; '*' is all")
+	p.StringSliceVar(&r.topics, "topic", nil, "topic `names`; '*' matches all")
+	p.StringSliceVar(&r.groups, "group", nil, "group `ids`; '*' matches all")
+	p.StringSliceVar(&r.transactionalIDs, "transactional-id", nil, "transactional `ids`; '*' matches all")
 	p.BoolVar(&r.cluster, "cluster", false, "the cluster itself")
 	_ = cmd.RegisterFlagCompletionFunc("topic", f.Topics())
 	_ = cmd.RegisterFlagCompletionFunc("group", f.Groups())
@@ -58,14 +58,14 @@ type selection struct {
 func (s *selection) register(cmd *cobra.Command, f *cli.Flags) {
 	s.resourceFlags.register(cmd, f)
 	p := cmd.Flags()
-	p.StringArrayVar(&s.allow, "allow", nil, "a `user` that may do it; '*' is all; repeat it for several")
-	p.StringArrayVar(&s.deny, "deny", nil, "a `user` that may not, whatever other ACLs allow")
+	p.StringArrayVar(&s.allow, "allow", nil, "`user` to allow; '*' matches all; may be repeated")
+	p.StringArrayVar(&s.deny, "deny", nil, "`user` to deny, whatever other ACLs allow")
 	p.StringSliceVar(&s.hosts, "host", nil, "IP `addresses` or networks of the clients (default: all)")
-	p.StringSliceVar(&s.operations, "operation", nil, "`names`: read, write, create, delete, alter, describe, describe-configs, alter-configs, all, ...")
-	p.BoolVar(&s.prefix, "prefix", false, "the names of resources are prefixes")
-	p.BoolVar(&s.producer, "producer", false, "what a producer needs of --topic and --transactional-id")
-	p.BoolVar(&s.consumer, "consumer", false, "what a consumer needs of --topic and --group")
-	p.StringVar(&s.application, "application", "", "what the Millrace application of this `name` needs: its group, internal topics and transactions")
+	p.StringSliceVar(&s.operations, "operation", nil, "operation `names`: read, write, create, delete, alter, describe, describe-configs, alter-configs, all, ...")
+	p.BoolVar(&s.prefix, "prefix", false, "treat the resource names as prefixes")
+	p.BoolVar(&s.producer, "producer", false, "the permissions that a producer needs on --topic and --transactional-id")
+	p.BoolVar(&s.consumer, "consumer", false, "the permissions that a consumer needs on --topic and --group")
+	p.StringVar(&s.application, "application", "", "the permissions that the Millrace application with this `name` needs on its group, internal topics and transactions")
 	p.StringSliceVar(&s.reads, "reads", nil, "input `topics` of the application")
 	p.StringSliceVar(&s.writes, "writes", nil, "output `topics` of the application")
 	p.BoolVar(&s.dryRun, "dry-run", false, "print the ACLs and change nothing")
@@ -93,7 +93,7 @@ func (s *selection) check() error {
 	case len(s.allow)+len(s.deny) == 0:
 		return cli.Usagef("name a user with --allow or --deny")
 	case s.hasRole() && len(s.operations) > 0:
-		return cli.Usagef("--operation does not go with --producer, --consumer or --application")
+		return cli.Usagef("--operation cannot be combined with --producer, --consumer or --application")
 	case s.producer && len(s.topics) == 0:
 		return cli.Usagef("--producer needs --topic")
 	case s.consumer && (len(s.topics) == 0 || len(s.groups) == 0):

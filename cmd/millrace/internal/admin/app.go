@@ -26,7 +26,7 @@ import (
 
 // NewApp is "millrace app", with more commands.
 func NewApp(f *cli.Flags, more ...*cobra.Command) *cobra.Command {
-	cmd := cli.Group("app", "Ask a streaming application, reset it, or rescale it", append(more, newAppReset(f), newAppRescale(f))...)
+	cmd := cli.Group("app", "Inspect, reset or rescale a streaming application", append(more, newAppReset(f), newAppRescale(f))...)
 	f.Add(cmd)
 	return cmd
 }
@@ -57,18 +57,18 @@ type appReport struct {
 func newAppReset(f *cli.Flags) *cobra.Command {
 	var r reset
 	cmd := &cobra.Command{
-		Use: "reset APPLICATION", Short: "Have an application begin anew",
-		Long: `Have a streaming application that does not run begin anew: its committed offsets of
-input topics are moved, to the earliest unless a flag says otherwise, and its internal
-topics (APPLICATION-...-changelog and APPLICATION-...-repartition) are deleted with all
-state in them. What it has written to other topics stays. Stores on disk are rebuilt by
-themselves; --state removes those of this machine at once.
+		Use: "reset APPLICATION", Short: "Reset an application's offsets and state, to reprocess its input",
+		Long: `Reset a stopped streaming application. The committed offsets of its input topics move to
+the earliest offsets, unless a flag chooses others. Its internal topics
+(APPLICATION-...-changelog and APPLICATION-...-repartition) are deleted with all their state.
+Output that it has written to other topics stays. Stores on disk are rebuilt automatically;
+--state deletes the stores on this machine immediately.
 
-An application with members is refused. With --force they are removed: for instances that
-have died, and whose session is still to end.
+The reset is rejected while the application's group has members. --force removes them: use it
+for instances that have died and whose session has not timed out yet.
 
-A reset is rejected if it deletes windows and skips records of their input: windows would be
-rebuilt from a part of their records, and overwrite the complete results.`,
+The reset is also rejected if it would delete windows and skip some of their input. The windows
+would be rebuilt from only part of their records, and would overwrite the complete results.`,
 		Example: `  millrace app reset shop --dry-run
   millrace app reset shop --to-datetime 2026-11-01T00:00:00Z --state millrace-data/state
   millrace app reset shop --input-topics orders,users --shift -1000`,
@@ -93,12 +93,12 @@ rebuilt from a part of their records, and overwrite the complete results.`,
 		ValidArgsFunction: cli.First(f.Groups()),
 	}
 	p := cmd.Flags()
-	p.StringSliceVar(&r.inputs, "input-topics", nil, "`topics` whose offsets are moved (default: all that are committed, but for internal ones)")
-	p.StringSliceVar(&r.internals, "internal-topics", nil, "internal `topics` to delete (default: all of the application)")
-	p.StringVar(&r.state, "state", "", "`folder` of the stores on this machine, <data>/state, to remove those of the application")
-	p.BoolVar(&r.dryRun, "dry-run", false, "show what would be done, and do nothing")
-	p.BoolVar(&r.force, "force", false, "remove members that are there, and go back to before a rescale")
-	p.BoolVar(&r.allowPartial, "allow-partial-windows", false, "skip input of windows, although partial results may overwrite complete ones")
+	p.StringSliceVar(&r.inputs, "input-topics", nil, "`topics` whose offsets are reset (default: all topics with committed offsets, except internal ones)")
+	p.StringSliceVar(&r.internals, "internal-topics", nil, "internal `topics` to delete (default: all of the application's)")
+	p.StringVar(&r.state, "state", "", "state `directory` on this machine, <data>/state, from which to delete the application's stores")
+	p.BoolVar(&r.dryRun, "dry-run", false, "show what would be done, and change nothing")
+	p.BoolVar(&r.force, "force", false, "remove remaining group members, and allow rewinding to before a rescale")
+	p.BoolVar(&r.allowPartial, "allow-partial-windows", false, "allow skipping input of windows, although partial results may overwrite complete ones")
 	_ = cmd.RegisterFlagCompletionFunc("input-topics", f.Topics())
 	_ = cmd.MarkFlagDirname("state")
 	r.to.add(cmd)
@@ -144,7 +144,7 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 		}
 	}
 	if len(report.Offsets)+len(report.Deleted)+len(members) == 0 && report.State == "" {
-		return nil, fmt.Errorf("nothing is known of application %s: no committed offsets, no internal topics", r.app)
+		return nil, fmt.Errorf("application %s was not found: it has no committed offsets and no internal topics", r.app)
 	}
 	if r.dryRun {
 		return report, nil
@@ -219,7 +219,7 @@ func (r *reset) internalTopics(ctx context.Context, adm *kadm.Client) ([]string,
 		return nil, err
 	}
 	if topics.Has(plan.RescaleTopic(r.app)) {
-		return nil, fmt.Errorf("a rescale of application %s is not finished: go on with it, or cancel it (millrace app rescale)", r.app)
+		return nil, fmt.Errorf("a rescale of application %s is not finished: resume or cancel it with millrace app rescale", r.app)
 	}
 	groups, err := watchdog.AskAll(ctx, func() (kadm.ListedGroups, error) { return adm.ListGroups(ctx) })
 	if err != nil {
@@ -242,7 +242,7 @@ func (r *reset) internalTopics(ctx context.Context, adm *kadm.Client) ([]string,
 	}
 	for _, topic := range r.internals {
 		if !slices.Contains(all, topic) {
-			return nil, cli.Usagef("--internal-topics: %s is none of application %s", topic, r.app)
+			return nil, cli.Usagef("--internal-topics: %s is not an internal topic of application %s", topic, r.app)
 		}
 	}
 	return r.internals, nil
@@ -342,7 +342,7 @@ func forget(ctx context.Context, adm *kadm.Client, group string, topics []string
 		err = resps.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("forget the offsets of internal topics: %w", err)
+		return fmt.Errorf("delete the offsets of internal topics: %w", err)
 	}
 	return nil
 }
@@ -353,14 +353,18 @@ func (a *appReport) write(w io.Writer) error {
 		_, err := fmt.Fprintf(w, format+"\n", args...)
 		errs = append(errs, err)
 	}
+	is := "is"
+	if !a.Executed {
+		is = "would be"
+	}
 	for _, m := range a.Removed {
-		line("member %s is removed", m)
+		line("member %s %s removed", m, is)
 	}
 	for _, t := range a.Deleted {
-		line("topic %s is deleted", t)
+		line("topic %s %s deleted", t, is)
 	}
 	if a.State != "" {
-		line("folder %s is deleted", a.State)
+		line("directory %s %s deleted", a.State, is)
 	}
 	if len(a.Offsets) > 0 {
 		table := cli.NewTable("TOPIC", "#PARTITION", "#FROM", "#TO")

@@ -28,13 +28,13 @@ type rescaling struct {
 func newAppRescale(f *cli.Flags) *cobra.Command {
 	var r rescaling
 	cmd := &cobra.Command{
-		Use: "rescale APPLICATION", Short: "Give a stopped application more partitions, or fewer, and keep its state",
-		Long: `Give the input topics and the internal topics of a stopped application another number of
-partitions. Rows of stores and unread records move to the partitions that their keys
-get, and the application goes on where it was. Output topics stay as they are.
+		Use: "rescale APPLICATION", Short: "Change a stopped application's number of partitions, and keep its state",
+		Long: `Change the number of partitions of a stopped application's input topics and internal topics.
+Store rows and unread records move to the new partitions of their keys, and the application
+resumes where it stopped. Output topics do not change.
 
-Every row is copied and checked before anything changes. If the command is stopped, the
-application does not start until the same command has finished the work.`,
+Every row is copied and checked before anything changes. If the command is interrupted, the
+application does not start until you have run the same command again to completion.`,
 		Example: `  millrace app rescale shop --partitions 24 --dry-run
   millrace app rescale shop --partitions 24
   millrace app rescale shop --partitions 6 --rewrite-inputs`,
@@ -43,14 +43,14 @@ application does not start until the same command has finished the work.`,
 		ValidArgsFunction: cli.First(f.Groups()),
 	}
 	p := cmd.Flags()
-	p.Int32Var(&r.Partitions, "partitions", 0, "`number` of partitions that each input gets (default: go on with a rescale that was stopped)")
-	p.StringVar((*string)(&r.Partitioner), "partitioner", "", "`hash` of the producers of the inputs: murmur2 (default; Java, franz-go), crc32 (librdkafka), fnv1a (Sarama)")
-	p.BoolVar(&r.RewriteInputs, "rewrite-inputs", false, "delete the input topics and write them again, as fewer partitions need it; stop their producers first")
-	p.BoolVar(&r.KeyedByRecord, "keyed-by-record", false, "the program's own stores have the keys of the records; asked for where one partition can't show it")
-	p.DurationVar(&r.Settle, "settle", 330*time.Second, "how long producers that write meanwhile get to notice the new partitions")
-	p.BoolVar(&r.DryRun, "dry-run", false, "check all rows, show what would be done, and do nothing")
-	p.BoolVar(&r.force, "force", false, "remove members that have died, and whose session is still to end")
-	p.BoolVar(&r.cancel, "cancel", false, "give up a rescale that was stopped while it made its copies")
+	p.Int32Var(&r.Partitions, "partitions", 0, "new `number` of partitions of each input topic (default: resume an interrupted rescale)")
+	p.StringVar((*string)(&r.Partitioner), "partitioner", "", "`hash` that the input topics' producers use: murmur2 (default; Java, franz-go), crc32 (librdkafka), fnv1a (Sarama)")
+	p.BoolVar(&r.RewriteInputs, "rewrite-inputs", false, "delete and rewrite the input topics, as reducing partitions requires; stop their producers first")
+	p.BoolVar(&r.KeyedByRecord, "keyed-by-record", false, "confirm that the program's own stores are keyed by the record key; required if a single partition makes that impossible to check")
+	p.DurationVar(&r.Settle, "settle", 330*time.Second, "how long to wait for running producers to notice the new partitions")
+	p.BoolVar(&r.DryRun, "dry-run", false, "check all rows, show what would be done, and change nothing")
+	p.BoolVar(&r.force, "force", false, "remove group members that have died and whose session has not timed out yet")
+	p.BoolVar(&r.cancel, "cancel", false, "abandon a rescale that was interrupted while copying")
 	return cmd
 }
 
@@ -63,7 +63,7 @@ func (r *rescaling) check(cmd *cobra.Command) error {
 	case r.Settle < 0:
 		return cli.Usagef("--settle %s: must not be negative", r.Settle)
 	case r.cancel && r.DryRun:
-		return cli.Usagef("--cancel has no --dry-run")
+		return cli.Usagef("--cancel cannot be combined with --dry-run")
 	}
 	return nil
 }

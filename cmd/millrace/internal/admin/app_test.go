@@ -155,6 +155,12 @@ func TestAnApplicationIsReset(t *testing.T) {
 	if diff := cmp.Diff(want, dry); diff != "" || !strings.HasSuffix(dry.DeletedState, "shop") {
 		t.Errorf("dry run (-want +got):\n%s", diff)
 	}
+	text := must(t, f, "app reset shop --dry-run --state "+dir)
+	for _, line := range []string{"topic shop-counts-changelog would be deleted", "directory " + dry.DeletedState + " would be deleted"} {
+		if !strings.Contains(text, line) || strings.Contains(text, "is deleted") {
+			t.Errorf("the dry run prints\n%swant %q, and nothing reported as deleted", text, line)
+		}
+	}
 	if now := topicNames(t, f); now != all {
 		t.Errorf("the dry run has changed the topics from %s to %s", all, now)
 	}

@@ -33,7 +33,7 @@ type alterResult struct {
 func newConfigsAlter(f *cli.Flags) *cobra.Command {
 	var a alterFlags
 	cmd := &cobra.Command{
-		Use: "alter {topic|broker|...} NAME...", Short: "Set and unset configuration keys; others stay", Args: cli.Args(cobra.MinimumNArgs(2)),
+		Use: "alter {topic|broker|...} NAME...", Short: "Set and delete configuration keys; other keys keep their values", Args: cli.Args(cobra.MinimumNArgs(2)),
 		Example: "  millrace configs alter topic orders --set retention.ms=3600000 --delete segment.ms --append cleanup.policy=compact",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			typ, err := resourceType(args[0])
@@ -52,10 +52,10 @@ func newConfigsAlter(f *cli.Flags) *cobra.Command {
 	}
 	p := cmd.Flags()
 	p.StringArrayVar(&a.set, "set", nil, "`key=value` to set; may be repeated")
-	p.StringArrayVar(&a.remove, "delete", nil, "`key` that gets its default back; may be repeated")
+	p.StringArrayVar(&a.remove, "delete", nil, "`key` to reset to its default; may be repeated")
 	p.StringArrayVar(&a.add, "append", nil, "`key=value` to add to a list; may be repeated")
-	p.StringArrayVar(&a.subtract, "subtract", nil, "`key=value` to take out of a list; may be repeated")
-	p.BoolVar(&a.validateOnly, "validate-only", false, "only ask whether it could be done")
+	p.StringArrayVar(&a.subtract, "subtract", nil, "`key=value` to remove from a list; may be repeated")
+	p.BoolVar(&a.validateOnly, "validate-only", false, "only validate the request, and change nothing")
 	return cmd
 }
 

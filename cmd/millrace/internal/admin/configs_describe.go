@@ -49,9 +49,9 @@ type describeFlags struct{ all, docs bool }
 func newConfigsDescribe(f *cli.Flags) *cobra.Command {
 	var d describeFlags
 	cmd := &cobra.Command{
-		Use: "describe {topic|broker|...} NAME...", Short: "Show what is configured", Args: cli.Args(cobra.MinimumNArgs(2)),
-		Long: `Show what is configured on topics, brokers (by node id), groups or others: what differs
-from the defaults, or with --all everything.`,
+		Use: "describe {topic|broker|...} NAME...", Short: "Show configurations", Args: cli.Args(cobra.MinimumNArgs(2)),
+		Long: `Show the configuration of topics, brokers (by node id), groups or other resources. Only values
+that differ from the defaults are shown, unless you pass --all.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			typ, err := resourceType(args[0])
 			if err != nil {
@@ -63,7 +63,7 @@ from the defaults, or with --all everything.`,
 		},
 		ValidArgsFunction: completeResources(f),
 	}
-	cmd.Flags().BoolVarP(&d.all, "all", "a", false, "defaults too")
+	cmd.Flags().BoolVarP(&d.all, "all", "a", false, "include default values")
 	cmd.Flags().BoolVar(&d.docs, "docs", false, "explain each key")
 	return cmd
 }

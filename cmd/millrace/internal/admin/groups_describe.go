@@ -18,8 +18,8 @@ import (
 func newGroupsDescribe(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "describe GROUP...", Short: "Show committed offsets and lag of groups", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: `Show committed offsets and lag of groups: all partitions that have a committed
-offset or a member. Without a committed offset the lag is counted from the start.
+		Long: `Show the committed offsets and lag of groups, for every partition that has a committed
+offset or a member. Without a committed offset, the lag is counted from the start of the log.
 For a share group, COMMITTED is the offset of its first unfinished record.`,
 		RunE: func(cmd *cobra.Command, groups []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {

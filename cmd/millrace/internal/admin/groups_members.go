@@ -18,7 +18,7 @@ import (
 
 func newGroupsMembers(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "members GROUP", Short: "Show the members of a group and what they are assigned", Args: cli.Args(cobra.ExactArgs(1)),
+		Use: "members GROUP", Short: "Show the members of a group and their assignments", Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, groups []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
 				return showMembers(ctx, f, cl, groups[0], cmd.OutOrStdout())

@@ -28,9 +28,9 @@ type memberResult struct {
 func newGroupsRemoveMember(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove-member GROUP MEMBER...", Short: "Remove members that have died", Args: cli.Args(cobra.MinimumNArgs(2)),
-		Long: `Remove members of a group, by their member id or their instance id, as "groups members"
-shows them. What they were assigned goes to the others at once, not when their session
-ends. It is for instances that have died: one that is alive joins again.`,
+		Long: `Remove members from a group, by the member id or instance id that "groups members" shows.
+Their partitions are reassigned immediately, without waiting for the session timeout.
+Use it for instances that have died: a live instance just joins again.`,
 		Example: `  millrace groups members shop
   millrace groups remove-member shop shop-host-7`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -43,7 +43,7 @@ func NewLogDirs(f *cli.Flags) *cobra.Command {
 	var summary bool
 	var brokers []int32
 	cmd := &cobra.Command{
-		Use: "logdirs [TOPIC...]", Short: "Show how much disk the logs take", Args: cli.Args(cobra.ArbitraryArgs),
+		Use: "logdirs [TOPIC...]", Short: "Show the disk usage of the logs", Args: cli.Args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 				return showLogDirs(ctx, f, adm, topics, brokers, summary, cmd.OutOrStdout())
@@ -52,7 +52,7 @@ func NewLogDirs(f *cli.Flags) *cobra.Command {
 		ValidArgsFunction: f.Topics(),
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVarP(&summary, "summary", "s", false, "a line for each folder, not for each partition")
+	cmd.Flags().BoolVarP(&summary, "summary", "s", false, "print one line per directory instead of one per partition")
 	cmd.Flags().Int32SliceVar(&brokers, "broker", nil, "only brokers with these node `ids`")
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 
 // NewOffsets is "millrace offsets".
 func NewOffsets(f *cli.Flags) *cobra.Command {
-	cmd := cli.Group("offsets", "List offsets of topics; reset, delete and export those of groups",
+	cmd := cli.Group("offsets", "List the offsets of topics; reset, delete and export the offsets of groups",
 		newOffsetsList(f), newOffsetsReset(f), newOffsetsDelete(f), newOffsetsExport(f))
 	f.Add(cmd)
 	return cmd
@@ -32,7 +32,7 @@ type selection struct {
 
 func (s *selection) add(f *cli.Flags, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&s.topics, "topic", "t", nil, "`topic`, or topic:0,3 for some of its partitions; may be repeated")
-	cmd.Flags().BoolVar(&s.all, "all-topics", false, "all that the group has committed")
+	cmd.Flags().BoolVar(&s.all, "all-topics", false, "all topics for which the group has committed offsets")
 	_ = cmd.RegisterFlagCompletionFunc("topic", f.Topics())
 }
 

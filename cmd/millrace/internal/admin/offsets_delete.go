@@ -26,9 +26,9 @@ func newOffsetsDelete(f *cli.Flags) *cobra.Command {
 	var s selection
 	var execute bool
 	cmd := &cobra.Command{
-		Use: "delete GROUP {--topic T | --all-topics}", Aliases: []string{"rm"}, Short: "Forget committed offsets of a group",
-		Long: `Forget committed offsets of a group, of topics that no member subscribes to. Without
---execute it only shows what it would do.`,
+		Use: "delete GROUP {--topic T | --all-topics}", Aliases: []string{"rm"}, Short: "Delete committed offsets of a group",
+		Long: `Delete a group's committed offsets for topics that no member subscribes to. Without
+--execute the command only shows what it would do.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.check(); err != nil {
@@ -41,7 +41,7 @@ func newOffsetsDelete(f *cli.Flags) *cobra.Command {
 		ValidArgsFunction: cli.First(f.Groups()),
 	}
 	s.add(f, cmd)
-	cmd.Flags().BoolVar(&execute, "execute", false, "do it, instead of showing what would be done")
+	cmd.Flags().BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
 	return cmd
 }
 

@@ -28,7 +28,7 @@ type offsetRange struct {
 func newOffsetsList(f *cli.Flags) *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
-		Use: "list TOPIC...", Aliases: []string{"ls"}, Short: "List where the partitions of topics begin and end", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Use: "list TOPIC...", Aliases: []string{"ls"}, Short: "List the start and end offsets of topics' partitions", Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			var when time.Time
 			if at != "" {
@@ -43,7 +43,7 @@ func newOffsetsList(f *cli.Flags) *cobra.Command {
 		},
 		ValidArgsFunction: f.Topics(),
 	}
-	cmd.Flags().StringVar(&at, "at", "", "also the first offset at this `time` or later: 2006-01-02T15:04:05Z, ms since the epoch, -90m")
+	cmd.Flags().StringVar(&at, "at", "", "also list the first offset at or after this `time`: 2006-01-02T15:04:05Z, ms since the epoch, -90m")
 	return cmd
 }
 

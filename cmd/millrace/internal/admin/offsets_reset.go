@@ -36,8 +36,8 @@ func newOffsetsReset(f *cli.Flags) *cobra.Command {
 	var execute bool
 	cmd := &cobra.Command{
 		Use: "reset GROUP {--topic T | --all-topics | --from-file F} {--to-... | --shift N}", Short: "Move the committed offsets of a group",
-		Long: `Move the committed offsets of a group that has no members. Without --execute it only
-shows what it would do. Offsets are kept within what the log has.`,
+		Long: `Move the committed offsets of a group that has no members. Without --execute the command
+only shows what it would do. Offsets are clamped to the start and end of the log.`,
 		Example: `  millrace offsets reset billing --topic orders --to-earliest
   millrace offsets reset billing --topic orders:0,1 --to-datetime 2026-11-01T00:00:00Z --execute
   millrace offsets export billing > offsets.csv
@@ -55,7 +55,7 @@ shows what it would do. Offsets are kept within what the log has.`,
 	}
 	s.add(f, cmd)
 	to.add(cmd)
-	cmd.Flags().BoolVar(&execute, "execute", false, "do it, instead of showing what would be done")
+	cmd.Flags().BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
 	return cmd
 }
 
@@ -159,7 +159,7 @@ func (t *target) plan(ctx context.Context, adm *kadm.Client, of []topicPartition
 		}
 		start, end := offsetOf(starts, tp.Topic, tp.Partition), offsetOf(ends, tp.Topic, tp.Partition)
 		if start < 0 || end < 0 {
-			return nil, fmt.Errorf("%s:%d: where it begins and ends is unknown", tp.Topic, tp.Partition)
+			return nil, fmt.Errorf("%s:%d: the start and end offsets are unknown", tp.Topic, tp.Partition)
 		}
 		to, err := t.offset(m, start, end, offsetOf(after, tp.Topic, tp.Partition))
 		if err != nil {

@@ -28,7 +28,7 @@ func deleteStartOffsets(ctx context.Context, adm *kadm.Client, group string, of 
 	}
 	for _, topic := range sortedKeys(named) {
 		if named[topic] < len(has[topic]) {
-			return fmt.Errorf("a share group forgets only whole topics: name %s without partitions", topic)
+			return fmt.Errorf("a share group's offsets can only be deleted for whole topics: name %s without partitions", topic)
 		}
 	}
 	if !execute {

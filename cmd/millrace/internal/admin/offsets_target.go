@@ -37,13 +37,13 @@ var targets = []string{"to-earliest", "to-latest", "to-datetime", "by-duration",
 
 func (t *target) add(cmd *cobra.Command) {
 	p := cmd.Flags()
-	p.BoolVar(&t.earliest, "to-earliest", false, "to the first record")
-	p.BoolVar(&t.latest, "to-latest", false, "behind the last record")
-	p.StringVar(&t.datetime, "to-datetime", "", "to the first record of this `time` or later: 2006-01-02T15:04:05Z, ms since the epoch")
-	p.DurationVar(&t.ago, "by-duration", 0, "to the first record that is not older than this")
-	p.Int64Var(&t.shift, "shift", 0, "by this many records from the committed offset; negative: back")
-	p.Int64Var(&t.exact, "to-offset", 0, "to this offset")
-	p.StringVar(&t.file, "from-file", "", "to what a `file` of lines topic,partition,offset says")
+	p.BoolVar(&t.earliest, "to-earliest", false, "move to the first record")
+	p.BoolVar(&t.latest, "to-latest", false, "move to the end, after the last record")
+	p.StringVar(&t.datetime, "to-datetime", "", "move to the first record at or after this `time`: 2006-01-02T15:04:05Z, ms since the epoch")
+	p.DurationVar(&t.ago, "by-duration", 0, "move to the first record that is not older than this")
+	p.Int64Var(&t.shift, "shift", 0, "move by this many records from the committed offset; a negative number moves back")
+	p.Int64Var(&t.exact, "to-offset", 0, "move to this offset")
+	p.StringVar(&t.file, "from-file", "", "move to the offsets in a `file` of topic,partition,offset lines")
 }
 
 // check settles which flag it is.
@@ -55,7 +55,7 @@ func (t *target) check(cmd *cobra.Command, s *selection) error {
 		return s.check()
 	}
 	if s.all || len(s.topics) > 0 {
-		return cli.Usagef("--from-file says which topics itself")
+		return cli.Usagef("--from-file already names the topics")
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func parseOffsets(r io.Reader) (map[topicPartition]int64, error) {
 		all[topicPartition{Topic: row[0], Partition: int32(partition)}] = int64(offset)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("no offsets in it")
+		return nil, errors.New("the file has no offsets")
 	}
 	return all, nil
 }

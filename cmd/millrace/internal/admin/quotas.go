@@ -19,20 +19,20 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/quotas"
 )
 
-const quotasHelp = `An ENTITY is user=NAME, client-id=NAME, both, or ip=ADDRESS. In place of one of them, default-user,
-default-client-id or default-ip gives each name without a quota of its own a separate one.
+const quotasHelp = `An ENTITY is user=NAME, client-id=NAME, both, or ip=ADDRESS. Use default-user, default-client-id or
+default-ip in place of a name to set a default. It applies separately to each name that has no quota of its own.
 
   producer_byte_rate         bytes per second; may end in KB, MB, GB, KiB, MiB or GiB
   consumer_byte_rate         the same for fetched records
-  request_percentage         time that a broker works on requests; 100 is one processor
+  request_percentage         share of a broker's time spent on requests; 100 is one CPU core
   controller_mutation_rate   partitions created or deleted per second
-  connection_creation_rate   new connections per second, of an ip`
+  connection_creation_rate   new connections per second, for an ip`
 
 // NewQuotas returns "millrace quotas".
 func NewQuotas(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("quotas", "List, set and delete the quotas of users, client ids and addresses",
-		quotaCommand(f, "list [ENTITY]", "List all quotas, or those of entities with the given parts", "list user=shop", listsQuotas),
-		quotaCommand(f, "set ENTITY QUOTA=VALUE...", "Set quotas of an entity; its others stay", "set user=shop producer_byte_rate=10MiB", setsQuotas),
+		quotaCommand(f, "list [ENTITY]", "List all quotas, or only those of matching entities", "list user=shop", listsQuotas),
+		quotaCommand(f, "set ENTITY QUOTA=VALUE...", "Set quotas of an entity; its other quotas do not change", "set user=shop producer_byte_rate=10MiB", setsQuotas),
 		quotaCommand(f, "delete ENTITY [QUOTA...]", "Delete some quotas of an entity, or all", "delete default-user request_percentage", deletesQuotas),
 	)
 	f.Add(cmd)

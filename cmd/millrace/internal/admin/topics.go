@@ -76,7 +76,7 @@ func newTopicsList(f *cli.Flags) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&internal, "internal", false, "internal topics too")
+	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	return cmd
 }
 

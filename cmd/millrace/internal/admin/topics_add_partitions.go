@@ -23,11 +23,11 @@ type growth struct {
 func newTopicsAddPartitions(f *cli.Flags) *cobra.Command {
 	var g growth
 	cmd := &cobra.Command{
-		Use: "add-partitions TOPIC... {--by N | --to N}", Short: "Give topics more partitions", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: `Give topics more partitions. What is in the topics stays where it is: records with
-the same key may go to another partition from then on. Where records have keys that is a
-warning: who joins or counts them by key needs a new topic with as many partitions, into
-which all of it is written again.`,
+		Use: "add-partitions TOPIC... {--by N | --to N}", Short: "Add partitions to topics", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Long: `Add partitions to topics. Existing records stay in their partitions, but new records with
+the same key may go to another partition. The command warns if a topic has keyed records:
+to join or count them by key, create a new topic with the desired number of partitions and
+copy all records into it.`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			if (g.by > 0) == (g.to > 0) {
 				return cli.Usagef("want one of --by and --to, above 0")
@@ -38,9 +38,9 @@ which all of it is written again.`,
 		},
 		ValidArgsFunction: f.Topics(),
 	}
-	cmd.Flags().IntVar(&g.by, "by", 0, "how many more")
-	cmd.Flags().IntVar(&g.to, "to", 0, "how many in all")
-	cmd.Flags().BoolVar(&g.validateOnly, "validate-only", false, "only ask whether it could be done")
+	cmd.Flags().IntVar(&g.by, "by", 0, "number of partitions to add")
+	cmd.Flags().IntVar(&g.to, "to", 0, "total number of partitions")
+	cmd.Flags().BoolVar(&g.validateOnly, "validate-only", false, "only validate the request, and change nothing")
 	return cmd
 }
 
@@ -88,8 +88,8 @@ func addPartitions(ctx context.Context, f *cli.Flags, adm *kadm.Client, topics [
 	}
 	for _, t := range all {
 		if t.Error == "" && keys[t.Topic] {
-			fmt.Fprintf(warnings, "warning: %s has records with keys, which stay in their partitions: new ones of the same key may go elsewhere. "+
-				"To join or count by key, write all of it again into a new topic\n", cli.Clean(t.Topic))
+			fmt.Fprintf(warnings, "warning: %s has records with keys, which stay in their partitions: new records with the same key may go "+
+				"elsewhere. To join or count by key, copy all records into a new topic\n", cli.Clean(t.Topic))
 		}
 	}
 	return failures.Err()

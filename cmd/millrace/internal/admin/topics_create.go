@@ -38,11 +38,11 @@ func newTopicsCreate(f *cli.Flags) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	p := cmd.Flags()
-	p.Int32VarP(&c.partitions, "partitions", "p", -1, "partitions; -1: the broker's default")
+	p.Int32VarP(&c.partitions, "partitions", "p", -1, "number of partitions; -1: the broker's default")
 	p.Int16VarP(&c.replication, "replication", "r", -1, "replicas of each partition; -1: the broker's default")
 	p.StringArrayVarP(&c.configs, "config", "c", nil, "`key=value` of the topic's configuration; may be repeated")
-	p.BoolVar(&c.validateOnly, "validate-only", false, "only ask whether it could be done")
-	p.BoolVar(&c.ifNotExists, "if-not-exists", false, "a topic that exists is no error")
+	p.BoolVar(&c.validateOnly, "validate-only", false, "only validate the request, and change nothing")
+	p.BoolVar(&c.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	return cmd
 }
 

@@ -19,7 +19,7 @@ import (
 func newTopicsDelete(f *cli.Flags) *cobra.Command {
 	var ifExists bool
 	cmd := &cobra.Command{
-		Use: "delete TOPIC...", Aliases: []string{"rm"}, Short: "Delete topics with all that is in them", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Use: "delete TOPIC...", Aliases: []string{"rm"}, Short: "Delete topics and all their records", Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 				return deleteTopics(ctx, f, adm, topics, ifExists, cmd.OutOrStdout())
@@ -27,7 +27,7 @@ func newTopicsDelete(f *cli.Flags) *cobra.Command {
 		},
 		ValidArgsFunction: f.Topics(),
 	}
-	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "a topic that does not exist is no error")
+	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if the topic does not exist")
 	return cmd
 }
 

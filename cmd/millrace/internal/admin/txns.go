@@ -22,7 +22,7 @@ import (
 
 // NewTxns is "millrace txns".
 func NewTxns(f *cli.Flags) *cobra.Command {
-	cmd := cli.Group("txns", "List, describe and abort transactions, and find those that hang",
+	cmd := cli.Group("txns", "List, describe and abort transactions, and find hanging ones",
 		newTxnsList(f), newTxnsDescribe(f), newTxnsAbort(f), newTxnsFindHanging(f))
 	f.Add(cmd)
 	return cmd
@@ -117,7 +117,7 @@ func listTxns(ctx context.Context, f *cli.Flags, adm *kadm.Client, states []stri
 
 func newTxnsDescribe(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe ID...", Short: "Show transactional ids, and what their open transactions hold back", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Use: "describe ID...", Short: "Show transactional ids and the partitions that their open transactions block", Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 				return describeTxns(ctx, f, adm, ids, cmd.OutOrStdout())
@@ -201,8 +201,8 @@ func writeTxn(w io.Writer, t *txnDetail) error {
 func newTxnsAbort(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "abort ID...", Short: "Abort the open transactions of transactional ids, and fence their producers", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: `Abort the open transactions of transactional ids, and fence their producers: they
-can't go on with the id, and end with an error. For transactions without an id see find-hanging.`,
+		Long: `Abort the open transactions of transactional ids, and fence their producers. A fenced producer
+can no longer use the id and fails with an error. For transactions without an id, see find-hanging.`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 				return abortTxns(ctx, f, adm, cl, ids, cmd.OutOrStdout())
@@ -272,9 +272,9 @@ func newTxnsFindHanging(f *cli.Flags) *cobra.Command {
 	var topics []string
 	var abort bool
 	cmd := &cobra.Command{
-		Use: "find-hanging", Short: "Find transactions that nobody will end", Args: cli.Args(cobra.NoArgs),
-		Long: `Find transactions that are open in a partition, but not known to any coordinator.
-Readers of committed records, and groups whose offsets are part of them, wait for ever.`,
+		Use: "find-hanging", Short: "Find hanging transactions, which no coordinator will end", Args: cli.Args(cobra.NoArgs),
+		Long: `Find transactions that are open in a partition, but unknown to every coordinator.
+They block read_committed consumers indefinitely, and also groups whose offsets they contain.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 				return findHanging(ctx, f, adm, topics, abort, cmd.OutOrStdout())
@@ -282,7 +282,7 @@ Readers of committed records, and groups whose offsets are part of them, wait fo
 		},
 	}
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "only in these `topics`")
-	cmd.Flags().BoolVar(&abort, "abort", false, "abort what is found")
+	cmd.Flags().BoolVar(&abort, "abort", false, "abort the transactions found")
 	_ = cmd.RegisterFlagCompletionFunc("topic", f.Topics())
 	return cmd
 }

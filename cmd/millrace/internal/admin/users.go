@@ -62,10 +62,10 @@ func newUsersSet(f *cli.Flags) *cobra.Command {
 	var iterations int32
 	cmd := &cobra.Command{
 		Use: "set USER", Short: "Create a user, or change its password", Example: "  millrace users set billing < billing.password",
-		Long: `Create a user, or change its password. The new password is read from standard input; at a
-terminal it is asked for. --user and --password are those of the administrator.`,
+		Long: `Create a user, or change its password. The new password is read from standard input, with a
+prompt on a terminal. --user and --password are the administrator's credentials.`,
 	}
-	cmd.Flags().Int32Var(&iterations, "iterations", 4096, "how often the password is hashed, 4096 to 16384")
+	cmd.Flags().Int32Var(&iterations, "iterations", 4096, "number of password hash iterations, 4096 to 16384")
 	return changesUser(cmd, f, "set", func(user string) (credentialChange, error) {
 		if iterations < 4096 || iterations > 16384 {
 			return nil, cli.Usagef("--iterations %d: want 4096 to 16384", iterations)

@@ -96,7 +96,7 @@ func (f *Flags) Admin(ctx context.Context, fn func(ctx context.Context, adm *kad
 		return fmt.Errorf("%w within %v: %w", ErrUnreachable, f.Timeout, err)
 	}
 	if err != nil && strings.Contains(err.Error(), tooOld) {
-		return fmt.Errorf("the broker does not know this request: %w", err)
+		return fmt.Errorf("the broker does not support this request: %w", err)
 	}
 	return err
 }
@@ -109,7 +109,7 @@ const tooOld = "broker is too old"
 func (f *Flags) Options() ([]kgo.Opt, error) {
 	seeds := clientconfig.Addresses(f.Brokers)
 	if len(seeds) == 0 {
-		return nil, Usagef("--brokers names none")
+		return nil, Usagef("--brokers names no broker")
 	}
 	if f.Timeout <= 0 {
 		return nil, Usagef("--timeout %v: must be above 0", f.Timeout)

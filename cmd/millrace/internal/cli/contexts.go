@@ -80,14 +80,14 @@ func loadContexts() (*contexts, error) {
 	case err != nil:
 		return nil, err
 	case info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows":
-		return nil, Usagef("%s holds passwords, and others have access to it: run chmod 600 on it", c.path)
+		return nil, Usagef("%s holds passwords, and other users have access to it: run chmod 600 on it", c.path)
 	}
 	text, err := os.ReadFile(c.path)
 	if err != nil {
 		return nil, err
 	}
 	if err := json.Unmarshal(text, c); err != nil || c.Named == nil {
-		return nil, Usagef("%s is no file of contexts: %v", c.path, cmp.Or(err, errors.New("contexts is null")))
+		return nil, Usagef("%s is not a valid contexts file: %v", c.path, cmp.Or(err, errors.New("contexts is null")))
 	}
 	return c, nil
 }

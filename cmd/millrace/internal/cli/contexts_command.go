@@ -15,9 +15,9 @@ import (
 
 // NewContexts returns the command "contexts".
 func NewContexts() *cobra.Command {
-	return Group("contexts", "Keep the addresses and credentials of clusters under names",
+	return Group("contexts", "Save the addresses and credentials of clusters as named contexts",
 		newContextsSet(), newContextsList(),
-		changeContexts("use NAME", `Make a context the current one; "none" leaves it`, func(c *contexts, name string) (string, error) {
+		changeContexts("use NAME", `Select the current context; "none" deselects it`, func(c *contexts, name string) (string, error) {
 			if c.Current = name; name == noContext {
 				c.Current = ""
 				return "no context is current", nil
@@ -66,7 +66,7 @@ func contextNames(*cobra.Command, []string, string) ([]string, cobra.ShellCompDi
 func newContextsSet() *cobra.Command {
 	var cmd *cobra.Command
 	var secret string
-	cmd = changeContexts("set NAME", "Create a context, or change the values that flags name; an empty value removes one", func(c *contexts, name string) (string, error) {
+	cmd = changeContexts("set NAME", "Create a context, or change the values given as flags; an empty value removes the setting", func(c *contexts, name string) (string, error) {
 		if name == noContext || name == "" {
 			return "", Usagef("%q can't be the name of a context", name)
 		}
@@ -88,7 +88,7 @@ func newContextsSet() *cobra.Command {
 		cmd.Flags().AddFlag(all.PersistentFlags().Lookup(s.name))
 	}
 	for _, s := range registrySettings {
-		cmd.Flags().String(s.name, "", "stands for $"+s.env)
+		cmd.Flags().String(s.name, "", "saved value for $"+s.env)
 	}
 	cmd.Flags().StringVar(&secret, "read", "", "read this `secret` from standard input: password, registry-password or registry-token")
 	return cmd

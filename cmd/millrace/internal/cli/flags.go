@@ -52,25 +52,25 @@ const (
 // Add gives cmd and the commands below it the flags.
 func (f *Flags) Add(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
-	p.StringVarP(&f.Brokers, "brokers", "b", fromEnv(envBrokers, "127.0.0.1:9092"), "`host:port,...` to begin with; $"+envBrokers)
-	p.String("context", os.Getenv(envContext), "`name` of a saved cluster, or none (default: the current one); $"+envContext)
+	p.StringVarP(&f.Brokers, "brokers", "b", fromEnv(envBrokers, "127.0.0.1:9092"), "bootstrap brokers, as `host:port,...`; $"+envBrokers)
+	p.String("context", os.Getenv(envContext), "`name` of a saved context, or none (default: the current context); $"+envContext)
 	cmd.PersistentPreRunE = func(running *cobra.Command, _ []string) error { return applyContext(p, running.Flags()) }
 	p.DurationVar(&f.Timeout, "timeout", 30*time.Second, "how long to wait for the cluster")
 	p.BoolVar(&f.JSON, "json", false, "print JSON")
 	encrypts, err := strconv.ParseBool(fromEnv(envTLS, "false"))
 	encrypts = encrypts || err != nil // a misspelt value must not send a password in the clear
-	p.BoolVar(&f.TLS, "tls", encrypts, "connect by TLS; implied by the other flags of TLS; $"+envTLS)
-	p.StringVar(&f.CA, "ca", os.Getenv(envCA), "`file` of certificates (PEM) that the brokers' are checked by (default: the system's); $"+envCA)
+	p.BoolVar(&f.TLS, "tls", encrypts, "connect with TLS; implied by the other TLS flags; $"+envTLS)
+	p.StringVar(&f.CA, "ca", os.Getenv(envCA), "`file` of CA certificates (PEM) to verify the brokers with (default: the system's); $"+envCA)
 	p.StringVar(&f.Cert, "cert", os.Getenv(envCert), "`file` of the client's certificate (PEM); $"+envCert)
 	p.StringVar(&f.Key, "key", os.Getenv(envKey), "`file` of the client's private key (PEM); $"+envKey)
 	p.BoolVar(&f.Insecure, "insecure", false, "don't check the brokers' certificates")
 	p.StringVar(&f.Mechanism, "sasl-mechanism", "", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (default PLAIN if there is a user); $"+envMechanism)
-	p.StringVar(&f.User, "user", "", "user of SASL; $"+envUser)
-	p.StringVar(&f.Password, "password", "", "password, or token of OAUTHBEARER; better: $"+envPassword)
-	p.StringVar(&f.Tokens.File, "token-file", os.Getenv(envTokenFile), "`file` with the token of OAUTHBEARER, read for each login; $"+envTokenFile)
-	p.StringVar(&f.Tokens.URL, "token-url", os.Getenv(envTokenURL), "`URL` at which an OAuth provider gives tokens, for the client id --user and the secret --password; $"+envTokenURL)
-	p.StringVar(&f.Tokens.Scope, "token-scope", os.Getenv(envTokenScope), "`scopes` to ask for at --token-url; $"+envTokenScope)
-	p.StringVar(&f.Tokens.Extensions, "token-extensions", os.Getenv(envExtensions), "`name=value,...` to send with the token of OAUTHBEARER, such as logicalCluster=lkc-1; $"+envExtensions)
+	p.StringVar(&f.User, "user", "", "SASL user name; $"+envUser)
+	p.StringVar(&f.Password, "password", "", "SASL password, or OAUTHBEARER token; prefer $"+envPassword)
+	p.StringVar(&f.Tokens.File, "token-file", os.Getenv(envTokenFile), "`file` with the OAUTHBEARER token, read at each login; $"+envTokenFile)
+	p.StringVar(&f.Tokens.URL, "token-url", os.Getenv(envTokenURL), "token `URL` of an OAuth provider; --user is the client id and --password the client secret; $"+envTokenURL)
+	p.StringVar(&f.Tokens.Scope, "token-scope", os.Getenv(envTokenScope), "`scopes` to request from --token-url; $"+envTokenScope)
+	p.StringVar(&f.Tokens.Extensions, "token-extensions", os.Getenv(envExtensions), "`name=value,...` to send with the OAUTHBEARER token, such as logicalCluster=lkc-1; $"+envExtensions)
 	for _, name := range []string{"ca", "cert", "key", "token-file"} {
 		_ = cmd.MarkPersistentFlagFilename(name)
 	}

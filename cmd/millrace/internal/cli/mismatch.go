@@ -38,12 +38,12 @@ func (f *Flags) mismatch(ctx context.Context, failure error) string {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](failure)
 	switch understood, open := f.probe(ctx, security); {
 	case understood && login != nil && open:
-		return "the broker asks for no user there: leave out --user, --sasl-mechanism and $" + envUser
+		return "this listener does not use SASL: leave out --user, --sasl-mechanism and $" + envUser
 	case understood && login == nil && !open:
-		return "the broker asks for a login there: add --user and --password, or a token"
+		return "this listener requires a login: add --user and --password, or a token"
 	case understood, untrusted:
 	case security != nil && speaks(nil):
-		return "the broker does not speak TLS there: leave out --tls, --ca, --cert, --key and --insecure"
+		return "this listener does not speak TLS: leave out --tls, --ca, --cert, --key and --insecure"
 	default:
 		return mismatchOfTLS(security != nil, speaks)
 	}
@@ -62,9 +62,9 @@ func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
 	})
 	switch {
 	case answered && !tried:
-		return "the broker speaks TLS there: add --tls"
+		return "this listener requires TLS: add --tls"
 	case !answered && asked.Load():
-		return "the broker asks for a valid client certificate of an authority that it trusts: see --cert and --key"
+		return "the broker requires a valid client certificate from a CA that it trusts: see --cert and --key"
 	}
 	return ""
 }

@@ -27,7 +27,7 @@ func (p *Producing) Add(cmd *cobra.Command, linger time.Duration) {
 	f.StringVarP(&p.Codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&p.Acks, "acks", "all", "who acknowledges a batch: all (in-sync replicas), 1 (the leader) or 0 (nobody)")
 	f.DurationVar(&p.Linger, "linger", linger, "how long a batch waits for more records")
-	f.Int32Var(&p.BatchBytes, "batch-bytes", 1000012, "largest batch, before compression")
+	f.Int32Var(&p.BatchBytes, "batch-bytes", 1000012, "maximum size of a batch in bytes, before compression")
 	_ = cmd.RegisterFlagCompletionFunc("compression", cobra.FixedCompletions(codecs, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("acks", cobra.FixedCompletions([]string{"all", "1", "0"}, cobra.ShellCompDirectiveNoFileComp))
 }
@@ -43,7 +43,7 @@ func (p *Producing) Options() ([]kgo.Opt, error) {
 		return nil, Usagef("--compression %q: want none, gzip, snappy, lz4 or zstd", p.Codec)
 	}
 	if p.Linger < 0 || p.BatchBytes < 1<<10 {
-		return nil, Usagef("--linger %v must not be negative, --batch-bytes %d not below 1024", p.Linger, p.BatchBytes)
+		return nil, Usagef("--linger %v must not be negative, and --batch-bytes %d must be at least 1024", p.Linger, p.BatchBytes)
 	}
 	opts := []kgo.Opt{kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(p.Linger), kgo.ProducerBatchMaxBytes(p.BatchBytes)}
 	switch p.Acks {

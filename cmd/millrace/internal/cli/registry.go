@@ -16,7 +16,7 @@ type Registry struct{ url string }
 
 // Add adds the flag.
 func (r *Registry) Add(flags *pflag.FlagSet) {
-	flags.StringVar(&r.url, "registry", "", "`URL` of the schema registry; $MILLRACE_REGISTRY_URL; access by $MILLRACE_REGISTRY_USER, _PASSWORD, _TOKEN, _HEADERS, _CA, _CERT, _KEY")
+	flags.StringVar(&r.url, "registry", "", "`URL` of the schema registry; $MILLRACE_REGISTRY_URL; credentials and TLS: $MILLRACE_REGISTRY_USER, _PASSWORD, _TOKEN, _HEADERS, _CA, _CERT, _KEY")
 }
 
 // Client returns the registry's client.

@@ -25,5 +25,5 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, Usagef("%q is no time: want ms since the epoch, 2006-01-02T15:04:05Z, 2006-01-02, or -90m", s)
+	return time.Time{}, Usagef("%q is not a time: want ms since the epoch, 2006-01-02T15:04:05Z, 2006-01-02, or -90m", s)
 }

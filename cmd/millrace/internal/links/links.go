@@ -25,8 +25,8 @@ import (
 func New(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("mirrors", "List and promote the mirror topics of a broker that was started with --mirror-from",
 		newList(f), newPromote(f),
-		newSet(f, "stop", "Stop copying; the topics keep their records and still refuse producers", mirrors.Stopped),
-		newSet(f, "resume", "Copy again after a stop, or call off a promotion that still waits", mirrors.Following))
+		newSet(f, "stop", "Stop copying; the topics keep their records and still reject producers", mirrors.Stopped),
+		newSet(f, "resume", "Resume copying after a stop, or cancel a pending promotion", mirrors.Following))
 	f.Add(cmd)
 	return cmd
 }
@@ -50,7 +50,7 @@ func newList(f *cli.Flags) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&partitions, "partitions", false, "a row for each partition")
+	cmd.Flags().BoolVar(&partitions, "partitions", false, "print one row per partition")
 	return cmd
 }
 
@@ -62,7 +62,7 @@ func find(ctx context.Context, cl *kgo.Client, names []string) ([]mirrors.Topic,
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(t mirrors.Topic) bool { return t.Name == name }) {
-			err = errors.Join(err, fmt.Errorf("%q is no mirror topic, or this client lacks DESCRIBE_CONFIGS on it", name))
+			err = errors.Join(err, fmt.Errorf("%q is not a mirror topic, or this client lacks DESCRIBE_CONFIGS on it", name))
 		}
 	}
 	return all, err

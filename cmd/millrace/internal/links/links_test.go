@@ -102,7 +102,7 @@ func TestTopicsOfASecuredSourceAreListedAndPromoted(t *testing.T) {
 	check([][2]string{
 		{"list orders", "TOPIC STATE PARTITIONS LAG LAST CONTACT PROBLEM orders following 1 0 "},
 		{"promote", "name topics or give --all"},
-		{"promote orders other", `"other" is no mirror topic`},
+		{"promote orders other", `"other" is not a mirror topic`},
 		{"stop orders", "stopped: orders"},
 		{"list --json", `"state": "stopped"`},
 		{"resume --all", "following: orders, payments"},
@@ -110,7 +110,7 @@ func TestTopicsOfASecuredSourceAreListedAndPromoted(t *testing.T) {
 	}...)
 	must(t, east.Close())
 	check([][2]string{
-		{"promote --all --timeout 2s", "--force ends it without the source"},
+		{"promote --all --timeout 2s", "--force completes it without the source"},
 		{"promote --all --force", "promoted: payments"},
 		{"list --json", "[]"},
 	}...)

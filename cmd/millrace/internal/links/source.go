@@ -37,22 +37,22 @@ type Source struct {
 // Register adds the flags to f.
 func (s *Source) Register(f *pflag.FlagSet) {
 	s.tls.Of = prefix
-	f.StringVar(&s.from, prefix+"from", "", "`host:port,...` of a cluster whose topics are copied with equal offsets")
-	f.StringVar(&s.mirror.Topics, prefix+"topics", "", "`regexp` for the whole names of the topics to copy (default: all)")
-	f.StringVar(&s.mirror.Groups, prefix+"groups", "", "`regexp` for the whole names of the groups whose offsets are copied (default: all)")
+	f.StringVar(&s.from, prefix+"from", "", "`host:port,...` of a source cluster whose topics are copied with their offsets preserved")
+	f.StringVar(&s.mirror.Topics, prefix+"topics", "", "`regexp` that matches the full names of the topics to copy (default: all)")
+	f.StringVar(&s.mirror.Groups, prefix+"groups", "", "`regexp` that matches the full names of the groups whose offsets are copied (default: all)")
 	f.BoolVar(&s.acls, prefix+"acls", true, "copy the source's ACLs, if this broker has ACLs")
-	f.DurationVar(&s.mirror.Interval, prefix+"interval", 0, "time between two looks at the source's topics, configs, ACLs and groups (default 5s)")
-	f.BoolVar(&s.tls.On, prefix+"tls", false, "connect to the source by TLS; implied by the other flags of its TLS")
-	f.StringVar(&s.tls.CA, prefix+"ca", "", "`file` of certificates (PEM) that the source's are checked by (default: the system's)")
-	f.StringVar(&s.tls.Cert, prefix+"cert", "", "`file` of the certificate (PEM) to show to the source")
-	f.StringVar(&s.tls.Key, prefix+"key", "", "`file` of its private key (PEM)")
+	f.DurationVar(&s.mirror.Interval, prefix+"interval", 0, "how often to refresh the source's topics, configs, ACLs and groups (default 5s)")
+	f.BoolVar(&s.tls.On, prefix+"tls", false, "connect to the source with TLS; implied by the other TLS flags for the source")
+	f.StringVar(&s.tls.CA, prefix+"ca", "", "`file` of CA certificates (PEM) to verify the source with (default: the system's)")
+	f.StringVar(&s.tls.Cert, prefix+"cert", "", "client certificate `file` (PEM) to present to the source")
+	f.StringVar(&s.tls.Key, prefix+"key", "", "private key `file` (PEM) for the client certificate")
 	f.StringVar(&s.login.Mechanism, prefix+"sasl-mechanism", "", clientconfig.Mechanisms+" (default PLAIN if there is a user)")
-	f.StringVar(&s.login.User, prefix+"user", "", "user at the source")
+	f.StringVar(&s.login.User, prefix+"user", "", "SASL user name for the source")
 	f.StringVar(&s.passwordFile, prefix+"password-file", "", "`file` with the user's password (default: $"+envPassword+")")
-	f.StringVar(&s.tokens.File, prefix+"token-file", "", "`file` with the token of OAUTHBEARER, read for each login")
-	f.StringVar(&s.tokens.URL, prefix+"token-url", "", "`URL` at which an OAuth provider gives tokens, for the client id --mirror-user and its password")
-	f.StringVar(&s.tokens.Scope, prefix+"token-scope", "", "`scopes` to ask for at --mirror-token-url")
-	f.StringVar(&s.tokens.Extensions, prefix+"token-extensions", "", "`name=value,...` to send with the token of OAUTHBEARER, such as logicalCluster=lkc-1")
+	f.StringVar(&s.tokens.File, prefix+"token-file", "", "`file` with the OAUTHBEARER token, read at each login")
+	f.StringVar(&s.tokens.URL, prefix+"token-url", "", "token `URL` of an OAuth provider; --mirror-user is the client id and its password the client secret")
+	f.StringVar(&s.tokens.Scope, prefix+"token-scope", "", "`scopes` to request from --mirror-token-url")
+	f.StringVar(&s.tokens.Extensions, prefix+"token-extensions", "", "`name=value,...` to send with the OAUTHBEARER token, such as logicalCluster=lkc-1")
 }
 
 // Apply sets m by the flags, which f has parsed.

@@ -27,17 +27,17 @@ func newSet(f *cli.Flags, verb, short string, state mirrors.State) *cobra.Comman
 func newPromote(f *cli.Flags) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "promote", Short: "Make mirror topics ordinary topics, which take producers",
-		Long: `Make mirror topics ordinary topics, which take producers. It can't be undone.
+		Use: "promote", Short: "Turn mirror topics into ordinary topics that accept producers",
+		Long: `Turn mirror topics into ordinary topics that accept producers. This cannot be undone.
 
-Stop the producers and consumers of the source first. The command waits, for --timeout at
-most, until the topics have all records of the source and its groups' offsets.
+Stop the source's producers and consumers first. The command waits, for at most --timeout,
+until all of the source's records and group offsets have been copied.
 
---force does not ask the source: the topics keep what they have, and transactions that are
-open in them are aborted.`,
+--force does not contact the source: the topics keep the records that they have, and their
+open transactions are aborted.`,
 		Example: "  millrace mirrors promote orders payments\n  millrace mirrors promote --all --force",
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "promote at once, when the source is gone: records that were not copied yet are missing")
+	cmd.Flags().BoolVar(&force, "force", false, "promote immediately, if the source is gone; records that were not copied yet are lost")
 	return forTopics(f, cmd, "promoted", func(ctx context.Context, cl *kgo.Client, all []mirrors.Topic) error {
 		state := mirrors.Draining
 		if force {
@@ -51,9 +51,9 @@ open in them are aborted.`,
 		case !errors.Is(err, context.DeadlineExceeded):
 			return err
 		case force:
-			return fmt.Errorf("the promotion goes on: %v", err) //nolint:errorlint // the cluster has answered
+			return fmt.Errorf("the promotion continues: %v", err) //nolint:errorlint // the cluster has answered
 		default:
-			return fmt.Errorf("%v\nThe promotion goes on. \"millrace mirrors resume\" calls it off, and --force ends it without the source", err) //nolint:errorlint // the same
+			return fmt.Errorf("%v\nThe promotion continues. \"millrace mirrors resume\" cancels it, and --force completes it without the source", err) //nolint:errorlint // the same
 		}
 	})
 }

@@ -64,8 +64,8 @@ func (s shaper) outputs(e ast.Expr) ([]output, error) {
 	return nil, errNoRow
 }
 
-var errNoRow = errors.New("the row of a change event is built from value, maps with constant names, +, without and ?: " +
-	"(to make something else of the event, write event in place of value)")
+var errNoRow = errors.New("the row of a change event can only be built from value, maps with constant names, +, without and ?: (to " +
+	"turn the event into something else, write event in place of value)")
 
 func (s shaper) copy(name string, c change.Column) output {
 	o := output{Column: c, copyOf: c.Name, reads: reads{{variable: "value", field: c.Name}}}
@@ -319,7 +319,7 @@ func markKey(all []output, t envelope.Table, keyMapped bool) error {
 		}
 		switch {
 		case i < 0:
-			return fmt.Errorf("the column %q is part of the key, and the new row has no column that is made of it alone", c.Name)
+			return fmt.Errorf("the column %q is part of the key, and the new row has no column that is computed from it alone", c.Name)
 		case !keyMapped && (all[i].Name != c.Name || all[i].copyOf != c.Name):
 			return fmt.Errorf("the column %q is part of the key, so change it there too: key: {%s: ...}, made of key.%[1]s", c.Name, all[i].Name)
 		}

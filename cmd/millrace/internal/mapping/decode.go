@@ -104,7 +104,7 @@ func (d digits) decodeNumber(v jsondoc.Value) ref.Val {
 		}
 		f = math.Nextafter(f, math.Inf(side))
 	}
-	return types.NewErr("the number %.60s can't be told from others of the record", v)
+	return types.NewErr("the number %.60s can't be distinguished from other numbers in the record", v)
 }
 
 func compareDigits(a, b jsondoc.Value) int {

@@ -77,7 +77,7 @@ func (d digits) appendJSON(dst []byte, v ref.Val) ([]byte, error) {
 	if o, ok := asObject(v); ok {
 		return d.appendObject(dst, o)
 	}
-	return nil, fmt.Errorf("JSON has no form for a value of type %s", typeOf(v))
+	return nil, fmt.Errorf("JSON can't represent a value of type %s", typeOf(v))
 }
 
 func (d digits) appendDouble(dst []byte, f float64) ([]byte, error) {
@@ -85,7 +85,7 @@ func (d digits) appendDouble(dst []byte, f float64) ([]byte, error) {
 		return append(dst, text...), nil
 	}
 	if math.IsInf(f, 0) || math.IsNaN(f) {
-		return nil, fmt.Errorf("JSON has no form for %v", f)
+		return nil, fmt.Errorf("JSON can't represent %v", f)
 	}
 	return jsondoc.AppendFloat(dst, f, 64), nil
 }

@@ -49,7 +49,7 @@ func (s *scope) planRule(r *rule, e *envelope.Event, p *tablePlan) (err error) {
 	switch p.onRow[r.name] = true; {
 	case !p.Typed && !e.HasRow():
 	case r.name == "key" || r.name == "topic":
-		return errors.New("a deletion has no row to make it of: use key, as in key.id, or event")
+		return errors.New("a deletion has no row to compute it from: use key, as in key.id, or event")
 	case r.name == "value":
 		if p.outputs, err = (shaper{s, r.expression, p.Table}).outputs(r.root()); err != nil {
 			return err

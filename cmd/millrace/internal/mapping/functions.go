@@ -87,7 +87,7 @@ func parseTimestamp(v ref.Val) ref.Val {
 			return types.Timestamp{Time: t}
 		}
 	}
-	return types.NewErr("timestamp: %.60q is not of the form 2024-02-29, 2024-02-29T12:00:00 or 2024-02-29T12:00:00Z", v)
+	return types.NewErr("timestamp: %.60q is not in the format 2024-02-29, 2024-02-29T12:00:00 or 2024-02-29T12:00:00Z", v)
 }
 
 // equal is CEL's equality, except that a number equals the text that spells it.

@@ -242,7 +242,7 @@ func (s *scope) decodeEvent() ref.Val {
 			return s.digits.decodeData(data)
 		}
 	}
-	return types.NewErr("the record is no change event")
+	return types.NewErr("the record is not a change event")
 }
 
 // Parent implements [cel.Activation].

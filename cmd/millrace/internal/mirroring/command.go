@@ -25,13 +25,13 @@ func New(shared *cli.Flags) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use: "mirror [mm2.properties]", Short: "Copy topics between any two Kafka clusters, until SIGTERM or SIGINT",
-		Long: `Copy topics between any two Kafka clusters, until SIGTERM or SIGINT. Names, heartbeats and
-checkpoints are those of MirrorMaker 2: the topic orders of west becomes west.orders on east.
+		Long: `Copy topics between any two Kafka clusters, until SIGTERM or SIGINT. Topic names, heartbeats and
+checkpoints follow MirrorMaker 2: the topic orders on west becomes west.orders on east.
 
-Name the clusters with --from and --to, or in a file with MirrorMaker 2's properties, which
-also takes TLS and SASL. Flags win over the file.
+Name the clusters with --from and --to, or in a MirrorMaker 2 properties file, which can also
+configure TLS and SASL. Flags override the file.
 
-"millrace mirrors" is another way, onto Millrace's broker only, that keeps offsets equal.`,
+To preserve offsets, see "millrace mirrors", which works only with a Millrace broker as the target.`,
 		Example: `  millrace mirror --from west=west.example.com:9092 --to east=localhost:9092 --both
   millrace mirror mm2.properties --metrics :9400`,
 		Args: cli.Args(cobra.MaximumNArgs(1)),
@@ -52,11 +52,11 @@ also takes TLS and SASL. Flags win over the file.
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().BoolVar(&f.syncGroups, "sync-groups", false, "write translated offsets to the groups of the target that have no members")
-	cmd.Flags().StringArrayVar(&f.groups, "groups", nil, "regular `expressions` of the groups whose offsets are translated (default: all)")
+	cmd.Flags().BoolVar(&f.syncGroups, "sync-groups", false, "write translated offsets to the target's groups that have no members")
+	cmd.Flags().StringArrayVar(&f.groups, "groups", nil, "regular `expressions` for the groups whose offsets are translated (default: all)")
 	cmd.Flags().BoolVar(&shared.JSON, "json", false, "log as JSON")
-	cmd.Flags().StringVar(&metrics, "metrics", "", "`host:port` of an HTTP server with /metrics (Prometheus) and /healthz; without a host 127.0.0.1; empty: none")
-	cmd.Flags().BoolVar(&profiles, "pprof", false, "serve /debug/pprof/ beside the metrics")
+	cmd.Flags().StringVar(&metrics, "metrics", "", "`host:port` that serves /metrics (Prometheus) and /healthz; the host defaults to 127.0.0.1; empty: disabled")
+	cmd.Flags().BoolVar(&profiles, "pprof", false, "also serve /debug/pprof/ on the --metrics address")
 	cmd.Flags().TextVar(&level, "log-level", slog.LevelInfo, "`level`: debug, info, warn or error")
 	cmd.AddCommand(newStatus(f))
 	return cmd

@@ -80,7 +80,7 @@ func TestMistakesAreNamedAndSecretsAreNot(t *testing.T) {
 	const sasl = "west.security.protocol=SASL_PLAINTEXT\n"
 	for want, args := range map[string][]string{
 		"name the clusters":        {},
-		"go together":              {"--from", "west=localhost:1"},
+		"must be set together":     {"--from", "west=localhost:1"},
 		"want alias=host:port":     {"--from", "localhost:1", "--to", "east=localhost:2"},
 		"two different aliases":    {"--from", "west=localhost:1", "--to", "west=localhost:2"},
 		"bootstrap.servers of":     {"--from", "west=", "--to", "east=localhost:2"},

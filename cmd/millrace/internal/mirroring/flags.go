@@ -26,13 +26,13 @@ type flags struct {
 
 func (f *flags) register(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
-	p.StringVar(&f.from, "from", "", "the source, as `alias=host:port,...`, or an alias of the file")
-	p.StringVar(&f.to, "to", "", "the target, as `alias=host:port,...`, or an alias of the file")
-	p.BoolVar(&f.both, "both", false, "the opposite direction as well")
-	p.StringArrayVar(&f.topics, "topics", nil, "regular `expressions` of the topics to copy, separated by commas (default: all)")
-	p.StringArrayVar(&f.exclude, "exclude-topics", nil, "regular `expressions` of topics to leave out")
-	p.BoolVar(&f.identity, "identity", false, "a copy has the name of its topic; a header on each record prevents loops")
-	p.StringArrayVar(&f.set, "set", nil, "a property of the file, as `name=value`")
+	p.StringVar(&f.from, "from", "", "the source, as `alias=host:port,...`, or an alias from the properties file")
+	p.StringVar(&f.to, "to", "", "the target, as `alias=host:port,...`, or an alias from the properties file")
+	p.BoolVar(&f.both, "both", false, "also copy in the opposite direction")
+	p.StringArrayVar(&f.topics, "topics", nil, "comma-separated regular `expressions` for the topics to copy (default: all)")
+	p.StringArrayVar(&f.exclude, "exclude-topics", nil, "regular `expressions` for the topics to exclude")
+	p.BoolVar(&f.identity, "identity", false, "keep the source's topic names; a header on each record prevents loops")
+	p.StringArrayVar(&f.set, "set", nil, "set a MirrorMaker 2 property, as `name=value`")
 }
 
 // flows returns the checked flows of the flags and of the file that args may name, and the properties without a meaning.
@@ -93,7 +93,7 @@ func (f *flags) addClusters(props properties) error {
 	case f.from == "" && f.to == "" && !f.both:
 		return nil
 	case f.from == "" || f.to == "":
-		return errors.New("--from and --to go together, and --both needs them")
+		return errors.New("--from and --to must be set together, and --both needs them")
 	}
 	var aliases []string
 	for _, given := range []string{f.from, f.to} {

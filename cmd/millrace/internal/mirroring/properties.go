@@ -86,7 +86,7 @@ func (r *reading) unused(name string, aliases []string, flows []mirror.Flow, clu
 	case strings.HasSuffix(name, ".filter.class") || name == "transforms" || ofFlow && rest == "transforms":
 		r.errs = append(r.errs, fmt.Errorf("%s is not supported, and the mirror would copy other records without it", name))
 	case !plainName.MatchString(name):
-		r.errs = append(r.errs, errors.New("a line is no property: is a backslash missing at the end of the line before?"))
+		r.errs = append(r.errs, errors.New("a line is not a property: is a backslash missing at the end of the line before?"))
 	default:
 		return []string{name}
 	}

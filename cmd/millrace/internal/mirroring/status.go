@@ -21,7 +21,7 @@ import (
 func newStatus(f *flags) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use: "status [mm2.properties]", Short: "Show lag, heartbeats and losses of a mirror, whether it runs or not",
+		Use: "status [mm2.properties]", Short: "Show a mirror's lag, heartbeats and lost records, whether or not it is running",
 		Example: "  millrace mirror status --from west=west.example.com:9092 --to east=localhost:9092 --both",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,7 +36,7 @@ func newStatus(f *flags) *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for the clusters")
-	cmd.Flags().BoolVar(&f.shared.JSON, "json", false, "print JSON, with each partition")
+	cmd.Flags().BoolVar(&f.shared.JSON, "json", false, "print JSON, with details for each partition")
 	return cmd
 }
 

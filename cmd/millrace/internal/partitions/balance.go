@@ -79,7 +79,7 @@ func planned(partitions []*replicas.Partition) []balance.Partition {
 func (s *session) planBalance(state *replicas.State, sel selection, factor int) (moves []move, err error) {
 	brokers := takers(state)
 	if len(brokers) == 0 {
-		return nil, errors.New("no broker takes replicas: all are down or cordoned")
+		return nil, errors.New("no broker accepts replicas: all are down or cordoned")
 	}
 	if factor > len(brokers) {
 		return nil, fmt.Errorf("--replicas %d: the cluster has only %s", factor, cli.Count(len(brokers), "live, uncordoned broker"))
@@ -90,7 +90,7 @@ func (s *session) planBalance(state *replicas.State, sel selection, factor int) 
 		}
 	}
 	if offline := sel.where(state, (*replicas.Partition).Offline); len(offline) > 0 {
-		s.notef("left out for lack of a leader: %s", some(offline))
+		s.notef("skipped for lack of a leader: %s", some(offline))
 	}
 	online := sel.where(state, func(p *replicas.Partition) bool { return !p.Offline() })
 	partitions := planned(online)

@@ -35,7 +35,7 @@ type removalReport struct {
 func newBrokersRemove(f *cli.Flags) *cobra.Command {
 	var rm removal
 	cmd := &cobra.Command{
-		Use: "remove ID", Short: "Move the replicas of a broker to the others, and take it out of the cluster", Args: cli.Args(cobra.ExactArgs(1)),
+		Use: "remove ID", Short: "Move a broker's replicas to the other brokers, and remove it from the cluster", Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 31)
 			if err != nil {
@@ -50,7 +50,7 @@ func newBrokersRemove(f *cli.Flags) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	rm.add(cmd)
-	cmd.Flags().IntVar(&rm.minFactor, "replicas", 0, "if too few brokers remain for a partition, it may go down to this `number` of replicas")
+	cmd.Flags().IntVar(&rm.minFactor, "replicas", 0, "if too few brokers remain, allow partitions to shrink to this `number` of replicas")
 	return cmd
 }
 
@@ -70,7 +70,7 @@ func (rm *removal) run(ctx context.Context, s *session, state *replicas.State) e
 		return err
 	}
 	if err = rm.evacuate(ctx, s, r.report); err != nil {
-		err = fmt.Errorf("%w\nbroker %d is still in the cluster: run this command again to go on", err, rm.id)
+		err = fmt.Errorf("%w\nbroker %d is still in the cluster: run this command again to continue", err, rm.id)
 	} else if err = rm.unregister(ctx, s, state); err == nil {
 		r.Executed, r.Finished, r.Removed = true, true, true
 		s.sayf("removed broker %d", rm.id)
@@ -94,7 +94,7 @@ func (rm *removal) plan(state *replicas.State) (*job, error) {
 	case !slices.ContainsFunc(state.Brokers, rm.isLiveOther):
 		return nil, fmt.Errorf("broker %d is the only live broker of the cluster", rm.id)
 	case !state.Broker(rm.id).Fenced && 2*len(down) >= len(state.Brokers)-1:
-		return nil, fmt.Errorf("without broker %d the live brokers would be no majority; start or remove those that are down first: %s", rm.id, ids(down))
+		return nil, fmt.Errorf("without broker %d the live brokers would not be a majority; first start or remove the brokers that are down: %s", rm.id, ids(down))
 	}
 	holds := func(p *replicas.Partition) bool { return slices.Contains(p.Replicas, rm.id) }
 	if offline := state.Where(func(p *replicas.Partition) bool { return holds(p) && p.Offline() }); len(offline) > 0 {

@@ -147,6 +147,6 @@ func TestOtherCommandsWorkWithABrokerDown(t *testing.T) {
 			t.Errorf("offsets list prints\n%swant the two partitions that have a leader", out)
 		}
 		s.fails("brokers remove 3 --replicas 1", cli.ExitFailed, "no leader to copy from for solo:2")
-		s.fails("brokers remove 2 --replicas 1", cli.ExitFailed, "remove those that are down first: 3")
+		s.fails("brokers remove 2 --replicas 1", cli.ExitFailed, "remove the brokers that are down: 3")
 	})
 }

@@ -26,7 +26,7 @@ type election struct {
 func newElect(f *cli.Flags) *cobra.Command {
 	var unclean bool
 	cmd := &cobra.Command{
-		Use: "elect [TOPIC[:PARTITION]...]", Short: "Give partitions their preferred leaders, or offline ones any leader", Args: cli.Args(cobra.ArbitraryArgs),
+		Use: "elect [TOPIC[:PARTITION]...]", Short: "Elect the preferred leaders of partitions, or any leader for offline partitions", Args: cli.Args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			sel, err := parseSelection(args)
 			if err != nil {
@@ -91,7 +91,7 @@ func (s *session) elect(ctx context.Context, how kadm.ElectLeadersHow, partition
 		e, err := election{Topic: p.Topic, Partition: p.Partition}, cli.Explain(r.Err, r.ErrMessage)
 		switch {
 		case !answered:
-			err = errors.New("the cluster's answer lacks this partition")
+			err = errors.New("the cluster's response lacks this partition")
 		case errors.Is(err, kerr.ElectionNotNeeded):
 			continue
 		case errors.Is(err, kerr.PreferredLeaderNotAvailable):

@@ -42,9 +42,9 @@ func newList(f *cli.Flags) *cobra.Command {
 		},
 		ValidArgsFunction: f.Topics(),
 	}
-	cmd.Flags().BoolVar(&only.underReplicated, "under-replicated", false, "those with a replica that is out of sync")
-	cmd.Flags().BoolVar(&only.offline, "offline", false, "those without a leader")
-	cmd.Flags().BoolVar(&only.moving, "moving", false, "those that are being reassigned")
+	cmd.Flags().BoolVar(&only.underReplicated, "under-replicated", false, "only partitions with an out-of-sync replica")
+	cmd.Flags().BoolVar(&only.offline, "offline", false, "only partitions without a leader")
+	cmd.Flags().BoolVar(&only.moving, "moving", false, "only partitions that are being reassigned")
 	return cmd
 }
 

@@ -54,7 +54,7 @@ func (m *moveFlags) add(cmd *cobra.Command) {
 }
 
 func (m *moveFlags) addNoWait(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&m.noWait, "no-wait", false, "start the moves and return; \"partitions reassign --wait\" does the rest")
+	cmd.Flags().BoolVar(&m.noWait, "no-wait", false, "start the moves and return; \"partitions reassign --wait\" completes them")
 }
 
 const resumeHint = `"millrace partitions reassign --wait" waits for them, removes throttles and elects leaders`
@@ -96,7 +96,7 @@ func (s *session) execute(ctx context.Context, state *replicas.State, j *job, r 
 		return refused
 	}
 	if j.noWait && len(state.Where((*replicas.Partition).Moving)) > 0 {
-		s.sayf("earlier moves are under way: %s", resumeHint)
+		s.sayf("earlier moves are in progress: %s", resumeHint)
 		return nil
 	}
 	err := s.complete(ctx, j, started, r)
@@ -111,7 +111,7 @@ func (s *session) complete(ctx context.Context, j *job, started []move, r *repor
 	}
 	state, err := s.await(ctx, awaited, started)
 	if err != nil {
-		return fmt.Errorf("%w\nthe moves go on: %s", err, resumeHint)
+		return fmt.Errorf("%w\nthe moves continue: %s", err, resumeHint)
 	}
 	var failures cli.Failures
 	astray := strayed(state, started)

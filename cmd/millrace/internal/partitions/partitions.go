@@ -29,7 +29,7 @@ func New(f *cli.Flags) *cobra.Command {
 
 // NewBrokers is "millrace brokers".
 func NewBrokers(f *cli.Flags) *cobra.Command {
-	cmd := cli.Group("brokers", "List the brokers of a cluster, and take one out", newBrokersList(f), newBrokersRemove(f))
+	cmd := cli.Group("brokers", "List the brokers of a cluster, or remove one", newBrokersList(f), newBrokersRemove(f))
 	f.Add(cmd)
 	return cmd
 }

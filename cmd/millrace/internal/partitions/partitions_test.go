@@ -192,7 +192,7 @@ func TestElectGivesBackPreferredLeadersAndRevivesOfflinePartitions(t *testing.T)
 		}
 		s.fails("partitions elect orders", cli.ExitFailed, "orders:0: the preferred leader, broker 3, is not in sync")
 		s.fails("partitions elect --unclean", cli.ExitFailed, "solo:0: none of the replicas 3 is on a live broker")
-		s.must("partitions balance solo", "left out for lack of a leader: solo:0")
+		s.must("partitions balance solo", "skipped for lack of a leader: solo:0")
 		s.must("partitions reassign solo --to 1 --no-wait")
 		s.must("partitions elect solo:0 --unclean", "elected a leader of solo:0")
 		s.must("partitions reassign --wait")
@@ -216,7 +216,7 @@ func TestBadInputGetsAClearError(t *testing.T) {
 			"partitions reassign --to 1":                       "--to needs a TOPIC",
 			"partitions reassign orders:x --to 1":              "want TOPIC or TOPIC:PARTITION",
 			"partitions reassign :0 --to 1":                    "want TOPIC or TOPIC:PARTITION",
-			"partitions reassign orders --to 1,1":              "broker 1 is there twice",
+			"partitions reassign orders --to 1,1":              "broker 1 is listed twice",
 			"partitions reassign orders --to=-1":               "-1 is not the id of a broker",
 			"partitions reassign orders --to 1 --cancel":       "--cancel takes neither",
 			"partitions reassign orders --file plan.json":      "leave out topics",
@@ -246,7 +246,7 @@ func TestBadInputGetsAClearError(t *testing.T) {
 			`{"version":2}`:                   "version 2 is not known",
 			`{"partitions":[{"topic":"orders","replicas":[1]}]}`:                                 "entry 1 needs",
 			`{"partitions":[{"topic":"orders","partition":0}]}`:                                  "orders:0: no replicas",
-			`{"partitions":[` + entry + `,` + entry + `]}`:                                       "there twice",
+			`{"partitions":[` + entry + `,` + entry + `]}`:                                       "listed twice",
 			`{"partitions":[` + entry + `]} {}`:                                                  "more than one JSON value",
 			`{"partitions":[{"topic":"orders","partition":0,"replicas":[1],"log_dirs":["/a"]}]}`: `can only be "any"`,
 		} {

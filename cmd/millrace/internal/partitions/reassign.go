@@ -63,9 +63,9 @@ func newReassign(f *cli.Flags) *cobra.Command {
 	flags.add(cmd)
 	flags.addNoWait(cmd)
 	cmd.Flags().Int32SliceVar(&flags.to, "to", nil, "the `ids` of the brokers, the preferred leader first; for a whole topic the list is rotated per partition")
-	cmd.Flags().StringVar(&flags.file, "file", "", "a `file` with the JSON of kafka-reassign-partitions; - is standard input")
+	cmd.Flags().StringVar(&flags.file, "file", "", "JSON `file` in the format of kafka-reassign-partitions; - is standard input")
 	cmd.Flags().BoolVar(&flags.cancel, "cancel", false, "cancel the moves of these partitions, or of all")
-	cmd.Flags().BoolVar(&flags.wait, "wait", false, "on its own: wait for all moves under way, remove throttles and elect preferred leaders")
+	cmd.Flags().BoolVar(&flags.wait, "wait", false, "without other flags: wait for all moves in progress, remove throttles and elect preferred leaders")
 	return cmd
 }
 
@@ -89,7 +89,7 @@ func (f *reassignFlags) check(args []string) error {
 	case !f.wait:
 		return cli.Usagef("want TOPIC[:PARTITION] --to BROKERS, --file, --cancel or --wait")
 	case f.dryRun:
-		return cli.Usagef(`--wait has no --dry-run: "millrace partitions list --moving" shows the moves`)
+		return cli.Usagef(`--wait cannot be combined with --dry-run: "millrace partitions list --moving" shows the moves`)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func checkReplicas(all []int32) error {
 			return fmt.Errorf("%d is not the id of a broker", id)
 		}
 		if slices.Contains(all[:i], id) {
-			return fmt.Errorf("broker %d is there twice", id)
+			return fmt.Errorf("broker %d is listed twice", id)
 		}
 	}
 	return nil
@@ -174,7 +174,7 @@ func (s *session) run(ctx context.Context, state *replicas.State, j *job) error 
 		if r.Finished {
 			s.sayf("%s ended", cli.Count(earlier, "move"))
 		} else if j.dryRun {
-			s.sayf("nothing to move beyond %s under way", cli.Count(earlier, "move"))
+			s.sayf("nothing to move beyond %s in progress", cli.Count(earlier, "move"))
 		}
 	}
 	return errors.Join(err, s.finish(r))

@@ -57,7 +57,7 @@ func decodeTargets(r io.Reader) (all []target, err error) {
 		t := target{selector{p.Topic, *p.Partition}, p.Replicas}
 		err := checkReplicas(p.Replicas)
 		if seen[t.selector] {
-			err = errors.New("the partition is there twice")
+			err = errors.New("the partition is listed twice")
 		} else if slices.ContainsFunc(p.LogDirs, func(dir string) bool { return dir != "any" }) {
 			err = errors.New(`"log_dirs" can only be "any": this command does not move replicas between the disks of a broker`)
 		}

@@ -20,9 +20,9 @@ func newConsume(f *cli.Flags) *cobra.Command {
 	var records int64
 	var quiet bool
 	cmd := &cobra.Command{
-		Use: "consume TOPIC", Short: "Measure how fast a topic is read", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `Measure how fast a topic is read, from the beginning: so many records, or all that are in
-it now. The time counts from the first answer with records.`,
+		Use: "consume TOPIC", Short: "Measure consumer throughput", Args: cli.Args(cobra.ExactArgs(1)),
+		Long: `Measure how fast a topic is consumed from the beginning: --records records, or all records that
+it holds now. Timing starts at the first response that contains records.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if records < 0 {
 				return cli.Usagef("--records %d: must not be negative", records)
@@ -36,8 +36,8 @@ it now. The time counts from the first answer with records.`,
 		},
 		ValidArgsFunction: cli.First(f.Topics()),
 	}
-	cmd.Flags().Int64VarP(&records, "records", "n", 0, "end after so many records; 0: all that are there now")
-	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "no line each second on standard error")
+	cmd.Flags().Int64VarP(&records, "records", "n", 0, "stop after this many records; 0: all records that the topic holds now")
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "don't print progress to standard error each second")
 	return cmd
 }
 

@@ -29,17 +29,16 @@ type latencyResult struct {
 func newLatency(f *cli.Flags) *cobra.Command {
 	var l load
 	cmd := &cobra.Command{
-		Use: "latency TOPIC", Short: "Measure how long records take from producer to consumer", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `Measure how long records take: until they are acknowledged, and until a consumer of the
-topic has them. Both count from when a record was meant to be sent at the rate
-asked for, however late it was.`,
+		Use: "latency TOPIC", Short: "Measure the latency from producer to consumer", Args: cli.Args(cobra.ExactArgs(1)),
+		Long: `Measure two latencies: until a record is acknowledged, and until a consumer receives it.
+Both count from the time at which --rate schedules the record, even if it is sent later.`,
 		Example: "  millrace perf latency bench --rate 1000 --records 30000",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := l.check(stampBytes); err != nil {
 				return err
 			}
 			if l.rate == 0 {
-				return cli.Usagef("--rate must be above 0: without one there is no time at which a record is meant to be sent")
+				return cli.Usagef("--rate must be above 0: latency counts from the send time that the rate schedules")
 			}
 			r, err := measureLatency(cmd.Context(), f, args[0], &l, linesOf(cmd.ErrOrStderr(), l.quiet))
 			if r == nil {

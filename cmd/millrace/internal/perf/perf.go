@@ -30,10 +30,10 @@ type load struct {
 
 func (l *load) add(cmd *cobra.Command, records int64, rate float64, linger time.Duration) {
 	p := cmd.Flags()
-	p.Int64VarP(&l.records, "records", "n", records, "how many records")
-	p.IntVarP(&l.size, "size", "s", 100, "bytes of a record's value")
-	p.Float64VarP(&l.rate, "rate", "r", rate, "records a second to aim at; 0: as many as can be")
-	p.BoolVarP(&l.quiet, "quiet", "q", false, "no line each second on standard error")
+	p.Int64VarP(&l.records, "records", "n", records, "number of records")
+	p.IntVarP(&l.size, "size", "s", 100, "size of a record's value, in bytes")
+	p.Float64VarP(&l.rate, "rate", "r", rate, "target rate in records per second; 0: unlimited")
+	p.BoolVarP(&l.quiet, "quiet", "q", false, "don't print progress to standard error each second")
 	l.Producing.Add(cmd, linger)
 }
 

@@ -19,9 +19,9 @@ import (
 func newProduce(f *cli.Flags) *cobra.Command {
 	var l load
 	cmd := &cobra.Command{
-		Use: "produce TOPIC", Short: "Measure how fast records are acknowledged", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `Measure how fast records are acknowledged. With --rate a record's latency counts from
-when it was meant to be sent, without from when the client took it.`,
+		Use: "produce TOPIC", Short: "Measure producer throughput and acknowledgement latency", Args: cli.Args(cobra.ExactArgs(1)),
+		Long: `Measure how fast records are acknowledged. With --rate, a record's latency counts from its
+scheduled send time. Without --rate, it counts from when the client accepted the record.`,
 		Example: "  millrace perf produce bench --records 1000000 --size 100 --compression lz4",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := l.check(1); err != nil {

@@ -53,17 +53,17 @@ func newSession(f *cli.Flags, cmd *cobra.Command) *session {
 	s := &session{flags: f}
 	flags := cmd.Flags()
 	flags.BoolVar(&s.dryRun, "dry-run", false, "print the records that would be written, from the beginning of the source, and change nothing")
-	flags.IntVar(&s.limit, "limit", 20, "the most records that --dry-run prints; 0: all")
+	flags.IntVar(&s.limit, "limit", 20, "maximum number of records that --dry-run prints; 0: all")
 	flags.StringVar(&s.metrics, "metrics", "", "`host:port` at which to serve /metrics, /healthz and /readyz")
-	flags.BoolVarP(&s.verbose, "verbose", "v", false, "log what the connectors do, not only warnings")
-	flags.BoolVar(&s.showOffsets, "show-offsets", false, "print how far the connectors are, and run nothing")
-	flags.StringVar(&s.reset, "reset-offsets", "", "have the next run begin anew, and run nothing; `which` is source, sink, or a part that --show-offsets prints")
+	flags.BoolVarP(&s.verbose, "verbose", "v", false, "log the connectors' activity, not only warnings")
+	flags.BoolVar(&s.showOffsets, "show-offsets", false, "print the connectors' offsets, and run nothing")
+	flags.StringVar(&s.reset, "reset-offsets", "", "make the next run start over, and run nothing; `which` is source, sink, or a part that --show-offsets prints")
 	flags.Lookup("reset-offsets").NoOptDefVal = onlyConnector
 	return s
 }
 
 func (s *session) addUntilEnd(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.untilEnd, "until-end", false, "end when all that the topics hold now is written")
+	cmd.Flags().BoolVar(&s.untilEnd, "until-end", false, "stop once all records that the topics hold now have been written")
 }
 
 func (s *session) bundled(p *pipeline) bool {
@@ -83,7 +83,7 @@ func (s *session) start(cmd *cobra.Command, p *pipeline) error {
 	s.hasBrokers = cmd.Flags().Changed("brokers") || os.Getenv("MILLRACE_BROKERS") != ""
 	switch {
 	case s.limit < 0 || cmd.Flags().Changed("limit") && !s.dryRun:
-		return cli.Usagef("--limit is for --dry-run, and not negative")
+		return cli.Usagef("--limit is for --dry-run, and must not be negative")
 	case cmd.Flags().Changed("data") && !s.bundled(p):
 		return cli.Usagef("--data is for a pipeline between two connectors, without --brokers, $MILLRACE_BROKERS and a context")
 	case s.reset != "" && (s.showOffsets || s.dryRun) || s.showOffsets && s.dryRun:
@@ -112,7 +112,7 @@ func newRun(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run FILE",
 		Short: "Run the pipeline of a YAML file: a source, a mapping and a sink",
-		Long: `Run the pipeline of a YAML file, until its source is exhausted or a signal comes. A second run goes on where the first was.
+		Long: `Run the pipeline in a YAML file, until its source is exhausted or a signal arrives. A second run resumes where the first stopped.
 
   name: big-orders
   source: {type: file, path: orders.jsonl}
@@ -121,12 +121,12 @@ func newRun(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
     key: value.id
   sink: {topic: big-orders}
 
-Between two connectors lies a topic. Without --brokers it is on a broker in this process, in the folder --data.`,
+Two connectors are linked by a topic. Without --brokers, a broker in this process stores that topic in the --data directory.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}
 	s := newSession(f, cmd)
 	s.addUntilEnd(cmd)
-	cmd.Flags().StringVar(&s.data, "data", "millrace-data", "`folder` of the bundled broker")
+	cmd.Flags().StringVar(&s.data, "data", "millrace-data", "data `directory` of the bundled broker")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		p, err := load(args[0], plugins)
 		if err != nil {
@@ -140,7 +140,7 @@ Between two connectors lies a topic. Without --brokers it is on a broker in this
 func newTest(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
 	return &cobra.Command{
 		Use:   "test FILE...",
-		Short: "Run the tests in the files of pipelines, without any server",
+		Short: "Run the tests in pipeline files, without any server",
 		Args:  cli.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			var all []outcome

@@ -92,7 +92,7 @@ func (p *pipeline) feed(ctx context.Context, s *session, v *preview) error {
 	}
 	const cause = "a dry run can't read the source %s, because that would consume its records or change it"
 	if len(p.tests) == 0 {
-		return fmt.Errorf(cause+": in a pipeline's file with tests, it shows their inputs", p.source.plugin.Name)
+		return fmt.Errorf(cause+": add tests to the pipeline file, and it shows their inputs instead", p.source.plugin.Name)
 	}
 	_, err := fmt.Fprintf(s.notes, cause+". These are the inputs of the tests.\n", p.source.plugin.Name)
 	v.tolerates = true // a test may expect an error

@@ -53,7 +53,7 @@ func read(path string, r io.Reader, plugins connect.Plugins) (*pipeline, error) 
 	}
 	p.name = l.text(top["name"], "name")
 	if err := topic.CheckName(p.name); err != nil {
-		l.fail(top["name"], "name: it must be fit for a topic: %v", err)
+		l.fail(top["name"], "name: it must be valid as a topic name: %v", err)
 	}
 	p.source, p.sink = l.end(top["source"], connect.KindSource), l.end(top["sink"], connect.KindSink)
 	p.mapping = l.mapping(top["mapping"])

@@ -76,7 +76,7 @@ func (p *pipeline) toReset(which string) (name string, part connect.Part, _ erro
 	case two && (which == "source" || which == "sink"):
 		return p.name + "-" + which, part, nil
 	case two:
-		return "", "", fmt.Errorf("--reset-offsets=source sends all records to the topic of %s again, and --reset-offsets=sink writes those that it has again: choose one", p.name)
+		return "", "", fmt.Errorf("--reset-offsets=source sends all records to the topic of %s again, and --reset-offsets=sink writes that topic's records to the sink again: choose one", p.name)
 	case which == onlyConnector, which == "source" && p.sink.isTopic(), which == "sink" && !p.sink.isTopic():
 		return p.name, part, nil
 	}

@@ -33,8 +33,8 @@ func newOneLiner(f *cli.Flags, plugins connect.Plugins, kind connect.Kind) *cobr
 		cmd.Example = "  millrace connect sink sql topics=orders url=postgres://localhost/shop"
 		s.addUntilEnd(cmd)
 	}
-	cmd.Long = cmd.Short + ".\n\nThe same command goes on where it was. \"millrace connect plugins PLUGIN\" lists the options."
-	name := cmd.Flags().String("name", "", "the name under which positions are kept; a new one begins anew (default: from the topics and the other system's address)")
+	cmd.Long = cmd.Short + ".\n\nRunning the same command again resumes where it stopped. \"millrace connect plugins PLUGIN\" lists the options."
+	name := cmd.Flags().String("name", "", "name under which offsets are stored; a new name starts over (default: derived from the topics and the other system's address)")
 	cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		return complete(plugins, kind, args)
 	}

@@ -77,7 +77,7 @@ func (p *pipeline) run(ctx context.Context, s *session) (err error) {
 	case ctx.Err() != nil && !p.isFinite(s):
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("interrupted: the same command goes on from here: %w", ctx.Err())
+		return fmt.Errorf("interrupted: run the same command again to resume: %w", ctx.Err())
 	}
 	return err
 }

@@ -37,7 +37,7 @@ type reader struct {
 }
 
 func (reader) Open(context.Context, *connect.Task) (connect.Writer, error) {
-	return nil, errors.New("a topic is no connector")
+	return nil, errors.New("a topic is not a connector")
 }
 
 var readerOptions = []string{"topics", "key.converter", "value.converter", "consumer.override.auto.offset.reset", "gaps"}

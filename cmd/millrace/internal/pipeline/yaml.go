@@ -53,7 +53,7 @@ func (d *document) parse(r io.Reader) (*yaml.Node, error) {
 		return nil, d.syntaxError(err)
 	}
 	if err := decoder.Decode(&second); err == nil && !isNull(second.Content[0]) {
-		d.fail(&second, "a file has one pipeline, and here begins a second document")
+		d.fail(&second, "a file holds one pipeline, but a second document begins here")
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return nil, d.syntaxError(err)
 	}

@@ -41,7 +41,7 @@ func NewConsume(f *cli.Flags) *cobra.Command {
 	var c consumeFlags
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: "Print the records of topics, by default all of them and then those that come, until\ninterrupted.\n\n" + formatHelp + `
+		Long: "Print the records of topics. By default it prints all existing records and then waits for new\nones, until interrupted.\n\n" + formatHelp + `
 
 With --json each record is an object on a line of its own.`,
 		Example: `  millrace consume orders --offset end
@@ -60,17 +60,17 @@ With --json each record is an object on a line of its own.`,
 	}
 	f.Add(cmd)
 	p := cmd.Flags()
-	p.StringVarP(&c.offset, "offset", "o", "beginning", "where to begin: beginning, end, an `offset`, -N for the last N of each partition, or @time; with --group only where nothing is committed")
+	p.StringVarP(&c.offset, "offset", "o", "beginning", "where to start: beginning, end, an `offset`, -N for the last N of each partition, or @time; with --group, only for partitions without a committed offset")
 	p.Int32SliceVarP(&c.partitions, "partition", "p", nil, "only these `partitions`")
-	p.Int64VarP(&c.count, "count", "n", 0, "end after so many records; 0: don't")
-	p.BoolVarP(&c.exit, "exit", "e", false, "end where the topics end now")
-	p.StringVarP(&c.format, "format", "f", `%v\n`, "how a record is printed")
-	p.StringVar(&c.keys, "keys", "text", "what keys are: "+strings.Join(typeNames, ", "))
-	p.StringVar(&c.values, "values", "text", "what values are, likewise")
+	p.Int64VarP(&c.count, "count", "n", 0, "stop after this many records; 0: no limit")
+	p.BoolVarP(&c.exit, "exit", "e", false, "stop at the current end of the topics")
+	p.StringVarP(&c.format, "format", "f", `%v\n`, "output format of a record")
+	p.StringVar(&c.keys, "keys", "text", "type of the keys: "+strings.Join(typeNames, ", "))
+	p.StringVar(&c.values, "values", "text", "type of the values; see --keys")
 	p.BoolVar(&c.rawBytes, "raw-bytes", false, rawBytesUsage)
-	p.StringVar(&c.registry, "registry", "", "`URL` of a schema registry: print Avro, Protobuf and JSON Schema as JSON; access by $MILLRACE_REGISTRY_USER, _PASSWORD, _TOKEN, _HEADERS, _CA, _CERT, _KEY")
-	p.StringVarP(&c.null, "null", "Z", "", "what is printed for null")
-	p.StringVarP(&c.group, "group", "g", "", "read as a member of this group, and commit what was printed")
+	p.StringVar(&c.registry, "registry", "", "`URL` of a schema registry: print Avro, Protobuf and JSON Schema as JSON; credentials and TLS: $MILLRACE_REGISTRY_USER, _PASSWORD, _TOKEN, _HEADERS, _CA, _CERT, _KEY")
+	p.StringVarP(&c.null, "null", "Z", "", "text to print for a null key or value")
+	p.StringVarP(&c.group, "group", "g", "", "consume as a member of this group, and commit the offsets of printed records")
 	p.BoolVar(&c.committed, "committed", true, "leave out records of open and aborted transactions; --committed=false shows them")
 	for _, name := range []string{"keys", "values"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(typeNames, cobra.ShellCompDirectiveNoFileComp))
@@ -89,7 +89,7 @@ func (c *consumeFlags) check(asJSON bool) error {
 		return cli.Usagef("--count %d: must not be negative", c.count)
 	}
 	if c.group != "" && len(c.partitions) > 0 {
-		return cli.Usagef("a group says by itself which partitions: no --partition with --group")
+		return cli.Usagef("--partition cannot be combined with --group: the group assigns the partitions")
 	}
 	if c.key, err = parseType("keys", c.keys); err != nil {
 		return err

@@ -22,16 +22,16 @@ type schemaFlags struct {
 	rawBytes                bool
 }
 
-const rawBytesUsage = `data of the Avro schema "bytes" has no length before it, as with Confluent's serializers`
+const rawBytesUsage = `omit the length prefix of data with the Avro schema "bytes", as Confluent's serializers do`
 
 var schemaParts = []string{"value", "key", "both"}
 
 func (s *schemaFlags) add(cmd *cobra.Command) {
 	p := cmd.Flags()
 	s.registry.Add(p)
-	p.StringVar(&s.parts, "schema", "", "the `part` that is JSON, and is written in the latest schema of TOPIC-value or TOPIC-key: value, key or both")
-	p.StringVar(&s.subject, "subject", "", "the subject of the values, in place of TOPIC-value")
-	p.StringVar(&s.message, "message", "", "the full `name` of the values' Protobuf message, in place of the schema's first")
+	p.StringVar(&s.parts, "schema", "", "`part` of the record to convert from JSON to the latest schema of TOPIC-value or TOPIC-key: value, key or both")
+	p.StringVar(&s.subject, "subject", "", "subject of the values (default: TOPIC-value)")
+	p.StringVar(&s.message, "message", "", "full `name` of the values' Protobuf message (default: the schema's first message)")
 	p.BoolVar(&s.rawBytes, "raw-bytes", false, rawBytesUsage)
 	_ = cmd.RegisterFlagCompletionFunc("schema", cobra.FixedCompletions(schemaParts, cobra.ShellCompDirectiveNoFileComp))
 }

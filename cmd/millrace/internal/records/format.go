@@ -19,7 +19,7 @@ type format struct {
 
 // formatHelp is for the command's help.
 const formatHelp = `Format:
-  %k %v %s   key, value, value again as kcat has it
+  %k %v %s   key, value, value (kcat's alias)
   %K %V %S   their lengths in bytes, -1 for null
   %t %p %o   topic, partition, offset
   %T         timestamp, ms since the epoch

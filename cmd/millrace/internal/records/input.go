@@ -40,12 +40,12 @@ const maxLine = 128 << 20
 
 func (in *input) add(cmd *cobra.Command) {
 	p := cmd.Flags()
-	p.StringVarP(&in.keySeparator, "key-separator", "K", "", `what stands between key and value; empty: there are no keys. \t is a tab`)
-	p.StringArrayVarP(&in.headers, "header", "H", nil, "`name=value` for each record; may be repeated")
-	p.Int32VarP(&in.partition, "partition", "p", -1, "partition; -1: by the key's hash, as Kafka does")
-	p.StringVarP(&in.null, "null", "Z", "", "a key or value of this `text` is null; empty: none is")
-	p.StringVar(&in.kind, "input", "lines", "lines, or json as consume --json prints it")
-	p.BoolVar(&in.binary, "binary", false, "lines are bytes: a byte-order mark, UTF-16 and carriage returns are sent as they are")
+	p.StringVarP(&in.keySeparator, "key-separator", "K", "", `separator between key and value; empty: records have no keys. \t is a tab`)
+	p.StringArrayVarP(&in.headers, "header", "H", nil, "header to add to each record, as `name=value`; may be repeated")
+	p.Int32VarP(&in.partition, "partition", "p", -1, "partition to write to; -1: choose by the key's hash, as Kafka does")
+	p.StringVarP(&in.null, "null", "Z", "", "treat a key or value with this `text` as null; empty: disabled")
+	p.StringVar(&in.kind, "input", "lines", "input format: lines, or json as consume --json prints it")
+	p.BoolVar(&in.binary, "binary", false, "treat lines as raw bytes: send byte-order marks, UTF-16 and carriage returns unchanged")
 	_ = cmd.RegisterFlagCompletionFunc("input", cobra.FixedCompletions([]string{"lines", "json"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
@@ -213,7 +213,7 @@ func (rd *reader) next(ctx context.Context) (*kgo.Record, error) {
 	}
 }
 
-var errNoSeparator = errors.New("the key separator is not in it")
+var errNoSeparator = errors.New("the line has no key separator")
 
 // record makes a record of a line, which it keeps.
 func (in *input) record(line []byte) (*kgo.Record, error) {

@@ -93,16 +93,16 @@ var inputFields = []string{"key", "value", "headers", "partition", "timestamp", 
 // the record goes to a new place.
 func parseJSON(line []byte) (*kgo.Record, error) {
 	if !utf8.Valid(line) {
-		return nil, errors.New("no record: it is not in UTF-8")
+		return nil, errors.New("not a record: it is not in UTF-8")
 	}
 	if err := checkFields(line); err != nil {
-		return nil, fmt.Errorf("no record: %w", err)
+		return nil, fmt.Errorf("not a record: %w", err)
 	}
 	var j jsonInput
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields() // those of headers
 	if err := dec.Decode(&j); err != nil {
-		return nil, fmt.Errorf("no record: %w", err)
+		return nil, fmt.Errorf("not a record: %w", err)
 	}
 	r := &kgo.Record{Partition: -1}
 	var err error
@@ -134,7 +134,7 @@ func checkFields(line []byte) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
 		if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return fmt.Errorf("%w: each line is a JSON object of its own (jq -c makes them)", err)
+			return fmt.Errorf("%w: each line must be one JSON object (jq -c prints that format)", err)
 		}
 		return err
 	}
@@ -150,10 +150,10 @@ func checkFields(line []byte) error {
 	slices.Sort(unknown)
 	switch {
 	case len(unknown) > 0:
-		return fmt.Errorf("unknown fields %s: there are %s; --input lines takes a line as the value",
+		return fmt.Errorf("unknown fields %s: the fields are %s; --input lines takes a line as the value",
 			strings.Join(unknown, ", "), strings.Join(inputFields, ", "))
 	case !some:
-		return errors.New("it has neither a key nor a value; a null value must be said")
+		return errors.New("it has neither a key nor a value; a null value must be explicit")
 	}
 	return nil
 }
@@ -164,13 +164,13 @@ func bytesOf(name string, text json.RawMessage, raw []byte) ([]byte, error) {
 	case text == nil || string(text) == "null":
 		return raw, nil
 	case raw != nil:
-		return nil, fmt.Errorf("no record: the %s is there twice, as text and as base64", name)
+		return nil, fmt.Errorf("not a record: the %s is given twice, as text and as base64", name)
 	case text[0] != '"':
 		return text, nil
 	}
 	var s string
 	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, fmt.Errorf("no record: %s: %w", name, err)
+		return nil, fmt.Errorf("not a record: %s: %w", name, err)
 	}
 	return []byte(s), nil
 }

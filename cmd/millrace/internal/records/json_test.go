@@ -49,14 +49,14 @@ func TestRecordsAreReadFromJSON(t *testing.T) {
 		{"a list, a word", `{"key":true,"value":[1,"a"]}`, `true=[1,"a"]`, ""},
 		{"bytes", `{"key":"","value":null,"value_base64":"AAE="}`, "=\x00\x01", ""},
 		{"blank lines and a mark", "\ufeff{\"value\":\"a\"}\r\n\r\n  \n{\"value\":\"b\"}\r\n\n", "<null>=a,<null>=b", ""},
-		{"an object of another kind", `{"id":"o1","cents":3}`, "", `line 1: no record: unknown fields "cents", "id"`},
+		{"an object of another kind", `{"id":"o1","cents":3}`, "", `line 1: not a record: unknown fields "cents", "id"`},
 		{"one field too many", `{"key":"k","value":"v","vlaue":1}`, "", `unknown fields "vlaue"`},
 		{"a header of another kind", `{"value":"v","headers":[{"key":"a"}]}`, "", `"key"`},
 		{"nothing", `{}`, "", "neither a key nor a value"},
 		{"a place only", `{"partition":1}`, "", "neither a key nor a value"},
 		{"over several lines", "{\n\"value\": 1\n}", "", "each line"},
 		{"two on a line", `{"value":"a"} {"value":"b"}`, "", "each line"},
-		{"no object", `[1]`, "", "no record"},
+		{"no object", `[1]`, "", "not a record"},
 		{"null", `null`, "", "neither a key nor a value"},
 		{"twice", `{"value":"v","value_base64":"AAE="}`, "", "twice"},
 		{"another code page", "{\"value\":\"caf\xe9\"}", "", "not in UTF-8"},
@@ -95,7 +95,7 @@ func TestRecordsAreReadFromLines(t *testing.T) {
 func TestFilesAreCheckedBeforeAnythingIsSent(t *testing.T) {
 	for text, want := range map[string]string{
 		"{\"value\":1}\n{\"value\":2}\n": "",
-		"{\"value\":1}\n{\"vlaue\":2}\n": `nothing was sent: line 2: no record: unknown fields "vlaue"`,
+		"{\"value\":1}\n{\"vlaue\":2}\n": `nothing was sent: line 2: not a record: unknown fields "vlaue"`,
 	} {
 		name := filepath.Join(t.TempDir(), "records.json")
 		if err := os.WriteFile(name, []byte("skipped\n"+text), 0o600); err != nil {

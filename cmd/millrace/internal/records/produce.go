@@ -31,18 +31,18 @@ func NewProduce(f *cli.Flags) *cobra.Command {
 	var schema schemaFlags
 	cmd := &cobra.Command{
 		Use: "produce TOPIC", Short: "Write lines of standard input to a topic", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `Write lines of standard input to a topic, a record each, and say how many were
-acknowledged. The first record that fails ends it. If standard input is a file, all
-of its lines are checked before the first is sent.
+		Long: `Write each line of standard input to a topic as one record, and report how many were
+acknowledged. The command stops at the first record that fails. If standard input is a
+file, all of its lines are checked before the first is sent.
 
-A byte-order mark is left out, and UTF-16 that has one becomes UTF-8. Where there is no
-line feed at all, lines end with carriage returns. With keys, and with --input json,
-blank lines are passed over.
+A byte-order mark is dropped, and UTF-16 with a byte-order mark is converted to UTF-8. If the
+input has no line feed at all, carriage returns end the lines. With keys, and with
+--input json, blank lines are skipped.
 
-With --input json a line is an object with "key", "value", "headers", "partition" and
-"timestamp"; a key or value that is an object, a list or a number is taken as its text.
+With --input json, a line is an object with "key", "value", "headers", "partition" and
+"timestamp". A key or value that is an object, a list or a number is sent as its JSON text.
 
-With --schema, values or keys are JSON, and are written in the latest schema of their
+With --schema, values or keys are read as JSON and encoded with the latest schema of their
 subject: Avro, Protobuf or JSON Schema.`,
 		Example: `  printf 'alice:1\nbob:2\n' | millrace produce orders --key-separator :
   echo '{"item":"tea"}' | millrace produce orders --schema value --registry http://localhost:8081
@@ -69,8 +69,8 @@ subject: Avro, Protobuf or JSON Schema.`,
 	in.add(cmd)
 	schema.add(cmd)
 	how.Add(cmd, 5*time.Millisecond)
-	cmd.Flags().Lookup("batch-bytes").Usage += "; without this flag, the topic's max.message.bytes if that is more"
-	cmd.Flags().Float64Var(&rate, "rate", 0, "records a second; 0: as fast as can be")
+	cmd.Flags().Lookup("batch-bytes").Usage += "; without this flag, the topic's max.message.bytes if that is larger"
+	cmd.Flags().Float64Var(&rate, "rate", 0, "records per second; 0: unlimited")
 	return cmd
 }
 
@@ -203,7 +203,7 @@ func (p *producer) done(r *kgo.Record, size int, err error) (failed bool) {
 	defer p.mu.Unlock()
 	if err != nil {
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			err = fmt.Errorf("topic %s does not exist, millrace topics create makes it (%w)", cli.Clean(r.Topic), err)
+			err = fmt.Errorf("topic %s does not exist: create it with millrace topics create (%w)", cli.Clean(r.Topic), err)
 		}
 		if errors.Is(err, kerr.MessageTooLarge) && batchSize(r) > p.batchBytes {
 			err = fmt.Errorf("%s: a record of %d bytes does not fit into a batch of %d: raise the topic's max.message.bytes, or --batch-bytes if the topic allows more",

@@ -52,7 +52,7 @@ const (
 // Add gives cmd the flags that say where the application is.
 func (c *Client) Add(cmd *cobra.Command) {
 	p := cmd.Flags()
-	p.StringVar(&c.addr, "http", cmp.Or(os.Getenv(envHTTP), usualHTTP), "`host:port` of any instance, with https:// before it if it is encrypted; $"+envHTTP)
+	p.StringVar(&c.addr, "http", cmp.Or(os.Getenv(envHTTP), usualHTTP), "`host:port` of any instance, prefixed with https:// for TLS; $"+envHTTP)
 	_ = cmd.RegisterFlagCompletionFunc("http", cobra.NoFileCompletions)
 	c.AddAccess(cmd)
 }
@@ -60,10 +60,10 @@ func (c *Client) Add(cmd *cobra.Command) {
 // AddAccess gives cmd the flags of the token and of TLS.
 func (c *Client) AddAccess(cmd *cobra.Command) {
 	p := cmd.Flags()
-	p.StringVar(&c.token, "http-token", "", "the application's token, if it has one; better: $"+envToken)
-	p.StringVar(&c.tls.CA, "http-ca", "", "`file` of certificates (PEM) that the instance's is checked by (default: the system's)")
-	p.StringVar(&c.tls.Cert, "http-cert", "", "`file` of a client's certificate (PEM), where the instance wants one")
-	p.StringVar(&c.tls.Key, "http-key", "", "`file` of its private key (PEM)")
+	p.StringVar(&c.token, "http-token", "", "the application's token, if it has one; prefer $"+envToken)
+	p.StringVar(&c.tls.CA, "http-ca", "", "`file` of CA certificates (PEM) to verify the instance with (default: the system's)")
+	p.StringVar(&c.tls.Cert, "http-cert", "", "client certificate `file` (PEM), if the instance requires one")
+	p.StringVar(&c.tls.Key, "http-key", "", "private key `file` (PEM) for the client certificate")
 	p.BoolVar(&c.tls.Insecure, "http-insecure", false, "don't check the instance's certificate")
 }
 

@@ -33,18 +33,18 @@ const (
 
 func newSnapshot(c *Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "snapshot APPLICATION DIR", Short: "Copy the state of a running application, each time only what is new",
-		Long: `Copy the committed state of a running application to a folder, while it works. Run again
-with the same folder, it fetches only the files that are new. All instances are asked at the
-addresses that "millrace app status" shows.
+		Use: "snapshot APPLICATION DIR", Short: "Copy the state of a running application to a directory, incrementally",
+		Long: `Copy the committed state of a running application to a directory. Later runs with the same
+directory fetch only new files. The command contacts all instances, at the addresses that
+"millrace app status" shows.
 
-A program that is started with a copy of the folder as its --data, and with --brokers as
-before, has this state, and reads only what is newer from its changelogs. The folder is whole
-at every moment: an interrupted command leaves the snapshot before. A task that can't be
-copied is named, its earlier copy stays, and the exit code is 1.
+To restore, start the program with a copy of the directory as --data, and with the same
+--brokers. It then reads only newer records from its changelogs. The directory is consistent
+at all times: an interrupted command leaves the previous snapshot intact. If a task cannot be
+copied, the command names it, keeps its earlier copy, and exits with code 1.
 
-Take one more often than a changelog forgets deletions (delete.retention.ms, a day): from an
-older one the state is built anew.`,
+Take snapshots more often than the changelogs discard tombstones (delete.retention.ms, one day).
+With an older snapshot, the state is rebuilt from scratch.`,
 		Example: `  millrace app snapshot shop /backup/shop
   cp -r /backup/shop/. /var/lib/shop && shop --brokers kafka:9092 --data /var/lib/shop`,
 		Args: cli.Args(cobra.ExactArgs(2)),
@@ -172,7 +172,7 @@ func (s *snapshot) copyAll(ctx context.Context) error {
 		if len(s.all) > 0 && len(s.missing()) == 0 || s.fixed || time.Since(since) >= wait {
 			return nil
 		}
-		s.progress.Show("%d of %d tasks; the others move or are restored", len(s.done), len(s.all))
+		s.progress.Show("%d of %d tasks; the others are moving or restoring", len(s.done), len(s.all))
 		if backoff.Sleep(ctx, roundEvery) != nil {
 			return ctx.Err()
 		}
@@ -195,7 +195,7 @@ func (s *snapshot) round(ctx context.Context) error {
 		return err
 	}
 	if own.Application != s.app {
-		return fmt.Errorf("application %q answers at %s, not %q: --http says which instance is asked", own.Application, s.c.addr, s.app)
+		return fmt.Errorf("application %q answers at %s, not %q: choose another instance with --http", own.Application, s.c.addr, s.app)
 	}
 	s.last = o
 	for _, i := range o.Instances {
@@ -385,7 +385,7 @@ func (s *snapshot) why(task string) error {
 	}
 	if len(s.last.Silent) > 0 {
 		silent := s.last.Silent[0]
-		return fmt.Errorf("no instance that answers has it, and %s does not: %s", cli.Clean(cmp.Or(silent.Address, silent.Instance)), cli.Clean(silent.Error))
+		return fmt.Errorf("no reachable instance has it, and %s does not respond: %s", cli.Clean(cmp.Or(silent.Address, silent.Instance)), cli.Clean(silent.Error))
 	}
 	return errors.New("no instance has it ready: it is moving, or catching up after a crash")
 }

@@ -65,7 +65,7 @@ type diskError struct {
 
 func (e *diskError) Error() string {
 	if vfs.IsFull(e.err) {
-		return fmt.Sprintf("the disk of %s is full; a snapshot that was there before is whole (%v)", e.dir, e.err)
+		return fmt.Sprintf("the disk of %s is full; any previous snapshot is intact (%v)", e.dir, e.err)
 	}
 	return e.err.Error()
 }
@@ -114,9 +114,9 @@ func (f *snapshotFolder) check() error {
 			switch name := e.Name(); {
 			case at == f.dir && (name == "state" && e.IsDir() || name == "lost+found"), at != f.dir && (e.IsDir() || name == "LOCK"):
 			case at != f.dir && strings.HasSuffix(name, ".instance"):
-				return fmt.Errorf("%s is the data folder of an instance (it has state/%s): take another folder for the snapshot, and start programs from a copy of it", f.dir, name)
+				return fmt.Errorf("%s is the data directory of an instance (it has state/%s): choose another directory for the snapshot, and start programs from a copy of it", f.dir, name)
 			default:
-				return fmt.Errorf("%s has something else in it (%s): a snapshot needs an empty folder, or one of earlier snapshots", f.dir, name)
+				return fmt.Errorf("%s has something else in it (%s): a snapshot needs an empty directory, or one with earlier snapshots", f.dir, name)
 			}
 		}
 	}
@@ -209,7 +209,7 @@ func (f *snapshotFolder) place(task string, t *taskFiles) error {
 		plain = plain && filepath.IsLocal(name) && name != "." && !strings.ContainsAny(name, `/\~`)
 	}
 	if !plain {
-		return fmt.Errorf("the instance names files that are no stores of %s", f.app)
+		return fmt.Errorf("the instance lists files that are not stores of %s", f.app)
 	}
 	if f.cluster != "" && f.cluster != parts[0] {
 		return fmt.Errorf("the instances run on different clusters: %s and %s", f.cluster, parts[0])

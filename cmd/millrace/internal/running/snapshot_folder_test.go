@@ -138,7 +138,7 @@ func TestFoldersWithSomethingElseAreRefused(t *testing.T) {
 		{"notes.txt", "something else"},
 		{"broker/meta", "something else"},
 		{"state/other.txt", "something else"},
-		{"state/shop.instance", "data folder of an instance"},
+		{"state/shop.instance", "data directory of an instance"},
 	} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, c.file)

@@ -174,7 +174,7 @@ func (o *Overview) write(w io.Writer) error {
 func newTopology(c *Client) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
-		Use: "topology", Short: "Show what a running application consists of", Args: cli.Args(cobra.NoArgs),
+		Use: "topology", Short: "Show the topology of a running application", Args: cli.Args(cobra.NoArgs),
 		Example: "  millrace app topology --format mermaid",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var d processor.Description

@@ -65,11 +65,11 @@ type lookup struct {
 func newQuery(c *Client) *cobra.Command {
 	var q lookup
 	cmd := &cobra.Command{
-		Use: "query STORE [KEY]", Short: "Look into a store of a running application", Args: cli.Args(cobra.RangeArgs(1, 2)),
-		Long: `Look into a store of a running application, whichever instance has the key. Each row is a
-line: key, window if there is one, and value, with tabs between. With --json each is an object.
+		Use: "query STORE [KEY]", Short: "Query a store of a running application", Args: cli.Args(cobra.RangeArgs(1, 2)),
+		Long: `Query a store of a running application, on whichever instance holds the key. Each row is printed
+as one tab-separated line: key, window (if any) and value. With --json each row is an object.
 
-Keys are written as text, those of structs as JSON.`,
+Write keys as text, and struct keys as JSON.`,
 		Example: `  millrace app query counts alice
   millrace app query counts --prefix a --limit 20
   millrace app query clicks-per-minute alice --since -1h
@@ -94,15 +94,15 @@ Keys are written as text, those of structs as JSON.`,
 		}),
 	}
 	p := cmd.Flags()
-	p.StringVar(&q.from, "from", "", "the first `key`")
-	p.StringVar(&q.to, "to", "", "the last `key`")
-	p.StringVar(&q.prefix, "prefix", "", "what keys begin with")
-	p.StringVar(&q.since, "since", "", "the first start of windows, or the earliest end of sessions: a `time`, or -1h")
-	p.StringVar(&q.until, "until", "", "the last start, likewise")
-	p.StringArrayVar(&q.after, "after", nil, "show what the record at `TOPIC:PARTITION:OFFSET` has done")
-	p.IntVarP(&q.limit, "limit", "n", 0, "end after so many rows; 0: don't")
-	p.BoolVar(&q.backward, "backward", false, "in the opposite order")
-	p.BoolVar(&q.byEncoding, "by-encoding", false, "compare keys by their encoded bytes: to page through keys that have no order")
+	p.StringVar(&q.from, "from", "", "first `key` of the range")
+	p.StringVar(&q.to, "to", "", "last `key` of the range")
+	p.StringVar(&q.prefix, "prefix", "", "only keys with this prefix")
+	p.StringVar(&q.since, "since", "", "earliest window start, or earliest session end: a `time`, or -1h")
+	p.StringVar(&q.until, "until", "", "latest window or session start, in the format of --since")
+	p.StringArrayVar(&q.after, "after", nil, "include the effects of the record at `TOPIC:PARTITION:OFFSET`")
+	p.IntVarP(&q.limit, "limit", "n", 0, "stop after this many rows; 0: no limit")
+	p.BoolVar(&q.backward, "backward", false, "list the rows in reverse order")
+	p.BoolVar(&q.byEncoding, "by-encoding", false, "compare keys by their encoded bytes, to page through keys that have no natural order")
 	p.BoolVar(&q.watch, "watch", false, "show the rows, and then each change, until interrupted")
 	return cmd
 }
@@ -135,7 +135,7 @@ func (q *lookup) values(key []string, now time.Time) (url.Values, error) {
 	}
 	switch {
 	case q.watch && (q.backward || q.limit != 0):
-		return nil, cli.Usagef("--watch goes on: no --limit and no --backward with it")
+		return nil, cli.Usagef("--watch cannot be combined with --limit or --backward")
 	case q.limit < 0:
 		return nil, cli.Usagef("--limit %d: must not be negative", q.limit)
 	case q.watch:
@@ -200,7 +200,7 @@ func (c *Client) query(ctx context.Context, path string, values url.Values, watc
 	case err != nil:
 		return err
 	case !ended:
-		return errors.New("the answer was cut off")
+		return errors.New("the response was cut off")
 	case rows == 0 && values.Has("key"):
 		return fmt.Errorf("no row of key %q", values.Get("key"))
 	}
@@ -229,7 +229,7 @@ func (c *Client) printEvents(body io.Reader, w io.Writer) error {
 		return c.print(w, data, &r, event == "delete")
 	})
 	if err == nil {
-		err = errors.New("the application has ended the answer")
+		err = errors.New("the application has ended the response")
 	}
 	return err
 }

@@ -73,7 +73,7 @@ func (f *file) read(in io.Reader, path string) (s sr.Schema, _ error) {
 func (f *flags) newRegister() *cobra.Command {
 	var given file
 	return given.add(&cobra.Command{
-		Use: "register SUBJECT FILE", Short: "Add a schema to a subject, unless it has it; the file - is standard input",
+		Use: "register SUBJECT FILE", Short: "Register a schema under a subject, unless it is already there; FILE - is standard input",
 		Example: "  millrace schemas register orders-value order.avsc\n  millrace schemas register carts-value cart.proto --reference order.proto=orders-value:1",
 		RunE: f.run(func(cmd *cobra.Command, client *sr.Client, args []string) error {
 			schema, err := given.read(cmd.InOrStdin(), args[1])

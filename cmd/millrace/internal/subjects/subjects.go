@@ -40,7 +40,7 @@ func (f *flags) run(do func(cmd *cobra.Command, client *sr.Client, args []string
 		}
 		err = do(cmd, client.API(), args)
 		if refusal, ok := errors.AsType[*sr.ResponseError](err); ok {
-			return fmt.Errorf("the registry answers with status %d: %.2000s", refusal.StatusCode, cli.Clean(refusal.Error()))
+			return fmt.Errorf("the registry responded with status %d: %.2000s", refusal.StatusCode, cli.Clean(refusal.Error()))
 		}
 		return err
 	}

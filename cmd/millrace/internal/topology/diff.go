@@ -16,21 +16,21 @@ import (
 	"github.com/millrace/millrace/processor/topodiff"
 )
 
-var errLoses = errors.New("the new version would lose state or records, or be refused")
+var errLoses = errors.New("the new version would lose state or records, or fail to start")
 
 // New returns "millrace topology".
 func New() *cobra.Command {
 	f := new(cli.Flags)
 	from := loader{f, running.New(f)}
 	diff := &cobra.Command{
-		Use: "diff OLD NEW", Short: "Tell what a new version of a program does to state and topics", Args: cli.Args(cobra.ExactArgs(2)),
-		Long: `Tell what a new version of a program does to state and topics. Nothing is changed.
+		Use: "diff OLD NEW", Short: "Show how a new version of a program affects state and topics", Args: cli.Args(cobra.ExactArgs(2)),
+		Long: `Show how a new version of a program affects state and topics. Nothing is changed.
 
-OLD and NEW are each a file that the program has printed with --describe=json, the program
-itself, which is run with that flag, or the HTTP address of a running instance.
+OLD and NEW can each be a file with the program's --describe=json output, the program
+itself, which is then run with that flag, or the HTTP address of a running instance.
 
-Exit codes: 0 nothing is lost, 1 something would be lost or the start be refused,
-2 a mistake in the command line or in OLD or NEW, 3 an instance does not answer.`,
+Exit codes: 0 nothing is lost, 1 something would be lost or the new version would not start,
+2 invalid command line, OLD or NEW, 3 an instance does not respond.`,
 		Example: "  millrace topology diff deployed.json ./shop\n  millrace topology diff shop-0:8092 ./shop --json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			old, err := from.load(cmd.Context(), args[0])

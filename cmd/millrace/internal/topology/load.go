@@ -77,7 +77,7 @@ func fromFile(ctx context.Context, path string) (*processor.Description, error) 
 	case !slices.ContainsFunc(binaries, begins):
 		return topodiff.Read(in)
 	case !callsMain(in):
-		return nil, errors.New("the program does not call millrace.Main, so it might start to work instead of describing itself: give a file with the JSON of Topology.Describe")
+		return nil, errors.New("the program does not call millrace.Main, so it might start processing instead of describing itself: give a file with the JSON of Topology.Describe")
 	}
 	return fromProgram(ctx, path)
 }
@@ -104,7 +104,7 @@ func fromProgram(ctx context.Context, path string) (*processor.Description, erro
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = out, said, time.Second
 	switch err := cmd.Run(); {
 	case ctx.Err() != nil:
-		return nil, errors.New("run with --describe=json, it has not ended within --timeout")
+		return nil, errors.New("run with --describe=json: the program did not exit within --timeout")
 	case err != nil:
 		return nil, fmt.Errorf("run with --describe=json: %w: %s", err, bytes.TrimSpace(said.kept))
 	}
