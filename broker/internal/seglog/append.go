@@ -16,15 +16,15 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Appended tells where a batch went.
+// Appended describes where a batch was written.
 type Appended struct {
 	BaseOffset, LastOffset int64 // of the batch; of the original if Duplicate
 	LogStartOffset         int64
 	MaxTimestamp           int64 // ms; of the batch
-	LogAppendTime          int64 // ms; -1: batches keep the time of their creation
+	LogAppendTime          int64 // ms; -1 if batches keep their create time
 	Duplicate              bool  // the batch was in the log already, nothing was written
 
-	Ticket uint32 // with ErrUnverified
+	Ticket uint32 // set with ErrUnverified
 }
 
 // Append validates a batch as a client sent it, and appends it as [Log.AppendBatch] does. Errors: those of
@@ -37,12 +37,11 @@ func (l *Log) Append(batch []byte, epoch int32, now time.Time) (Appended, error)
 	return l.AppendBatch(&b, epoch, now)
 }
 
-// AppendBatch appends a batch. It sets the base offset and the leader epoch, which the CRC leaves out, in place.
-// now is wall time. AppendBatch does not wait for the disk: see [FlushPolicy]. On an error the log is as before.
+// AppendBatch appends a batch. It sets the base offset and the leader epoch in place; the CRC does not cover them. now
+// is wall-clock time. AppendBatch does not wait for the disk: see [FlushPolicy]. On an error the log is unchanged.
 //
-// Errors: [ErrTooLarge], those of the sequence check, [ErrStaleLeaderEpoch], [ErrLogFailed], [ErrClosed], and
-// those of the disk: after a full disk or a short write the torn bytes are cut off again, and the next append
-// may succeed.
+// Errors: [ErrTooLarge], sequence check errors, [ErrStaleLeaderEpoch], [ErrLogFailed], [ErrClosed], and disk errors.
+// After a full disk or a short write the torn bytes are truncated, and the next append may succeed.
 func (l *Log) AppendBatch(b *Batch, epoch int32, now time.Time) (Appended, error) {
 	if b.Length > l.cfg.MaxBatchBytes {
 		return Appended{}, fmt.Errorf("append: %w", tooLarge(&b.Header, l.cfg.MaxBatchBytes))
@@ -63,7 +62,7 @@ func (l *Log) AppendBatch(b *Batch, epoch int32, now time.Time) (Appended, error
 	return a, nil
 }
 
-// append checks a batch and writes it to s, or to the segment of activeFor if s is nil. The caller holds mu.
+// append checks a batch and writes it to s, or to the segment that activeFor picks if s is nil. The caller holds mu.
 func (l *Log) append(b *Batch, s *segment, epoch int32, now time.Time) (Appended, error) {
 	if err := l.writable(); err != nil {
 		return Appended{}, err
@@ -107,13 +106,13 @@ func (l *Log) put(s *segment, b *Batch, nowMs int64) error {
 	if s.firstSeen == 0 {
 		s.firstSeen = nowMs
 	}
-	l.wrote(s, b, nowMs)
+	l.trackProducer(s, b, nowMs)
 	l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 	l.end.Store(h.NextOffset())
 	return nil
 }
 
-// writable is why nothing can be appended, or nil. The caller holds mu.
+// writable returns the error that prevents appends, or nil. The caller holds mu.
 func (l *Log) writable() error {
 	if l.closing {
 		return ErrClosed
@@ -121,8 +120,8 @@ func (l *Log) writable() error {
 	return l.failed()
 }
 
-// wrote takes note of who has sent a batch, and of where transactions begin and end.
-func (l *Log) wrote(s *segment, b *Batch, nowMs int64) {
+// trackProducer updates the producer and transaction state for a batch that was just written.
+func (l *Log) trackProducer(s *segment, b *Batch, nowMs int64) {
 	h := &b.Header
 	before := l.appended.Add(int64(h.Length)) - int64(h.Length)
 	if !h.Control() {
@@ -139,18 +138,17 @@ func (l *Log) wrote(s *segment, b *Batch, nowMs int64) {
 	}
 }
 
-// duplicate tells where the original of a batch is that came again.
-func (l *Log) duplicate(h *recordbatch.Header, original *sequenced) Appended {
+// duplicate returns the position of the original of a resent batch.
+func (l *Log) duplicate(h *recordbatch.Header, original *batchEntry) Appended {
 	return Appended{
 		BaseOffset: original.lastOffset - int64(h.LastOffsetDelta), LastOffset: original.lastOffset,
 		LogStartOffset: l.start.Load(), MaxTimestamp: original.maxTimestamp, LogAppendTime: -1, Duplicate: true,
 	}
 }
 
-// Refuse must be called for each batch that a client is told was not written. The
-// batches that its producer has sent after it are then out of order until it comes
-// again. If the log has the batch already, which the topic would have refused had it come
-// only now, Refuse tells where it is (true), and the client must be told that.
+// Refuse must be called for each batch that is reported to a client as not written. The producer's later batches are
+// then out of order until it resends this one. If the log already holds the batch (it was accepted earlier, though the
+// topic would reject it now), Refuse returns its position and true, and the client must get that result.
 func (l *Log) Refuse(batch []byte, now time.Time) (Appended, bool) {
 	h, err := ParseHeader(batch)
 	if err != nil || h.ProducerID < 0 || h.Length != len(batch) || checkCRC(batch, &h) != nil {
@@ -164,7 +162,7 @@ func (l *Log) Refuse(batch []byte, now time.Time) (Appended, bool) {
 	if original, err := l.producers.checkSequence(&h); err == nil && original != nil {
 		return l.duplicate(&h, original), true
 	}
-	l.producers.refuse(&h, now.UnixMilli())
+	l.producers.reject(&h, now.UnixMilli())
 	return Appended{}, false
 }
 
@@ -182,8 +180,8 @@ func (l *Log) write(s *segment, batch []byte, h *recordbatch.Header) error {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
-		// The torn bytes must be gone for good before others take their place:
-		// after a crash they could else be taken for what follows those.
+		// The truncation must be durable before new bytes overwrite the torn ones. Otherwise, after a crash, leftover
+		// torn bytes could be mistaken for the data that follows the new bytes.
 		cut := s.file().Truncate(size)
 		if cut == nil {
 			cut = s.file().Sync()
@@ -218,7 +216,7 @@ func (l *Log) activeFor(h *recordbatch.Header, nowMs int64) (*segment, error) {
 	return l.roll()
 }
 
-// active is the last segment.
+// active returns the last segment.
 func (l *Log) active() *segment {
 	segs := *l.segs.Load()
 	return segs[len(segs)-1]
@@ -238,11 +236,11 @@ func (l *Log) rollTo(base int64) (*segment, error) {
 	failpoint.Hit(failpoint.SegmentRoll)
 	l.publish(append(slices.Clone(*l.segs.Load()), next))
 	snapshot := l.producers.encode(end)
-	l.wg.Go(func() { l.settle(s, end, snapshot) })
+	l.wg.Go(func() { l.finalizeSegment(s, end, snapshot) })
 	return next, nil
 }
 
-// createSegment makes an empty segment. Its name is durable after the next sync.
+// createSegment creates an empty segment. Its directory entry is durable after the next sync.
 func (l *Log) createSegment(base int64) (*segment, error) {
 	s := l.newSegment(base, fileName(l.cfg.Dir, base, logSuffix))
 	if err := s.handle.create(); err != nil {
@@ -256,9 +254,9 @@ func (l *Log) createSegment(base int64) (*segment, error) {
 	return s, nil
 }
 
-// settle makes a segment durable that was just sealed, and writes its indexes,
-// the producers' state after it, and the recovery point. It runs beside appends.
-func (l *Log) settle(s *segment, end int64, snapshot []byte) {
+// finalizeSegment syncs a segment that was just sealed, and writes its indexes, a producer snapshot for its end, and
+// the recovery point. It runs concurrently with appends.
+func (l *Log) finalizeSegment(s *segment, end int64, snapshot []byte) {
 	s.unreserve()
 	err := l.Flush(context.Background(), end)
 	if err == nil {
@@ -274,21 +272,20 @@ func (l *Log) settle(s *segment, end int64, snapshot []byte) {
 			l.covered.Store(max(end, l.covered.Load()))
 		}
 	}
-	if err != nil { // the next roll or Close does it; until then a recovery has more to read
+	if err != nil { // the next roll or Close retries; until then recovery has more to read
 		l.cfg.Logger.Warn("finalize a closed segment", "file", s.path, "cause", err)
 		return
 	}
 	l.pruneSnapshots()
 }
 
-// writeSnapshot writes the producers' state before offset. The caller holds meta
-// and syncs the folder.
+// writeSnapshot writes the producer state before offset. The caller holds meta and syncs the directory.
 func (l *Log) writeSnapshot(offset int64, snapshot []byte) error {
 	return replaceFile(l.cfg.FS, fileName(l.cfg.Dir, offset, snapshotSuffix), snapshot, failpoint.SnapshotRename)
 }
 
-// pruneSnapshots removes all but the newest two snapshots up to the recovery
-// point: a second one in case the first can't be read. The caller holds meta.
+// pruneSnapshots removes all but the newest two snapshots up to the recovery point. The second is a fallback in case
+// the newest is unreadable. The caller holds meta.
 func (l *Log) pruneSnapshots() {
 	files, err := l.listFiles()
 	if err != nil {
@@ -303,12 +300,12 @@ func (l *Log) pruneSnapshots() {
 	}
 }
 
-// dirFiles is what a log's folder holds, each list in order of offsets.
+// dirFiles lists the contents of a log's directory, each list sorted by offset.
 type dirFiles struct {
 	segments, snapshots []int64
-	moved               []int64 // log start offsets that checkpoints have as their names
+	moved               []int64 // log start offsets from the names of renamed checkpoints
 	swaps               []swap
-	strays              []string // files unfinished or on their way out, and indexes without their log file
+	strays              []string // unfinished or deleted files, and indexes without their log file
 }
 
 func (l *Log) listFiles() (dirFiles, error) {

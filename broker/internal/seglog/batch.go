@@ -10,9 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// ParseHeader reads the header at the start of b, which may be longer or
-// shorter than the batch. It checks that the header makes sense by itself,
-// not the CRC. Errors: [ErrCorruptBatch], [ErrUnsupportedMagic].
+// ParseHeader reads the header at the start of b, which may be longer or shorter than the batch. It checks that the
+// header is self-consistent, but not the CRC. Errors: [ErrCorruptBatch], [ErrUnsupportedMagic].
 func ParseHeader(b []byte) (recordbatch.Header, error) {
 	if len(b) < recordbatch.MagicEnd {
 		return recordbatch.Header{}, fmt.Errorf("%w: %d bytes are too few for a batch", ErrCorruptBatch, len(b))
@@ -45,27 +44,27 @@ func checkCRC(batch []byte, h *recordbatch.Header) error {
 	return nil
 }
 
-// A Batch is a record batch that [ValidateBatch] has accepted. [Log.AppendBatch] takes it without checking it
-// again.
+// A Batch is a record batch that [ValidateBatch] has accepted. [Log.AppendBatch] does not check it again.
 //
-// The first batch of a transaction is refused with [ErrUnverified] and a ticket. Once the transaction's coordinator has
-// said that the partition is part of it, the batch is appended with the ticket, which is good unless the transaction was
-// ended meanwhile: else a late batch would begin one that nobody ever ends.
+// The first batch of a transaction is rejected with [ErrUnverified] and a ticket. Once the transaction coordinator has
+// confirmed that the partition is part of the transaction, the caller appends the batch again with the ticket. The
+// ticket is valid unless the transaction has ended in the meantime. Without this check, a delayed batch would open a
+// transaction that never ends.
 type Batch struct {
 	recordbatch.Header
 	Ticket uint32
 	bytes  []byte
 }
 
-// Trusted is the ticket of who sees to it that the transaction is open.
+// Trusted is the ticket for callers that themselves guarantee that the transaction is open.
 const Trusted = math.MaxUint32
 
 // Bytes returns the whole batch.
 func (b *Batch) Bytes() []byte { return b.bytes }
 
-// ValidateBatch checks one v2 batch as a client sent it: all of b, and nothing else, is the batch. The
-// returned Batch shares its memory. The records of a compressed batch are not decompressed. Errors:
-// [ErrCorruptBatch], [ErrUnsupportedMagic], [ErrBadCodec], [ErrInvalidRecord], and [ErrTooLarge] over maxBytes.
+// ValidateBatch checks one v2 batch as a client sent it; b must hold exactly that batch. The returned Batch aliases b.
+// The records of a compressed batch are not decompressed. Errors: [ErrCorruptBatch], [ErrUnsupportedMagic],
+// [ErrBadCodec], [ErrInvalidRecord], and [ErrTooLarge] over maxBytes.
 func ValidateBatch(b []byte, maxBytes int) (Batch, error) {
 	h, err := ParseHeader(b)
 	if err == nil {
@@ -105,7 +104,7 @@ func tooLarge(h *recordbatch.Header, maxBytes int) error {
 	return fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooLarge, h.Length, maxBytes)
 }
 
-// checkClient refuses what only a broker may write.
+// checkClient rejects headers that a client must not send.
 func checkClient(h *recordbatch.Header) error {
 	switch {
 	case h.Records == 0 || int64(h.Records) != int64(h.LastOffsetDelta)+1:
@@ -125,7 +124,8 @@ func checkClient(h *recordbatch.Header) error {
 	return nil
 }
 
-// varint reads a zig-zag varint and its width, which is <= 0 if there is none. It is short enough to be inlined.
+// varint returns a zigzag varint and its width, which is <= 0 if b has no valid varint. It is short enough to be
+// inlined.
 func varint(b []byte) (v int64, width int) {
 	var u uint64
 	for i, c := range b {

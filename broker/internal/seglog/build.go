@@ -10,14 +10,14 @@ import (
 
 // A Record is one record of a batch.
 type Record struct {
-	Offset    int64  // set by EachRecord; BuildBatch counts by itself
+	Offset    int64  // set by EachRecord; ignored by BuildBatch
 	Timestamp int64  // ms
 	Key       []byte // nil: null
 	Value     []byte // nil: null
 	Headers   []RecordHeader
 }
 
-// Bytes is how long the record is, without its numbers.
+// Bytes returns the total length of the key, the value and the headers.
 func (r *Record) Bytes() int {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
@@ -39,13 +39,13 @@ type batchOption func(*recordbatch.Header)
 
 func (o batchOption) apply(h *recordbatch.Header) { o(h) }
 
-// WithProducer makes the batch that of an idempotent producer.
+// WithProducer sets the id, epoch and base sequence of an idempotent producer.
 func WithProducer(id int64, epoch int16, baseSequence int32) BatchOption {
 	return batchOption(func(h *recordbatch.Header) { h.ProducerID, h.ProducerEpoch, h.BaseSequence = id, epoch, baseSequence })
 }
 
-// InTransaction makes the batch part of a transaction of a producer that sends no sequences: the broker itself, in the
-// name of one.
+// InTransaction makes the batch part of a producer's transaction, without sequence numbers. The broker uses it when it
+// writes on behalf of a producer.
 func InTransaction(id int64, epoch int16) BatchOption {
 	return batchOption(func(h *recordbatch.Header) {
 		h.Attributes |= recordbatch.AttrTransactional
@@ -53,10 +53,10 @@ func InTransaction(id int64, epoch int16) BatchOption {
 	})
 }
 
-// noSequence is that of batches whose producer does not count them.
+// noSequence is the base sequence of batches without sequence numbers.
 const noSequence = -1
 
-// OwnBatch is a batch of recs that the broker itself writes. recs must not be empty.
+// OwnBatch builds a batch of recs that the broker itself writes. recs must not be empty.
 func OwnBatch(recs []Record, opts ...BatchOption) Batch {
 	b := BuildBatch(recs, opts...)
 	h, err := ParseHeader(b)

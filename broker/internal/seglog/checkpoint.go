@@ -12,15 +12,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/crc"
 )
 
-// The small files of a log, big endian:
+// The metadata files ("marks") of a log, big endian:
 //
 //	checkpoint  "MRCP" | version uint16 = 1 | log start offset int64 | recovery point int64 | CRC
 //	cleaner-checkpoint  "MRCC" | version uint16 = 1 | compacted up to int64 | sparse up to int64 | CRC
 //	.clean      "MRCL" | version uint16 = 1 | log end offset int64 | base of the last segment int64 | its bytes int64 | CRC
 //
-// The CRC-32C, a uint32, is of all before it. Where the disk is full the checkpoint
-// is not written anew but renamed: in <offset>.checkpoint the name is what tells the log
-// start offset.
+// The CRC-32C, a uint32, covers all preceding bytes. On a full disk the checkpoint is not rewritten but renamed to
+// <offset>.checkpoint, and the name holds the log start offset.
 const (
 	checkpointName = "checkpoint"
 	startSuffix    = ".checkpoint"
@@ -40,7 +39,7 @@ const (
 
 var errMark = errors.New("malformed file")
 
-// encodeMark writes a small file of the given fields.
+// encodeMark encodes a metadata file with the given fields.
 func encodeMark(magic string, fields ...int64) []byte {
 	be := binary.BigEndian
 	p := make([]byte, 0, markOverhead+8*len(fields))
@@ -52,7 +51,7 @@ func encodeMark(magic string, fields ...int64) []byte {
 	return be.AppendUint32(p, crc.Sum(p))
 }
 
-// decodeMark reads n fields, none of them negative.
+// decodeMark decodes a metadata file of n non-negative fields.
 func decodeMark(magic string, n int, p []byte) ([]int64, error) {
 	be := binary.BigEndian
 	end := len(p) - 4
@@ -69,7 +68,7 @@ func decodeMark(magic string, n int, p []byte) ([]int64, error) {
 	return fields, nil
 }
 
-// readMark reads a small file of the log's folder.
+// readMark reads a metadata file in the log's directory.
 func (l *Log) readMark(name, magic string, n int) ([]int64, error) {
 	p, err := readFile(l.cfg.FS, filepath.Join(l.cfg.Dir, name), int64(markOverhead+8*n))
 	if errors.Is(err, errTooLong) {
@@ -81,9 +80,8 @@ func (l *Log) readMark(name, magic string, n int) ([]int64, error) {
 	return decodeMark(magic, n, p)
 }
 
-// readCheckpoint reads the checkpoint under its own name and under those that it has
-// got on a full disk. A crash may leave several: the log start offset and the recovery
-// point never move back, so the highest of each holds.
+// readCheckpoint reads the checkpoint file and any checkpoints that were renamed on a full disk. A crash may leave
+// several. The log start offset and the recovery point never decrease, so the highest of each applies.
 func (l *Log) readCheckpoint(moved []int64) (start, recovery int64, err error) {
 	point, err := l.readMark(checkpointName, checkpointMagic, checkpointFields)
 	if err == nil {
@@ -107,9 +105,8 @@ func (l *Log) readCheckpoint(moved []int64) (start, recovery int64, err error) {
 	return start, recovery, err
 }
 
-// writeCheckpoint makes the log start offset and the recovery point durable, and
-// before them the leader epochs: a recovery reads no batch below the recovery
-// point to find epochs. The caller holds meta.
+// writeCheckpoint makes the log start offset and the recovery point durable. It writes the leader epochs first, because
+// recovery does not read batches below the recovery point to find epochs. The caller holds meta.
 func (l *Log) writeCheckpoint(start, recovery int64) error {
 	recovery = max(recovery, l.recovery.Load())
 	if err := l.writeEpochs(); err != nil {
@@ -133,8 +130,8 @@ func (l *Log) writeCheckpoint(start, recovery int64) error {
 	return nil
 }
 
-// renameCheckpoint makes start the log start offset, durably, on a disk that has
-// no room for a checkpoint. The recovery point stays. The caller holds meta.
+// renameCheckpoint durably sets the log start offset on a disk that has no space for a new checkpoint. The recovery
+// point is unchanged. The caller holds meta.
 func (l *Log) renameCheckpoint(start int64) error {
 	to := fileName(l.cfg.Dir, start, startSuffix)
 	err := l.cfg.FS.Rename(filepath.Join(l.cfg.Dir, checkpointName), to)
@@ -148,8 +145,8 @@ func (l *Log) renameCheckpoint(start int64) error {
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// writeCleaned makes the cleaner's offsets durable: all below cleaned was compacted,
-// and batches may be missing below sparse. The caller holds meta.
+// writeCleaned makes the cleaner's offsets durable: the log is compacted below cleaned, and may have offset gaps below
+// sparse. The caller holds meta.
 func (l *Log) writeCleaned(cleaned, sparse int64) error {
 	if cleaned == l.cleaned.Load() && sparse == l.sparse.Load() {
 		return nil

@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	unpackedBytes = 32 << 10 // of an unpacker's buffer; a longer record is copied out of it
-	keptBytes     = 8 << 20  // the memory of a longer record is not used again
+	unpackedBytes = 32 << 10 // an unpacker's buffer size; a longer record is copied out of it
+	keptBytes     = 8 << 20  // larger buffers are not reused
 )
 
-// An unpacker decompresses one body at a time. It is used again: new buffers cost more than a short batch.
+// An unpacker decompresses one batch body at a time. It is pooled, because allocating its buffers costs more than
+// decompressing a short batch.
 type unpacker struct {
-	*bufio.Reader // of the first maxBatchMemory bytes
+	*bufio.Reader // reads at most maxBatchMemory bytes
 
 	limited io.LimitedReader // R is the decompressor
 	long    bytes.Buffer     // a record that does not fit the Reader
@@ -28,14 +29,15 @@ type unpacker struct {
 	from    *Unpackers
 }
 
-// Unpackers keeps decoders for one owner, such as a broker. The zero value is ready, and safe for concurrent use.
+// Unpackers is a pool of decoders for one owner, such as a broker. The zero value is ready, and safe for concurrent
+// use.
 type Unpackers struct{ pool sync.Pool }
 
-// sharedUnpackers serves callers that read few batches. It keeps no decoder of zstd: that has a channel, which must not
-// pass between the synctest bubbles of users' tests.
+// sharedUnpackers serves callers that read few batches. It does not pool zstd decoders: they contain a channel, which
+// must not pass between the synctest bubbles of users' tests.
 var sharedUnpackers Unpackers
 
-// unpack returns a reader of body unpacked. The caller releases it.
+// unpack returns a reader that decompresses body. The caller releases it.
 func unpack(from *Unpackers, c recordbatch.Codec, body []byte) (*unpacker, error) {
 	if c > recordbatch.CodecZstd {
 		return nil, fmt.Errorf("%w %d", ErrBadCodec, c)
@@ -54,7 +56,7 @@ func unpack(from *Unpackers, c recordbatch.Codec, body []byte) (*unpacker, error
 	return u, nil
 }
 
-// end reads the end of the stream behind the last record of a batch. Checksums of codecs are there.
+// end reads the end of the stream after the last record of a batch, so that the codec verifies its checksum.
 func (u *unpacker) end(h *recordbatch.Header) error {
 	switch _, err := u.ReadByte(); {
 	case err == nil:
@@ -65,7 +67,7 @@ func (u *unpacker) end(h *recordbatch.Header) error {
 	return nil
 }
 
-// release lets go of the body.
+// release drops the reference to the body and returns u to its pool.
 func (u *unpacker) release() {
 	u.codecs.Release()
 	u.limited.R = nil
@@ -74,7 +76,7 @@ func (u *unpacker) release() {
 	}
 }
 
-// Decompress returns body unpacked, or an [ErrTooLarge] if that is longer than limit bytes.
+// Decompress returns the decompressed body, or [ErrTooLarge] if it is longer than limit bytes.
 func Decompress(c recordbatch.Codec, body []byte, limit int) ([]byte, error) {
 	u, err := unpack(&sharedUnpackers, c, body)
 	if err != nil {

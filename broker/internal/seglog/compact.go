@@ -14,18 +14,18 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A Compaction says what is compacted of a log and when.
+// A Compaction says which part of a log is compacted and when.
 type Compaction struct {
-	MinLag            time.Duration // none (min.compaction.lag.ms): younger records stay as they are
-	MaxLag            time.Duration // none (max.compaction.lag.ms): older ones are overdue
-	TombstoneLifetime time.Duration // none (delete.retention.ms): how long a tombstone stays once it was compacted
-	Limit             int64         // the high watermark or [Log.Stable]: what is there or above stays as it is
+	MinLag            time.Duration // min.compaction.lag.ms: younger records are not compacted; 0: no lag
+	MaxLag            time.Duration // max.compaction.lag.ms: older records are overdue; 0: no limit
+	TombstoneLifetime time.Duration // delete.retention.ms: how long a tombstone is kept after its first compaction
+	Limit             int64         // the high watermark or [Log.Stable]: records from here on are not compacted
 }
 
-// Dirt tells what there is to compact in a log.
+// Dirt describes how much of a log needs compaction.
 type Dirt struct {
-	Clean, Cleanable int64 // bytes that were compacted, and that could be now
-	Overdue          bool  // some of it is older than MaxLag
+	Clean, Cleanable int64 // bytes already compacted, and bytes that can be compacted now
+	Overdue          bool  // some cleanable records are older than MaxLag
 }
 
 // Ratio is the share of the log that is not compacted, from 0 to 1.
@@ -36,7 +36,7 @@ func (d Dirt) Ratio() float64 {
 	return float64(d.Cleanable) / float64(d.Clean+d.Cleanable)
 }
 
-// Dirt looks at the log without reading more of it than headers.
+// Dirt measures the uncompacted part of the log. It reads only batch headers.
 func (l *Log) Dirt(c Compaction, now time.Time) (Dirt, error) {
 	segs, cleaned := *l.segs.Load(), l.cleaned.Load()
 	upTo, err := l.cleanableUpTo(segs, c, now)
@@ -61,11 +61,11 @@ func (l *Log) Dirt(c Compaction, now time.Time) (Dirt, error) {
 	return d, nil
 }
 
-// cleanableUpTo is the end of the last segment that may be compacted: never the
-// active one, and only what is durable and settled.
+// cleanableUpTo returns the end of the last segment that may be compacted. The active segment, segments above the
+// recovery point and open transactions are excluded.
 func (l *Log) cleanableUpTo(segs []*segment, c Compaction, now time.Time) (int64, error) {
 	upTo, limit := segs[0].base, min(c.Limit, l.recovery.Load())
-	limit = l.transactions.earliest(limit) // of open ones nobody knows whether their records count
+	limit = l.transactions.earliest(limit) // the outcome of an open transaction is unknown
 	for i, s := range segs[:len(segs)-1] {
 		end := segs[i+1].base
 		if end > limit {
@@ -85,7 +85,7 @@ func (l *Log) cleanableUpTo(segs []*segment, c Compaction, now time.Time) (int64
 	return upTo, nil
 }
 
-// beganBefore tells whether the first batch is from before t.
+// beganBefore reports whether the first batch is older than t.
 func (s *segment) beganBefore(t time.Time) (bool, error) {
 	if err := s.acquire(); err != nil {
 		return false, err
@@ -98,30 +98,29 @@ func (s *segment) beganBefore(t time.Time) (bool, error) {
 	return err == nil && h.MaxTimestamp < t.UnixMilli(), err
 }
 
-// A Cleaner compacts logs: it keeps of each key only the latest record, as far as
-// the log is sealed. Records keep their offsets and their order, and batches their
-// producer and sequences. It serves one compaction at a time and is not safe for
-// concurrent use; the log's readers and its appender go on beside it.
+// A Cleaner compacts logs: in sealed segments it keeps only the latest record of each key. Records keep their offsets
+// and order, and batches keep their producer and sequences. A Cleaner runs one compaction at a time and is not safe for
+// concurrent use; reads and appends continue during a compaction.
 type Cleaner struct {
-	// MapBytes bounds the table of keys: 128 MiB (log.cleaner.dedupe.buffer.size).
-	// What has more keys is compacted in several rounds.
+	// MapBytes bounds the key map (log.cleaner.dedupe.buffer.size). A log with more keys is compacted in several
+	// rounds. Default: 128 MiB.
 	MapBytes int64
-	// BytesPerSecond bounds what is read and written; 0: no limit.
+	// BytesPerSecond limits reads and writes together. Default: no limit.
 	BytesPerSecond float64
-	// LoadFactor is how full the table may get: 0.9.
+	// LoadFactor is how full the key map may get. Default: 0.9.
 	LoadFactor float64
-	// WriteBytes is how much is written at a time: 1 MiB.
+	// WriteBytes is how much is written at a time. Default: 1 MiB.
 	WriteBytes int
 
 	keys      keyMap
 	hasher    *keyHasher
 	unpackers Unpackers
-	pace      pace
-	window    []byte    // of the segment that is read
-	batch     []byte    // the one that was packed anew
-	out       []byte    // of the segment that is written, what has no place in its file yet
-	seen      []seenKey // of the batch
-	fates     []fate    // of the batch's records
+	throttle  throttle
+	window    []byte    // read buffer for the source segment
+	batch     []byte    // buffer for a re-encoded batch
+	out       []byte    // write buffer for the new segment
+	seen      []seenKey // keys of the current batch
+	verdicts  []verdict // one for each record of the current batch
 }
 
 type seenKey struct {
@@ -135,17 +134,17 @@ const (
 	defaultWriteBytes = 1 << 20
 )
 
-// Compacted tells what a compaction did.
+// Compacted summarizes a compaction.
 type Compacted struct {
 	Rounds               int
-	BytesRead            int64 // of segments that were written anew
+	BytesRead            int64 // size of the segments that were rewritten
 	BytesWritten         int64
 	RecordsRead, Dropped int64
 }
 
-// Compact compacts l as far as c allows. A crash at any moment leaves the log as
-// it was or with some segments done. Errors: ctx's, [ErrClosed] when the log is
-// closed meanwhile, [*CorruptError] for a batch whose CRC is wrong, and those of the disk.
+// Compact compacts l as far as p allows. A crash at any moment leaves each segment either unchanged or fully compacted.
+// Errors: ctx's error, [ErrClosed] if the log is closed meanwhile, [*CorruptError] for a batch with a wrong CRC, and
+// disk errors.
 func (c *Cleaner) Compact(ctx context.Context, l *Log, p Compaction, now time.Time) (done Compacted, err error) {
 	if !l.enter() {
 		return done, fmt.Errorf("compact: %w", ErrClosed)
@@ -153,7 +152,7 @@ func (c *Cleaner) Compact(ctx context.Context, l *Log, p Compaction, now time.Ti
 	defer l.wg.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l.wg.Go(func() { // Close does not wait for the end of a long compaction
+	l.wg.Go(func() { // so that Close need not wait for a long compaction
 		select {
 		case <-l.stop:
 			cancel()
@@ -162,7 +161,7 @@ func (c *Cleaner) Compact(ctx context.Context, l *Log, p Compaction, now time.Ti
 	})
 	c.hasher = newKeyHasher()
 	defer func() { c.keys, c.hasher = keyMap{}, nil }()
-	c.pace = pace{rate: c.BytesPerSecond}
+	c.throttle = throttle{rate: c.BytesPerSecond}
 	upTo, err := l.cleanableUpTo(*l.segs.Load(), p, now)
 	if err == nil {
 		err = l.halfSwapped()
@@ -183,7 +182,7 @@ func (c *Cleaner) Compact(ctx context.Context, l *Log, p Compaction, now time.Ti
 	return done, nil
 }
 
-// enter makes Close wait until l.wg.Done, unless it has begun.
+// enter makes Close wait for a call of l.wg.Done. It returns false if Close has already begun.
 func (l *Log) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,23 +199,23 @@ func (l *Log) isClosing() bool {
 	return l.closing
 }
 
-// A rewrite is one round over a log: the map learns the keys of the next part
-// that is not compacted, and all segments up to its end are written anew.
+// A rewrite is one round of compaction: it fills the key map from the next uncompacted part of the log, and rewrites
+// all segments up to the end of that part.
 type rewrite struct {
 	c     *Cleaner
 	log   *Log
 	p     Compaction
 	nowMs int64
-	end   int64           // the map knows all below
+	end   int64           // the key map covers the offsets below this
 	last  map[int64]int64 // by producer: the last offset of its last batch
 	done  *Compacted
 
-	aborted []Aborted      // transactions of which something may be in the log
-	copied  outcomes       // of what copy is at
-	left    map[int64]bool // by producer: something of the transaction that copy is in stays
+	aborted []Aborted      // aborted transactions that may have records in the log
+	copied  abortTracker   // tracks aborted transactions at copy's position
+	left    map[int64]bool // by producer: some batch of its current transaction was kept
 
-	fresh *segment // the one that is written
-	at    int64    // bytes of it in its file
+	fresh *segment // the segment being written
+	at    int64    // bytes written to its file
 }
 
 func (w *rewrite) round(ctx context.Context, upTo int64) error {
@@ -226,20 +225,20 @@ func (w *rewrite) round(ctx context.Context, upTo int64) error {
 	if from < upTo {
 		var err error
 		if w.aborted, err = l.Aborted(segs[0].base, upTo); err == nil {
-			err = w.learn(ctx, segs, from, upTo)
+			err = w.buildKeyMap(ctx, segs, from, upTo)
 		}
 		if err != nil {
 			return err
 		}
-		w.copied, w.left = outcomes{aborted: w.aborted}, make(map[int64]bool)
+		w.copied, w.left = abortTracker{aborted: w.aborted}, make(map[int64]bool)
 	} else {
-		w.end = upTo // all of it was deleted meanwhile
+		w.end = upTo // the whole range was deleted meanwhile
 	}
 	w.last = l.lastOffsets()
 	for len(segs) > 1 && segs[0].base < w.end && from < upTo {
 		n := l.groupSize(segs, w.end)
 		err := w.rewriteGroup(ctx, segs[:n], segs[n].base)
-		if err != nil && !errors.Is(err, errGone) { // what was deleted needs no compaction
+		if err != nil && !errors.Is(err, errGone) { // deleted segments need no compaction
 			return err
 		}
 		segs = segs[n:]
@@ -265,7 +264,7 @@ func (l *Log) groupSize(segs []*segment, end int64) int {
 	return n
 }
 
-// lastOffsets is the last offset of each known producer's last batch.
+// lastOffsets returns the last offset of each known producer's last batch.
 func (l *Log) lastOffsets() map[int64]int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -285,8 +284,8 @@ func (c *Cleaner) mapBytes() int64 {
 	return c.MapBytes
 }
 
-// eachBatch calls fn for the batches of s that end after from, whole and checked,
-// until it is false. A batch whose records the map has all replaced is not read: fn gets nil.
+// eachBatch calls fn with each CRC-checked batch of s that ends at or after from, until fn returns false. If the key
+// map shows that all records of a batch are superseded, the batch is not read and fn gets nil.
 func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*recordbatch.Header, []byte) (bool, error)) error {
 	if err := s.acquire(); err != nil {
 		return err
@@ -307,7 +306,7 @@ func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func
 		if h = next; h.LastOffset() < from {
 			continue
 		}
-		if err := w.c.pace.wait(ctx, h.Length); err != nil {
+		if err := w.c.throttle.wait(ctx, h.Length); err != nil {
 			return err
 		}
 		var b []byte
@@ -322,15 +321,15 @@ func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func
 	}
 }
 
-// A pace holds work back to a rate.
-type pace struct {
-	rate  float64 // bytes a second; 0: no limit
-	ahead float64 // bytes that were let through and not yet paid for by time
+// A throttle limits I/O to a rate.
+type throttle struct {
+	rate  float64 // bytes per second; 0: no limit
+	ahead float64 // bytes admitted in excess of the rate
 	since time.Time
 }
 
-// wait lets n bytes through.
-func (p *pace) wait(ctx context.Context, n int) error {
+// wait accounts for n bytes, and sleeps if the rate is exceeded.
+func (p *throttle) wait(ctx context.Context, n int) error {
 	if p.rate <= 0 {
 		return ctx.Err()
 	}
@@ -339,7 +338,7 @@ func (p *pace) wait(ctx context.Context, n int) error {
 		p.ahead = math.Max(0, p.ahead-now.Sub(p.since).Seconds()*p.rate)
 	}
 	p.since, p.ahead = now, p.ahead+float64(n)
-	const slack = 0.1 // seconds: shorter waits are put together
+	const slack = 0.1 // seconds: shorter sleeps are accumulated
 	if p.ahead < slack*p.rate {
 		return ctx.Err()
 	}

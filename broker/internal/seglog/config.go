@@ -11,58 +11,55 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// Config is what a log needs to know. The zero value of a field means the
-// default in its comment, which is Kafka's own where Kafka has one.
+// Config configures a log. Defaults are Kafka's where Kafka has one.
 type Config struct {
-	FS                 vfs.FS        // required: the disk
-	Dir                string        // required: the folder of this partition's log, of nobody else's
-	SegmentBytes       int64         // 1 GiB, at most 2 GiB-1: a batch that would make the active segment longer rolls it
-	SegmentAge         time.Duration // 7 days (segment.ms): an older active segment is rolled by the next append
-	IndexIntervalBytes int           // 4096: bytes of log between two entries of the indexes
-	MaxIndexBytes      int           // 10 MiB (segment.index.bytes): an active segment with a longer index is rolled by the next append
-	LogAppendTime      bool          // records get the time of their append instead of their own
-	MaxBatchBytes      int           // 100 MiB (socket.request.max.bytes): longer batches are refused, and are damage when read
-	Flush              FlushPolicy   // zero value: the page cache
-	ProducerExpiry     time.Duration // 24 h (producer.id.expiration.ms): silence after which a producer is forgotten
-	FileDeleteDelay    time.Duration // none (file.delete.delay.ms: 60 s): how long the file of a removed segment stays
-	Handles            *Handles      // of its own, with room for 64: what bounds the open files of this log and others
-	Recent             *Recent       // none: what keeps short batches in memory, of this log and others
-	Logger             *slog.Logger  // none: nothing is logged
+	FS                 vfs.FS        // Required.
+	Dir                string        // Required: a directory that only this partition's log uses.
+	SegmentBytes       int64         // Size at which the active segment rolls, at most 2 GiB-1. Default: 1 GiB.
+	SegmentAge         time.Duration // segment.ms: the next append rolls an older active segment. Default: 7 days.
+	IndexIntervalBytes int           // Log bytes between two index entries. Default: 4096.
+	MaxIndexBytes      int           // segment.index.bytes: the next append rolls a segment with a longer index. Default: 10 MiB.
+	LogAppendTime      bool          // Stamp records with their append time instead of their create time.
+	MaxBatchBytes      int           // Longer batches are rejected. Default: 100 MiB (socket.request.max.bytes).
+	Flush              FlushPolicy   // Default: FlushOS.
+	ProducerExpiry     time.Duration // producer.id.expiration.ms: idle time after which a producer is forgotten. Default: 24 h.
+	FileDeleteDelay    time.Duration // file.delete.delay.ms: how long a removed segment's file is kept. Default: 0 (Kafka: 60 s).
+	Handles            *Handles      // Limits open files; logs may share it. Default: a private limit of 64.
+	Recent             *Recent       // Caches short batches in memory; logs may share it. Default: none.
+	Logger             *slog.Logger  // Default: nothing is logged.
 
-	// OnFlush is told how long each sync took and how it ended. It may be called
-	// from many goroutines and must not block. None: nobody is told.
+	// OnFlush is called with the duration and result of each sync. It may be called from many goroutines and must not
+	// block. Default: none.
 	OnFlush func(took time.Duration, err error)
-	// OnDamage makes reads check the batches that they return, and is called when [Log.Damage] begins to report
-	// damage. It must not block. None: the check is the consumer's.
+	// OnDamage makes reads verify the batches that they return, and is called when [Log.Damage] begins to report
+	// damage. It must not block. Default: none, which leaves verification to the consumer.
 	OnDamage func()
 }
 
-// A FlushMode says what may be told to a producer when.
+// A FlushMode says how durable a batch must be before it is acknowledged.
 type FlushMode uint8
 
 const (
-	// FlushOS leaves writing to the operating system, as Kafka does by default: an
-	// acknowledged batch survives the death of the process. A crash of the machine
-	// can cost what was not written yet, which is always a suffix of the log.
+	// FlushOS leaves writing to the operating system, as Kafka does by default. An acknowledged batch survives a
+	// process crash. A machine crash can lose unsynced batches, which are always a suffix of the log.
 	FlushOS FlushMode = iota
-	// FlushBatch wants Flush before the acknowledgement: an acknowledged batch
-	// survives a crash of the machine. Waiting producers share one fsync.
+	// FlushBatch requires Flush before the acknowledgement, so an acknowledged batch survives a machine crash. Waiting
+	// producers share one fsync.
 	FlushBatch
-	// FlushInterval acknowledges as FlushOS does; the log syncs itself one Interval
-	// after the first batch that is not synced. A crash costs at most the last Interval.
+	// FlushInterval acknowledges as FlushOS does, and syncs one Interval after the first unsynced batch. A crash loses
+	// at most the last Interval.
 	FlushInterval
 )
 
 // A FlushPolicy is a mode and, for FlushInterval, the interval.
 //
-// Under FlushBatch the caller waits for [Log.Flush] before it acknowledges:
-// Append itself never waits. Under the others it need not.
+// Append never waits for the disk. Under FlushBatch the caller must wait for [Log.Flush] before it acknowledges.
 type FlushPolicy struct {
 	Mode     FlushMode
-	Interval time.Duration // 1 s; only of FlushInterval
+	Interval time.Duration // Only for FlushInterval. Default: 1 s.
 }
 
-// withDefaults checks c and fills in what is not set.
+// withDefaults validates c and fills in unset fields.
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	if c.FS == nil {

@@ -15,18 +15,18 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// checkWindow is how much a check of batches reads at once.
+// checkWindow is the read size for verifying batches.
 const checkWindow = 64 << 10
 
-// A watch is what a log with [Config.OnDamage] knows about damage. Batches are checked when they are read, except
-// for recent ones: their CRC was checked at the append, and followers and most consumers read only those.
-type watch struct {
+// A damageWatch is the corruption state of a log with [Config.OnDamage]. Batches are verified when they are read,
+// except for recent ones: their CRC was checked at the append, and followers and most consumers read only those.
+type damageWatch struct {
 	recent atomic.Int64 // batches from this offset on are recent
 	aging  atomic.Int64 // the log end offset at the last call of [Log.Age]
 	found  atomic.Pointer[CorruptError]
 }
 
-// Age ends the time in which batches count as recent, for those that were appended before its last call.
+// Age is called periodically. Batches that were appended before the previous call stop counting as recent.
 func (l *Log) Age() { l.watch.recent.Store(l.watch.aging.Swap(l.end.Load())) }
 
 // Damage returns the damage that a check has found, or nil if there is none above the log start offset.
@@ -37,7 +37,7 @@ func (l *Log) Damage() error {
 	return nil
 }
 
-// Check checks the batch at offset, recent or not. [Log.Damage] has the outcome.
+// Check verifies the batch at offset, recent or not. [Log.Damage] reports the result.
 func (l *Log) Check(offset int64) {
 	if l.cfg.OnDamage != nil {
 		s, _ := l.checkedSlice(max(offset, l.start.Load()), 0, math.MaxInt64, true)
@@ -53,22 +53,22 @@ func (l *Log) Suspect(err error) {
 	}
 }
 
-// Check checks the batches of the slice after they could not be read. [Log.Damage] has the outcome.
+// Check verifies the batches of the slice after a failed read. [Log.Damage] reports the result.
 func (s *Slice) Check() {
 	if s.seg != nil && s.seg.log.cfg.OnDamage != nil {
 		whole := *s
-		s.seg.log.noteDamage(whole.keepWhole(), s.first)
+		s.seg.log.noteDamage(whole.trimToValid(), s.first)
 	}
 }
 
-// checkedSlice is [Log.Slice] with a check of all batches. The slice ends before the first that is damaged.
+// checkedSlice is like [Log.Slice] but verifies all batches. The slice ends before the first damaged batch.
 func (l *Log) checkedSlice(from int64, maxBytes int, limit int64, minOne bool) (Slice, error) {
 	s, err := l.findSlice(from, maxBytes, limit, minOne)
 	if err == nil {
 		err = l.checkGap(from, &s)
 	}
 	if err == nil {
-		err = s.keepWhole()
+		err = s.trimToValid()
 	}
 	if l.noteDamage(err, from); err == nil || s.n > 0 {
 		return s, nil
@@ -77,7 +77,8 @@ func (l *Log) checkedSlice(from int64, maxBytes int, limit int64, minOne bool) (
 	return Slice{NextOffset: from}, err
 }
 
-// checkGap empties a slice that skips offsets which no compaction has removed. A follower would skip them too.
+// checkGap releases s and returns an error if s skips offsets that no compaction has removed. A follower would copy the
+// gap.
 func (l *Log) checkGap(from int64, s *Slice) error {
 	first := s.NextOffset
 	if s.n > 0 {
@@ -90,8 +91,8 @@ func (l *Log) checkGap(from int64, s *Slice) error {
 	return nil
 }
 
-// keepWhole ends the slice before its first batch that is damaged or can't be read, and returns the reason.
-func (s *Slice) keepWhole() error {
+// trimToValid ends the slice before its first damaged or unreadable batch, and returns that batch's error.
+func (s *Slice) trimToValid() error {
 	if s.n == 0 {
 		return nil
 	}
@@ -109,7 +110,7 @@ func (s *Slice) keepWhole() error {
 	}
 }
 
-// checkNext checks the CRC of the next batch, and its leader epoch, which the CRC leaves out.
+// checkNext checks the CRC of the next batch, and its leader epoch, which the CRC does not cover.
 func (w *walker) checkNext() error {
 	h, pos, err := w.next()
 	if err != nil {
@@ -122,7 +123,8 @@ func (w *walker) checkNext() error {
 	return w.checkCRC(&h, pos)
 }
 
-// noteDamage takes the error of a read at offset, which may be nil. The first damage stays.
+// noteDamage records err, the possibly nil result of a read at offset, if it indicates damage. The first damage is
+// kept.
 func (l *Log) noteDamage(err error, offset int64) {
 	found, _ := errors.AsType[*CorruptError](err)
 	if found == nil && (errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrNotExist)) {
@@ -134,11 +136,11 @@ func (l *Log) noteDamage(err error, offset int64) {
 	}
 }
 
-// MayBeShort reports whether [Open] has cut the log, or has found no checkpoint that says how long it must be.
+// MayBeShort reports whether the log may have lost records: [Open] truncated it, or found no checkpoint.
 func (l *Log) MayBeShort() bool { return l.mayBeShort }
 
-// Extent returns the last leader epoch of the log in dir, which does not open, and the offset up to which it was
-// durable. They are -1 and 0 if they are not known.
+// Extent returns the last leader epoch and the recovery point of the log in dir, for a log that fails to open. They are
+// -1 and 0 if unknown.
 func Extent(fsys vfs.FS, dir string) (epoch int32, end int64) {
 	l := &Log{cfg: Config{FS: fsys, Dir: dir}}
 	if files, err := l.listFiles(); err == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// What an operation of the log can answer, for the broker to map to Kafka's
-// codes (in brackets). They come wrapped: compare with errors.Is.
+// The log's errors, which the broker maps to Kafka's error codes (in parentheses). They are returned wrapped: compare
+// with errors.Is.
 var (
 	ErrCorruptBatch       = errors.New("corrupt batch")                // CRC or lengths (CORRUPT_MESSAGE)
 	ErrUnsupportedMagic   = errors.New("unsupported record format")    // magic is not 2 (UNSUPPORTED_FOR_MESSAGE_FORMAT)
@@ -21,9 +21,9 @@ var (
 
 	// ErrInvalidProducerEpoch: a newer epoch of this producer was seen (INVALID_PRODUCER_EPOCH).
 	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
-	// ErrUnknownProducer is what brokers before Kafka 2.0 answer to a producer that
-	// they know nothing of (UNKNOWN_PRODUCER_ID). This log accepts such a producer
-	// with any sequence (KIP-360) and never answers it: it is here for the table of codes.
+	// ErrUnknownProducer is what brokers before Kafka 2.0 return for a producer without state (UNKNOWN_PRODUCER_ID).
+	// This log accepts such a producer with any sequence (KIP-360) and never returns the error. It exists for the table
+	// of error codes.
 	ErrUnknownProducer = errors.New("unknown producer id")
 	// ErrUnverified: the batch is the first of a transaction, and it is not known that the transaction is open. See [Batch].
 	ErrUnverified = errors.New("transaction is not verified")
@@ -35,15 +35,15 @@ var (
 	ErrStaleLeaderEpoch = errors.New("leader epoch is stale")
 	// ErrOffsetOutOfRange: below the log start offset or above the log end offset (OFFSET_OUT_OF_RANGE).
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrLogFailed: an earlier write or fsync left the disk in an unknown state.
-	// Appends are refused until the log is opened anew; reads go on (KAFKA_STORAGE_ERROR).
+	// ErrLogFailed: an earlier write or fsync left the disk in an unknown state. Appends are rejected until the log is
+	// reopened; reads continue (KAFKA_STORAGE_ERROR).
 	ErrLogFailed = errors.New("log has failed")
 	// ErrClosed: the log was closed.
 	ErrClosed = errors.New("log is closed")
 )
 
-// A CorruptError tells of damage to a log file that the log will not repair by
-// itself, since data that was durable would be lost: see docs/reference/log.md.
+// A CorruptError reports damage to a log file that the log does not repair by itself, because durable data would be
+// lost: see docs/reference/log.md.
 type CorruptError struct {
 	File     string // path of the damaged file
 	Position int64  // byte at which the damage was seen
@@ -55,5 +55,5 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt log file %s at position %d, offset %d: %v", e.File, e.Position, e.Offset, e.Cause)
 }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *CorruptError) Unwrap() error { return e.Cause }

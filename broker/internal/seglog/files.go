@@ -14,7 +14,7 @@ import (
 
 var errTooLong = errors.New("file is too long")
 
-// readFile reads a small file whole; a longer one than limit is an error.
+// readFile reads a whole small file. A file longer than limit is an error.
 func readFile(fsys vfs.FS, name string, limit int64) (_ []byte, err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
@@ -35,7 +35,7 @@ func readFile(fsys vfs.FS, name string, limit int64) (_ []byte, err error) {
 	return b, nil
 }
 
-// writeFile writes a file that can be made anew if it is lost: it is not synced.
+// writeFile writes a file without syncing it. It is for files that can be rebuilt if they are lost.
 func writeFile(fsys vfs.FS, name string, b []byte) error {
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {
@@ -43,14 +43,13 @@ func writeFile(fsys vfs.FS, name string, b []byte) error {
 	}
 	_, err = f.WriteAt(b, 0)
 	if err = errors.Join(err, f.Close()); err != nil {
-		_ = fsys.Remove(name) // half of it is worth nothing, and may be what the disk lacks
+		_ = fsys.Remove(name) // a partial file is useless, and the disk may need the space
 	}
 	return err
 }
 
-// replaceFile puts b in the place of a file: after a crash there is the old
-// content or the new one. It is durable once the folder was synced. The points
-// are hit before the rename.
+// replaceFile atomically replaces a file's content with b. The change is durable once the directory is synced. The
+// failpoints are hit before the rename.
 func replaceFile(fsys vfs.FS, name string, b []byte, points ...failpoint.Name) error {
 	temp := name + tempSuffix
 	if err := vfs.WriteFile(fsys, temp, b); err != nil {

@@ -15,27 +15,25 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A flusher lets those who wait for the disk share one sync: who comes while one
-// is under way waits for the next, which then covers all who came meanwhile.
+// A flusher implements group commit: callers that arrive during a sync wait for the next one, which covers them all.
 type flusher struct {
-	upTo    atomic.Int64 // all below is durable
+	upTo    atomic.Int64 // offsets below this are durable
 	created atomic.Int64 // files created so far
-	listed  int64        // of these, how many the folder durably lists; the one sync's
+	listed  int64        // how many of them have a durable directory entry; owned by the running sync
 
 	mu      sync.Mutex
-	running chan struct{} // guarded by mu: closed when the sync under way ends; nil: there is none
+	running chan struct{} // guarded by mu: closed when the running sync ends; nil if none runs
 }
 
-// newFile notes that the folder needs a sync.
+// newFile notes that the directory needs a sync.
 func (f *flusher) newFile() { f.created.Add(1) }
 
-// FlushedOffset is the offset below which all is durable.
+// FlushedOffset returns the offset below which all records are durable.
 func (l *Log) FlushedOffset() int64 { return l.flush.upTo.Load() }
 
-// Flush returns when all below upTo, at most the log end offset, is durable. Any
-// number may wait, and they share syncs. Once a sync failed, nobody knows what is on the
-// disk: from then on it answers [ErrLogFailed] for what was not durable before, and
-// a second sync is never tried. ctx ends the wait, not the sync.
+// Flush returns when all records below upTo (capped at the log end offset) are durable. Concurrent callers share syncs.
+// After a failed sync the disk contents are unknown, so Flush never retries: it returns [ErrLogFailed] for all offsets
+// that were not yet durable. ctx cancels the wait, not the sync.
 func (l *Log) Flush(ctx context.Context, upTo int64) error {
 	upTo = min(upTo, l.end.Load())
 	f := &l.flush
@@ -73,11 +71,12 @@ func (l *Log) Flush(ctx context.Context, upTo int64) error {
 	return nil
 }
 
-// shortFlush is the most bytes that BeginFlush hands to the disk. More keep a processor busy, so each log's own sync does that.
+// shortFlush is the most bytes for which BeginFlush starts writeback. More would take much CPU time, so that is left to
+// each log's own sync.
 const shortFlush = 256 << 10
 
-// BeginFlush starts writing a short unsynced end of the log, and does not wait for it. If a caller does so for several
-// logs before it flushes them, one change of the file system's journal covers them all.
+// BeginFlush starts writeback of a short unsynced tail, and does not wait for it. If a caller does so for several logs
+// before it flushes them, one file system journal commit covers them all.
 func (l *Log) BeginFlush() {
 	s := l.active()
 	from := s.synced.Load()
@@ -90,13 +89,13 @@ func (l *Log) BeginFlush() {
 	}
 }
 
-// sync is Flush of everything, without a bound on the wait.
+// sync flushes the whole log, without a timeout.
 func (l *Log) sync() error { return l.Flush(context.Background(), l.end.Load()) }
 
-// syncOnce makes durable what is in the log now. One runs at a time.
+// syncOnce makes the log's current contents durable. Only one call runs at a time.
 func (l *Log) syncOnce() error {
 	f := &l.flush
-	end := l.end.Load() // before the files: they hold at least what is below it
+	end := l.end.Load() // loaded before the sizes, so the synced bytes cover every offset below it
 	created := f.created.Load()
 	for _, s := range *l.segs.Load() {
 		size := s.size.Load()
@@ -129,8 +128,8 @@ func (l *Log) syncOnce() error {
 	return nil
 }
 
-// flushLater lets FlushInterval sync one interval from now, unless that is under
-// way. The caller holds mu.
+// flushLater schedules a sync one interval from now in FlushInterval mode, unless one is scheduled. The caller holds
+// mu.
 func (l *Log) flushLater() {
 	flush := l.Tuning().Flush
 	if flush.Mode != FlushInterval || l.flushSoon {
@@ -148,6 +147,6 @@ func (l *Log) flushLater() {
 		l.mu.Lock()
 		l.flushSoon = false
 		l.mu.Unlock()
-		_ = l.sync() // a failure is logged, and kept for the appends to come
+		_ = l.sync() // a failure is logged, and later appends return it
 	})
 }

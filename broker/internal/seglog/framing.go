@@ -10,7 +10,7 @@ import (
 
 // checkRecords checks that b is exactly n well-formed records with offset deltas 0, 1, ...
 func checkRecords(b []byte, n int32) error {
-	rest, first := skipUsual(b, n)
+	rest, first := skipCommon(b, n)
 	return checkRecordsFrom(rest, first, n)
 }
 
@@ -66,8 +66,9 @@ func headersFit(b []byte) bool {
 	return len(b) == 0
 }
 
-// behindShort returns where a key or value ends whose length is at b[at:] and has at most two bytes, or else len(b).
-func behindShort(b []byte, at int) int {
+// shortFieldEnd returns the end of the key or value whose length prefix is at b[at:]. It returns len(b) unless the
+// prefix is valid and at most two bytes long.
+func shortFieldEnd(b []byte, at int) int {
 	if at+1 >= len(b) {
 		return len(b)
 	}
@@ -78,10 +79,11 @@ func behindShort(b []byte, at int) int {
 	return at + w + size>>1
 }
 
-// skipUsual passes the first of n records that checkRecords would accept, while lengths, timestamp delta and offset
-// delta have at most two, five and three bytes. It returns the rest and the index of its first record.
-func skipUsual(b []byte, n int32) (rest []byte, i int32) {
-	const front, more = 16, 0x80 // bytes that are looked at; the bit of a varint that goes on
+// skipCommon is the fast path of checkRecords. It skips leading valid records, at most n, as long as their lengths,
+// timestamp delta and offset delta take at most two, five and three bytes. It returns the remaining bytes and the index
+// of their first record.
+func skipCommon(b []byte, n int32) (rest []byte, i int32) {
+	const front, more = 16, 0x80 // bytes examined; the varint continuation bit
 	at := 0
 	// delta is the varint of i, the first byte lowest, and mask covers its bytes.
 	for delta, mask := uint64(0), uint64(0xff); i < min(n, 1<<20) && at <= len(b)-front; i++ {
@@ -90,7 +92,7 @@ func skipUsual(b []byte, n int32) (rest []byte, i int32) {
 		if length >= more {
 			length, w = length-more+int(head[1])<<7, 2
 		}
-		numbers := binary.LittleEndian.Uint64(head[w+1:]) // behind the attributes
+		numbers := binary.LittleEndian.Uint64(head[w+1:]) // after the attributes
 		timeBits := bits.TrailingZeros64(^numbers&0x8080808080) + 1
 		end := at + w + length>>1
 		holdsNumbers := length&^0x3ffe == 0 && length>>1 > 8 // an odd length is negative
@@ -98,7 +100,7 @@ func skipUsual(b []byte, n int32) (rest []byte, i int32) {
 			break
 		}
 		key := at + w + 1 + (timeBits+bits.Len64(mask))/8
-		headers := behindShort(b, behindShort(b, key))
+		headers := shortFieldEnd(b, shortFieldEnd(b, key))
 		if headers >= end || (headers != end-1 || b[headers] != 0) && !headersFit(b[headers:end]) {
 			break
 		}

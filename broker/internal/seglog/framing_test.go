@@ -19,7 +19,7 @@ func wantOneVerdict(t *testing.T, body []byte, n int32) {
 
 func TestUsualRecordsAreSkipped(t *testing.T) {
 	const n = 10_000 // offset deltas of three lengths
-	if rest, i := skipUsual(BuildBatch(changes(n))[recordbatch.HeaderSize:], n); len(rest) != 0 || i != n {
+	if rest, i := skipCommon(BuildBatch(changes(n))[recordbatch.HeaderSize:], n); len(rest) != 0 || i != n {
 		t.Errorf("%d records are skipped, and %d bytes left", i, len(rest))
 	}
 }

@@ -12,32 +12,30 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// Handles bounds how many segment files are open at a time, over all logs that
-// share it: what was not used lately is closed and opened anew when it is needed. A file
-// that is in use, or that holds bytes no sync has covered, stays open even beyond the
-// bound, since another handle might not learn of a write that fails behind it. Safe
-// for concurrent use.
+// Handles limits the number of open segment files across all logs that share it. Files that were not used recently are
+// closed, and reopened on demand. A file that is in use or has unsynced bytes stays open even over the limit, because a
+// new descriptor might not report a failed writeback. It is safe for concurrent use.
 //
-// Lock order: the lock of a handle before that of Handles.
+// Lock order: handle.mu before Handles.mu.
 type Handles struct {
 	limit int
 
 	mu   sync.Mutex
 	open []*handle // guarded by mu, in no order
-	hand int       // guarded by mu: of the clock that goes over open
+	hand int       // guarded by mu: position in open of the CLOCK eviction algorithm
 }
 
-// NewHandles returns a bound of limit files, at least one.
+// NewHandles returns a Handles that allows limit open files, at least one.
 func NewHandles(limit int) *Handles { return &Handles{limit: max(limit, 1)} }
 
-// Open is how many files are open.
+// Open returns the number of open files.
 func (hs *Handles) Open() int {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	return len(hs.open)
 }
 
-// maxSearched is how many handles a search for one to close examines.
+// maxSearched is how many handles one eviction pass of add examines.
 const maxSearched = 256
 
 // add counts h, which was just opened, and closes others over the limit.
@@ -50,8 +48,7 @@ func (hs *Handles) add(h *handle) {
 	closeAll(victims)
 }
 
-// Trim closes what it can of what is open over the limit, and says how many files
-// are open after that and how many may be.
+// Trim closes as many files over the limit as it can. It returns the number still open, and the limit.
 func (hs *Handles) Trim() (open, limit int) {
 	hs.mu.Lock()
 	victims := hs.evictLocked(math.MaxInt)
@@ -79,7 +76,7 @@ func (hs *Handles) evictLocked(n int) (victims []vfs.File) {
 
 func closeAll(files []vfs.File) {
 	for _, f := range files {
-		_ = f.Close() // it was synced: nothing to learn from it
+		_ = f.Close() // it was synced, so the error does not matter
 	}
 }
 
@@ -100,16 +97,15 @@ func (hs *Handles) removeLocked(h *handle) {
 	}
 }
 
-// A handle is one segment's file, open or not. Between pin and unpin it is open,
-// and f may be used.
+// A handle is one segment's file, open or not. Between pin and unpin the file is open, and f may be used.
 type handle struct {
 	files *Handles
 	fs    vfs.FS
-	dirty func() bool // bytes were written that no sync has covered
-	used  atomic.Bool // since the clock came by
-	at    int         // in files.open, guarded by files.mu
+	dirty func() bool // reports whether the file has unsynced bytes
+	used  atomic.Bool // used since the clock hand last passed
+	at    int         // index in files.open, guarded by files.mu
 
-	mu   sync.Mutex // held while the file is opened, renamed or closed: who needs it waits for that
+	mu   sync.Mutex // held while the file is opened, renamed or closed
 	path string     // guarded by mu
 	f    vfs.File   // written under mu and not while pinned; nil: not open
 	pins int        // guarded by mu
@@ -152,14 +148,14 @@ func (h *handle) openLocked(flag int) error {
 		f.SkipAccessTimes()
 	}
 	h.f = f
-	h.pins++ // not to be evicted while it comes
+	h.pins++ // prevents eviction during add
 	h.files.add(h)
 	h.pins--
 	return nil
 }
 
-// evict gives the file to the caller to close, or nil if it must stay open. The
-// caller holds files.mu: a handle whose lock is held is in use.
+// evict returns the file for the caller to close, or nil if it must stay open. The caller holds files.mu, so evict only
+// tries h.mu, and treats a locked handle as in use.
 func (h *handle) evict() vfs.File {
 	if h.used.Swap(false) || !h.mu.TryLock() {
 		return nil
@@ -173,7 +169,7 @@ func (h *handle) evict() vfs.File {
 	return f
 }
 
-// rename moves the file; who opens it later finds it there.
+// rename renames the file. Later opens use the new path.
 func (h *handle) rename(to string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -184,7 +180,7 @@ func (h *handle) rename(to string) error {
 	return nil
 }
 
-// close closes the file. Nobody has it pinned.
+// close closes the file, which must not be pinned.
 func (h *handle) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -192,6 +188,6 @@ func (h *handle) close() {
 		return
 	}
 	h.files.remove(h)
-	_ = h.f.Close() // all was synced that should be: nothing to learn from it
+	_ = h.f.Close() // everything that matters was synced, so the error is irrelevant
 	h.f = nil
 }

@@ -12,24 +12,24 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// indexes are the two sparse indexes of a segment. Offsets are relative to the
-// segment's base offset. Entries are only ever appended, so a copy of the slices
-// stays good beside an appender.
+// indexes are the two sparse indexes of a segment. Offsets are relative to the segment's base offset. Entries are only
+// appended, so a copy of the slices stays valid during appends.
 type indexes struct {
 	offsets []offsetEntry
 	times   []timeEntry
-	aborted []Aborted // by their markers, which lie in the segment
-	lead    int64     // how far before the segment the earliest transaction began that was open at its base; 0: none was
+	aborted []Aborted // transactions whose abort marker is in the segment, in marker order
+	lead    int64     // base offset minus the first offset of the earliest transaction open at the base; 0 if none was open
 }
 
-// unknownLead is that of an index made from the segment alone: the transaction may have begun anywhere.
+// unknownLead is the lead of an index rebuilt from the segment alone: a transaction may have begun at any earlier
+// offset.
 const unknownLead = math.MaxInt64
 
-// An offsetEntry says at which byte the batch lies that begins at an offset.
+// An offsetEntry maps the relative base offset of a batch to its byte position.
 type offsetEntry struct{ rel, pos int32 }
 
-// A timeEntry says that ts is the highest timestamp so far, first reached by the
-// batch that begins at rel: no record before that batch is as late.
+// A timeEntry says that ts is the highest timestamp so far, first reached by the batch that begins at rel. All records
+// before that batch are older.
 type timeEntry struct {
 	ts  int64 // ms
 	rel int32
@@ -57,7 +57,7 @@ func (x *indexes) floorBefore(pos, rel int64) offsetEntry {
 	return x.offsets[i-1]
 }
 
-// cut returns the last entry up to the position pos. ok is true if batches before rel go on beyond pos.
+// cut returns the last entry at or before the position pos. ok is true if batches before rel continue beyond pos.
 func (x *indexes) cut(pos, rel int64) (_ offsetEntry, ok bool) {
 	i := sort.Search(len(x.offsets), func(i int) bool { return int64(x.offsets[i].pos) > pos })
 	if i == 0 || i == len(x.offsets) || int64(x.offsets[i].rel) > rel {
@@ -66,8 +66,8 @@ func (x *indexes) cut(pos, rel int64) (_ offsetEntry, ok bool) {
 	return x.offsets[i-1], true
 }
 
-// before names the batch at which the search for the first record of ts or later
-// may begin; ok is false if it is the segment's first.
+// before returns the entry at which to start searching for the first record with timestamp ts or later. ok is false if
+// the search must start at the segment's first batch.
 func (x *indexes) before(ts int64) (_ timeEntry, ok bool) {
 	i := sort.Search(len(x.times), func(i int) bool { return x.times[i].ts > ts })
 	if i == 0 {
@@ -111,8 +111,8 @@ func appendTrailer(b []byte, version uint16, entrySize, entries int, logBytes in
 	return be.AppendUint32(b, crc.Sum(b))
 }
 
-// entriesOf checks the trailer of an index file of a log file of logBytes, and
-// returns the bytes of its entries and those of its transactions, if it has any.
+// entriesOf checks the trailer of the index file b against a log file of logBytes. It returns the bytes of the entries,
+// and of the aborted transactions if there are any.
 func entriesOf(b []byte, entrySize int, logBytes int64) (entries, aborted []byte, err error) {
 	n := len(b) - indexTrailer
 	if n < 0 {
@@ -128,7 +128,7 @@ func entriesOf(b []byte, entrySize int, logBytes int64) (entries, aborted []byte
 	return b[:size], b[size:n], nil
 }
 
-// appendAborted writes the transactions.
+// appendAborted appends the aborted transactions and the lead to b.
 func (x *indexes) appendAborted(b []byte) []byte {
 	be := binary.BigEndian
 	for _, a := range x.aborted {
@@ -163,7 +163,7 @@ func (x *indexes) decodeAborted(b []byte) error {
 	return nil
 }
 
-// encode writes the contents of both files for a log file of logBytes.
+// encode returns the contents of both index files for a log file of logBytes.
 func (x *indexes) encode(logBytes int64) (offsets, times []byte) {
 	be := binary.BigEndian
 	offsets = make([]byte, 0, len(x.offsets)*offsetEntrySize+indexTrailer)
@@ -184,8 +184,8 @@ func (x *indexes) encode(logBytes int64) (offsets, times []byte) {
 		appendTrailer(times, indexVersion, timeEntrySize, len(x.times), logBytes)
 }
 
-// decodeIndexes reads both files. What it accepts is in order and lies within
-// the log file, even where the CRC was made to fit.
+// decodeIndexes decodes both index files. It checks that the entries are ordered and within the log file, even if the
+// CRC matches.
 func decodeIndexes(offsets, times []byte, logBytes int64) (*indexes, error) {
 	ob, ab, err := entriesOf(offsets, offsetEntrySize, logBytes)
 	if err != nil {
@@ -219,7 +219,7 @@ func decodeIndexes(offsets, times []byte, logBytes int64) (*indexes, error) {
 		x.times = append(x.times, e)
 	}
 	if logBytes > 0 != (len(x.times) > 0) {
-		return nil, errIndex // each segment with a batch has a latest one
+		return nil, errIndex // every non-empty segment has a maximum timestamp
 	}
 	if len(ab) > 0 {
 		err = x.decodeAborted(ab)
@@ -227,7 +227,7 @@ func decodeIndexes(offsets, times []byte, logBytes int64) (*indexes, error) {
 	return x, err
 }
 
-// An indexer builds the indexes of a segment as its batches come.
+// An indexer builds the indexes of a segment batch by batch.
 type indexer struct {
 	interval int64
 	since    int64     // bytes since the last entry
@@ -236,7 +236,7 @@ type indexer struct {
 	began    map[int64]int64 // by producer: where its open transaction began, if that was in this segment
 }
 
-// add takes note of a batch at pos, h.BaseOffset-rel bytes into the segment.
+// add indexes the batch at byte position pos and relative offset rel.
 func (b *indexer) add(x *indexes, h *recordbatch.Header, rel int32, pos int64) {
 	if b.since > b.interval {
 		x.offsets = append(x.offsets, offsetEntry{rel, int32(pos)})
@@ -262,8 +262,8 @@ func (b *indexer) begin(h *recordbatch.Header) {
 	b.began[h.ProducerID] = h.BaseOffset
 }
 
-// end takes note of a marker at offset, after add has of its batch.
-func (b *indexer) end(x *indexes, e *ending, offset int64) {
+// end records a marker at offset. It is called after add for the marker's batch.
+func (b *indexer) end(x *indexes, e *storedMarker, offset int64) {
 	first, open := b.began[e.ProducerID]
 	delete(b.began, e.ProducerID)
 	if e.first >= 0 {
@@ -274,8 +274,8 @@ func (b *indexer) end(x *indexes, e *ending, offset int64) {
 	}
 }
 
-// flushTime enters the highest timestamp, unless that is done. The last one of a
-// sealed segment is its maximum.
+// flushTime adds an entry for the highest timestamp, unless there is one. The last entry of a sealed segment is its
+// maximum.
 func (b *indexer) flushTime(x *indexes) {
 	if n := len(x.times); b.any && (n == 0 || x.times[n-1].ts < b.max.ts) {
 		x.times = append(x.times, b.max)

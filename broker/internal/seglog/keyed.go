@@ -9,28 +9,29 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Keyed describes the records of which a topic needs to know no more: they are well-formed, and have a key, no headers,
-// at most [KeyedBytes], and a timestamp within bounds. Passing them takes a fraction of the time of parsing them.
+// Keyed describes records that a topic accepts without further checks: they are well-formed, and have a key, no
+// headers, at most [KeyedBytes], and a timestamp within bounds. Skipping them takes a fraction of the time of parsing
+// them.
 type Keyed struct {
 	Earliest, Latest int64 // ms, both included
 	OrNull           bool  // the key may be null
-	Passed           int32 // records so far
+	Passed           int32 // records skipped so far
 }
 
 // KeyedBytes is the length of the longest record that [Keyed] describes.
 const KeyedBytes = 1 << 13
 
-// pass passes such records at the front of b, which begins with the record of index first. It may stop before any of
-// them, and does before the last of the batch.
+// pass skips matching records at the front of b, which begins with the record of index first. It may stop early, and
+// never skips the last record of the batch.
 func (k *Keyed) pass(h *recordbatch.Header, b []byte, first int32) (bytes int, records int32) {
-	const front = 24 // bytes that are looked at
+	const front = 24 // bytes examined
 	if h.LogAppendTime() {
 		return 0, 0
 	}
 	for most := min(h.Records-1, h.LastOffsetDelta) - first; records < most && bytes <= len(b)-front; records++ {
 		head := (*[front]byte)(b[bytes:])
 		length, w := twoBytes(head[0], head[1])
-		time, tw := fiveBytes(binary.LittleEndian.Uint64(head[w+1:])) // behind the attributes
+		time, tw := fiveBytes(binary.LittleEndian.Uint64(head[w+1:])) // after the attributes
 		at := w + 1 + tw
 		offset, ow := fiveBytes(binary.LittleEndian.Uint64(head[at&15:]))
 		at += ow
@@ -39,7 +40,7 @@ func (k *Keyed) pass(h *recordbatch.Header, b []byte, first int32) (bytes int, r
 			keySize = 0
 		}
 		end, keyEnd := bytes+w+length>>1, bytes+at+kw+keySize>>1
-		// An odd number is negative, and one of two bytes that goes on is too large.
+		// An odd zigzag value is negative, and a varint of more than two bytes is too large.
 		if (length|keySize)&^0x3ffe != 0 || tw > 5 || ow > 5 || offset != 2*int64(first+records) || end > len(b) || keyEnd+2 > end {
 			break
 		}

@@ -10,15 +10,15 @@ import (
 	"encoding/binary"
 )
 
-// A keyHash stands for a key. It depends on a secret, so no producer can make two keys that are taken for one.
+// A keyHash identifies a key. It depends on a secret, so a producer cannot construct colliding keys.
 type keyHash struct {
 	rank uint64 // orders the keys that compete for a slot
 	more uint32
-	home uint32 // chooses the first slot, and is not kept there
+	home uint32 // chooses the first slot, and is not stored in it
 }
 
-// A keyHasher computes the CBC-MAC of a key's length, as a varint, and its bytes. That is a pseudorandom function as long
-// as no message is the beginning of another, which the length ensures.
+// A keyHasher computes the CBC-MAC of a key's length, as a varint, and its bytes. CBC-MAC is a pseudorandom function as
+// long as no message is a prefix of another, which the length ensures.
 type keyHasher struct {
 	cipher  cipher.Block
 	message []byte
@@ -30,7 +30,7 @@ const longKey = 128
 func newKeyHasher() *keyHasher {
 	var secret [16]byte
 	rand.Read(secret[:])
-	c, _ := aes.NewCipher(secret[:]) // fails only for another length
+	c, _ := aes.NewCipher(secret[:]) // fails only for an invalid key length
 	return &keyHasher{cipher: c}
 }
 

@@ -8,42 +8,43 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A keyMap knows the latest offset of each key, for as many keys as it has room
-// for. It is an open table without deletion. A search passes only keys of a higher rank
-// (Amble and Knuth's ordered hashing), so it is short for a missing key in a full table too.
+// A keyMap maps key hashes to their latest offset, up to a fixed capacity. It is an open-addressing table without
+// deletion. A search probes only past keys of a higher rank (Amble and Knuth's ordered hashing), so it is short even
+// for a missing key in a full table.
 //
-// A key is compared with some tens of others at most, by 96 bits that have no part in the choice of its slot.
+// A key is compared with at most a few dozen others, on 96 bits that are independent of its slot.
 //
-// The map also marks each offset that it replaces. So the records that it has learnt are judged without their keys.
+// The map also marks each offset that it replaces, so records in the mapped range can be classified without hashing
+// their keys again.
 type keyMap struct {
 	slots []keySlot
 	keys  int
-	limit int      // of keys; one slot at least stays free
+	limit int      // maximum number of keys; at least one slot stays free
 	base  int64    // no offset in the map is lower
-	marks []uint64 // a bit for each of the first offsets from base on
+	marks []uint64 // bitmap of replaced offsets from base on; may cover only the first ones
 }
 
 type keySlot struct {
 	rank  uint64
 	more  uint32
-	after uint32 // the offset after the key's latest, counted from base; 0: the slot is free
+	after uint32 // the key's latest offset plus one, relative to base; 0: the slot is free
 }
 
 func (s *keySlot) sameKey(other keySlot) bool { return s.rank == other.rank && s.more == other.more }
 
 const (
 	keySlotBytes = 16
-	marksShare   = 16 // they take one in so many bytes at most
+	marksShare   = 16 // marks take at most 1/marksShare of the memory
 )
 
-// reset empties the map and gives it room for so many records, in at most maxBytes. It fills the share load of its table.
+// reset empties the map and sizes it for the given number of records, within maxBytes. load is the maximum load factor.
 func (m *keyMap) reset(records, maxBytes int64, load float64) {
-	const headroom = 1.35 // where memory allows, the table stays below its load
+	const headroom = 1.35 // if memory allows, the table stays below its load factor
 	words := min(records/64, maxBytes/marksShare/8) + 1
 	n := max(int(min(headroom*float64(records)/load, float64((maxBytes-8*words)/keySlotBytes), math.MaxInt32)), 16)
 	if m.slots == nil {
 		m.slots = make([]keySlot, n)
-	} else { // of an earlier round, which had more records before it
+	} else { // reuse the table of an earlier round, which had more records left
 		n = min(n, len(m.slots))
 		m.slots = m.slots[:n]
 		clear(m.slots)
@@ -51,16 +52,16 @@ func (m *keyMap) reset(records, maxBytes int64, load float64) {
 	m.keys, m.limit, m.marks = 0, min(max(int(float64(n)*load), 1), n-1), make([]uint64, words)
 }
 
-// room is how many more keys fit.
-func (m *keyMap) room() int { return m.limit - m.keys }
+// free returns how many more keys fit.
+func (m *keyMap) free() int { return m.limit - m.keys }
 
-// admit reports whether a batch with so many keys, between two offsets, may be put. An empty map admits any.
+// admit reports whether a batch with the given number of keys and offset range fits. An empty map admits any batch.
 func (m *keyMap) admit(keys int, first, last int64) bool {
 	if m.keys == 0 {
 		m.base = first
 		return true
 	}
-	return keys <= m.room() && last-m.base < math.MaxUint32
+	return keys <= m.free() && last-m.base < math.MaxUint32
 }
 
 // home returns the slot at which the search for k begins.
@@ -99,7 +100,7 @@ func (m *keyMap) put(k keyHash, offset int64) {
 	}
 }
 
-// latest is the latest offset of k, -1 if it is not known.
+// latest returns the latest offset of k, or -1 if k is not in the map.
 func (m *keyMap) latest(k keyHash) int64 {
 	wanted := keySlot{rank: k.rank, more: k.more}
 	if s := &m.slots[m.search(wanted, m.home(k))]; s.after != 0 && s.sameKey(wanted) {
@@ -108,7 +109,8 @@ func (m *keyMap) latest(k keyHash) int64 {
 	return -1
 }
 
-// replaced reports whether the record that was put at offset has a later one of its key, if the marks reach it.
+// replaced reports whether the record put at offset is superseded by a later record with the same key. known is false
+// if the marks do not cover offset.
 func (m *keyMap) replaced(offset int64) (is, known bool) {
 	at := uint64(offset - m.base)
 	if at/64 >= uint64(len(m.marks)) {

@@ -19,7 +19,7 @@ func TestAFullKeyMapKnowsTheLatestOffsetOfEachKey(t *testing.T) {
 	for range 50 {
 		m.reset(1000, 100*keySlotBytes, 1)
 		want := make(map[keyHash]int64)
-		for offset := int64(0); m.room() > 0; offset++ {
+		for offset := int64(0); m.free() > 0; offset++ {
 			k := anyKey()
 			m.put(k, offset)
 			want[k] = offset + 1

@@ -14,12 +14,12 @@ import (
 // maxEpochsBytes is the longest file of leader epochs that is read.
 const maxEpochsBytes = 64 << 20
 
-// epochs knows at which offset each leader epoch began (KIP-101, KIP-320). Both
-// columns grow strictly. Safe for concurrent use.
+// epochs records the offset at which each leader epoch began (KIP-101, KIP-320). Epochs and offsets both increase
+// strictly. It is safe for concurrent use.
 type epochs struct {
 	mu    sync.RWMutex
 	list  []epochStart // guarded by mu
-	dirty bool         // guarded by mu: the file lags behind
+	dirty bool         // guarded by mu: the file is out of date
 }
 
 type epochStart struct {
@@ -62,9 +62,8 @@ func (e *epochs) assign(epoch int32, offset int64) {
 	e.dirty = true
 }
 
-// endOffset answers an OffsetForLeaderEpoch request as Kafka's
-// LeaderEpochFileCache does: the largest epoch known that is not above epoch, and
-// where the one after it begins; -1, -1 for an epoch that is not known yet.
+// endOffset implements OffsetForLeaderEpoch as Kafka's LeaderEpochFileCache does. It returns the largest known epoch
+// that is not above epoch, and the offset at which the next one begins; -1, -1 for an epoch that is not known yet.
 func (e *epochs) endOffset(epoch int32, logEnd int64) (int32, int64) {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -104,8 +103,8 @@ func (e *epochs) deleteBefore(start int64) {
 	e.dirty = true
 }
 
-// encodeDirty writes Kafka's text format if anything changed since it did so
-// last: version 0, the count, then an epoch and its start a line.
+// encodeDirty encodes the epochs if they changed since the last call. The format is Kafka's: a line with version 0, a
+// line with the count, then one line for each epoch and its start offset.
 func (e *epochs) encodeDirty() (b []byte, dirty bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -20,47 +20,46 @@ import (
 // indexes have 32 bits for it.
 const maxRelative = math.MaxInt32
 
-// A Log is one partition's log. All methods are safe for concurrent use. One
-// append runs at a time; reads run beside it and beside each other without a lock.
+// A Log is one partition's log. All methods are safe for concurrent use. One append runs at a time; reads run
+// concurrently with it and with each other, without the log's lock.
 //
-// Lock order: meta before mu before those of segments and handles, a handle's
-// before that of [Handles]; the others are leaves.
+// Lock order: meta, mu, a segment's locks, handle.mu, Handles.mu. The other locks are leaves.
 type Log struct {
 	cfg   Config
-	tuned atomic.Pointer[Tuning] // what holds instead of cfg; nil: cfg
+	tuned atomic.Pointer[Tuning] // overrides cfg unless nil
 
-	mu        sync.Mutex // the appender's, held over its write
+	mu        sync.Mutex // held by the appender during its write
 	producers producers  // guarded by mu
-	closing   bool       // guarded by mu: no append and no roll begins any more
-	flushSoon bool       // guarded by mu: FlushInterval's goroutine is under way
+	closing   bool       // guarded by mu: no new append or roll may begin
+	flushSoon bool       // guarded by mu: a FlushInterval sync is scheduled
 
-	segs   atomic.Pointer[[]*segment] // by base offset, never empty while open; replaced under mu, never changed
+	segs   atomic.Pointer[[]*segment] // sorted by base offset, never empty while open; copy-on-write under mu
 	start  atomic.Int64               // log start offset
 	end    atomic.Int64               // log end offset, published after the bytes
 	epochs epochs
-	loaded ring
+	loaded indexCache
 
-	watch      watch
+	watch      damageWatch
 	mayBeShort bool // never changes after Open
 
 	transactions transactions
 	appended     atomic.Int64 // bytes since the log was opened
 
 	flush   flusher
-	failure atomic.Pointer[error] // why appends are refused for good
-	closed  atomic.Bool           // reads are refused
+	failure atomic.Pointer[error] // why appends are permanently rejected
+	closed  atomic.Bool           // reads are rejected
 
-	meta      sync.Mutex    // serialises writing the small files, and the removal and the swap of segments
-	recovery  atomic.Int64  // recovery point in the checkpoint: all below is durable; written under meta
-	cleaned   atomic.Int64  // all below was compacted; written under meta
-	sparse    atomic.Int64  // batches may be missing below, not above; written under meta
-	covered   atomic.Int64  // a durable snapshot tells of the producers before it; written under meta
-	moved     []int64       // guarded by meta: checkpoints that are called after these log start offsets, rising
-	retired   []retiredFile // guarded by meta: files that wait for their removal
-	unswapped error         // guarded by meta: why no compaction may follow until the log is opened anew
+	meta      sync.Mutex    // serializes writes of metadata files, and the removal and swap of segments
+	recovery  atomic.Int64  // recovery point in the checkpoint: offsets below are durable; written under meta
+	cleaned   atomic.Int64  // offsets below are compacted; written under meta
+	sparse    atomic.Int64  // offset gaps may exist only below this; written under meta
+	covered   atomic.Int64  // offset of the newest durable producer snapshot; written under meta
+	moved     []int64       // guarded by meta: log start offsets in the names of renamed checkpoints, ascending
+	retired   []retiredFile // guarded by meta: files awaiting delayed removal
+	unswapped error         // guarded by meta: a failed swap, which blocks compaction until the log is reopened
 
-	wg        sync.WaitGroup // settle, flushLater, compactions
-	stop      chan struct{}  // closed by close
+	wg        sync.WaitGroup // finalizeSegment, flushLater, compactions
+	stop      chan struct{}  // closed by quiesce
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -90,18 +89,16 @@ func (l *Log) ActiveSize() int64 { return l.active().size.Load() }
 // LatestEpoch is the leader epoch of the last batch, -1 if there was none.
 func (l *Log) LatestEpoch() int32 { return l.epochs.latest() }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch (KIP-320): the largest epoch in
-// the log that is not above epoch, and the offset after its last record. Both are
-// -1 if epoch is newer than all; for an epoch older than all, it is epoch itself and
-// the log's first offset.
+// EndOffsetForEpoch implements OffsetForLeaderEpoch (KIP-320). It returns the largest epoch in the log that is not
+// above epoch, and the offset after its last record. Both are -1 if epoch is newer than all in the log. For an epoch
+// older than all, it returns epoch itself and the log's first offset.
 func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64) {
 	return l.epochs.endOffset(epoch, l.end.Load())
 }
 
-// DeleteRecords moves the log start offset up to upTo, durably, and removes the
-// segments that lie below it. It answers the log start offset, which never moves
-// back. The records below upTo are synced first. Errors: [ErrOffsetOutOfRange] over
-// the log end offset, [ErrClosed], and those of [Log.Flush].
+// DeleteRecords durably advances the log start offset to upTo, and removes the segments below it. It returns the log
+// start offset, which never decreases. The records below upTo are synced first. Errors: [ErrOffsetOutOfRange] above the
+// log end offset, [ErrClosed], and those of [Log.Flush].
 func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -114,7 +111,7 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	case upTo <= start:
 		return start, nil
 	}
-	// A recovery learns the producers' sequences from the batches. If a crash kept the new log start offset and lost
+	// Recovery rebuilds the producers' sequences from the batches. If a crash kept the new log start offset and lost
 	// batches below it, a retry of one of them would be written again at a later offset.
 	if err := l.Flush(context.Background(), upTo); err != nil {
 		return start, fmt.Errorf("delete records up to %d: %w", upTo, err)
@@ -125,10 +122,9 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	return upTo, nil
 }
 
-// moveStart makes upTo the log start offset, durably, before it removes what lies
-// below. A full disk does not keep it from that: the checkpoint is then renamed, what a
-// snapshot covers already is removed at once, and the rest when there is room for
-// another snapshot. The caller holds meta.
+// moveStart durably sets the log start offset to upTo, and then removes the segments below it. It works on a full disk
+// too: it then renames the checkpoint and immediately removes the segments that a producer snapshot covers. The other
+// segments are removed once there is space for a new snapshot. The caller holds meta.
 func (l *Log) moveStart(upTo int64) error {
 	delay := l.Tuning().FileDeleteDelay
 	covered, err := l.keepProducers(upTo)
@@ -155,10 +151,9 @@ func (l *Log) moveStart(upTo int64) error {
 	return nil
 }
 
-// keepProducers writes a snapshot of the producers' state if segments below upTo are
-// to go that no snapshot covers, being sealed a moment ago: a recovery could not tell
-// any more that a batch which comes again was there. It returns the offset of the newest
-// snapshot, which counts once the recovery point is there. The caller holds meta.
+// keepProducers writes a producer snapshot if segments below upTo were sealed so recently that no snapshot covers them.
+// Once they are deleted, recovery could not otherwise detect a resent batch as a duplicate. It returns the offset of
+// the newest snapshot, which is usable once the recovery point has reached it. The caller holds meta.
 func (l *Log) keepProducers(upTo int64) (covered int64, err error) {
 	segs := *l.segs.Load()
 	n := below(segs, upTo)
@@ -181,7 +176,7 @@ func (l *Log) keepProducers(upTo int64) (covered int64, err error) {
 	return end, nil
 }
 
-// below is how many segments end at or below start, without the last one.
+// below counts the segments that end at or below start, excluding the last segment.
 func below(segs []*segment, start int64) (n int) {
 	for n < len(segs)-1 && segs[n+1].base <= start {
 		n++
@@ -189,8 +184,8 @@ func below(segs []*segment, start int64) (n int) {
 	return n
 }
 
-// dropBelow takes the segments that end at or below start off the list, but
-// never the active one nor one that no snapshot covers, and returns them.
+// dropBelow removes the segments that end at or below start from the list, and returns them. It keeps the active
+// segment and segments that no snapshot covers.
 func (l *Log) dropBelow(start int64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,7 +199,7 @@ func (l *Log) dropBelow(start int64) []*segment {
 
 func (l *Log) publish(segs []*segment) { l.segs.Store(&segs) }
 
-// fail refuses appends from here on; the first reason stays.
+// fail rejects all further appends. The first cause is kept.
 func (l *Log) fail(cause error) error {
 	err := fmt.Errorf("%w: %w", ErrLogFailed, cause)
 	if l.failure.CompareAndSwap(nil, &err) {
@@ -213,8 +208,7 @@ func (l *Log) fail(cause error) error {
 	return err
 }
 
-// Failure is why appends are refused until the log is opened anew ([ErrLogFailed]),
-// or nil.
+// Failure returns the error ([ErrLogFailed]) with which appends are rejected until the log is reopened, or nil.
 func (l *Log) Failure() error { return l.failed() }
 
 func (l *Log) failed() error {
@@ -224,21 +218,20 @@ func (l *Log) failed() error {
 	return nil
 }
 
-// Close waits for work under way, syncs what was appended, and writes what lets
-// the next Open be quick. Reads that began before go on. A second call waits for
-// the first and returns its error.
+// Close waits for background work, syncs the log, and writes the files that let the next Open skip recovery. Reads in
+// progress continue. A second call waits for the first and returns its error.
 func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
 		l.quiesce()
 		if l.closeErr = l.failed(); l.closeErr == nil {
-			l.closeErr = l.settleAll()
+			l.closeErr = l.finalizeAll()
 		}
-		l.letGo()
+		l.releaseFiles()
 	})
 	return l.closeErr
 }
 
-// Remove closes the log and removes its folder with all that is in it.
+// Remove closes the log and removes its directory.
 func (l *Log) Remove() error {
 	l.abandon()
 	if err := l.cfg.FS.RemoveAll(l.cfg.Dir); err != nil {
@@ -254,11 +247,11 @@ func (l *Log) Remove() error {
 func (l *Log) abandon() {
 	l.closeOnce.Do(func() {
 		l.quiesce()
-		l.letGo()
+		l.releaseFiles()
 	})
 }
 
-// quiesce lets no more appends begin and waits for the log's goroutines.
+// quiesce stops new appends and waits for the log's goroutines.
 func (l *Log) quiesce() {
 	l.mu.Lock()
 	l.closing = true
@@ -267,9 +260,9 @@ func (l *Log) quiesce() {
 	l.wg.Wait()
 }
 
-// letGo refuses reads and closes the files as soon as the readers are done.
-func (l *Log) letGo() {
-	l.meta.Lock() // no DeleteRecords under way
+// releaseFiles rejects new reads, and closes each file once its readers are done.
+func (l *Log) releaseFiles() {
+	l.meta.Lock() // waits for a running DeleteRecords
 	defer l.meta.Unlock()
 	l.closed.Store(true)
 	l.mu.Lock()
@@ -279,8 +272,8 @@ func (l *Log) letGo() {
 	}
 }
 
-// settleAll makes everything durable and leaves the mark of a clean stop.
-func (l *Log) settleAll() error {
+// finalizeAll makes everything durable and writes the clean-stop marker.
+func (l *Log) finalizeAll() error {
 	end := l.end.Load()
 	if err := l.sync(); err != nil {
 		return err
@@ -293,7 +286,7 @@ func (l *Log) settleAll() error {
 	if err := errors.Join(append(errs, l.checkpointAtEnd(end))...); err != nil {
 		return fmt.Errorf("close log: %w", err)
 	}
-	// No sync: all that the mark vouches for is durable, and without the mark the next Open is only slower.
+	// No sync: the data that the marker describes is durable, and losing the marker only slows the next Open.
 	last := segs[len(segs)-1]
 	if err := writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, cleanName), encodeMark(cleanMagic, end, last.base, last.size.Load())); err != nil {
 		return fmt.Errorf("close log: %w", err)
@@ -301,7 +294,7 @@ func (l *Log) settleAll() error {
 	return nil
 }
 
-// checkpointAtEnd writes a snapshot and a checkpoint for the end of a log that takes no more appends, unless it has them.
+// checkpointAtEnd writes a snapshot and a checkpoint for the end of a closing log, unless they exist.
 func (l *Log) checkpointAtEnd(end int64) error {
 	l.meta.Lock()
 	defer l.meta.Unlock()

@@ -18,31 +18,34 @@ type Marker struct {
 	CoordinatorEpoch int32
 	Commit           bool
 
-	// Before, unless it is 0, limits the marker to a transaction that began before this offset: if the producer has none,
-	// nothing is written. It lets a marker be repeated when nobody knows any more whether it was written.
+	// Before, unless it is 0, restricts the marker to a transaction that began before this offset. If the producer has
+	// no such transaction, nothing is written. This makes it safe to repeat a marker that may already have been
+	// written.
 	Before int64
-	// Ticket, unless it is 0, is a result of [Log.Ticket]. If the producer has got a marker since, this one is refused.
+	// Ticket, unless it is 0, is a result of [Log.Ticket]. If the producer has had another marker since, this one is
+	// rejected.
 	Ticket uint32
 }
 
-// A control batch has one record. Its key says what it is, its value which coordinator wrote it:
+// A control batch has one record. Its key holds the marker type, and its value the epoch of the coordinator that wrote
+// it:
 //
 //	key    version int16 = 0 | type int16: 0 abort, 1 commit
 //	value  version int16 = 0 | coordinator epoch int32
 //
-// Where the transaction began in an earlier segment, a header of the record tells at which offset: an index of the
-// segment can then be made from the segment alone.
+// If the transaction began in an earlier segment, a record header holds its first offset, so that the segment's index
+// can be rebuilt from the segment alone.
 const (
 	controlAbort  = 0
 	controlCommit = 1
-	controlFirst  = "first" // the header
+	controlFirst  = "first" // name of the record header
 
-	maxControlBatch = 1 << 10 // longer ones are no markers
+	maxControlBatch = 1 << 10 // longer control batches are not markers
 )
 
-// EndTransaction appends a marker. ended is false if m.Before has kept it from that. The log is as before after an
-// error. Errors: [ErrInvalidProducerEpoch], [ErrCoordinatorFenced], [ErrUnverified], and those of [Log.AppendBatch] that the disk and a
-// closed log cause.
+// EndTransaction appends a marker. ended is false if m.Before prevented the write. On an error the log is unchanged.
+// Errors: [ErrInvalidProducerEpoch], [ErrCoordinatorFenced], [ErrUnverified], and the disk and closed-log errors of
+// [Log.AppendBatch].
 func (l *Log) EndTransaction(m Marker, epoch int32, now time.Time) (a Appended, ended bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +64,7 @@ func (l *Log) appendMarker(m *Marker, first int64, epoch int32, now time.Time) (
 		return Appended{}, err
 	}
 	h := m.header()
-	s, err := l.activeFor(&h, now.UnixMilli()) // the marker may be the first batch of a new one
+	s, err := l.activeFor(&h, now.UnixMilli()) // the marker may be the first batch of a new segment
 	if err != nil {
 		return Appended{}, err
 	}
@@ -69,7 +72,7 @@ func (l *Log) appendMarker(m *Marker, first int64, epoch int32, now time.Time) (
 	return l.append(&Batch{Header: h, bytes: batch}, s, epoch, now)
 }
 
-// header is that of the control batch, as long as it gets at most.
+// header returns the control batch's header, with an upper bound as its Length.
 func (m *Marker) header() recordbatch.Header {
 	return recordbatch.Header{
 		Length: recordbatch.HeaderSize + 64, LeaderEpoch: -1, Attributes: recordbatch.AttrTransactional | recordbatch.AttrControl,
@@ -77,15 +80,15 @@ func (m *Marker) header() recordbatch.Header {
 	}
 }
 
-// encode makes the control batch, and its header in h.
-func (m *Marker) encode(h *recordbatch.Header, first int64, tell bool, nowMs int64) []byte {
+// encode builds the control batch and completes its header in h. With withFirst, the record carries the offset first.
+func (m *Marker) encode(h *recordbatch.Header, first int64, withFirst bool, nowMs int64) []byte {
 	be := binary.BigEndian
 	kind := uint16(controlAbort)
 	if m.Commit {
 		kind = controlCommit
 	}
 	r := Record{Timestamp: nowMs, Key: be.AppendUint16([]byte{0, 0}, kind), Value: be.AppendUint32([]byte{0, 0}, uint32(m.CoordinatorEpoch))}
-	if tell {
+	if withFirst {
 		r.Headers = []RecordHeader{{Key: controlFirst, Value: be.AppendUint64(nil, uint64(first))}}
 	}
 	rec := appendRecord(nil, &r, nowMs, 0)
@@ -96,7 +99,7 @@ func (m *Marker) encode(h *recordbatch.Header, first int64, tell bool, nowMs int
 	return b
 }
 
-// Ends reports whether EndTransaction would write m, and returns the error with which it would refuse it.
+// Ends reports whether EndTransaction would write m, and returns the error with which it would reject m.
 func (l *Log) Ends(m Marker) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,24 +125,24 @@ func (l *Log) Ticket(producerID int64) uint32 {
 	return l.producers.ticket(producerID)
 }
 
-// ParseMarker reads a control batch; false if it is no marker.
+// ParseMarker reads a control batch. It returns false if the batch is not a transaction marker.
 func ParseMarker(h *recordbatch.Header, batch []byte) (Marker, bool) {
 	e, err := parseMarker(h, batch)
 	return e.Marker, err == nil
 }
 
-// An ending is a marker as it lies in the log.
-type ending struct {
+// A storedMarker is a marker as read from the log.
+type storedMarker struct {
 	Marker
-	first int64 // of the transaction, if the marker tells; else -1
+	first int64 // first offset of the transaction, or -1 if the marker lacks it
 }
 
 var errNoMarker = errors.New("no marker")
 
-// parseMarker reads a control batch. Other control batches than markers are errNoMarker.
-func parseMarker(h *recordbatch.Header, batch []byte) (ending, error) {
+// parseMarker reads a control batch. It returns errNoMarker for control batches that are not transaction markers.
+func parseMarker(h *recordbatch.Header, batch []byte) (storedMarker, error) {
 	be := binary.BigEndian
-	e := ending{Marker: Marker{ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, CoordinatorEpoch: -1}, first: -1}
+	e := storedMarker{Marker: Marker{ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, CoordinatorEpoch: -1}, first: -1}
 	err := errNoMarker
 	failed := EachRecord(batch, func(r Record) error {
 		if len(r.Key) < 4 || be.Uint16(r.Key[2:]) > controlCommit {
@@ -155,7 +158,7 @@ func parseMarker(h *recordbatch.Header, batch []byte) (ending, error) {
 				e.first = int64(be.Uint64(t.Value))
 			}
 		}
-		return errFound // one record is all
+		return errFound // only the first record matters
 	})
 	if failed != nil && !errors.Is(failed, errFound) {
 		return e, errNoMarker
@@ -164,13 +167,13 @@ func parseMarker(h *recordbatch.Header, batch []byte) (ending, error) {
 }
 
 // marker reads the control batch h, which next returned with pos.
-func (w *walker) marker(h *recordbatch.Header, pos int64) (ending, error) {
+func (w *walker) marker(h *recordbatch.Header, pos int64) (storedMarker, error) {
 	if h.Length > maxControlBatch {
-		return ending{}, errNoMarker
+		return storedMarker{}, errNoMarker
 	}
 	batch := make([]byte, h.Length)
 	if err := readFull(w.seg.file(), batch, pos); err != nil {
-		return ending{}, &CorruptError{File: w.seg.path, Position: pos, Offset: h.BaseOffset, Cause: err}
+		return storedMarker{}, &CorruptError{File: w.seg.path, Position: pos, Offset: h.BaseOffset, Cause: err}
 	}
 	return parseMarker(h, batch)
 }

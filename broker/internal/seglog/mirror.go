@@ -9,20 +9,20 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// foreignProducer is set in the producer ids of mirrored batches. This broker's ids are far below it. Else a producer
-// that has got the same id here would be fenced, or its first batches be dropped as duplicates.
+// foreignProducer is a bit set in the producer ids of mirrored batches; this broker's ids are far below it. Without it,
+// a local producer with the same id would be fenced, or its first batches dropped as duplicates.
 const foreignProducer = 1 << 62
 
-// Mirror appends the batches of a fetch from another cluster with their offsets, and ignores one that is cut off at the
-// end. In place, it gives them the leader epoch epoch and marks their producer ids as foreign. It returns the bytes and
-// the records of the whole batches. Errors: those of [Log.Replicate], and [ErrUnsupportedMagic].
+// Mirror appends the batches of a fetch from another cluster at their original offsets, and ignores a partial batch at
+// the end. In place, it sets their leader epoch to epoch and marks their producer ids as foreign. It returns the byte
+// and record counts of the complete batches. Errors: those of [Log.Replicate], and [ErrUnsupportedMagic].
 func (l *Log) Mirror(data []byte, epoch int32, now time.Time) (bytes int, records int64, err error) {
 	for {
 		h, ok, err := FirstBatch(data[bytes:])
 		if err != nil && bytes == 0 {
 			return 0, 0, fmt.Errorf("mirror at offset %d: %w", l.end.Load(), err)
 		}
-		if !ok { // an error comes again when its batch is the first
+		if !ok { // the error is returned by the call that starts at the bad batch
 			return bytes, records, l.Replicate(data[:bytes], epoch, now)
 		}
 		adopt(data[bytes:bytes+h.Length], &h, epoch)
@@ -30,7 +30,7 @@ func (l *Log) Mirror(data []byte, epoch int32, now time.Time) (bytes int, record
 	}
 }
 
-// FirstBatch returns the header of the batch at the start of data, and whether that batch is whole and sound.
+// FirstBatch returns the header of the batch at the start of data, and whether that batch is complete and valid.
 func FirstBatch(data []byte) (h recordbatch.Header, ok bool, err error) {
 	if len(data) < recordbatch.LengthEnd || recordbatch.Size(data) > int64(len(data)) {
 		return h, false, nil
@@ -41,7 +41,7 @@ func FirstBatch(data []byte) (h recordbatch.Header, ok bool, err error) {
 	return h, err == nil, err
 }
 
-// adopt makes a batch of another cluster one of this log.
+// adopt rewrites the leader epoch and producer id of another cluster's batch for this log.
 func adopt(batch []byte, h *recordbatch.Header, epoch int32) {
 	if h.LeaderEpoch = epoch; h.ProducerID < 0 {
 		h.PutPosition(batch)
@@ -52,7 +52,7 @@ func adopt(batch []byte, h *recordbatch.Header, epoch int32) {
 }
 
 // EndsWith reports whether the log's last batch may be a copy of the batch at the start of data, which [FirstBatch] has
-// accepted as h. Compactions on either side may have thinned it out or removed it.
+// accepted as h. Compaction on either side may have removed some or all of its records.
 func (l *Log) EndsWith(data []byte, h recordbatch.Header) (bool, error) {
 	end := l.end.Load()
 	if h.NextOffset() != end {
@@ -70,7 +70,7 @@ func (l *Log) EndsWith(data []byte, h recordbatch.Header) (bool, error) {
 	switch {
 	case own.BaseOffset != h.BaseOffset, own.ProducerID != h.ProducerID, own.BaseSequence != h.BaseSequence, own.Control() != h.Control():
 		return false, nil
-	case own.Control(): // see tellFirst
+	case own.Control(): // the bytes may differ: see addFirstOffset
 		ours, _ := ParseMarker(&own, last.Data)
 		theirs, _ := ParseMarker(&h, data[:h.Length])
 		return ours == theirs, nil
@@ -79,7 +79,7 @@ func (l *Log) EndsWith(data []byte, h recordbatch.Header) (bool, error) {
 	}
 }
 
-// compacted reports whether a compaction has written the batch anew.
+// compacted reports whether compaction has rewritten the batch.
 func compacted(h *recordbatch.Header) bool {
 	return h.Records <= h.LastOffsetDelta || h.HasDeleteHorizon()
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A Packing says how batches are to be stored. The zero value: as they come.
+// A Packing says how stored batches are compressed. The zero value keeps the producer's compression.
 type Packing struct {
-	Repack bool // pack what comes with another codec anew
+	Repack bool // recompress batches that use another codec
 	Codec  recordbatch.Codec
 	Level  int // see [recordbatch.NewCompressor]
 }
@@ -47,7 +47,7 @@ func (u *Unpackers) Pack(p Packing, batch Batch, maxBytes int) (Batch, error) {
 	return w.finish()
 }
 
-// A packer makes one batch at a time. It is used again: a new compressor costs as much as hundreds of records.
+// A packer builds one batch at a time. It is pooled, because a new compressor costs as much as hundreds of records.
 type packer struct {
 	pool       *sync.Pool
 	compressor recordbatch.Compressor
@@ -62,7 +62,7 @@ const pendingBytes = 32 << 10
 // packers has a *sync.Pool for each Packing.
 var packers sync.Map
 
-// begin begins a batch like h, of at most maxBytes, in the memory of buf.
+// begin starts a batch with a header like h, of at most maxBytes, in the memory of buf.
 func (p Packing) begin(h recordbatch.Header, buf []byte, maxBytes int) (*packer, error) {
 	pool, ok := packers.Load(p)
 	if !ok {
@@ -82,7 +82,7 @@ func (p Packing) begin(h recordbatch.Header, buf []byte, maxBytes int) (*packer,
 	return w, nil
 }
 
-// add adds a record, which keeps its offset. After an error the packer is left to the collector.
+// add adds a record, which keeps its offset. After an error the packer is not returned to the pool.
 func (w *packer) add(r *Record) error {
 	h := &w.header
 	if h.Records == 0 || r.Timestamp > h.MaxTimestamp {
@@ -103,7 +103,7 @@ func (w *packer) flush() error {
 	return err
 }
 
-// finish returns the batch, and gives the packer back.
+// finish returns the batch, and puts the packer back in its pool.
 func (w *packer) finish() (Batch, error) {
 	if err := w.flush(); err != nil {
 		return Batch{}, err
@@ -133,8 +133,7 @@ func (w *bounded) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// stamp gives all records of a batch the time of its append, as Kafka does: by
-// its header alone.
+// stamp sets the log append time for all records of a batch. Like Kafka, it changes only the batch header.
 func stamp(batch []byte, h *recordbatch.Header, nowMs int64) {
 	h.MaxTimestamp, h.Attributes = nowMs, h.Attributes|recordbatch.AttrLogAppendTime
 	h.Seal(batch[:h.Length])

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// A ProducerState is what a log remembers of an idempotent producer, in short.
+// A ProducerState summarizes the log's state for an idempotent producer.
 type ProducerState struct {
 	ID               int64
 	Epoch            int16
-	LastSequence     int32 // of its last record, -1: none is remembered
-	LastTimestamp    int64 // ms; of its last batch, -1: none is remembered
-	CoordinatorEpoch int32 // of who has ended its last transaction, -1: none was
-	TransactionStart int64 // offset at which its open transaction began, -1: none is
+	LastSequence     int32 // of its last record; -1 if unknown
+	LastTimestamp    int64 // ms; of its last batch; -1 if unknown
+	CoordinatorEpoch int32 // of the coordinator that ended its last transaction; -1 if none did
+	TransactionStart int64 // first offset of its open transaction; -1 if none is open
 }
 
-// Producers lists the producers that have written what the log remembers, by id.
+// Producers lists the known producers that have written to the log, sorted by id.
 func (l *Log) Producers() []ProducerState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -29,7 +29,7 @@ func (l *Log) Producers() []ProducerState {
 		if n := len(p.batches); n > 0 {
 			last := &p.batches[n-1]
 			s.LastSequence, s.LastTimestamp = last.last, last.maxTimestamp
-		} else if !p.transacts() {
+		} else if !p.hasTransacted() {
 			continue
 		}
 		all = append(all, s)
@@ -37,7 +37,7 @@ func (l *Log) Producers() []ProducerState {
 	return all
 }
 
-// ExpireProducers forgets the producers that have been silent for ProducerExpiry, as an append does.
+// ExpireProducers forgets the producers that have been idle for ProducerExpiry, as an append does.
 func (l *Log) ExpireProducers(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

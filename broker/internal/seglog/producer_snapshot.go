@@ -31,18 +31,18 @@ const (
 
 var errSnapshot = errors.New("malformed producer snapshot")
 
-// transacts tells whether the producer has, or had, a transaction.
-func (p *producer) transacts() bool { return p.first >= 0 || p.coordinator >= 0 }
+// hasTransacted reports whether the producer has, or had, a transaction.
+func (p *producer) hasTransacted() bool { return p.first >= 0 || p.coordinator >= 0 }
 
 // encode writes a snapshot of the state before offset.
 func (ps *producers) encode(offset int64) []byte {
 	be := binary.BigEndian
 	written, version := 0, uint16(snapshotPlain)
 	for _, p := range ps.byID {
-		if len(p.batches) > 0 || p.transacts() {
+		if len(p.batches) > 0 || p.hasTransacted() {
 			written++
 		}
-		if p.transacts() {
+		if p.hasTransacted() {
 			version = snapshotTransaction
 		}
 	}
@@ -53,7 +53,7 @@ func (ps *producers) encode(offset int64) []byte {
 	b = be.AppendUint32(b, uint32(written))
 	for _, id := range slices.Sorted(maps.Keys(ps.byID)) {
 		p := ps.byID[id]
-		if len(p.batches) == 0 && !p.transacts() {
+		if len(p.batches) == 0 && !p.hasTransacted() {
 			continue
 		}
 		b = be.AppendUint64(b, uint64(id))
@@ -101,7 +101,7 @@ func (ps *producers) decode(b []byte, offset int64) error {
 	return nil
 }
 
-// decodeProducer reads one producer, nil if it makes no sense.
+// decodeProducer reads one producer. p is nil if the entry is malformed.
 func decodeProducer(d *decoder, version uint16) (id int64, p *producer) {
 	be := binary.BigEndian
 	head := d.skip(snapshotProducer)
@@ -116,20 +116,20 @@ func decodeProducer(d *decoder, version uint16) (id int64, p *producer) {
 			p.coordinator, p.first = int32(be.Uint32(more)), int64(be.Uint64(more[4:]))
 		}
 	}
-	if d.bad || n == 0 && !p.transacts() || n > keptBatches {
+	if d.bad || n == 0 && !p.hasTransacted() || n > keptBatches {
 		return 0, nil
 	}
-	p.batches = make([]sequenced, n, keptBatches)
+	p.batches = make([]batchEntry, n, keptBatches)
 	for i := range p.batches {
 		e := entries[i*snapshotBatch:]
-		p.batches[i] = sequenced{
+		p.batches[i] = batchEntry{
 			int32(be.Uint32(e)), int32(be.Uint32(e[4:])), int64(be.Uint64(e[8:])), int64(be.Uint64(e[16:])),
 		}
 	}
 	return int64(be.Uint64(head)), p
 }
 
-// A decoder reads from b; after the first mistake it is bad and reads zeros.
+// A decoder reads from b. After the first error, bad is set and reads return nil.
 type decoder struct {
 	b   []byte
 	bad bool

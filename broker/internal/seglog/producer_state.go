@@ -13,21 +13,20 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// keptBatches is how many batches a producer may have in flight, and so how many
-// of its last ones can come a second time.
+// keptBatches is how many batches a producer may have in flight, and so how many of its last batches it can resend.
 const keptBatches = 5
 
-// producers is what the log knows of idempotent producers, by producer id. It
-// belongs to the appender.
+// producers holds the state of idempotent producers, by producer id. The appender owns it.
 type producers struct {
 	byID  map[int64]*producer
-	swept int64 // ms: when the silent ones were last dropped
+	swept int64 // ms: when idle producers were last dropped
 
-	recent   *producer // what find has returned last
+	recent   *producer // the last result of find
 	recentID int64
 }
 
-// find returns the producer of a batch, nil if it is not known. Most batches follow one of the same producer.
+// find returns the producer with the given id, or nil. It caches the result, because consecutive batches usually have
+// the same producer.
 func (ps *producers) find(id int64) *producer {
 	if ps.recent == nil || ps.recentID != id {
 		ps.recent, ps.recentID = ps.byID[id], id
@@ -35,16 +34,16 @@ func (ps *producers) find(id int64) *producer {
 	return ps.recent
 }
 
-// A producer is one producer's epoch and its last batches, oldest first. There are
-// none while all that it has sent was refused.
+// A producer is one producer's epoch and its last batches, oldest first. It has no batches as long as all its batches
+// were rejected.
 type producer struct {
 	epoch    int16
-	refused  int32 // without batches: the lowest sequence that was refused
-	lastSeen int64 // ms of wall time; 0: not since the log was opened
-	batches  []sequenced
+	rejected int32 // if there are no batches: the lowest rejected sequence
+	lastSeen int64 // wall-clock ms; 0: not seen since the log was opened
+	batches  []batchEntry
 
-	first       int64  // offset at which its open transaction began, -1: none is open
-	coordinator int32  // epoch of the coordinator that has ended its last transaction, -1: none was
+	first       int64  // first offset of its open transaction; -1 if none is open
+	coordinator int32  // epoch of the coordinator that ended its last transaction; -1 if none did
 	ended       uint32 // transactions that were ended since the log was opened
 }
 
@@ -52,18 +51,17 @@ func newProducer(epoch int16, nowMs int64) *producer {
 	return &producer{epoch: epoch, lastSeen: nowMs, first: -1, coordinator: -1}
 }
 
-// sequenced is what is remembered of one batch.
-type sequenced struct {
-	first, last  int32 // sequences; first > last where they wrap
+// A batchEntry holds the fields of a batch that duplicate detection needs.
+type batchEntry struct {
+	first, last  int32 // sequences; first > last if they wrap
 	lastOffset   int64
 	maxTimestamp int64 // ms
 }
 
-// sequenceAfter is the sequence n steps after s: they run from 0 to MaxInt32 and
-// then on from 0.
+// sequenceAfter returns the sequence n after s. Sequences wrap from MaxInt32 to 0.
 func sequenceAfter(s, n int32) int32 { return int32((int64(s) + int64(n)) & math.MaxInt32) }
 
-// sequenceDistance is how many steps lead from a to b.
+// sequenceDistance returns b minus a, allowing for wraparound.
 func sequenceDistance(a, b int32) int32 { return int32((int64(b) - int64(a)) & math.MaxInt32) }
 
 func newProducers() producers {
@@ -73,10 +71,10 @@ func newProducers() producers {
 // notAfter reports whether sequence a is b or comes before it.
 func notAfter(a, b int32) bool { return sequenceDistance(a, b) < math.MaxInt32/2 }
 
-// check decides on a batch of records before it is written: it may be appended (nil, nil),
-// it is one of the last batches again (its entry), or it must be refused. The first of a
-// transaction needs a ticket: see [Batch].
-func (ps *producers) check(b *Batch) (*sequenced, error) {
+// check validates a data batch before it is written. It returns nil, nil if the batch may be appended, the original's
+// entry if it is a duplicate, or the error to reject it with. The first batch of a transaction needs a ticket: see
+// [Batch].
+func (ps *producers) check(b *Batch) (*batchEntry, error) {
 	h := &b.Header
 	if h.ProducerID < 0 || h.Control() {
 		return nil, nil
@@ -87,10 +85,10 @@ func (ps *producers) check(b *Batch) (*sequenced, error) {
 	}
 	p := ps.find(h.ProducerID)
 	open := p != nil && p.first >= 0
-	begins := !open || h.ProducerEpoch > p.epoch // the marker of the open one may be on its way
+	begins := !open || h.ProducerEpoch > p.epoch // the open transaction's marker may be in flight
 	switch {
 	case begins && h.Transactional() && b.Ticket != Trusted && b.Ticket != ps.ticket(h.ProducerID):
-		return nil, fmt.Errorf("%w: producer %d", ErrUnverified, h.ProducerID) // it may be fenced, which says more
+		return nil, fmt.Errorf("%w: producer %d", ErrUnverified, h.ProducerID) // before err: it may turn out to be fenced
 	case err != nil:
 		return nil, err
 	case open && (!h.Transactional() || h.ProducerEpoch != p.epoch):
@@ -99,7 +97,7 @@ func (ps *producers) check(b *Batch) (*sequenced, error) {
 	return nil, nil
 }
 
-// ticket changes with each transaction of a producer that is ended.
+// ticket returns a number that changes whenever a transaction of the producer ends.
 func (ps *producers) ticket(id int64) uint32 {
 	if p := ps.byID[id]; p != nil {
 		return p.ended%(Trusted-1) + 1
@@ -107,7 +105,7 @@ func (ps *producers) ticket(id int64) uint32 {
 	return 1
 }
 
-// checkMarker tells whether a marker may be appended.
+// checkMarker returns an error if m must not be appended.
 func (ps *producers) checkMarker(m *Marker) error {
 	p := ps.byID[m.ProducerID]
 	switch {
@@ -128,15 +126,15 @@ func (ps *producers) openSince(id int64) int64 {
 	return -1
 }
 
-// end takes note of a marker that is in the log; nowMs is 0 in a replay.
+// end applies a marker that is in the log. nowMs is 0 during recovery.
 func (ps *producers) end(m *Marker, nowMs int64) {
 	p := ps.byID[m.ProducerID]
 	if p == nil {
 		p = newProducer(m.ProducerEpoch, nowMs)
 		ps.byID[m.ProducerID] = p
 	}
-	if m.ProducerEpoch > p.epoch { // what it sends next begins with sequence 0
-		p.epoch, p.batches, p.refused = m.ProducerEpoch, p.batches[:0], 0
+	if m.ProducerEpoch > p.epoch { // its next batch begins with sequence 0
+		p.epoch, p.batches, p.rejected = m.ProducerEpoch, p.batches[:0], 0
 	}
 	p.first, p.lastSeen = -1, nowMs
 	p.coordinator = max(p.coordinator, m.CoordinatorEpoch, 0)
@@ -155,13 +153,12 @@ func (ps *producers) open() []OpenTransaction {
 	return open
 }
 
-// checkSequence decides by the sequences of a batch. An older
-// batch is refused as out of order too: that its sequences are below the newest
-// does not say that it was written.
+// checkSequence checks the epoch and sequences of a batch. A batch older than the remembered ones is rejected as out of
+// order too: a low sequence does not prove that it was written.
 //
-// A producer that is not known, be it new or forgotten, may begin with any sequence
-// (KIP-360), but not after a batch that was refused: that one would lose its place.
-func (ps *producers) checkSequence(h *recordbatch.Header) (*sequenced, error) {
+// An unknown producer, new or expired, may begin with any sequence (KIP-360). It must not skip a rejected batch,
+// though, because that batch could then never be written in order.
+func (ps *producers) checkSequence(h *recordbatch.Header) (*batchEntry, error) {
 	p := ps.find(h.ProducerID)
 	if h.ProducerID < 0 || p == nil {
 		return nil, nil
@@ -182,11 +179,11 @@ func (ps *producers) checkSequence(h *recordbatch.Header) (*sequenced, error) {
 	}
 	first, last := h.BaseSequence, sequenceAfter(h.BaseSequence, h.LastOffsetDelta)
 	if len(p.batches) == 0 {
-		if notAfter(first, p.refused) {
+		if notAfter(first, p.rejected) {
 			return nil, nil
 		}
 		return nil, fmt.Errorf("%w: producer %d epoch %d sends sequences %d to %d, but %d was rejected and has not been resent",
-			ErrOutOfOrderSequence, h.ProducerID, h.ProducerEpoch, first, last, p.refused)
+			ErrOutOfOrderSequence, h.ProducerID, h.ProducerEpoch, first, last, p.rejected)
 	}
 	for i := range p.batches {
 		if p.batches[i].first == first && p.batches[i].last == last {
@@ -201,10 +198,10 @@ func (ps *producers) checkSequence(h *recordbatch.Header) (*sequenced, error) {
 		ErrOutOfOrderSequence, h.ProducerID, h.ProducerEpoch, first, last, newest)
 }
 
-// refuse takes note of a batch that does not get into the log, if its producer has
-// none there: those that it has sent after it must wait until it comes again. The
-// note is not in snapshots: after a restart a producer sends all again, in order.
-func (ps *producers) refuse(h *recordbatch.Header, nowMs int64) {
+// reject records a rejected batch if its producer has no batch in the log. The producer's later batches are then
+// rejected until it resends this one. Snapshots omit this state: after a restart a producer resends everything, in
+// order.
+func (ps *producers) reject(h *recordbatch.Header, nowMs int64) {
 	if h.ProducerID < 0 || h.ProducerEpoch < 0 || h.BaseSequence < 0 {
 		return
 	}
@@ -212,16 +209,16 @@ func (ps *producers) refuse(h *recordbatch.Header, nowMs int64) {
 	switch {
 	case p == nil:
 		p = newProducer(h.ProducerEpoch, nowMs)
-		p.refused = h.BaseSequence
+		p.rejected = h.BaseSequence
 		ps.byID[h.ProducerID] = p
 	case len(p.batches) > 0 || h.ProducerEpoch < p.epoch:
-	case h.ProducerEpoch > p.epoch || notAfter(h.BaseSequence, p.refused):
-		p.epoch, p.refused, p.lastSeen = h.ProducerEpoch, h.BaseSequence, nowMs
+	case h.ProducerEpoch > p.epoch || notAfter(h.BaseSequence, p.rejected):
+		p.epoch, p.rejected, p.lastSeen = h.ProducerEpoch, h.BaseSequence, nowMs
 	}
 }
 
-// update takes note of a batch of records that is in the log; nowMs is 0 in a replay. It tells whether a
-// transaction begins with it.
+// update applies a data batch that is in the log, and reports whether it begins a transaction. nowMs is 0 during
+// recovery.
 func (ps *producers) update(h *recordbatch.Header, nowMs int64) (begins bool) {
 	if h.ProducerID < 0 || h.Control() {
 		return false
@@ -232,7 +229,7 @@ func (ps *producers) update(h *recordbatch.Header, nowMs int64) (begins bool) {
 		ps.byID[h.ProducerID] = p
 	}
 	if p.batches == nil {
-		p.batches = make([]sequenced, 0, keptBatches)
+		p.batches = make([]batchEntry, 0, keptBatches)
 	}
 	if p.epoch != h.ProducerEpoch {
 		p.epoch, p.batches = h.ProducerEpoch, p.batches[:0]
@@ -246,15 +243,15 @@ func (ps *producers) update(h *recordbatch.Header, nowMs int64) (begins bool) {
 	if len(p.batches) == keptBatches || len(p.batches) == keptBatches-1 && mutant.On(mutant.ForgetFifthBatch) {
 		p.batches = append(p.batches[:0], p.batches[1:]...)
 	}
-	p.batches = append(p.batches, sequenced{
+	p.batches = append(p.batches, batchEntry{
 		first: h.BaseSequence, last: sequenceAfter(h.BaseSequence, h.LastOffsetDelta),
 		lastOffset: h.LastOffset(), maxTimestamp: h.MaxTimestamp,
 	})
 	return begins
 }
 
-// sweep forgets producers that were silent for the expiry, at most every tenth of
-// it. The time of those found by a replay is not known: it counts from here.
+// sweep forgets producers that were idle for expiryMs. It runs at most once per tenth of expiryMs. For producers found
+// by replaying the log, the idle time counts from the first sweep.
 func (ps *producers) sweep(nowMs, expiryMs int64) {
 	if nowMs-ps.swept < expiryMs/10 && nowMs >= ps.swept {
 		return

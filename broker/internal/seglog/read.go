@@ -11,21 +11,20 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Read is a piece of a log.
+// Read is the result of [Log.Read].
 type Read struct {
-	Data        []byte // whole batches as stored; fresh, owned by the caller
-	NextOffset  int64  // where to read on: the offset after the last batch of Data, or after those that a compaction took away
+	Data        []byte // whole batches as stored; newly allocated, owned by the caller
+	NextOffset  int64  // where the next read starts: after the last batch of Data, or after a compacted gap
 	StartOffset int64  // log start offset
 	EndOffset   int64  // log end offset
 }
 
-// Read returns whole batches as stored, from the one that holds from on: up to
-// maxBytes, of one segment, and none whose base offset is limit (the high
-// watermark) or above. With minOne the first batch comes even if it alone is longer
-// than maxBytes. No CRC is checked, except with [Config.OnDamage].
+// Read returns whole batches as stored, starting with the batch that holds offset from. The batches total at most
+// maxBytes, come from one segment, and begin below limit (the high watermark). With minOne the first batch is returned
+// even if it is longer than maxBytes. CRCs are checked only with [Config.OnDamage].
 //
-// Errors: [ErrOffsetOutOfRange] unless log start offset <= from <= log end offset,
-// [*CorruptError] where a file is not what it should be, [ErrClosed].
+// Errors: [ErrOffsetOutOfRange] unless log start offset <= from <= log end offset, [*CorruptError] for a damaged file,
+// [ErrClosed].
 func (l *Log) Read(from int64, maxBytes int, limit int64, minOne bool) (Read, error) {
 	r := Read{NextOffset: from, StartOffset: l.start.Load(), EndOffset: l.end.Load()}
 	if from < r.StartOffset || from > r.EndOffset {
@@ -55,7 +54,7 @@ func (l *Log) Read(from int64, maxBytes int, limit int64, minOne bool) (Read, er
 		return found, err
 	})
 	if err == nil && !found {
-		r.NextOffset = limit // a compaction took all that there was
+		r.NextOffset = limit // compaction removed the whole range
 		if from := max(from, l.sparse.Load()); from < limit {
 			err = &CorruptError{File: l.cfg.Dir, Offset: from, Cause: fmt.Errorf("no batch before %d", limit)}
 		}
@@ -66,9 +65,9 @@ func (l *Log) Read(from int64, maxBytes int, limit int64, minOne bool) (Read, er
 	return r, nil
 }
 
-// eachFrom calls fn for the segment that offset lies in and those after it, until
-// it is done. fn may use the segment's file. A segment that goes meanwhile is looked
-// for anew: a compaction has put another in its place, which begins at the same offset or before.
+// eachFrom calls fn for the segment that holds offset and for later segments, until fn is done. fn may use the
+// segment's file. If a segment disappears meanwhile, eachFrom looks it up again: compaction has replaced it with one
+// that begins at the same offset or before.
 func (l *Log) eachFrom(offset int64, fn func(*segment) (done bool, err error)) error {
 	for {
 		if l.closed.Load() {
@@ -83,7 +82,7 @@ func (l *Log) eachFrom(offset int64, fn func(*segment) (done bool, err error)) e
 			offset = max(offset, s.base)
 			err := s.acquire()
 			if errors.Is(err, errGone) {
-				break // it is off the list by now, or the log is closed
+				break // the list has changed, or the log is closed
 			}
 			if err != nil {
 				return err
@@ -123,7 +122,7 @@ func (s *segment) read(r *Read, from int64, maxBytes int, limit int64, minOne bo
 	for cut < len(data) {
 		h, err := ParseHeader(data[cut:])
 		if err != nil && len(data)-cut < recordbatch.HeaderSize || next >= limit || err == nil && h.Length > len(data)-cut {
-			break // the rest is not asked for, or is a batch in part
+			break // the rest is beyond limit, or a partial batch
 		}
 		if err == nil && cut > 0 && h.BaseOffset >= limit {
 			break
@@ -133,7 +132,7 @@ func (s *segment) read(r *Read, from int64, maxBytes int, limit int64, minOne bo
 		}
 		if err != nil {
 			if cut > 0 {
-				break // the next read will tell
+				break // the next read reports the error
 			}
 			return false, &CorruptError{File: s.path, Position: pos, Offset: next, Cause: err}
 		}
@@ -143,8 +142,8 @@ func (s *segment) read(r *Read, from int64, maxBytes int, limit int64, minOne bo
 	return true, nil
 }
 
-// locate returns the batch that holds offset and its position, or the first after
-// offset if a compaction took that one away; io.EOF if there is none in the segment.
+// locate returns the header and position of the batch that holds offset, or of the next batch if compaction removed
+// that one. It returns io.EOF if the segment has neither.
 func (s *segment) locate(offset int64) (recordbatch.Header, int64, error) {
 	w, err := s.walkFrom(offset)
 	if err != nil {
@@ -158,8 +157,8 @@ func (s *segment) locate(offset int64) (recordbatch.Header, int64, error) {
 	}
 }
 
-// walkFrom returns a walker on a batch near offset and not after it. An index that
-// points elsewhere than to the batch it names is made anew.
+// walkFrom returns a walker at a batch near offset and not after it. If the index entry does not match the file, the
+// index is rebuilt.
 func (s *segment) walkFrom(offset int64) (*walker, error) {
 	x, err := s.index()
 	if err != nil {
@@ -176,8 +175,8 @@ func (s *segment) walkFrom(offset int64) (*walker, error) {
 	return newWalker(s, int64(e.pos), s.base+int64(e.rel), s.size.Load(), lookupWindow), nil
 }
 
-// walkAt returns a walker on the batch that an entry of the index names, on the way to the relative offset
-// goal; a *CorruptError if it is not there. The first batch is not looked at.
+// walkAt returns a walker at the batch of index entry e, or a *CorruptError if that batch is not there. goal is the
+// relative offset that the caller seeks. The segment's first batch is not verified.
 func (s *segment) walkAt(e offsetEntry, goal int64) (*walker, error) {
 	w := newWalker(s, int64(e.pos), s.base+int64(e.rel), s.size.Load(), lookupWindow)
 	w.alone = int64(e.rel) == goal
@@ -197,8 +196,8 @@ func (s *segment) walkAt(e offsetEntry, goal int64) (*walker, error) {
 	return w, nil
 }
 
-// checkTime looks at the batch that an entry of the time index names: a
-// *CorruptError says that the entry is not true, or how to find the batch is not.
+// checkTime verifies a time index entry against its batch. A *CorruptError means that the entry, or the offset index
+// entry that leads to the batch, is wrong.
 func (s *segment) checkTime(x *indexes, e timeEntry) error {
 	w, err := s.walkAt(x.floor(int64(e.rel)), int64(e.rel))
 	if err != nil {
@@ -221,8 +220,7 @@ func (s *segment) checkTime(x *indexes, e timeEntry) error {
 	}
 }
 
-// rebuildFor makes the index anew if cause is that it was not true, and returns
-// cause otherwise.
+// rebuildFor rebuilds the indexes if cause is a *CorruptError, and returns cause otherwise.
 func (s *segment) rebuildFor(cause error) (indexes, error) {
 	if _, bad := errors.AsType[*CorruptError](cause); !bad {
 		return indexes{}, cause

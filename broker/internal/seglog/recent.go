@@ -9,38 +9,39 @@ import (
 )
 
 const (
-	// recentBatch is the length of the longest batch that is kept. For a longer one the copy costs about what it saves.
+	// recentBatch is the length of the longest cached batch. For a longer one the copy costs about as much as it saves.
 	recentBatch = 8 << 10
-	// leastRecent is the length with which a ring begins.
+	// leastRecent is the initial size of the ring.
 	leastRecent = 8 * recentBatch
 )
 
-// Recent is a ring with copies of the short batches that were appended last, to all logs that share it. It saves readers
-// that keep up a system call for each partition. The ring grows when a reader misses bytes that a longer one would have had.
+// Recent is a ring buffer that caches the most recently appended short batches of all logs that share it. It saves
+// caught-up readers one system call per partition. The ring grows when a reader misses bytes that a larger ring would
+// have held.
 //
-// It is safe for concurrent use, and nobody waits for it: while it is in use, a batch is not kept, or is read from its file.
+// It is safe for concurrent use and never blocks: under contention, a batch is not cached, or is read from its file.
 type Recent struct {
 	most   int64
-	wanted atomic.Int64 // length of the ring from the next batch on
+	wanted atomic.Int64 // size of the ring from the next add on
 	served atomic.Uint64
 
 	mu    sync.RWMutex
 	ring  []byte
-	first int64 // place of the first batch in this ring. A place counts all bytes that were ever added
+	first int64 // place of the first batch in this ring; a place is a position among all bytes ever added
 	end   int64 // place of the next batch
 }
 
-// NewRecent returns a ring of at most so many bytes.
+// NewRecent returns a ring that grows to at most the given number of bytes.
 func NewRecent(most int) *Recent {
 	r := &Recent{most: int64(max(most, leastRecent))}
 	r.wanted.Store(leastRecent)
 	return r
 }
 
-// Served returns how many bytes readers have got from the ring.
+// Served returns how many bytes were read from the ring.
 func (r *Recent) Served() uint64 { return r.served.Load() }
 
-// noPlace is that of a batch that is not kept.
+// noPlace is the place of a batch that is not cached.
 const noPlace = -1
 
 // add copies a batch over the oldest bytes, and returns its place.

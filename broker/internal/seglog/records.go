@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// maxHeaders bounds those of a record. One of two bytes takes twenty times as much when it is parsed.
+// maxHeaders limits the headers of a record. A two-byte header takes twenty times as much memory once parsed.
 const maxHeaders = 1 << 20
 
-// Limits on what is decompressed. Records stream, so those of a batch bound work, not memory.
+// Limits on decompressed sizes. Records are streamed, so the batch limit bounds work, not memory.
 const (
 	maxRecordBytes = 64 << 20 // of one record
-	maxBatchMemory = 1 << 30  // of all records of a stored batch, which a mirror or an earlier release may have taken
+	maxBatchMemory = 1 << 30  // of all records of a stored batch, which a mirror or an earlier release may have accepted
 )
 
 // EachRecord calls fn for each record of batch, in order, and returns fn's first
@@ -37,10 +37,10 @@ func (u *Unpackers) EachRecord(batch []byte, fn func(Record) error) error {
 	return eachRecord(u, batch, fn, nil, false)
 }
 
-// EveryRecord is EachRecord for a batch that [ValidateBatch] has passed and that is not stored yet. It also refuses
-// what would stop or mislead a consumer: offsets that do not count up, bytes behind the records that the header counts,
-// a compressed stream with a wrong end, and with [ErrTooLarge] more than 256 MiB of records. fn may not get the records
-// that skip describes, if that is not nil.
+// EveryRecord is EachRecord for a batch that has passed [ValidateBatch] and is not stored yet. It also rejects input
+// that would stop or mislead a consumer: non-consecutive offsets, bytes after the last record, a compressed stream with
+// a bad end, and, with [ErrTooLarge], more than 256 MiB of records. If skip is not nil, fn may not be called for the
+// records that skip describes.
 func (u *Unpackers) EveryRecord(batch []byte, skip *Keyed, fn func(Record) error) error {
 	return eachRecord(u, batch, fn, skip, true)
 }
@@ -75,7 +75,7 @@ func eachRecord(from *Unpackers, batch []byte, fn func(Record) error, skip *Keye
 	return err
 }
 
-// eachPlain reads the records of an uncompressed batch where they lie.
+// eachPlain reads the records of an uncompressed batch in place.
 func eachPlain(h *recordbatch.Header, body []byte, skip *Keyed, fn func(Record) error) error {
 	var rec Record
 	for i := int32(0); i < h.Records; i++ {
@@ -126,8 +126,8 @@ func eachStreamed(h *recordbatch.Header, u *unpacker, skip *Keyed, gapless bool,
 	return nil
 }
 
-// nextRecord returns a record without its length, valid until the next call. One that does not fit br's buffer is
-// copied to long, which grows with the bytes that are there, not with the length that is claimed.
+// nextRecord returns a record without its length, valid until the next call. A record that does not fit br's buffer is
+// copied to long, which grows with the bytes actually read, not with the claimed length.
 func nextRecord(br *bufio.Reader, long *bytes.Buffer) ([]byte, error) {
 	size, err := binary.ReadVarint(br)
 	switch {
@@ -141,11 +141,11 @@ func nextRecord(br *bufio.Reader, long *bytes.Buffer) ([]byte, error) {
 		return long.Bytes(), err
 	}
 	b, err := br.Peek(int(size))
-	_, _ = br.Discard(len(b)) // reads nothing, so b stays
+	_, _ = br.Discard(len(b)) // reads nothing, so b stays valid
 	return b, err
 }
 
-// unexpected says io.EOF in the middle of something as what it is.
+// unexpected converts io.EOF to io.ErrUnexpectedEOF.
 func unexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -160,7 +160,7 @@ func (r *Record) parse(h *recordbatch.Header, b []byte) error {
 	if len(b) == 0 {
 		return errMalformed
 	}
-	timestampDelta, tw := varint(b[1:]) // behind the attributes
+	timestampDelta, tw := varint(b[1:]) // after the attributes
 	offsetDelta, ow := varint(b[1+tw:])
 	if tw <= 0 || ow <= 0 || offsetDelta < 0 || offsetDelta > int64(h.LastOffsetDelta) {
 		return errMalformed
@@ -177,7 +177,8 @@ func (r *Record) parse(h *recordbatch.Header, b []byte) error {
 	return r.parseHeaders(b)
 }
 
-// parseHeaders reads the end of a record. A name is copied only if the record before has another in its place.
+// parseHeaders reads a record's headers. A name is copied only if it differs from the previous record's name at that
+// index.
 func (r *Record) parseHeaders(b []byte) error {
 	n, w := varint(b)
 	if w <= 0 || n < 0 || n > int64(len(b)/2) {
@@ -203,7 +204,7 @@ func (r *Record) parseHeaders(b []byte) error {
 	return nil
 }
 
-// nullable reads a length and as many bytes; -1 is nil. If b does not begin so, rest is nil.
+// nullable reads a length-prefixed field; length -1 is nil. If the field is malformed, rest is nil.
 func nullable(b []byte) (field, rest []byte) {
 	switch n, w := varint(b); {
 	case w <= 0 || n < -1 || n > int64(len(b)-w):

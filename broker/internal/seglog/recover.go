@@ -14,11 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Open opens the log in cfg.Dir, or makes an empty one. After an unclean stop it
-// checks what was written since the recovery point and cuts off what is torn; damage
-// below the recovery point, where all was durable, is a [*CorruptError] and nothing
-// is changed. The rules are in docs/reference/log.md. One Log may be open for a
-// folder at a time: the broker's lock on its data folder sees to that.
+// Open opens the log in cfg.Dir, or creates an empty one. After an unclean stop it verifies the batches above the
+// recovery point and truncates a torn tail. Damage below the recovery point, where all data was durable, is a
+// [*CorruptError], and nothing is changed. The rules are in docs/reference/log.md. Only one Log may be open per
+// directory; the broker's lock on its data directory ensures that.
 func Open(cfg Config) (*Log, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -35,8 +34,7 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// A recovery brings a folder's files back to a log. It runs on one goroutine,
-// before anybody else sees the log.
+// A recovery loads a log from the files in its directory. It runs on one goroutine, before the log is shared.
 type recovery struct {
 	l     *Log
 	segs  []*segment
@@ -45,17 +43,17 @@ type recovery struct {
 	marked  bool  // there is a checkpoint
 	point   int64 // if marked: its recovery point
 	start   int64 // log start offset
-	durable int64 // recovery point: all below was durable
-	clean   bool  // the log was closed, nothing needs a check
+	durable int64 // recovery point: offsets below were durable
+	clean   bool  // the log was closed cleanly, so nothing needs a check
 	last    int64 // if clean: base of the last segment
 	lastLen int64 // if clean: its bytes
 	from    int64 // where the scan of batch headers begins
-	gone    int   // of so many segments, all below the log start offset, something is missing
+	gone    int   // number of leading segments to remove: they are incomplete and below the log start offset
 	checked int64 // bytes of the batches above the recovery point
-	torn    bool  // the log was cut
+	torn    bool  // the log was truncated
 
-	snapshot int64 // of the producers' state, -1 if there is none
-	known    int64 // the producers' state is loaded up to here
+	snapshot int64 // offset of the loaded producer snapshot, or -1
+	known    int64 // the producer state is loaded up to this offset
 }
 
 func (r *recovery) run() error {
@@ -69,7 +67,7 @@ func (r *recovery) run() error {
 	return nil
 }
 
-// makeDir makes the folder if there is none, and lists its files.
+// makeDir creates the directory if needed, and lists its files.
 func (r *recovery) makeDir() error {
 	fsys, dir := r.l.cfg.FS, r.l.cfg.Dir
 	if _, err := fsys.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +80,7 @@ func (r *recovery) makeDir() error {
 	return err
 }
 
-// readMarks reads the marks of a clean stop, if there are any, and the checkpoint.
+// readMarks reads the checkpoints and the clean-stop marker, if there is one.
 func (r *recovery) readMarks() error {
 	l := r.l
 	start, durable, err := l.readCheckpoint(r.files.moved)
@@ -90,7 +88,7 @@ func (r *recovery) readMarks() error {
 	case err == nil:
 		r.marked, r.point, r.start, r.durable = true, durable, start, durable
 	case len(r.files.segments) == 0 && errors.Is(err, fs.ErrNotExist): // a new log
-	case len(r.files.segments) == 0 && errors.Is(err, errMark): // where to go on from is lost
+	case len(r.files.segments) == 0 && errors.Is(err, errMark): // the next offset is lost
 		return &CorruptError{File: filepath.Join(l.cfg.Dir, checkpointName), Cause: err}
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, errMark):
 		r.start, r.durable = r.files.segments[0], r.files.segments[0]
@@ -108,16 +106,16 @@ func (r *recovery) readMarks() error {
 	if cerr == nil && err == nil && mark[0] >= r.start {
 		r.clean, r.durable, r.last, r.lastLen = true, mark[0], mark[1], mark[2]
 	}
-	// No sync: a crash may bring the mark back. It then vouches for the same bytes as
-	// before, which are durable and never change, or the lengths differ.
+	// No sync: a crash may bring the marker back. It then either describes the same bytes as before, which are durable
+	// and never change, or its length does not match the segment.
 	if err := l.cfg.FS.Remove(filepath.Join(l.cfg.Dir, cleanName)); err != nil {
 		return fmt.Errorf("remove the clean-stop marker: %w", err)
 	}
 	return nil
 }
 
-// readCleaned reads how far the log was compacted. Without the file it was not;
-// with one that can't be read, it may have been up to the recovery point.
+// readCleaned reads how far the log was compacted. A missing file means that it never was. With an unreadable file,
+// gaps are allowed up to the recovery point.
 func (r *recovery) readCleaned() error {
 	l := r.l
 	mark, err := l.readMark(cleanerName, cleanerMagic, cleanerFields)
@@ -134,14 +132,13 @@ func (r *recovery) readCleaned() error {
 	return nil
 }
 
-// loadProducers reads the newest snapshot of the producers' state that can be
-// trusted.
+// loadProducers loads the newest usable producer snapshot.
 func (r *recovery) loadProducers() error {
 	l := r.l
 	r.snapshot = -1
 	for _, at := range slices.Backward(r.files.snapshots) {
 		if at > r.durable {
-			continue // of batches that may be gone
+			continue // it describes batches that may be lost
 		}
 		b, err := readFile(l.cfg.FS, fileName(l.cfg.Dir, at, snapshotSuffix), 1<<30)
 		if err == nil {
@@ -156,8 +153,8 @@ func (r *recovery) loadProducers() error {
 	return nil
 }
 
-// openSegments opens the segment files, without those that lie wholly below the
-// log start offset and the snapshot: a crash came before their removal was done.
+// openSegments opens the segment files. It deletes segments that lie wholly below both the log start offset and the
+// snapshot: a crash interrupted their removal.
 func (r *recovery) openSegments() error {
 	l, bases := r.l, r.files.segments
 	if len(bases) > 1 && bases[1] <= r.start {
@@ -185,8 +182,8 @@ func (r *recovery) openSegments() error {
 	return nil
 }
 
-// loadEpochs reads the leader epochs; without the file they come from the batches.
-// With it and the snapshot it is known where the scan begins.
+// loadEpochs reads the leader epochs; without their file, the scan rebuilds them from the batches. It also sets r.from,
+// which depends on that file and on the snapshot.
 func (r *recovery) loadEpochs() error {
 	r.from = math.MaxInt64
 	l := r.l
@@ -205,7 +202,7 @@ func (r *recovery) loadEpochs() error {
 	if r.snapshot < 0 {
 		r.known = r.start
 		if len(r.segs) > 0 {
-			r.known = min(r.start, r.segs[0].base) // also from what was deleted and is still there
+			r.known = min(r.start, r.segs[0].base) // includes deleted records whose segment still exists
 		}
 	}
 	r.from = min(r.from, r.known)
@@ -215,7 +212,7 @@ func (r *recovery) loadEpochs() error {
 	return nil
 }
 
-// scan goes over the batches from r.from on and cuts the log where it is torn.
+// scan reads the batches from r.from on, and truncates the log where it is torn.
 func (r *recovery) scan() error {
 	want := r.start
 	if len(r.segs) > 0 && r.segs[0].base < want {
@@ -223,7 +220,7 @@ func (r *recovery) scan() error {
 	}
 	for i, s := range r.segs {
 		last := i == len(r.segs)-1
-		if i == 0 && s.base > want { // no compaction takes the head
+		if i == 0 && s.base > want { // compaction never removes the first segment
 			return r.cut(0, false, &CorruptError{File: s.path, Offset: want, Cause: fmt.Errorf("segment begins at offset %d", s.base)})
 		}
 		if !last && r.segs[i+1].base <= r.from {
@@ -231,7 +228,7 @@ func (r *recovery) scan() error {
 			continue
 		}
 		if s.base <= r.start && !r.meets(s.base, want) {
-			r.gone, want = i, s.base // the removal of those before it was cut short
+			r.gone, want = i, s.base // the removal of earlier segments was interrupted
 		}
 		var next int64
 		var err error
@@ -245,7 +242,7 @@ func (r *recovery) scan() error {
 		}
 		if ce, ok := errors.AsType[*CorruptError](err); ok {
 			if !last && r.segs[i+1].base <= r.start {
-				r.gone, want = i+1, r.segs[i+1].base // nobody reads it any more
+				r.gone, want = i+1, r.segs[i+1].base // the segment is below the log start offset
 				continue
 			}
 			return r.cut(i, r.meets(s.base, want), ce)
@@ -259,20 +256,19 @@ func (r *recovery) scan() error {
 	return r.checkEnd(want)
 }
 
-// meets tells whether a segment at base may come where want is the next offset:
-// a compaction may have taken the batches between.
+// meets reports whether a segment at base may follow when want is the next offset. Compaction may have removed the
+// batches in between.
 func (r *recovery) meets(base, want int64) bool {
 	return base == want || base > want && base <= r.l.sparse.Load()
 }
 
-// mustHave reports whether something from offset on was durable and not deleted.
-// What is below the log start offset may be there in part: segments are removed
-// one by one, and a crash brings back some of them.
+// mustHave reports whether any record from offset on was durable and not deleted. The log may be incomplete below its
+// start offset: segments are removed one by one, and a crash brings some of them back.
 func (r *recovery) mustHave(offset int64) bool {
 	return offset < r.durable && r.start < r.durable
 }
 
-// checkEnd refuses a log that ends too early without a sign of damage.
+// checkEnd rejects a log that ends before its recovery point without other signs of damage.
 func (r *recovery) checkEnd(end int64) error {
 	if !r.mustHave(end) {
 		return nil
@@ -284,8 +280,8 @@ func (r *recovery) checkEnd(end int64) error {
 	return e
 }
 
-// loadLast takes the last segment as a clean stop left it, if its indexes can be
-// read, and returns the log end offset.
+// loadLast loads the last segment after a clean stop, and returns the log end offset. It scans the segment only if the
+// indexes are unusable.
 func (r *recovery) loadLast(s *segment) (int64, error) {
 	x, err := s.readIndex()
 	if err == nil {
@@ -307,12 +303,11 @@ func (r *recovery) loadLast(s *segment) (int64, error) {
 	return r.durable, nil
 }
 
-// checkIndex looks at what the appender will build upon: the last entries of the
-// indexes of the last segment.
+// checkIndex verifies the last entries of the last segment's indexes, which appends will extend.
 func (r *recovery) checkIndex(s *segment, x *indexes) error {
 	n := len(x.times)
 	if n == 0 {
-		return nil // so is the segment
+		return nil // the segment is empty
 	}
 	if err := s.acquire(); err != nil {
 		return err
@@ -326,8 +321,8 @@ func (r *recovery) checkIndex(s *segment, x *indexes) error {
 	return s.checkTime(x, x.times[n-1])
 }
 
-// scanSegment goes over one segment's batches, checks the CRC of those that need
-// not be durable, and returns the offset after the last. It builds the indexes.
+// scanSegment reads one segment's batches, builds its indexes, and checks the CRCs above the recovery point. It returns
+// the offset after the last batch.
 func (r *recovery) scanSegment(s *segment) (int64, error) {
 	if err := s.acquire(); err != nil {
 		return 0, err
@@ -363,7 +358,7 @@ func (r *recovery) scanSegment(s *segment) (int64, error) {
 	}
 }
 
-// replay takes note of who has sent a batch, and of transactions that end.
+// replay applies a batch to the producer state and to the index of aborted transactions.
 func (r *recovery) replay(s *segment, w *walker, h *recordbatch.Header, pos int64) error {
 	if !h.Control() {
 		if h.BaseOffset >= r.known {
@@ -385,9 +380,8 @@ func (r *recovery) replay(s *segment, w *walker, h *recordbatch.Header, pos int6
 	return nil
 }
 
-// cut ends the log at the damage: segment i keeps what is before it (or goes, if
-// it is in the wrong place as a whole), the segments after it go. What was
-// durable is never cut.
+// cut truncates the log at the damage. With keep, segment i keeps its bytes before the damage; otherwise it is removed.
+// All later segments are removed. If durable records would be lost, cut returns the damage instead.
 func (r *recovery) cut(i int, keep bool, damage *CorruptError) error {
 	if r.mustHave(damage.Offset) {
 		return damage
@@ -419,12 +413,11 @@ func (r *recovery) cut(i int, keep bool, damage *CorruptError) error {
 	return nil
 }
 
-// finish makes what was found durable, so that it can be built upon, and
-// publishes the log.
+// finish makes the recovered state durable, so that appends can build on it, and publishes the log.
 func (r *recovery) finish() error {
 	l := r.l
 	if end := l.end.Load(); end < r.start {
-		// Records below the log start offset are all that is left: start anew there.
+		// Only records below the log start offset are left: restart the log at that offset.
 		r.gone = len(r.segs)
 		l.end.Store(r.start)
 	}
@@ -466,8 +459,8 @@ func (r *recovery) finish() error {
 	return nil
 }
 
-// removeStale removes unfinished files, and snapshots that tell of batches which
-// are gone: once other batches have their offsets nobody could tell.
+// removeStale removes unfinished files, and snapshots that may describe lost batches. Once new batches reuse their
+// offsets, such a snapshot would look valid.
 func (r *recovery) removeStale() error {
 	l := r.l
 	for _, name := range r.files.strays {
@@ -486,7 +479,7 @@ func (r *recovery) removeStale() error {
 	return nil
 }
 
-// readAge takes the time of a segment's first batch as its beginning.
+// readAge sets the segment's age from the timestamp of its first batch.
 func (r *recovery) readAge(s *segment) error {
 	if s.size.Load() == 0 {
 		return nil

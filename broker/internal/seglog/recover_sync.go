@@ -8,11 +8,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// shortTail is how many bytes a recovery leaves above the recovery point, at most. Checking them again after the next
-// crash costs less than the two syncs of a checkpoint.
+// shortTail is the most bytes that recovery leaves above the recovery point. Checking them again after the next crash
+// costs less than the two syncs of a checkpoint.
 const shortTail = 1 << 20
 
-// sync makes durable what an unclean stop left. The indexes of sealed segments that were scanned go to their files.
+// sync makes the data left by an unclean stop durable, and writes the indexes of the sealed segments that were scanned.
 func (r *recovery) sync() error {
 	l := r.l
 	unsynced := !r.clean && (r.torn || l.end.Load() > r.durable)
@@ -36,7 +36,7 @@ func (r *recovery) sync() error {
 	if r.clean {
 		return nil
 	}
-	if err := r.syncFolders(); err != nil {
+	if err := r.syncDirs(); err != nil {
 		return err
 	}
 	err := r.moveRecoveryPoint()
@@ -47,22 +47,24 @@ func (r *recovery) sync() error {
 	return err
 }
 
-// syncFolders makes the folder and the names in it durable. A folder has a checkpoint only once it is durable itself.
-func (r *recovery) syncFolders() error {
+// syncDirs makes the log's directory and its entries durable. A checkpoint is written only once the directory itself is
+// durable.
+func (r *recovery) syncDirs() error {
 	l := r.l
 	l.flush.listed = l.flush.created.Load()
 	if !r.marked {
 		if err := l.cfg.FS.SyncDir(filepath.Dir(l.cfg.Dir)); err != nil {
 			return err
 		}
-		if len(r.files.segments) == 0 { // a new log: its checkpoint syncs the folder
+		if len(r.files.segments) == 0 { // a new log: writing its checkpoint syncs the directory
 			return nil
 		}
 	}
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// moveRecoveryPoint writes a checkpoint for the log's end, unless the one that was read is near it, in the last segment.
+// moveRecoveryPoint writes a checkpoint at the log's end, unless the existing one is in the last segment and near the
+// end.
 func (r *recovery) moveRecoveryPoint() error {
 	l, end := r.l, r.l.end.Load()
 	near := r.segs[len(r.segs)-1].base <= r.point && r.point <= end && r.checked <= shortTail

@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Replicate appends whole batches of a leader's log with their offsets and leader epochs. They may skip offsets that
-// the leader has compacted away. A batch of an epoch above maxEpoch is refused. Batches before an error stay.
+// Replicate appends whole batches of a leader's log, keeping their offsets and leader epochs. The batches may skip
+// offsets that the leader has compacted away. A batch with an epoch above maxEpoch is rejected. Batches before an error
+// are kept.
 //
 // Errors: [ErrCorruptBatch], [ErrOffsetOutOfRange] for a batch that begins before the log end offset,
-// [ErrStaleLeaderEpoch], and those of [Log.AppendBatch] that the disk and a closed log cause.
+// [ErrStaleLeaderEpoch], and the disk and closed-log errors of [Log.AppendBatch].
 func (l *Log) Replicate(data []byte, maxEpoch int32, now time.Time) error {
 	if err := l.allowGaps(data); err != nil {
 		return fmt.Errorf("replicate: %w", err)
@@ -92,14 +93,14 @@ func (l *Log) appendCopy(b *Batch, nowMs int64) error {
 		return err
 	}
 	if b.Control() {
-		l.tellFirst(b, s)
+		l.addFirstOffset(b, s)
 	}
 	return l.put(s, b, nowMs)
 }
 
-// tellFirst adds the offset at which its transaction began to a marker, if that is before s. The leader has done so
-// only for its own segments.
-func (l *Log) tellFirst(b *Batch, s *segment) {
+// addFirstOffset adds the transaction's first offset to a marker if the transaction began before s. The leader has done
+// so only for its own segment boundaries.
+func (l *Log) addFirstOffset(b *Batch, s *segment) {
 	first := l.producers.openSince(b.ProducerID)
 	e, err := parseMarker(&b.Header, b.bytes)
 	if err != nil || e.first >= 0 || first < 0 || first >= s.base {
@@ -122,8 +123,8 @@ func (l *Log) FirstBatchOffset() int64 {
 	return min(start, s.first)
 }
 
-// Filler returns a batch without records that ends at end. A follower gets it if a compaction has removed all
-// batches from its position to the end of the log, which it could not reach otherwise.
+// Filler returns an empty batch that ends at end. A follower receives it if compaction has removed all batches from its
+// position to the end of the log, which it could not reach otherwise.
 func (l *Log) Filler(end int64) []byte {
 	h := recordbatch.Header{
 		BaseOffset: end - 1, LeaderEpoch: l.EpochAt(end - 1),
@@ -137,7 +138,7 @@ func (l *Log) Filler(end int64) []byte {
 // EpochEnd returns the highest leader epoch of the log that is not above epoch, and the offset after its records. If
 // the log has none, it returns epoch itself and the offset at which the log's records begin.
 func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {
-	end = l.end.Load() // before the epochs: an append may begin a new one
+	end = l.end.Load() // loaded before the epochs: an append may begin a new one
 	e := &l.epochs
 	e.mu.RLock()
 	defer e.mu.RUnlock()

@@ -4,19 +4,20 @@ package seglog
 
 import "github.com/millrace/millrace/internal/sys/vfs"
 
-// A segment of more than reserveFrom bytes has room set aside behind its end: up to one byte for each reserveShare of its
-// length or one reserveUnit, and reserveMost at most. That saves a fifth of the time that writes to the page cache take.
+// A segment larger than reserveFrom has disk space preallocated after its end: up to 1/reserveShare of its length or
+// one reserveUnit, and at most reserveMost. That saves a fifth of the time of writes to the page cache.
 const (
 	reserveFrom  = 8 << 20
 	reserveShare = 8
 	reserveMost  = 8 << 20
 )
 
-// reserveUnit is the largest page of the page cache. Each reservation may lie elsewhere on the disk, and ext4 reads a
-// page that spans two of them block by block. So they begin and end at multiples of this.
+// reserveUnit is the largest page size of the page cache. Preallocations need not be contiguous on disk, and ext4 reads
+// a page that spans two of them block by block, so they are aligned to this size.
 const reserveUnit = 2 << 20
 
-// reserve sets room aside for a write that ends at end, and for the next ones. It is the appender's, who has acquired s.
+// reserve preallocates space for a write that ends at end, and for later writes. Only the appender calls it, with s
+// acquired.
 func (s *segment) reserve(end int64) {
 	from := max(reserveFrom, s.reserved, s.size.Load())
 	if end <= from {
@@ -28,13 +29,13 @@ func (s *segment) reserve(end int64) {
 	}
 }
 
-// unreserve frees the room behind a sealed segment, which an earlier run may have set aside too.
+// unreserve frees the preallocated space after a sealed segment, which may stem from an earlier run.
 func (s *segment) unreserve() {
 	size := s.size.Load()
 	if size < reserveFrom {
 		return
 	}
-	if written, err := s.lastWrite(); err == nil && s.truncate(size) == nil { // or it goes with the file
-		_ = s.log.cfg.FS.SetModTime(s.path, written) // or retention counts from now
+	if written, err := s.lastWrite(); err == nil && s.truncate(size) == nil { // on failure the space is freed with the file
+		_ = s.log.cfg.FS.SetModTime(s.path, written) // on failure retention counts from now
 	}
 }

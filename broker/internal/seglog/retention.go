@@ -12,16 +12,15 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A Retention says what a log may keep. Negative values are no limit.
+// A Retention limits the age and size of a log. Negative values mean no limit.
 type Retention struct {
-	Age   time.Duration // retention.ms: of a segment's highest timestamp, and of its last write
-	Bytes int64         // retention.bytes: that the log has at least when its oldest segment goes
+	Age   time.Duration // retention.ms: applies to both a segment's highest timestamp and its last write
+	Bytes int64         // retention.bytes: the oldest segment is removed if at least this much remains
 }
 
-// Retain removes whole segments from the head of the log that r does not let it
-// keep, and says how many. The log start offset has moved, durably, before the first
-// file goes. What lies at limit (the high watermark) or above stays. The active segment
-// is never removed: if even its latest record is too old, another takes its place first.
+// Retain removes the oldest segments that exceed r, and returns how many. It durably advances the log start offset
+// before it removes a file. Records at limit (the high watermark) or above are kept. The active segment is never
+// removed: if it has expired too, the log rolls first.
 func (l *Log) Retain(r Retention, limit int64, now time.Time) (removed int, err error) {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -29,13 +28,13 @@ func (l *Log) Retain(r Retention, limit int64, now time.Time) (removed int, err 
 		return 0, fmt.Errorf("retain: %w", ErrClosed)
 	}
 	segs, end := *l.segs.Load(), l.end.Load()
-	n, start, err := l.outlived(segs, r, min(limit, end), now)
+	n, start, err := l.expiredSegments(segs, r, min(limit, end), now)
 	if err != nil {
 		return 0, fmt.Errorf("retain: %w", err)
 	}
 	if n == len(segs) {
 		rolled, rerr := l.rollAt(end)
-		if !rolled { // a record has come, or there is no room for another segment
+		if !rolled { // a record has arrived, or there is no space for another segment
 			n, start = n-1, segs[n-1].base
 		}
 		if rerr != nil && (n == 0 || !vfs.IsFull(rerr)) {
@@ -51,9 +50,8 @@ func (l *Log) Retain(r Retention, limit int64, now time.Time) (removed int, err 
 	return n, nil
 }
 
-// outlived is how many segments at the head r does not let the log keep, and the
-// offset after them.
-func (l *Log) outlived(segs []*segment, r Retention, limit int64, now time.Time) (n int, start int64, err error) {
+// expiredSegments returns how many leading segments exceed r, and the offset after them.
+func (l *Log) expiredSegments(segs []*segment, r Retention, limit int64, now time.Time) (n int, start int64, err error) {
 	total := l.Size()
 	for i, s := range segs {
 		end, size := l.end.Load(), s.size.Load()
@@ -86,8 +84,8 @@ func (s *segment) expired(t time.Time) (bool, error) {
 	return err == nil && written.Before(t), err
 }
 
-// lastWrite returns when the last record arrived. The file's modification time is the record of that, so whatever
-// else changes the file sets the time back.
+// lastWrite returns when the last record arrived. It uses the file's modification time, so code that changes the file
+// for other reasons must restore that time.
 func (s *segment) lastWrite() (time.Time, error) {
 	info, err := s.log.cfg.FS.Stat(s.path)
 	if err != nil {
@@ -96,7 +94,7 @@ func (s *segment) lastWrite() (time.Time, error) {
 	return info.ModTime(), nil
 }
 
-// inheritLastWrite gives the file at path the latest time of the segments that it replaces.
+// inheritLastWrite gives the file at path the latest modification time of the segments that it replaces.
 func (l *Log) inheritLastWrite(path string, old []*segment) error {
 	var latest time.Time
 	for _, s := range old {
@@ -111,8 +109,8 @@ func (l *Log) inheritLastWrite(path string, old []*segment) error {
 	return l.cfg.FS.SetModTime(path, latest)
 }
 
-// olderThan tells whether the latest record is from before t. Where no record
-// has a timestamp, it is the time of the last change of the file.
+// olderThan reports whether the highest timestamp is before t. If no record has a timestamp, it uses the file's
+// modification time.
 func (s *segment) olderThan(t time.Time) (bool, error) {
 	if err := s.acquire(); err != nil {
 		return false, err
@@ -143,8 +141,8 @@ func (l *Log) rollAt(end int64) (rolled bool, err error) {
 	return err == nil, err
 }
 
-// RollOlder seals the active segment if its first record came so long before now,
-// as the next append would: a log that nobody appends to is to be compacted, too.
+// RollOlder seals the active segment if its first record arrived at least age ago, as the next append would. This lets
+// an idle log be compacted too.
 func (l *Log) RollOlder(age time.Duration, now time.Time) error {
 	l.mu.Lock()
 	seen := l.active().firstSeen
@@ -163,8 +161,8 @@ type retiredFile struct {
 	due  time.Time
 }
 
-// discard removes segments that are off the list: at once, or after a delay. A
-// crash leaves that to the next Open. The caller holds meta.
+// discard removes the files of segments that are no longer in the list, immediately or after a delay. After a crash the
+// next Open finishes the removal. The caller holds meta.
 func (l *Log) discard(gone []*segment, delay time.Duration) {
 	for _, s := range gone {
 		s.retire()

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// rewriteGroup writes the segments of old, which end before end, anew into one.
+// rewriteGroup compacts the segments in old, which end before end, into one new segment.
 func (w *rewrite) rewriteGroup(ctx context.Context, old []*segment, end int64) (err error) {
 	l := w.log
 	base := old[0].base
@@ -56,7 +56,7 @@ func (w *rewrite) rewriteGroup(ctx context.Context, old []*segment, end int64) (
 	return l.swapIn(fresh, old, end)
 }
 
-// copy writes what is to stay of s.
+// copy writes the surviving batches of s to the new segment.
 func (w *rewrite) copy(ctx context.Context, s *segment) error {
 	w.done.BytesRead += s.size.Load()
 	return w.eachBatch(ctx, s, 0, func(h *recordbatch.Header, b []byte) (bool, error) {
@@ -64,7 +64,7 @@ func (w *rewrite) copy(ctx context.Context, s *segment) error {
 		if err != nil || kept == nil {
 			return err == nil, err
 		}
-		if err := w.c.pace.wait(ctx, len(kept)); err != nil {
+		if err := w.c.throttle.wait(ctx, len(kept)); err != nil {
 			return false, err
 		}
 		nh, err := ParseHeader(kept)
@@ -90,7 +90,7 @@ func (w *rewrite) copy(ctx context.Context, s *segment) error {
 	})
 }
 
-// flush writes what is collected to the file.
+// flush writes the buffered batches to the file.
 func (w *rewrite) flush() error {
 	n, err := w.fresh.file().WriteAt(w.c.out, w.at)
 	if err == nil && n < len(w.c.out) {
@@ -105,7 +105,7 @@ func (w *rewrite) flush() error {
 	return nil
 }
 
-// filter returns what is to stay of a batch: b itself, another batch, or nil.
+// filter returns the compacted form of a batch: b itself, a new batch, or nil if it is dropped.
 func (w *rewrite) filter(h *recordbatch.Header, b []byte) ([]byte, error) {
 	if h.Control() {
 		return w.filterMarker(h, b)
@@ -117,8 +117,8 @@ func (w *rewrite) filter(h *recordbatch.Header, b []byte) ([]byte, error) {
 	return kept, err
 }
 
-// filterMarker lets the marker of a transaction stay as long as something else of it does, and then as long as a
-// tombstone: who reads the log meanwhile may have begun with the records.
+// filterMarker keeps a transaction's marker while any of its batches remain, and after that for the tombstone lifetime:
+// a consumer may have read the records before they were removed, and still needs the marker.
 func (w *rewrite) filterMarker(h *recordbatch.Header, b []byte) ([]byte, error) {
 	left := w.left[h.ProducerID]
 	delete(w.left, h.ProducerID)
@@ -131,11 +131,11 @@ func (w *rewrite) filterMarker(h *recordbatch.Header, b []byte) ([]byte, error) 
 	return w.repack(h, b, true, nil)
 }
 
-// filterRecords is filter for a batch of records. Those of an aborted transaction go.
+// filterRecords is filter for a data batch. Records of an aborted transaction are dropped.
 func (w *rewrite) filterRecords(h *recordbatch.Header, b []byte, aborted bool) ([]byte, error) {
-	f, err := w.judge(h, b, aborted)
-	if err != nil { // as in learnBatch
-		return b, nil //nolint:nilerr // told there
+	f, err := w.classify(h, b, aborted)
+	if err != nil { // an undecodable batch is kept, as in mapBatch
+		return b, nil //nolint:nilerr // mapBatch has logged it
 	}
 	w.done.RecordsRead += f.n
 	w.done.Dropped += f.n - f.kept
@@ -148,8 +148,8 @@ func (w *rewrite) filterRecords(h *recordbatch.Header, b []byte, aborted bool) (
 	case f.kept == f.n && !horizon:
 		return b, nil
 	}
-	out, err := w.repack(h, b, horizon, w.c.fates)
-	if errors.Is(err, ErrTooLarge) { // it can't be told anew: it stays as it is
+	out, err := w.repack(h, b, horizon, w.c.verdicts)
+	if errors.Is(err, ErrTooLarge) { // the batch cannot be re-encoded, so it is kept unchanged
 		return b, nil
 	}
 	return out, err
@@ -158,22 +158,22 @@ func (w *rewrite) filterRecords(h *recordbatch.Header, b []byte, aborted bool) (
 // filtered counts the records of a batch.
 type filtered struct {
 	n, kept    int64
-	tombstones bool // among those that were compacted and are kept
+	tombstones bool // some kept record in the mapped range is a tombstone
 }
 
-// A fate says what becomes of a record.
-type fate uint8
+// A verdict says whether compaction keeps a record.
+type verdict uint8
 
 const (
-	dropped        fate = iota
-	unreached           // it stays, because the map does not reach it
-	keyedValue          // it stays if it is the latest of its key
-	keyedTombstone      // likewise
+	dropped        verdict = iota
+	unreached              // kept, because it is beyond the key map's range
+	keyedValue             // kept if it is the latest of its key
+	keyedTombstone         // likewise
 )
 
-// fateOf returns a record's fate as far as it follows without the map. Records without a key, from before the topic
-// was compacted, go, as do tombstones whose time is over.
-func (w *rewrite) fateOf(h *recordbatch.Header, r *Record, aborted bool) fate {
+// initialVerdict classifies a record without consulting the key map. It drops expired tombstones, and records without a
+// key, which date from before the topic was compacted.
+func (w *rewrite) initialVerdict(h *recordbatch.Header, r *Record, aborted bool) verdict {
 	switch {
 	case r.Offset >= w.end:
 		return unreached
@@ -188,8 +188,8 @@ func (w *rewrite) fateOf(h *recordbatch.Header, r *Record, aborted bool) fate {
 	}
 }
 
-// judge sets the cleaner's fates to those of a batch's records, and counts them. b is nil if all are replaced.
-func (w *rewrite) judge(h *recordbatch.Header, b []byte, aborted bool) (filtered, error) {
+// classify fills the cleaner's verdicts for a batch's records, and counts them. b is nil if all records are superseded.
+func (w *rewrite) classify(h *recordbatch.Header, b []byte, aborted bool) (filtered, error) {
 	if b == nil {
 		return filtered{n: int64(h.Records)}, nil
 	}
@@ -197,40 +197,40 @@ func (w *rewrite) judge(h *recordbatch.Header, b []byte, aborted bool) (filtered
 	_, first := c.keys.replaced(h.BaseOffset)
 	_, last := c.keys.replaced(h.LastOffset())
 	marked := first && last
-	c.fates, c.seen = c.fates[:0], c.seen[:0]
+	c.verdicts, c.seen = c.verdicts[:0], c.seen[:0]
 	err := c.unpackers.EachRecord(b, func(r Record) error {
-		fate := w.fateOf(h, &r, aborted)
+		v := w.initialVerdict(h, &r, aborted)
 		if replaced, _ := c.keys.replaced(r.Offset); replaced {
-			fate = dropped
-		} else if fate >= keyedValue && !marked {
+			v = dropped
+		} else if v >= keyedValue && !marked {
 			c.seen = append(c.seen, seenKey{c.hasher.of(r.Key), r.Offset})
 		}
-		c.fates = append(c.fates, fate)
+		c.verdicts = append(c.verdicts, v)
 		return nil
 	})
 	if err != nil {
 		return filtered{}, err
 	}
-	f, next := filtered{n: int64(len(c.fates))}, 0
-	for i := range c.fates {
-		if c.fates[i] >= keyedValue && !marked {
+	f, next := filtered{n: int64(len(c.verdicts))}, 0
+	for i := range c.verdicts {
+		if c.verdicts[i] >= keyedValue && !marked {
 			if k := c.seen[next]; k.offset < c.keys.latest(k.key) {
-				c.fates[i] = dropped
+				c.verdicts[i] = dropped
 			}
 			next++
 		}
-		if c.fates[i] != dropped {
+		if c.verdicts[i] != dropped {
 			f.kept++
 		}
-		f.tombstones = f.tombstones || c.fates[i] == keyedTombstone
+		f.tombstones = f.tombstones || c.verdicts[i] == keyedTombstone
 	}
 	return f, nil
 }
 
-// repack writes the records of b that stay, all if fates is nil, as a batch with the same offsets,
-// producer, sequences and codec. With horizon, its base timestamp tells from then on
-// when its tombstones may go, as in Kafka: timestamps of records count from that.
-func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, fates []fate) ([]byte, error) {
+// repack encodes the surviving records of b, or all if verdicts is nil, as a batch with the same offsets, producer,
+// sequences and codec. With horizon, the base timestamp becomes the delete horizon, as in Kafka: the time at which the
+// batch's tombstones may be removed. Record timestamps are then relative to it.
+func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, verdicts []verdict) ([]byte, error) {
 	nh := *h
 	if horizon {
 		nh.Attributes |= recordbatch.AttrDeleteHorizon
@@ -242,7 +242,7 @@ func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, fates []
 	}
 	i := -1
 	err = w.c.unpackers.EachRecord(b, func(r Record) error {
-		if i++; fates != nil && fates[i] == dropped {
+		if i++; verdicts != nil && verdicts[i] == dropped {
 			return nil
 		}
 		return p.add(&r)
@@ -255,9 +255,8 @@ func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, fates []
 	return out.bytes, err
 }
 
-// emptyBatch is what stays of the last batch of a producer when none of its
-// records does: where its sequences are would else be forgotten with it. It has no
-// timestamp, since there is no record of that time.
+// emptyBatch returns the header-only form of a producer's last batch after all its records were removed. It preserves
+// the producer's sequences. It has no timestamp, because no record with that time remains.
 func emptyBatch(h *recordbatch.Header) []byte {
 	nh := *h
 	nh.Attributes &^= recordbatch.AttrCodec | recordbatch.AttrDeleteHorizon

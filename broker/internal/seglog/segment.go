@@ -25,9 +25,9 @@ const (
 	timeSuffix     = ".timeindex"
 	snapshotSuffix = ".snapshot"
 	tempSuffix     = ".tmp"
-	cleanedSuffix  = ".cleaned" // of a compacted segment that is being written
-	swapSuffix     = ".swap"    // of one that is to take its place
-	deletedSuffix  = ".deleted" // of a log file that waits for its removal
+	cleanedSuffix  = ".cleaned" // a compacted segment that is being written
+	swapSuffix     = ".swap"    // a finished compacted segment that is being swapped in
+	deletedSuffix  = ".deleted" // a log file awaiting removal
 
 	filePerm = vfs.PrivateFile
 	dirPerm  = vfs.PrivateDir
@@ -36,32 +36,31 @@ const (
 // errGone says that a segment was deleted, or compacted, since its list was loaded.
 var errGone = errors.New("segment is gone")
 
-// A segment is one file of the log and its indexes. One goroutine appends; any
-// may read what was published.
+// A segment is one file of the log and its indexes. One goroutine appends; any goroutine may read the published bytes.
 type segment struct {
 	log    *Log
 	base   int64  // no batch begins before this offset
-	path   string // where it belongs
+	path   string // the file's final path; handle.path is its current one
 	handle handle
 	refs   atomic.Int32 // one for the log's list, one for each reader; 0: the file is closed
 	size   atomic.Int64 // bytes of whole batches, published after they are written
 
-	build     indexer // the appender's
-	firstSeen int64   // the appender's: ms of wall time at the first append, 0: not known
-	reserved  int64   // the appender's: where the room ends that was set aside
+	build     indexer // owned by the appender
+	firstSeen int64   // owned by the appender: wall-clock ms of the first append; 0 if unknown
+	reserved  int64   // owned by the appender: end of the preallocated space
 
 	synced atomic.Int64 // bytes known to be durable
 	open   atomic.Int64 // see openAt; -1: not looked up yet
 
-	files   sync.Mutex // held over the writing of index files
-	retired bool       // guarded by files: the index files are another segment's, or nobody's
+	files   sync.Mutex // held while the index files are written
+	retired bool       // guarded by files: the index files are deleted, or belong to a replacement segment
 
 	mu      sync.Mutex
 	idx     *indexes    // guarded by mu; nil: in the files only
 	written bool        // guarded by mu: the index files hold idx
 	max     timeEntry   // guarded by mu: highest timestamp, its batch; valid if hasMax
 	hasMax  bool        // guarded by mu
-	tail    []tailBatch // guarded by mu: the last batches of this run, while it is the active one
+	tail    []tailBatch // guarded by mu: the last batches appended since Open, while the segment is active
 
 	followed int // guarded by mu: how many more batches are copied to [Recent]
 }
@@ -80,7 +79,7 @@ func parseName(name, suffix string) (offset int64, ok bool) {
 	return offset, err == nil && offset >= 0 && digits[0] != '+'
 }
 
-// newSegment returns the segment at base whose file lies at path for now.
+// newSegment returns the segment at base, whose file is currently at path.
 func (l *Log) newSegment(base int64, path string) *segment {
 	s := &segment{log: l, base: base, path: fileName(l.cfg.Dir, base, logSuffix)}
 	s.build.interval = int64(l.Tuning().IndexIntervalBytes)
@@ -105,8 +104,7 @@ func (l *Log) openSegment(base int64) (*segment, error) {
 	return s, nil
 }
 
-// acquire keeps the file open until release. It fails with errGone if that is
-// too late.
+// acquire keeps the file open until release. It returns errGone if the segment was already dropped.
 func (s *segment) acquire() error {
 	for {
 		n := s.refs.Load()
@@ -122,13 +120,13 @@ func (s *segment) acquire() error {
 		return nil
 	}
 	if errors.Is(err, fs.ErrNotExist) && (s.isRetired() || s.log.closed.Load()) {
-		err = errGone // taken off the list and removed between the two
+		err = errGone // the segment was removed between the reference count and the pin
 	}
 	s.drop()
 	return err
 }
 
-// release ends what acquire began.
+// release undoes acquire.
 func (s *segment) release() {
 	s.handle.unpin()
 	s.drop()
@@ -160,11 +158,11 @@ func (s *segment) sync() error {
 	return s.file().Sync()
 }
 
-// dirty reports whether there are bytes that no sync has covered.
+// dirty reports whether the segment has unsynced bytes.
 func (s *segment) dirty() bool { return s.synced.Load() < s.size.Load() }
 
-// index returns the indexes: from memory, else from the files, else made anew
-// from the log file. It is safe beside the appender.
+// index returns the indexes from memory, else from the index files, else rebuilt from the log file. It is safe during
+// appends.
 func (s *segment) index() (indexes, error) {
 	s.mu.Lock()
 	if s.idx != nil {
@@ -175,7 +173,7 @@ func (s *segment) index() (indexes, error) {
 	s.mu.Unlock()
 	x, err := s.readIndex()
 	if err == nil && s.isRetired() {
-		err = errGone // the files may be those of the segment in its place
+		err = errGone // the files may belong to the replacement segment
 	}
 	if err != nil {
 		return s.rebuildIndex(err)
@@ -190,14 +188,14 @@ func (s *segment) isRetired() bool {
 	return s.retired
 }
 
-// retire leaves the index files to the segment that takes this one's place.
+// retire stops the segment from using its index files, which a replacement segment may take over.
 func (s *segment) retire() {
 	s.files.Lock()
 	defer s.files.Unlock()
 	s.retired = true
 }
 
-// keepIndex holds the indexes of a sealed segment in memory, for some time.
+// keepIndex caches the indexes of a sealed segment in memory until they are evicted.
 func (s *segment) keepIndex(x *indexes, written bool) {
 	s.mu.Lock()
 	s.idx, s.written = x, written
@@ -211,16 +209,16 @@ func (s *segment) keepIndex(x *indexes, written bool) {
 	}
 }
 
-// A ring holds the sealed segments whose indexes were loaded last: those of a
-// long log don't fit into memory.
-type ring struct {
+// An indexCache holds the sealed segments whose indexes were loaded last. All indexes of a long log would not fit in
+// memory.
+type indexCache struct {
 	mu   sync.Mutex
 	segs [4]*segment // guarded by mu
 	at   int         // guarded by mu: the oldest
 }
 
 // add puts s in place of the oldest, which it returns.
-func (r *ring) add(s *segment) *segment {
+func (r *indexCache) add(s *segment) *segment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if slices.Contains(r.segs[:], s) {
@@ -245,9 +243,8 @@ func (s *segment) readIndex() (*indexes, error) {
 	return decodeIndexes(offsets, times, size)
 }
 
-// rebuildIndex makes the indexes from the log file, and writes them unless the
-// segment is the active one. Where the file is damaged they end: who reads on will
-// meet the damage.
+// rebuildIndex rebuilds the indexes from the log file, and writes them unless the segment is active. The indexes stop
+// at any damage; a reader that gets there reports it.
 func (s *segment) rebuildIndex(cause error) (indexes, error) {
 	if err := s.acquire(); err != nil {
 		return indexes{}, err
@@ -256,7 +253,7 @@ func (s *segment) rebuildIndex(cause error) (indexes, error) {
 	if !errors.Is(cause, errGone) {
 		s.log.cfg.Logger.Warn("rebuild index of segment", "file", s.path, "cause", cause)
 	}
-	active := s == s.log.active() // before the size: one that is sealed grows no more
+	active := s == s.log.active() // checked before the size is loaded: a sealed segment does not grow
 	x, b := &indexes{lead: unknownLead}, indexer{interval: s.build.interval}
 	w := newWalker(s, 0, s.base, s.size.Load(), scanWindow)
 	for {
@@ -292,9 +289,9 @@ func (s *segment) rebuildIndex(cause error) (indexes, error) {
 	return *x, nil
 }
 
-// mergeIndex puts x, made by b from the first size bytes, in the place of the active
-// segment's indexes, and adds to it what the appender entered meanwhile: batches from
-// rel on. It answers false if the segment was sealed meanwhile and its indexes written.
+// mergeIndex replaces the active segment's indexes with x, which b built from the first size bytes. It adds the entries
+// that the appender made meanwhile, for batches from rel on. It returns false if the segment was sealed meanwhile and
+// its indexes were written.
 func (s *segment) mergeIndex(x *indexes, b *indexer, size int64, rel int32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -325,9 +322,9 @@ func (s *segment) mergeIndex(x *indexes, b *indexer, size int64, rel int32) bool
 	return true
 }
 
-// maxTimestamp is the highest timestamp of the segment and the offset of the
-// first batch that has it; ok is false if the segment is empty. An index whose
-// last entry leads to no such batch is made anew: retention deletes by it.
+// maxTimestamp returns the highest timestamp of the segment and the offset of the first batch that has it. ok is false
+// if the segment is empty. Retention deletes by this value, so the last index entry is verified, and the index is
+// rebuilt if it is wrong.
 func (s *segment) maxTimestamp() (ts, base int64, ok bool, err error) {
 	s.mu.Lock()
 	if s.hasMax {
@@ -354,7 +351,7 @@ func (s *segment) maxTimestamp() (ts, base int64, ok bool, err error) {
 	return s.max.ts, s.base + int64(s.max.rel), true, nil
 }
 
-// add takes note of a batch at pos in the indexes. It is the appender's.
+// add indexes the batch at pos. Only the appender calls it.
 func (s *segment) add(h *recordbatch.Header, pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -365,15 +362,14 @@ func (s *segment) add(h *recordbatch.Header, pos int64) {
 	s.max, s.hasMax, s.written = s.build.max, s.build.any, false
 }
 
-// end takes note of a marker at offset, after add has of its batch. It is the appender's.
-func (s *segment) end(e *ending, offset int64) {
+// end indexes a marker at offset, after add was called for its batch. Only the appender calls it.
+func (s *segment) end(e *storedMarker, offset int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.build.end(s.idx, e, offset)
 }
 
-// indexBytes is the length of the longer of the indexes, 0 if they are not in
-// memory. It is the appender's.
+// indexBytes returns the size of the larger index, or 0 if the indexes are not in memory. Only the appender calls it.
 func (s *segment) indexBytes() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -383,8 +379,8 @@ func (s *segment) indexBytes() int {
 	return max(len(s.idx.offsets)*offsetEntrySize+len(s.idx.aborted)*abortedSize, len(s.idx.times)*timeEntrySize)
 }
 
-// writeIndex writes the index files if they are not as in memory. With drop, the
-// copy in memory is given up. No append may run beside it.
+// writeIndex writes the index files if they are out of date. With drop, it frees the in-memory copy. It must not run
+// concurrently with an append to s.
 func (s *segment) writeIndex(drop bool) error {
 	s.mu.Lock()
 	if s.idx == nil || s.written {
@@ -417,8 +413,7 @@ func (s *segment) writeIndex(drop bool) error {
 	return nil
 }
 
-// removeFiles removes the files of the segment at base, the log file first:
-// indexes without it are swept up by the next Open.
+// removeFiles removes the files of the segment at base, the log file first: the next Open deletes orphaned indexes.
 func removeFiles(fsys vfs.FS, dir string, base int64) error {
 	var errs []error
 	for _, suffix := range []string{logSuffix, indexSuffix, timeSuffix} {

@@ -11,24 +11,23 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A Slice is a piece of a log where it lies on the disk: whole batches of one
-// segment, as stored. Its bytes never change, and stay until Release even if the
-// segment is deleted. The zero Slice is empty.
+// A Slice refers to a range of whole batches in one segment file. Its bytes never change, and stay readable until
+// Release even if the segment is deleted. The zero Slice is empty.
 type Slice struct {
 	seg        *segment
 	pos, n     int64
 	first      int64 // base offset of the first batch
-	NextOffset int64 // where to read on: the offset after the last batch, or after those that a compaction took away
+	NextOffset int64 // where the next read starts: after the last batch, or after a compacted gap
 }
 
-// longSlice is the length from which a slice that maxBytes cuts ends at an entry of the index. Reading the headers at
-// its end would jump ahead in the file. The kernel takes that for random access and stops reading ahead, which adds half
-// to the cost of a log that is not in the page cache.
+// longSlice is the length from which a slice limited by maxBytes ends at an index entry. Reading the headers at its end
+// would jump ahead in the file. The kernel treats that as random access and stops reading ahead, which adds 50% to the
+// cost of reading a log that is not in the page cache.
 const longSlice = 64 << 10
 
-// Slice is [Log.Read] without the reading: the same batches, the same errors. A long slice may leave up to
-// IndexIntervalBytes more of maxBytes unused. Of the log it looks at some headers only. The caller releases the slice,
-// unless there is an error. With [Config.OnDamage] it checks the batches, unless they are recent.
+// Slice selects the same batches as [Log.Read], with the same errors, but reads only some headers. A long slice may
+// leave up to IndexIntervalBytes more of maxBytes unused. The caller releases the slice, unless there is an error. With
+// [Config.OnDamage] it verifies the batches, unless they are recent.
 func (l *Log) Slice(from int64, maxBytes int, limit int64, minOne bool) (Slice, error) {
 	if l.cfg.OnDamage == nil {
 		return l.findSlice(from, maxBytes, limit, minOne)
@@ -70,14 +69,13 @@ func (l *Log) findSlice(from int64, maxBytes int, limit int64, minOne bool) (Sli
 		return none, fmt.Errorf("slice at %d: %w", from, err)
 	}
 	if !found {
-		none.NextOffset = limit // a compaction took all that there was
+		none.NextOffset = limit // compaction removed the whole range
 		return none, nil
 	}
 	return part, nil
 }
 
-// slice finds where the batches that are asked for begin and end. ok is false if
-// the segment has no batch at from or after it.
+// slice finds the byte range of the requested batches. ok is false if the segment has no batch at from or after it.
 func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ Slice, ok bool, err error) {
 	if part, ok := s.sliceTail(from, maxBytes, limit); ok {
 		return part, true, nil
@@ -116,19 +114,20 @@ func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ S
 	return part, true, nil
 }
 
-// extend ends the slice where the walker is, and adds the next batches up to the position last and the offset limit.
+// extend moves the slice's end to the walker's position, then adds batches up to the byte position last and the offset
+// limit.
 func (s *Slice) extend(w *walker, last, limit int64) {
 	s.n, s.NextOffset = w.pos-s.pos, w.want
 	for w.pos < last && w.want < limit {
 		h, pos, err := w.next()
 		if err != nil || pos+int64(h.Length) > last || h.BaseOffset >= limit {
-			break // an error is for the next who reads from there
+			break // the next read from there reports the error
 		}
 		s.n, s.NextOffset = pos+int64(h.Length)-s.pos, h.NextOffset()
 	}
 }
 
-// skip jumps ahead to an entry of the index. An entry that is not true is not followed.
+// skip jumps ahead to an index entry, unless the entry does not match the file.
 func (w *walker) skip(e offsetEntry) {
 	if int64(e.pos) <= w.pos {
 		return
@@ -145,8 +144,8 @@ func (w *walker) skip(e offsetEntry) {
 // Len is the number of bytes.
 func (s *Slice) Len() int { return int(s.n) }
 
-// ReadAt reads bytes from off on. It fills p, or fails: with io.EOF where the
-// slice ends, with [*CorruptError] where the file does.
+// ReadAt reads bytes from off on. It fills p, or fails with io.EOF at the end of the slice, or with [*CorruptError] if
+// the file ends early.
 func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fmt.Errorf("read a slice at %d: %w", off, ErrOffsetOutOfRange)
@@ -164,8 +163,8 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 	return len(want), nil
 }
 
-// File is the file that the slice lies in and where it begins, for sendfile; nil
-// if that is not on the real disk. It is valid until Release.
+// File returns the slice's file and start position, for sendfile. f is nil if the file system is not the operating
+// system's. f is valid until Release.
 func (s *Slice) File() (f *os.File, at int64) {
 	if s.seg == nil {
 		return nil, 0
@@ -176,8 +175,7 @@ func (s *Slice) File() (f *os.File, at int64) {
 	return nil, 0
 }
 
-// Release gives the slice back: its bytes can't be read any more. It may be
-// called twice.
+// Release frees the slice, after which its bytes cannot be read. It may be called twice.
 func (s *Slice) Release() {
 	if s.seg != nil {
 		s.seg.release()

@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// A Placed is a batch of a [Slice].
+// A Placed locates one batch in a [Slice].
 type Placed struct {
 	First, End int64 // its offsets; End is the one after the last
 	From, To   int64 // its bytes within the slice
@@ -20,7 +20,7 @@ func (s *Slice) Batches(aborted []Aborted, fn func(Placed) bool) error {
 	if s.n == 0 {
 		return nil
 	}
-	w, o := newWalker(s.seg, s.pos, s.first, s.pos+s.n, lookupWindow), outcomes{aborted: aborted}
+	w, o := newWalker(s.seg, s.pos, s.first, s.pos+s.n, lookupWindow), abortTracker{aborted: aborted}
 	for {
 		h, pos, err := w.next()
 		if errors.Is(err, io.EOF) {

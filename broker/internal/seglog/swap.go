@@ -13,18 +13,17 @@ import (
 	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
-// A swap is a file that is to take the place of the segments from base to before
-// end. Its name says so: it is what makes the change happen or not. The steps, each
-// durable before the next:
+// A swap is a compacted file that replaces the segments in [base, end). Renaming it to its .swap name is the commit
+// point. Each step is durable before the next:
 //
-//	<base>.log.cleaned    written and synced              | a crash before here
-//	<base>-<end>.swap     renamed to                      | undoes it, one after here
-//	<each>.log.deleted    the old files are out of the way | completes it
-//	<base>.log            renamed to
+//	<base>.log.cleaned    is written and synced
+//	<base>-<end>.swap     is its new name: recovery undoes the swap before this step, and completes it after
+//	<each>.log.deleted    are the old files' new names
+//	<base>.log            is its final name
 type swap struct{ base, end int64 }
 
-// errHalf says that a swap failed on its way.
-var errHalf = errors.New("a compacted segment was only partly swapped in")
+// errPartialSwap reports that a swap failed midway.
+var errPartialSwap = errors.New("a compacted segment was only partly swapped in")
 
 func (w swap) path(dir string) string {
 	return filepath.Join(dir, fmt.Sprintf("%020d-%020d%s", w.base, w.end, swapSuffix))
@@ -41,9 +40,8 @@ func parseSwap(name string) (swap, bool) {
 	return swap{base, end}, err1 == nil && err2 == nil && base >= 0 && base < end
 }
 
-// swapIn lets fresh, which is written and synced, take the place of the segments
-// of old, which end before end. It answers errGone if these are no longer all there.
-// Readers that are at old go on there.
+// swapIn replaces the segments in old, which end before end, with fresh, which is written and synced. It returns
+// errGone if some old segment is no longer in the log. Readers of the old segments continue to read them.
 func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -60,9 +58,8 @@ func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 		l.cfg.Logger.Warn("the retention of a compacted segment counts from now", "file", fresh.path, "cause", err)
 	}
 	if err := l.moveIn(fresh, old, swap{old[0].base, end}); err != nil {
-		// Whether it is done or undone, the next Open finds all that it needs; a second
-		// change on top of half of one would be too much.
-		l.unswapped = fmt.Errorf("%w: %w", errHalf, err)
+		// The next Open can complete or undo this swap, but not a second swap on top of a partial one.
+		l.unswapped = fmt.Errorf("%w: %w", errPartialSwap, err)
 		return l.unswapped
 	}
 	l.replace(fresh, old)
@@ -73,7 +70,7 @@ func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 	return nil
 }
 
-// halfSwapped is why no compaction may begin.
+// halfSwapped returns the error of a failed swap, which blocks further compaction, or nil.
 func (l *Log) halfSwapped() error {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -86,7 +83,7 @@ func (l *Log) hasAll(old []*segment) bool {
 	return i >= 0 && i+len(old) < len(segs) && slices.Equal(segs[i:i+len(old)], old)
 }
 
-// moveIn does the renames. The old files stay readable to who has them.
+// moveIn does the renames. The old files stay readable for readers that have acquired them.
 func (l *Log) moveIn(fresh *segment, old []*segment, w swap) error {
 	if err := fresh.handle.rename(w.path(l.cfg.Dir)); err != nil {
 		return err
@@ -124,8 +121,7 @@ func (l *Log) replace(fresh *segment, old []*segment) {
 	l.publish(slices.Replace(slices.Clone(segs), i, i+len(old), fresh))
 }
 
-// removeOld removes files that were moved out of the way, at once or after the
-// delay.
+// removeOld removes the replaced files, immediately or after FileDeleteDelay.
 func (l *Log) removeOld(old []*segment) {
 	delay := l.Tuning().FileDeleteDelay
 	for _, s := range old {
@@ -139,7 +135,7 @@ func (l *Log) removeOld(old []*segment) {
 	}
 }
 
-// completeSwaps does what was left of swaps when the process died.
+// completeSwaps finishes the swaps that a crash interrupted.
 func (r *recovery) completeSwaps() error {
 	l := r.l
 	if len(r.files.swaps) == 0 {

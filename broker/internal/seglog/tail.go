@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// tailBatches is how many of its last batches a segment remembers. Followers and consumers that keep up read among them.
+// tailBatches is how many of its last batches a segment remembers. Caught-up followers and consumers read only these.
 const tailBatches = 16
 
 // A tailBatch says where a batch lies.
@@ -16,7 +16,7 @@ type tailBatch struct {
 	place       int64 // of its copy in [Recent], or noPlace
 }
 
-// remember notes the batch that was just written at pos. It is the appender's.
+// remember records the batch that was just written at pos. Only the appender calls it.
 func (s *segment) remember(h *recordbatch.Header, batch []byte, pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,8 +31,8 @@ func (s *segment) remember(h *recordbatch.Header, batch []byte, pos int64) {
 	s.tail = append(s.tail, tailBatch{h.BaseOffset, h.NextOffset(), pos, pos + int64(h.Length), place})
 }
 
-// sliceTail is [segment.slice] without a read of the file. It reports false unless one of the last batches holds from,
-// and fits. limit is not above the log end offset, so only published batches count.
+// sliceTail is [segment.slice] without reading the file. It returns false unless one of the remembered batches holds
+// from and fits maxBytes. limit is not above the log end offset, so only published batches are returned.
 func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,8 +53,8 @@ func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool)
 	return part, part.n > 0
 }
 
-// readTail fills p with the bytes at pos from their copies. It reports false unless they all have one. A read among the last
-// batches has the next ones copied.
+// readTail fills p with the bytes at pos from [Recent]. It returns false unless all are cached. A read within the
+// remembered batches turns on caching for the next batches.
 func (s *segment) readTail(p []byte, pos int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

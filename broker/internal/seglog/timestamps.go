@@ -11,12 +11,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// OffsetForTimestamp finds the first record of timestamp ts (ms) or later, below
-// limit: its offset, timestamp and the leader epoch it was written in. ok is
-// false if there is none. It reads the records of one batch; where these can't be
-// decoded, which is their producer's fault, the batch itself is the answer.
+// OffsetForTimestamp finds the first record below limit with timestamp ts (ms) or later, and returns its offset,
+// timestamp and leader epoch. ok is false if there is none. It reads the records of one batch. If the producer sent
+// records that cannot be decoded, the result comes from the batch header.
 func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	f := find{ts: ts, start: l.start.Load(), limit: min(limit, l.end.Load())}
+	f := timeSearch{ts: ts, start: l.start.Load(), limit: min(limit, l.end.Load())}
 	from := max(f.start, l.earlierUpTo(ts, f.limit))
 	if from >= f.limit && !l.closed.Load() {
 		return -1, -1, -1, false, nil
@@ -58,7 +57,7 @@ func (l *Log) earlierUpTo(ts, limit int64) int64 {
 func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	start := l.start.Load()
 	limit = min(limit, l.end.Load())
-	var f find
+	var f timeSearch
 	highest, found := int64(0), false
 	err = l.eachFrom(start, func(s *segment) (bool, error) {
 		if s.base >= limit {
@@ -68,7 +67,7 @@ func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, o
 		if err != nil || !some || found && ts <= highest {
 			return false, err
 		}
-		g := find{ts: ts, start: start, limit: limit}
+		g := timeSearch{ts: ts, start: start, limit: limit}
 		if err := s.findAt(&g, base); err != nil {
 			return false, err
 		}
@@ -89,8 +88,8 @@ func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, o
 	return f.offset, f.timestamp, f.epoch, true, nil
 }
 
-// findAt looks into the batch at base, which has a record that late by its header.
-func (s *segment) findAt(f *find, base int64) error {
+// findAt searches the batch at base, whose header shows a timestamp of f.ts or later.
+func (s *segment) findAt(f *timeSearch, base int64) error {
 	h, pos, err := s.locate(base)
 	if err == nil && h.BaseOffset != base {
 		err = io.ErrUnexpectedEOF
@@ -107,8 +106,8 @@ func (s *segment) findAt(f *find, base int64) error {
 	return nil
 }
 
-// A find is a look-up by time among the records from start to limit.
-type find struct {
+// A timeSearch is a lookup by timestamp among the records from start to limit, and its result.
+type timeSearch struct {
 	ts, start, limit int64
 
 	offset, timestamp int64
@@ -116,8 +115,8 @@ type find struct {
 	ok                bool
 }
 
-// findTime looks into s if it has a record that late.
-func (s *segment) findTime(f *find) error {
+// findTime searches s if it has a timestamp of f.ts or later.
+func (s *segment) findTime(f *timeSearch) error {
 	highest, _, ok, err := s.maxTimestamp()
 	if err != nil || !ok || highest < f.ts {
 		return err
@@ -138,8 +137,8 @@ func (s *segment) findTime(f *find) error {
 	return s.findFrom(f, max(f.start, s.base+int64(e.rel)))
 }
 
-// findFrom looks into the batches of s from the one that holds offset from on.
-func (s *segment) findFrom(f *find, from int64) error {
+// findFrom searches the batches of s, starting with the batch that holds offset from.
+func (s *segment) findFrom(f *timeSearch, from int64) error {
 	w, err := s.walkFrom(from)
 	if err != nil {
 		return err
@@ -164,9 +163,9 @@ func (s *segment) findFrom(f *find, from int64) error {
 
 var errFound = errors.New("found")
 
-// findIn looks into one batch, whose header claims a record that late.
-func (s *segment) findIn(f *find, h *recordbatch.Header, pos int64) error {
-	batch := make([]byte, h.Length) // not longer than the file: the walker has seen to it
+// findIn searches one batch, whose header shows a timestamp of f.ts or later.
+func (s *segment) findIn(f *timeSearch, h *recordbatch.Header, pos int64) error {
+	batch := make([]byte, h.Length) // the walker has checked the length against the file
 	if err := readFull(s.file(), batch, pos); err != nil {
 		return &CorruptError{File: s.path, Position: pos, Offset: h.BaseOffset, Cause: err}
 	}
@@ -183,8 +182,8 @@ func (s *segment) findIn(f *find, h *recordbatch.Header, pos int64) error {
 	return nil
 }
 
-// claim takes the word of a header for what its records can't tell.
-func (f *find) claim(h *recordbatch.Header) {
+// claim takes the result from the batch header, for when the records do not yield one.
+func (f *timeSearch) claim(h *recordbatch.Header) {
 	f.offset, f.timestamp, f.epoch, f.ok = max(h.BaseOffset, f.start), h.MaxTimestamp, h.LeaderEpoch, true
 }
 
@@ -223,10 +222,10 @@ func (s *segment) highest(start, limit int64) (ts, base int64, ok bool, err erro
 	}
 }
 
-// latestIn is the highest timestamp of the records from start to limit in a batch
-// that has others too; where they can't be decoded, what the header says.
+// latestIn returns the highest timestamp of the records from start to limit, in a batch that extends beyond that range.
+// If the records cannot be decoded, it returns the header's maximum.
 func (s *segment) latestIn(h *recordbatch.Header, pos, start, limit int64) (int64, error) {
-	batch := make([]byte, h.Length) // not longer than the file: the walker has seen to it
+	batch := make([]byte, h.Length) // the walker has checked the length against the file
 	if err := readFull(s.file(), batch, pos); err != nil {
 		return 0, &CorruptError{File: s.path, Position: pos, Offset: h.BaseOffset, Cause: err}
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// transactions are those that a reader of committed records may not read past: the open ones, and those whose end is
-// not acknowledged yet.
+// transactions tracks the transactions that a read_committed consumer must not read past: open ones, and ended ones
+// whose marker is not yet below the high watermark.
 type transactions struct {
 	mu    sync.Mutex
-	spans []span // guarded by mu: by their first offsets
+	spans []span // guarded by mu: sorted by first offset
 }
 
 // A span is a transaction of one producer.
@@ -24,10 +24,10 @@ type span struct {
 	producer int64
 	first    int64
 	marker   int64 // its offset; -1: the transaction is open
-	before   int64 // bytes that this run had appended before it
+	before   int64 // bytes appended between Open and its first batch
 }
 
-// begin notes a transaction. It is later than all others.
+// begin adds a transaction, which must begin after all others.
 func (t *transactions) begin(s span) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,9 +58,9 @@ func (t *transactions) earliest(end int64) int64 {
 	return end
 }
 
-// Stable is the offset up to which all transactions have ended, with a marker below hw, the high watermark, which is
-// the answer if there are none. It is to be called with a watermark that never moves back. before is how many bytes this
-// run had appended before that offset, -1 if it is hw.
+// Stable returns the last stable offset: all transactions below it have a marker below hw, the high watermark. It is hw
+// if no transaction is pending. hw must never decrease between calls. before is the number of bytes appended between
+// Open and that offset, or -1 if the offset is hw.
 func (l *Log) Stable(hw int64) (offset, before int64) {
 	t := &l.transactions
 	t.mu.Lock()
@@ -86,11 +86,11 @@ func (l *Log) OpenTransactions() []OpenTransaction {
 	return l.producers.open()
 }
 
-// An Aborted is an aborted transaction: the producer's records from First to Last, where its marker is, don't count.
+// An Aborted is an aborted transaction. It covers the producer's records from First to Last, the offset of its marker.
 type Aborted struct{ ProducerID, First, Last int64 }
 
-// Aborted lists the aborted transactions that may have records from offset from on and before to, by their first
-// offsets. Transactions that are open are not among them: to must not be above [Log.Stable].
+// Aborted lists the aborted transactions that may have records in [from, to), sorted by first offset. Open transactions
+// are not included, so to must not be above [Log.Stable].
 func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 	if from >= to || mutant.On(mutant.ForgetAborted) {
 		return nil, nil
@@ -100,7 +100,7 @@ func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 		if s.base >= to {
 			open, err := s.openAt()
 			if err != nil || open >= to {
-				return true, err // whatever ends from here on began behind to
+				return true, err // transactions that end from here on began at to or later
 			}
 		}
 		x, err := s.index()
@@ -136,13 +136,13 @@ func (s *segment) openAt() (int64, error) {
 	return open, nil
 }
 
-// outcomes tells of each batch of a walk over the log whether its transaction was aborted.
-type outcomes struct {
-	aborted []Aborted       // by their first offsets
-	until   map[int64]int64 // by producer: the end of the aborted transaction that the walk is in
+// An abortTracker reports, for batches visited in offset order, whether their transaction was aborted.
+type abortTracker struct {
+	aborted []Aborted       // sorted by first offset
+	until   map[int64]int64 // by producer: the end of its latest aborted transaction so far
 }
 
-func (o *outcomes) isAborted(h *recordbatch.Header) bool {
+func (o *abortTracker) isAborted(h *recordbatch.Header) bool {
 	if !h.Transactional() {
 		return false
 	}

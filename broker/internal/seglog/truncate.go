@@ -12,11 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// Truncate closes the log, removes the batches that have records from offset to on, and opens it again. A crash
-// leaves a log that ends between to and its old end. After an error the log is closed, and [Open] finds it as after
-// a crash.
+// Truncate closes the log, removes the batches that have records from offset to on, and reopens it. A crash leaves a
+// log that ends between to and its old end. After an error the log is closed, and [Open] recovers it as after a crash.
 //
-// The bytes of a [Slice] that was taken before may be gone, but no other bytes take their place.
+// An existing [Slice] may become unreadable, but never returns different bytes.
 func (l *Log) Truncate(to int64) (*Log, error) {
 	if to <= l.start.Load() {
 		return l.Reset(to)
@@ -24,7 +23,7 @@ func (l *Log) Truncate(to int64) (*Log, error) {
 	err := ErrClosed
 	l.closeOnce.Do(func() {
 		l.quiesce()
-		defer l.letGo()
+		defer l.releaseFiles()
 		if err = l.sync(); err == nil {
 			err = l.cutFiles(to)
 		}
@@ -36,7 +35,7 @@ func (l *Log) Truncate(to int64) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := fresh.rollAt(fresh.end.Load()); err != nil { // appends must not go to the file that was cut
+	if _, err := fresh.rollAt(fresh.end.Load()); err != nil { // appends must not go to the truncated file
 		return nil, errors.Join(fmt.Errorf("truncate %s: %w", l.cfg.Dir, err), fresh.Close())
 	}
 	return fresh, nil
@@ -104,7 +103,7 @@ func (l *Log) Reset(start int64) (*Log, error) {
 	}
 	err := l.cfg.FS.MkdirAll(l.cfg.Dir, dirPerm)
 	if err == nil {
-		err = l.cfg.FS.SyncDir(filepath.Dir(l.cfg.Dir)) // Open takes a folder with a checkpoint for durable
+		err = l.cfg.FS.SyncDir(filepath.Dir(l.cfg.Dir)) // Open assumes that a directory with a checkpoint is durable
 	}
 	if err == nil {
 		err = replaceFile(l.cfg.FS, filepath.Join(l.cfg.Dir, checkpointName), encodeMark(checkpointMagic, start, start))
@@ -115,14 +114,14 @@ func (l *Log) Reset(start int64) (*Log, error) {
 	return Open(l.cfg.With(l.Tuning()))
 }
 
-// Discard closes the log and removes its folder. Unlike after [Log.Remove], a crash leaves the whole log or none,
-// so the folder may be used again.
+// Discard closes the log and removes its directory. Unlike with [Log.Remove], a crash leaves the whole log or none, so
+// the path may be reused.
 func (l *Log) Discard() error {
 	l.abandon()
 	return DiscardDir(l.cfg.FS, l.cfg.Dir)
 }
 
-// DiscardDir is [Log.Discard] for a log that is not open. A crash may leave a folder whose name has a suffix.
+// DiscardDir is [Log.Discard] for a log that is not open. A crash may leave a directory with the suffix ".deleted".
 func DiscardDir(fsys vfs.FS, dir string) error {
 	aside := dir + deletedSuffix
 	err := fsys.RemoveAll(aside)

@@ -4,8 +4,7 @@ package seglog
 
 import "time"
 
-// Tuning is the part of a [Config] that may change while the log is open. The
-// zero value of a field means the default of the field of Config with its name.
+// Tuning is the part of a [Config] that may change while the log is open. Each field has the same default as in Config.
 type Tuning struct {
 	SegmentBytes       int64
 	SegmentAge         time.Duration
@@ -17,7 +16,7 @@ type Tuning struct {
 	ProducerExpiry     time.Duration
 }
 
-// With returns c with what t says.
+// With returns c with the fields of t.
 func (c Config) With(t Tuning) Config {
 	c.SegmentBytes, c.SegmentAge = t.SegmentBytes, t.SegmentAge
 	c.IndexIntervalBytes, c.MaxIndexBytes = t.IndexIntervalBytes, t.MaxIndexBytes
@@ -30,7 +29,7 @@ func (c *Config) tuning() Tuning {
 	return Tuning{c.SegmentBytes, c.SegmentAge, c.IndexIntervalBytes, c.MaxIndexBytes, c.Flush, c.LogAppendTime, c.FileDeleteDelay, c.ProducerExpiry}
 }
 
-// Tuning is what holds now.
+// Tuning returns the current settings.
 func (l *Log) Tuning() Tuning {
 	if t := l.tuned.Load(); t != nil {
 		return *t

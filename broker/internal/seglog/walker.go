@@ -12,24 +12,23 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A walker goes over the batches of a segment by their headers. It takes nothing
-// that the file says on trust: not lengths, not offsets.
+// A walker iterates over the batch headers of a segment. It validates every length and offset that it reads.
 type walker struct {
 	seg  *segment
 	pos  int64 // of the next batch
-	want int64 // its offset, or that of one before it that a compaction took away
+	want int64 // its expected offset; the actual one may be higher after compaction
 	end  int64 // bytes of the file
 
-	sparse int64 // batches below it may have lost some before them to a compaction
+	sparse int64 // compaction may have left gaps below this offset
 
 	window []byte // bytes of the file from at on
 	at     int64
 	span   int64 // how much is read at once
-	alone  bool  // the next header is read alone, since no other one is likely to be needed within span
+	alone  bool  // read only the next header, because no other is likely to be within span
 }
 
-// What a walker reads at once: for a look-up several small batches, for a scan of a whole
-// file as much as makes the calls cheap.
+// A walker's read sizes: several small batches for a lookup, and enough to amortize system calls for a scan of a whole
+// file.
 const (
 	lookupWindow = 8 << 10
 	scanWindow   = 256 << 10
@@ -41,8 +40,8 @@ func newWalker(s *segment, pos, want, end int64, window int) *walker {
 	return &walker{seg: s, pos: pos, want: want, end: end, sparse: s.log.sparse.Load(), span: int64(window)}
 }
 
-// follows tells whether a batch at base may come where want is the next offset.
-// Offsets are dense but for what a compaction took away, and that is below sparse.
+// follows reports whether a batch at base may follow when want is the next offset. Offsets are contiguous except for
+// compacted gaps, which lie below sparse.
 func follows(base, want, sparse int64) bool {
 	return base == want || base > want && base < sparse
 }

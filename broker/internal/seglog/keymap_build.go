@@ -9,12 +9,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// learn puts the keys from offset from on into the map, until it is full or upTo
-// is reached, and sets end.
-func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) error {
+// buildKeyMap adds the keys from offset from on to the key map, until the map is full or upTo is reached, and sets
+// w.end.
+func (w *rewrite) buildKeyMap(ctx context.Context, segs []*segment, from, upTo int64) error {
 	w.c.keys.reset(upTo-from, w.c.mapBytes(), cmp.Or(w.c.LoadFactor, defaultLoadFactor))
 	w.end = from
-	o := outcomes{aborted: w.aborted}
+	o := abortTracker{aborted: w.aborted}
 	for i, s := range segs[:len(segs)-1] {
 		if segs[i+1].base <= from {
 			continue
@@ -24,7 +24,7 @@ func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) 
 		}
 		full := false
 		err := w.eachBatch(ctx, s, from, func(h *recordbatch.Header, b []byte) (bool, error) {
-			full = !w.learnBatch(h, b, from, h.Control() || o.isAborted(h))
+			full = !w.mapBatch(h, b, from, h.Control() || o.isAborted(h))
 			return !full, nil
 		})
 		if err != nil || full {
@@ -35,9 +35,9 @@ func (w *rewrite) learn(ctx context.Context, segs []*segment, from, upTo int64) 
 	return nil
 }
 
-// learnBatch puts the keys of a batch into the map, unless it is void, and sets end
-// after it. It is false if there was no room for all of them.
-func (w *rewrite) learnBatch(h *recordbatch.Header, b []byte, from int64, void bool) bool {
+// mapBatch adds the keys of a batch to the key map, unless void is set, and advances w.end past the batch. It returns
+// false if not all keys fit.
+func (w *rewrite) mapBatch(h *recordbatch.Header, b []byte, from int64, void bool) bool {
 	m := &w.c.keys
 	w.c.seen = w.c.seen[:0]
 	if !void {
@@ -47,7 +47,7 @@ func (w *rewrite) learnBatch(h *recordbatch.Header, b []byte, from int64, void b
 			}
 			return nil
 		})
-		if err != nil { // its producer's fault: it stays as it is, and nothing makes way for it
+		if err != nil { // the producer's fault: the batch is kept unchanged, and supersedes no record
 			w.log.cfg.Logger.Warn("a batch can't be compacted", "dir", w.log.cfg.Dir, "offset", h.BaseOffset, "cause", err)
 			w.c.seen = w.c.seen[:0]
 		}
@@ -55,11 +55,11 @@ func (w *rewrite) learnBatch(h *recordbatch.Header, b []byte, from int64, void b
 	if !m.admit(len(w.c.seen), max(from, h.BaseOffset), h.LastOffset()) {
 		return false
 	}
-	if !rising(w.c.seen) { // nobody has checked those in a compressed batch, and one mark could stand for two records
+	if !rising(w.c.seen) { // offsets in a compressed batch may be unchecked, and one mark could stand for two records
 		m.marks = nil
 	}
 	for _, k := range w.c.seen {
-		if m.room() <= 0 {
+		if m.free() <= 0 {
 			return false
 		}
 		m.put(k.key, k.offset)
