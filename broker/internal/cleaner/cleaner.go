@@ -20,15 +20,14 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Config is what a cleaner needs to know. All fields are required.
+// Config configures a cleaner. All fields are required.
 type Config struct {
-	RetentionInterval time.Duration // between two searches for old segments
+	RetentionInterval time.Duration // between two retention checks
 	Logger            *slog.Logger
 }
 
-// A Cleaner deletes and compacts old records by the configs of their topics. It has two goroutines:
-// [Cleaner.RunRetention], which is quick, and [Cleaner.Run], which compacts partitions, the
-// dirtiest first.
+// A Cleaner deletes and compacts old records according to their topics' configs. It runs on two goroutines:
+// [Cleaner.RunRetention], which is quick, and [Cleaner.Run], which compacts partitions, the dirtiest first.
 type Cleaner struct {
 	topics *topics.Registry
 	cfg    Config
@@ -36,14 +35,14 @@ type Cleaner struct {
 
 	removed, compactions, failures, read, written atomic.Uint64
 
-	retry map[*topics.Partition]time.Time // run's: when a partition that failed is tried again
+	retry map[*topics.Partition]time.Time // owned by Run: when to retry a failed partition
 
 	mu        sync.Mutex
 	settings  settings
-	interrupt context.CancelFunc // ends the work that has the settings
+	interrupt context.CancelFunc // cancels the work that uses the current settings
 }
 
-// retryFailed is how long a partition whose compaction has failed is left alone.
+// retryFailed is how long a partition is skipped after its compaction has failed.
 const retryFailed = 10 * time.Minute
 
 // New returns a cleaner of all topics of r.
@@ -79,7 +78,7 @@ func every(ctx context.Context, pause time.Duration, fn func()) {
 	}
 }
 
-// each calls fn for all partitions of which the broker has a log, until ctx ends.
+// each calls fn for every partition that has a log on this broker, until ctx ends.
 func (c *Cleaner) each(ctx context.Context, fn func(p *topics.Partition, t *conf.Topic)) {
 	for p := range c.topics.Partitions() {
 		if ctx.Err() != nil {
@@ -91,12 +90,12 @@ func (c *Cleaner) each(ctx context.Context, fn func(p *topics.Partition, t *conf
 	}
 }
 
-// retain deletes the segments that exceed retention.ms or retention.bytes, and forgets silent producers.
+// retain deletes the segments that exceed retention.ms or retention.bytes, and expires idle producers.
 func (c *Cleaner) retain(ctx context.Context, now time.Time) {
 	c.each(ctx, func(p *topics.Partition, t *conf.Topic) {
 		p.Log.ExpireProducers(now)
 		p.Log.Age()
-		if !t.Delete || t.Mirror != "" { // a mirror topic deletes what its source has deleted
+		if !t.Delete || t.Mirror != "" { // a mirror topic follows its source's deletions
 			return
 		}
 		removed, err := p.Retain(t.Retention(), now)
@@ -121,11 +120,10 @@ func (c *Cleaner) sweep(ctx context.Context, now time.Time) {
 	c.closeFiles(ctx)
 }
 
-// closeFiles syncs logs until the number of open segment files is within its limit. A file with unsynced
-// bytes can't be closed, and under the flush policy of the operating system the active segment of every
-// partition that was written to has some.
+// closeFiles syncs logs until the number of open segment files is within its limit. A file with unsynced bytes cannot
+// be closed, and under [seglog.FlushOS] that includes the active segment of every partition that was written to.
 func (c *Cleaner) closeFiles(ctx context.Context) {
-	const atOnce = 64 // logs synced between two looks at the number
+	const atOnce = 64 // logs synced between two checks of the number
 	handles, synced := c.topics.Handles, 0
 	open, limit := handles.Trim()
 	c.each(ctx, func(p *topics.Partition, _ *conf.Topic) {
@@ -227,13 +225,13 @@ func (c *Cleaner) compactOne(ctx context.Context, compactor *seglog.Cleaner, d d
 func (c *Cleaner) failed(p *topics.Partition, err error) {
 	if c.logError("compaction", p, err) {
 		c.failures.Add(1)
-		c.mu.Lock() // against the other compactions
+		c.mu.Lock() // other compactions may fail concurrently
 		defer c.mu.Unlock()
 		c.retry[p] = time.Now().Add(retryFailed)
 	}
 }
 
-// logError logs an error, and reports whether it did: it does not if the partition or the broker is closed.
+// logError logs err, unless the partition or the broker is closed, and reports whether it did.
 func (c *Cleaner) logError(what string, p *topics.Partition, err error) bool {
 	if errors.Is(err, seglog.ErrClosed) || errors.Is(err, context.Canceled) || p.Gone() != nil {
 		return false

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
-// settings are the broker's configs log.cleaner.*. Bytes are those of all compactions together.
+// settings are the broker's log.cleaner.* configs. The byte limits are shared by all concurrent compactions.
 type settings struct {
 	threads                    int
 	pause                      time.Duration
@@ -29,7 +29,7 @@ func settingsOf(d *conf.Defaults) settings {
 	}
 }
 
-// compactor returns one of n that work at the same time.
+// compactor returns a cleaner with its share of the limits, for one of n concurrent compactions.
 func (s settings) compactor(n int) *seglog.Cleaner {
 	return &seglog.Cleaner{
 		MapBytes: max(s.mapBytes/int64(n), 1), WriteBytes: max(int(s.writeBytes)/n, 1),
@@ -37,8 +37,8 @@ func (s settings) compactor(n int) *seglog.Cleaner {
 	}
 }
 
-// Configure applies the broker's configs. If those of the cleaner have changed, compactions that are under way
-// stop and begin again after the pause: at the old rate they might take days.
+// Configure applies the broker's configs. If the cleaner's settings have changed, running compactions stop and restart
+// after the pause: at the old rate they might take days.
 func (c *Cleaner) Configure(d *conf.Defaults) {
 	s := settingsOf(d)
 	c.mu.Lock()

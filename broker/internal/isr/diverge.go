@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// A Log is a replica's log as the rules see it.
+// A Log is the view of a replica's log that this package needs.
 type Log interface {
 	LogStartOffset() int64
 	LogEndOffset() int64
@@ -28,13 +28,13 @@ type EpochEnd struct {
 // EndOf returns the last leader epoch and the end offset of a log.
 func EndOf(log Log) EpochEnd { return EpochEnd{log.LatestEpoch(), log.LogEndOffset()} }
 
-// Compare orders the logs of replicas that were all in sync once: the greater has all that the other has.
+// Compare orders the logs of replicas that were all in sync once: the greater log contains all records of the other.
 func (e EpochEnd) Compare(o EpochEnd) int {
 	return cmp.Or(cmp.Compare(e.Epoch, o.Epoch), cmp.Compare(e.End, o.End))
 }
 
-// Diverges reports whether a follower whose log ends at last has records that the leader's log has not. If so, it
-// returns the leader's end of the last epoch that both may share.
+// Diverges reports whether a follower whose log ends at last has records that the leader's log lacks. If so, it returns
+// the leader's end of the last epoch that both may share.
 func Diverges(leader Log, last EpochEnd) (EpochEnd, bool) {
 	if last.Epoch < 0 {
 		return EpochEnd{}, false
@@ -43,9 +43,9 @@ func Diverges(leader Log, last EpochEnd) (EpochEnd, bool) {
 	return EpochEnd{epoch, end}, epoch < last.Epoch || end < last.End
 }
 
-// Cut returns the offset at which a follower truncates its log after the leader's answer from [Diverges]. The next
-// fetch may diverge again, in an earlier epoch. committed reports whether records below the follower's high
-// watermark go, which takes an unclean election.
+// Cut returns the offset at which a follower truncates its log, given the leader's result of [Diverges]. The next fetch
+// may diverge again, in an earlier epoch. committed reports whether records below the follower's high watermark are
+// removed, which happens only after an unclean election.
 func Cut(follower Log, leader EpochEnd, hw int64) (to int64, committed bool) {
 	_, end := follower.EpochEnd(leader.Epoch)
 	to = min(end, leader.End)

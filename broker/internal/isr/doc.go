@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package isr has the rules by which the replicas of one partition stay equal. It has no clock, goroutine or I/O.
+// Package isr implements the rules that keep the replicas of one partition consistent. It has no clock, goroutine or
+// I/O.
 //
-// A [Leader] learns from fetches how far its followers are. It moves the high watermark, and proposes changes of
-// the in-sync replicas (ISR), which only the controller makes. [Diverges] and [Cut] find the records that a follower
-// has and its leader has not, by leader epochs (KIP-101, KIP-279, KIP-595).
+// A [Leader] tracks its followers' progress from their fetches. It advances the high watermark, and proposes changes to
+// the in-sync replicas (ISR), which only the controller applies. [Diverges] and [Cut] use leader epochs to find the
+// records that a follower has and its leader lacks (KIP-101, KIP-279, KIP-595).
 package isr

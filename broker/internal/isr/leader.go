@@ -11,21 +11,21 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// Config is what a leader needs to know.
+// Config configures a leader.
 type Config struct {
 	MaxLag time.Duration // replica.lag.time.max.ms
-	// Broker returns the registration of a broker as this one knows it now.
+	// Broker returns a broker's registration from this broker's current metadata.
 	Broker func(id int32) (meta.Broker, bool)
 }
 
-// A Member is a replica in one start of its broker.
+// A Member is a replica in one run of its broker.
 type Member struct {
 	ID    int32
-	Epoch int64 // the broker epoch with which it has fetched (KIP-903); 0: it has not
+	Epoch int64 // the broker epoch of its fetches (KIP-903); 0 before the first fetch
 }
 
-// A Proposal asks the controller for another ISR. The controller answers by a new partition epoch, whether it
-// accepts or not, so no proposal can take effect once the leader has seen a later state.
+// A Proposal asks the controller to change the ISR. The controller bumps the partition epoch whether it accepts or not,
+// so no proposal can take effect once the leader has seen a later state.
 type Proposal struct {
 	meta.PartitionID
 	Epoch int32 // the partition epoch that it is based on
@@ -37,10 +37,10 @@ type Follower struct {
 	Member
 	Start, End int64 // the offsets of its log; End is -1 until it has fetched from this leader
 
-	caughtUp  time.Time // it has all records that the leader had then
+	caughtUp  time.Time // it has all records that the leader had at this time
 	fetched   time.Time // its last fetch
-	leaderEnd int64     // the leader's log end offset then
-	waiting   time.Time // since when it has asked for the same records
+	leaderEnd int64     // the leader's log end offset at that fetch
+	waiting   time.Time // since when it has been requesting the same offset
 	joining   bool      // it is nearly in sync, so the high watermark waits for it
 }
 
@@ -55,23 +55,23 @@ type Leader struct {
 	start     int64 // the offset at which the leader epoch begins
 	hw        int64
 	followers []Follower
-	proposal  *Proposal // not answered yet
+	proposal  *Proposal // sent to the controller and not yet decided
 }
 
-// NewLeader returns the leader of a partition whose log ends at end. hw is a high watermark that it has had.
+// NewLeader returns the leader of a partition whose log ends at end. hw is an earlier high watermark of the partition.
 func NewLeader(cfg Config, now time.Time, state meta.Partition, end, hw int64) *Leader {
 	l := &Leader{cfg: cfg, start: end, hw: hw}
 	l.SetState(now, state)
 	return l
 }
 
-// SetState takes a later state of the same leader epoch from the controller.
+// SetState applies a newer state of the same leader epoch from the controller.
 func (l *Leader) SetState(now time.Time, state meta.Partition) {
 	if state.Epoch != l.state.Epoch {
 		l.proposal = nil
 	}
 	l.state = state
-	for _, id := range state.Replicas { // replicas leave only with the leader epoch
+	for _, id := range state.Replicas { // replicas are removed only with a new leader epoch
 		if id != state.Leader && l.follower(id) == nil {
 			l.followers = append(l.followers, Follower{Member: Member{ID: id}, End: -1, caughtUp: now, leaderEnd: math.MaxInt64})
 		}
@@ -90,11 +90,11 @@ func (l *Leader) follower(id int32) *Follower {
 // Followers returns all other replicas. The slice is valid until the next change.
 func (l *Leader) Followers() []Follower { return l.followers }
 
-// Proposal returns the change that the leader waits for, or nil. It is to be sent until it is answered.
+// Proposal returns the pending ISR change, or nil. The caller resends it until the controller has decided.
 func (l *Leader) Proposal() *Proposal { return l.proposal }
 
-// Fetched notes a fetch of a follower whose log, from start to end, does not diverge from the leader's, which ends at
-// leaderEnd. It reports whether that has led to a proposal.
+// Fetched records a fetch by a follower whose log, from start to end, does not diverge from the leader's, which ends at
+// leaderEnd. It reports whether the fetch has led to a proposal.
 func (l *Leader) Fetched(now time.Time, who Member, start, end, leaderEnd int64) (proposed bool) {
 	f := l.follower(who.ID)
 	if f == nil || who.Epoch < f.Epoch {
@@ -124,8 +124,8 @@ func (l *Leader) IsAt(who Member, end int64) bool {
 	return f != nil && f.Member == who && f.End == end
 }
 
-// FetchedAgain notes that a follower has repeated its last fetch at a time at which the leader's log had not grown since.
-// So the caller need not report each fetch of an idle partition, only the last one.
+// FetchedAgain records that a follower repeated its last fetch at a time when the leader's log had not grown. The
+// caller therefore need not report every fetch of an idle partition, only the last.
 func (l *Leader) FetchedAgain(at time.Time, who Member) {
 	if f := l.follower(who.ID); f != nil && f.Member == who && f.End >= f.leaderEnd && at.After(f.fetched) {
 		f.caughtUp, f.fetched = at, at
@@ -157,8 +157,9 @@ func (l *Leader) Tick(now time.Time, leaderEnd int64) {
 	}
 }
 
-// Settled reports whether time alone changes nothing: no proposal is open, no follower is about to join, and those of the
-// ISR are at leaderEnd. Until the next append, fetch or state, [Leader.Tick] need not be called then.
+// Settled reports whether the passing of time alone changes nothing: no proposal is pending, no follower is about to
+// join, and all ISR members are at leaderEnd. [Leader.Tick] can then be skipped until the next append, fetch or state
+// change.
 func (l *Leader) Settled(leaderEnd int64) bool {
 	return l.proposal == nil && !slices.ContainsFunc(l.followers, func(f Follower) bool {
 		return f.joining || f.End != leaderEnd && slices.Contains(l.state.ISR, f.ID)
@@ -176,8 +177,8 @@ func (l *Leader) propose(ids []int32) {
 	}
 }
 
-// Awaits reports whether the high watermark waits for a follower: one of the ISR, of a proposed ISR, or one that
-// is about to join.
+// Awaits reports whether the high watermark waits for a follower: it is in the ISR, in a proposed ISR, or about to
+// join.
 func (l *Leader) Awaits(id int32) bool {
 	if slices.Contains(l.state.ISR, id) {
 		return true
@@ -206,10 +207,10 @@ func (l *Leader) Advance(local int64) int64 {
 // KnowsHighWatermark reports whether the high watermark is at least where any earlier leader had it.
 func (l *Leader) KnowsHighWatermark() bool { return l.hw >= l.start }
 
-// stallTime is how long a follower must have asked for the same records before they are suspected.
+// stallTime is how long a follower must request the same offset before the batch there is suspected of damage.
 const stallTime = time.Second
 
-// Stalled returns an offset that a follower asks for again and again, at most once in stallTime for each. The batch there
+// Stalled returns an offset that a follower keeps requesting, at most once per stallTime and follower. The batch there
 // may be damaged.
 func (l *Leader) Stalled() (offset int64, ok bool) {
 	for i := range l.followers {

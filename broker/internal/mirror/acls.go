@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// followACLs copies the source's ACLs that are about mirror topics, groups and transactional ids, and removes the copies
-// of those that it has deleted.
-func (m *Manager) followACLs(ctx context.Context, l look) error {
+// followACLs copies the source's ACLs on mirror topics, groups and transactional ids, and removes the copies of ACLs
+// that the source has deleted.
+func (m *Manager) followACLs(ctx context.Context, l pollResult) error {
 	if m.cfg.ACLs == nil {
 		return nil
 	}
@@ -41,9 +41,9 @@ func (m *Manager) followACLs(ctx context.Context, l look) error {
 	return nil
 }
 
-// copies reports whether an ACL follows the source. Clusters that mirror each other copy only the ACLs that name a
-// mirror topic: any other could come back from the copy after it was deleted.
-func (m *Manager) copies(l look, a acl.ACL) bool {
+// copies reports whether an ACL is mirrored. Clusters that mirror each other copy only ACLs that name a mirror topic:
+// any other ACL could be copied back after it was deleted.
+func (m *Manager) copies(l pollResult, a acl.ACL) bool {
 	name, literal := a.Resource.Name, a.Pattern != acl.Prefixed
 	switch kind := a.Resource.Type; {
 	case a.Check() != nil:

@@ -15,43 +15,43 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// nobody is the leader of a cursor that has no fetcher.
-const nobody = -1
+// noLeader is the leader of a cursor that has no fetcher.
+const noLeader = -1
 
-// A cursor is a partition that this broker leads, and its place in the source's log.
+// A cursor is a partition that this broker leads, and its position in the source's log.
 type cursor struct {
 	*topics.Partition
 
 	// These are guarded by the manager's mu:
 	leader   int32 // at the source
-	failures int   // in a row
+	failures int   // consecutive
 	retry    time.Time
 	status   mirrors.Partition
-	sealed   bool // its transactions were aborted for the promotion
+	aborted  bool // its transactions were aborted for the promotion
 
-	// These belong to the fetcher of leader, and without one to route:
+	// These belong to the fetcher of leader, or to route while there is no fetcher:
 	id        [16]byte // of the source's topic
-	epoch     int32    // of the source's leader, who refuses the fetch once it has another
+	epoch     int32    // leader epoch at the source, which rejects the fetch once its epoch changes
 	located   bool     // next is known
 	next      int64    // the offset to fetch
-	comparing bool     // next is the last offset that the log has already
-	emptyAt   int64    // the high watermark of the last answer if that was empty, else -1
-	draining  bool     // the topic was when the last fetch was sent
+	comparing bool     // next is the log's last offset, refetched for comparison
+	emptyAt   int64    // the high watermark of the last response if it was empty, else -1
+	draining  bool     // the topic was draining when the last fetch was sent
 }
 
-// cursorLocked returns the cursor of a partition, which it makes if there is none.
+// cursorLocked returns the cursor of a partition, creating it if needed.
 func (m *Manager) cursorLocked(p *topics.Partition) *cursor {
 	if m.cursors[p] == nil {
-		m.cursors[p] = &cursor{Partition: p, leader: nobody, status: mirrors.Partition{SourceEnd: -1}}
+		m.cursors[p] = &cursor{Partition: p, leader: noLeader, status: mirrors.Partition{SourceEnd: -1}}
 	}
 	return m.cursors[p]
 }
 
-// aim returns the partition's leader at the source, and has the cursor begin anew with it.
-func (c *cursor) aim(source *catalog) (leader int32, err error) {
+// findLeader returns the partition's leader at the source, and resets the cursor for that leader.
+func (c *cursor) findLeader(source *catalog) (leader int32, err error) {
 	t, err := source.sourceOf(c.Topic)
 	if err != nil {
-		return nobody, err
+		return noLeader, err
 	}
 	for i := range t.Partitions {
 		if p := &t.Partitions[i]; p.Partition == c.Index && p.Leader >= 0 {
@@ -59,10 +59,10 @@ func (c *cursor) aim(source *catalog) (leader int32, err error) {
 			return p.Leader, nil
 		}
 	}
-	return nobody, fmt.Errorf("partition %d has no leader at the source", c.Index)
+	return noLeader, fmt.Errorf("partition %d has no leader at the source", c.Index)
 }
 
-// begin places the cursor in a log of the source that has the offsets from start to end.
+// begin positions the cursor, given the start and end offsets of the source's log.
 func (c *cursor) begin(start, end int64) error {
 	own := c.Log.LogEndOffset()
 	if end < own {
@@ -75,8 +75,8 @@ func (c *cursor) begin(start, end int64) error {
 	return nil
 }
 
-// apply appends the batches of an answer, and deletes the records that the source has deleted. empty is that of
-// [answersOf].
+// apply appends the batches of a response, and deletes the records that the source has deleted. empty is the result of
+// [responsesOf].
 func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, empty bool) (err error) {
 	if p.ErrorCode != 0 {
 		return fmt.Errorf("fetch partition %d from the source: %w", c.Index, kerr.ErrorForCode(p.ErrorCode))
@@ -104,8 +104,8 @@ func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTop
 	return err
 }
 
-// void reports whether no batch will come for the offsets up to the source's high watermark: they were deleted, or
-// compacted away. The second shows only by empty answers, so it takes two in a row with the same high watermark.
+// void reports whether no batch exists up to the source's high watermark, because the records were deleted or compacted
+// away. Compaction shows only as empty responses, so it takes two in a row with the same high watermark.
 func (c *cursor) void(p *kmsg.FetchResponseTopicPartition, empty bool) bool {
 	again := empty && c.emptyAt == p.HighWatermark
 	if c.emptyAt = -1; empty {
@@ -114,8 +114,8 @@ func (c *cursor) void(p *kmsg.FetchResponseTopicPartition, empty bool) bool {
 	return len(p.RecordBatches) == 0 && p.LogStartOffset == p.HighWatermark || again && c.Topic.Config().Compact
 }
 
-// compare checks that batches begin with the last one of the log, and returns the others. If there is no whole batch,
-// the cursor goes on comparing.
+// compare checks that batches begins with the log's last batch, and returns the remaining batches. If there is no
+// complete batch, the cursor keeps comparing.
 func (c *cursor) compare(batches []byte) (rest []byte, err error) {
 	h, ok, err := seglog.FirstBatch(batches)
 	if !ok {
@@ -145,9 +145,10 @@ func (m *Manager) append(ctx context.Context, c *cursor, batches []byte) error {
 	return c.Flush(ctx, c.Log.LogEndOffset())
 }
 
-// skipDeleted prepares for batches, or a void, of a source that has deleted records before they were copied: its log
-// begins at start. The markers of open transactions may be among those. So the transactions are aborted at the skipped
-// offsets, and all of it is deleted as soon as the log has passed start.
+// skipDeleted handles a source that deleted records before they were copied, so that its log begins at start. It runs
+// before batches are appended; void is the result of [cursor.void]. The lost records may include the markers of open
+// transactions. So those transactions are aborted at the skipped offsets, and everything before start is deleted as
+// soon as the log has passed it.
 func (m *Manager) skipDeleted(ctx context.Context, c *cursor, batches []byte, start int64, void bool) error {
 	from, to := c.Log.LogEndOffset(), start
 	if from == 0 || to <= from {

@@ -25,16 +25,16 @@ const (
 	responseBytes  = 16 << 20
 	fetchWait      = 500 * time.Millisecond
 
-	// After an answer of less than gatherBytes, the next fetch begins gatherTime after the last one began. Else a steady
-	// flow takes a fetch and a write for each batch.
+	// After a response of less than gatherBytes, the next fetch begins gatherTime after the last one began. Otherwise a
+	// steady flow would take one fetch and one write per batch.
 	gatherBytes = 256 << 10
 	gatherTime  = 10 * time.Millisecond
 
 	earliest, latest = -2, -1 // timestamps of ListOffsets
 )
 
-// A place is a partition in an answer, which has either the name of the topic or its id.
-type place struct {
+// A partitionKey identifies a partition in a response, which has either the topic's name or its id.
+type partitionKey struct {
 	topic string
 	id    [16]byte
 	index int32
@@ -62,7 +62,7 @@ func (m *Manager) cursorsOf(leader int32) (cursors []*cursor) {
 		switch {
 		case c.leader != leader:
 		case c.Gone() != nil || !c.Topic.Config().Mirror.Copies():
-			c.leader, c.status.DoneWith = nobody, ""
+			c.leader, c.status.DoneWith = noLeader, ""
 		default:
 			cursors = append(cursors, c)
 		}
@@ -74,16 +74,16 @@ func (m *Manager) cursorsOf(leader int32) (cursors []*cursor) {
 	return cursors
 }
 
-// locate asks where the source's logs begin and end.
+// locate queries the start and end offsets of the source's logs, and positions the cursors.
 func (m *Manager) locate(ctx context.Context, source *kgo.Broker, cursors []*cursor) {
 	starts, err := listOffsets(ctx, source, cursors, earliest)
-	var ends map[place]kmsg.ListOffsetsResponseTopicPartition
+	var ends map[partitionKey]kmsg.ListOffsetsResponseTopicPartition
 	if err == nil {
 		ends, err = listOffsets(ctx, source, cursors, latest)
 	}
 	for _, c := range cursors {
-		start, hasStart := starts[place{topic: c.Topic.Name, index: c.Index}]
-		end, hasEnd := ends[place{topic: c.Topic.Name, index: c.Index}]
+		start, hasStart := starts[partitionKey{topic: c.Topic.Name, index: c.Index}]
+		end, hasEnd := ends[partitionKey{topic: c.Topic.Name, index: c.Index}]
 		err := cmp.Or(err, kerr.ErrorForCode(start.ErrorCode), kerr.ErrorForCode(end.ErrorCode))
 		if err == nil && (!hasStart || !hasEnd || start.Offset < 0 || end.Offset < 0) {
 			err = errors.New("the source does not report where its log begins and ends")
@@ -97,7 +97,7 @@ func (m *Manager) locate(ctx context.Context, source *kgo.Broker, cursors []*cur
 	}
 }
 
-func listOffsets(ctx context.Context, source *kgo.Broker, cursors []*cursor, at int64) (map[place]kmsg.ListOffsetsResponseTopicPartition, error) {
+func listOffsets(ctx context.Context, source *kgo.Broker, cursors []*cursor, at int64) (map[partitionKey]kmsg.ListOffsetsResponseTopicPartition, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for i, c := range cursors {
 		if i == 0 || c.Topic != cursors[i-1].Topic {
@@ -111,17 +111,17 @@ func listOffsets(ctx context.Context, source *kgo.Broker, cursors []*cursor, at 
 	if err != nil {
 		return nil, fmt.Errorf("list the source's offsets: %w", err)
 	}
-	found := make(map[place]kmsg.ListOffsetsResponseTopicPartition)
+	found := make(map[partitionKey]kmsg.ListOffsetsResponseTopicPartition)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			found[place{topic: t.Topic, index: p.Partition}] = p
+			found[partitionKey{topic: t.Topic, index: p.Partition}] = p
 		}
 	}
 	return found, nil
 }
 
-// fetch asks for the next batches of all cursors, and appends them. Partitions that need an fsync are written side by
-// side. It returns the bytes of the batches.
+// fetch requests the next batches of all cursors, and appends them. Partitions that need an fsync are written
+// concurrently. It returns the total size of the batches.
 func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*cursor) (size int) {
 	resp, err := fetchRequest(cursors).RequestWith(ctx, source)
 	if err == nil {
@@ -133,11 +133,11 @@ func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*curs
 		}
 		return 0
 	}
-	answers, empty := answersOf(resp)
+	answers, empty := responsesOf(resp)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, c := range cursors {
-		p := cmp.Or(answers[place{topic: c.Topic.Name, index: c.Index}], answers[place{id: c.id, index: c.Index}])
+		p := cmp.Or(answers[partitionKey{topic: c.Topic.Name, index: c.Index}], answers[partitionKey{id: c.id, index: c.Index}])
 		if p == nil { // the source throttles
 			continue
 		}
@@ -150,7 +150,7 @@ func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*curs
 	return size
 }
 
-// fetchRequest begins at any cursor: an answer that is full must not leave out the same ones each time.
+// fetchRequest starts at a random cursor, so that full responses do not starve the same partitions each time.
 func fetchRequest(cursors []*cursor) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, responseBytes, int32(fetchWait.Milliseconds())
@@ -167,19 +167,19 @@ func fetchRequest(cursors []*cursor) *kmsg.FetchRequest {
 	return req
 }
 
-// answersOf returns the partitions of an answer, and whether it is without batches though it had room for some.
-func answersOf(resp *kmsg.FetchResponse) (answers map[place]*kmsg.FetchResponseTopicPartition, empty bool) {
-	answers, empty = make(map[place]*kmsg.FetchResponseTopicPartition), resp.ThrottleMillis == 0
+// responsesOf indexes the partitions of a response. empty is true if it has no batches and was not throttled.
+func responsesOf(resp *kmsg.FetchResponse) (answers map[partitionKey]*kmsg.FetchResponseTopicPartition, empty bool) {
+	answers, empty = make(map[partitionKey]*kmsg.FetchResponseTopicPartition), resp.ThrottleMillis == 0
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			answers[place{t.Topic, t.TopicID, p.Partition}], empty = p, empty && len(p.RecordBatches) == 0
+			answers[partitionKey{t.Topic, t.TopicID, p.Partition}], empty = p, empty && len(p.RecordBatches) == 0
 		}
 	}
 	return answers, empty
 }
 
-// take applies the answer for one partition, and notes how far it is.
+// take applies the response for one partition, and updates the partition's status.
 func (m *Manager) take(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, empty bool) {
 	if err := m.apply(context.WithoutCancel(ctx), c, p, empty); err != nil {
 		m.release(ctx, c, err)

@@ -24,26 +24,26 @@ import (
 )
 
 const (
-	tick        = 250 * time.Millisecond // between two looks at this broker's own state
-	retryPause  = time.Second
-	callTimeout = time.Minute      // of one step that asks the source
-	firstLook   = 10 * time.Second // see [Manager.Prepare]
+	tick           = 250 * time.Millisecond // between two checks of this broker's own state
+	retryPause     = time.Second
+	callTimeout    = time.Minute      // of one operation against the source
+	prepareTimeout = 10 * time.Second // see [Manager.Prepare]
 )
 
-// Config is what a manager needs to know.
+// Config configures a manager.
 type Config struct {
 	Topics *topics.Registry
 	Meta   *meta.Store
 	ACLs   *acls.Store // nil: none are copied
 	Leads  func() bool // true on one broker of the cluster
 
-	Source, Local              []kgo.Opt // of the clients; a nil Source copies nothing
+	Source, Local              []kgo.Opt // client options; a nil Source copies nothing
 	SelectTopics, SelectGroups *regexp.Regexp
-	Interval                   time.Duration // between two looks at the source
+	Interval                   time.Duration // between two polls of the source's topics, ACLs and groups
 	Logger                     *slog.Logger
 }
 
-// A Manager does this broker's part for all mirror topics. Its methods may be called from many goroutines.
+// A Manager does this broker's work for all mirror topics. It is safe for concurrent use.
 type Manager struct {
 	cfg    Config
 	log    *slog.Logger
@@ -52,13 +52,13 @@ type Manager struct {
 
 	copied, missed atomic.Int64 // bytes; offsets
 
-	mu       sync.Mutex
-	cursors  map[*topics.Partition]*cursor // of the partitions that this broker leads
-	fetching map[int32]bool                // the source's brokers that have a fetcher
-	trouble  string                        // of the last look at the source
-	told     map[string]string             // why that look has failed for a topic; only the goroutine that looks replaces it
+	mu        sync.Mutex
+	cursors   map[*topics.Partition]*cursor // of the partitions that this broker leads
+	fetching  map[int32]bool                // the source's brokers that have a fetcher
+	pollErr   string                        // error of the last poll of the source
+	topicErrs map[string]string             // that poll's errors by topic; only the polling goroutine replaces the map
 
-	commits map[groupPartition]commit // belongs to the goroutine that looks
+	commits map[groupPartition]commit // owned by the polling goroutine
 }
 
 // New returns a manager, which must be closed.
@@ -75,7 +75,7 @@ func New(cfg Config) (_ *Manager, err error) {
 	return m, nil
 }
 
-// newClient returns a client that gives up soon: all that a manager does is tried again.
+// newClient returns a client with few retries, because the manager retries every operation itself.
 func newClient(opts []kgo.Opt) (*kgo.Client, error) {
 	return watchdog.Clients(nil, append([]kgo.Opt{kgo.ClientID("millrace-mirror"), kgo.RequestRetries(2), kgo.DisableClientMetrics()}, opts...)...)()
 }
@@ -87,16 +87,16 @@ func (m *Manager) Close() {
 	}
 }
 
-// Prepare creates the mirror topics if there are none yet, so that a program's own clients don't take their names first.
-// It waits for a source that does not answer for firstLook at most.
+// Prepare creates the mirror topics if there are none yet, so that the program's own clients cannot take their names
+// first. It waits at most prepareTimeout for the source.
 func (m *Manager) Prepare(ctx context.Context) {
 	if m.source == nil || len(m.topicsIn(anyState)) > 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, firstLook)
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	_, err := m.followTopics(ctx)
-	m.noteLook(err)
+	m.notePoll(err)
 }
 
 // Run mirrors until ctx ends.
@@ -116,7 +116,7 @@ func (m *Manager) Run(ctx context.Context) {
 		wg.Go(func() { repeat(ctx, func() { m.route(ctx, &wg) }) })
 		wg.Go(func() { m.watchSource(ctx) })
 	}
-	repeat(ctx, func() { m.settle(ctx) }) // on its own: a source that hangs must not hold up a promotion
+	repeat(ctx, func() { m.advancePromotions(ctx) }) // separate, so that a hanging source cannot block a promotion
 }
 
 // awaitMirrorTopic blocks until the cluster has a mirror topic, and reports false if ctx ends first.
@@ -171,7 +171,8 @@ func names(all []*topics.Topic) (names []string) {
 	return names
 }
 
-// change edits the configs of a mirror topic, unless its state no longer fits or another topic has taken its name.
+// change edits the configs of a mirror topic, unless fits rejects its current state or another topic has taken its
+// name.
 func (m *Manager) change(ctx context.Context, t *topics.Topic, fits func(mirrors.State) bool, edit func(set map[string]string)) error {
 	return m.cfg.Topics.ChangeTopicConfig(ctx, t.Name, func(old map[string]string) (map[string]string, error) {
 		if !fits(mirrors.State(old[mirrors.StateConfig])) || m.cfg.Topics.Named(t.Name) != t {
@@ -183,12 +184,12 @@ func (m *Manager) change(ctx context.Context, t *topics.Topic, fits func(mirrors
 	}, false)
 }
 
-// stop makes a topic keep what it has, because the source's log does not continue it.
+// stop stops mirroring a topic whose source has diverged. The topic keeps its records.
 func (m *Manager) stop(ctx context.Context, t *topics.Topic, reason error) {
 	err := m.change(ctx, t, mirrors.State.Copies, func(set map[string]string) {
 		set[mirrors.StateConfig], set[mirrors.ReasonConfig] = string(mirrors.Stopped), reason.Error()
 	})
-	if err == nil { // else the partition finds the reason again
+	if err == nil { // on an error the partition detects the divergence again
 		m.log.Error("a mirror topic is stopped and keeps its records: promote it with --force, or delete it to copy it again",
 			"topic", t.Name, "reason", reason)
 	}

@@ -33,12 +33,12 @@ type commit struct {
 	at     time.Time
 }
 
-// followGroups copies the offsets that the source's groups have committed for mirror topics. It takes the topics out of
-// l that have a partition without a leader: their offsets are incomplete.
-func (m *Manager) followGroups(ctx context.Context, l look) error {
+// followGroups copies the offsets that the source's groups have committed for mirror topics. It removes topics with a
+// leaderless partition from l, because their offsets are incomplete.
+func (m *Manager) followGroups(ctx context.Context, l pollResult) error {
 	listed, err := kadm.NewClient(m.source).ListGroups(ctx)
 	if err != nil {
-		err = fmt.Errorf("list the source's groups: %w", err) // those of the brokers that have answered are copied
+		err = fmt.Errorf("list the source's groups: %w", err) // the groups of the brokers that responded are still copied
 	}
 	groups := slices.DeleteFunc(listed.Groups(), func(name string) bool {
 		return !m.cfg.SelectGroups.MatchString(name) || listed[name].ProtocolType == "share"
@@ -72,8 +72,8 @@ func (m *Manager) followGroups(ctx context.Context, l look) error {
 	return err
 }
 
-// changed returns the offsets to commit for a group. None is beyond what is mirrored. An offset moves back only if the
-// mirror has committed it itself: else the group has read further here.
+// changed returns the offsets to commit for a group, capped at the mirrored end. An offset moves back only if the
+// mirror committed it itself; otherwise the group has consumed further on this cluster.
 func (m *Manager) changed(group string, theirs, ours kadm.OffsetResponses, mirrored map[string][]mirrors.Partition) (offsets []kadm.Offset) {
 	for _, o := range theirs.Sorted() {
 		parts := mirrored[o.Topic]
@@ -94,9 +94,9 @@ func (m *Manager) changed(group string, theirs, ours kadm.OffsetResponses, mirro
 	return offsets
 }
 
-// commit commits offsets, which are sorted by topic, as an administrator does. So the coordinator refuses them if the
-// group has members here. They get no leader epoch, since the source's mean nothing here.
-func (m *Manager) commit(ctx context.Context, l look, group string, offsets []kadm.Offset) error {
+// commit commits offsets, which are sorted by topic, as an admin client does, so the coordinator rejects them if the
+// group has members here. They carry no leader epoch, because the source's epochs are meaningless here.
+func (m *Manager) commit(ctx context.Context, l pollResult, group string, offsets []kadm.Offset) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	offsets = slices.DeleteFunc(offsets, func(o kadm.Offset) bool { return !l.current[o.Topic].Config().Mirror.Copies() })

@@ -13,19 +13,19 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// A promotion has two steps, each of which is stored before the next begins. While a topic is draining it only copies, so
-// it can go back to following. Once it is promoting, its leaders write abort markers of their own, after which no
-// leader may copy again. It becomes an ordinary topic when all replicas in sync have the markers.
+// A promotion has two steps, each of which is stored before the next begins. While a topic is draining it only copies,
+// so it can go back to following. Once it is promoting, its leaders write their own abort markers, after which no
+// leader may copy again. It becomes an ordinary topic when all in-sync replicas have the markers.
 
-// settle does this broker's part of the promotions, and forgets the cursors that are of no more use.
-func (m *Manager) settle(ctx context.Context) {
+// advancePromotions does this broker's part of the promotions, and drops obsolete cursors.
+func (m *Manager) advancePromotions(ctx context.Context) {
 	m.mu.Lock()
 	maps.DeleteFunc(m.cursors, func(p *topics.Partition, _ *cursor) bool { return p.Gone() != nil || !p.Topic.IsMirror() })
 	m.mu.Unlock()
 	for _, t := range m.topicsIn(is(mirrors.Promoting)) {
 		for _, p := range t.Partitions() {
 			if p.Leads() {
-				m.seal(ctx, p)
+				m.abortOpen(ctx, p)
 			}
 		}
 	}
@@ -41,13 +41,13 @@ func (m *Manager) settle(ctx context.Context) {
 	}
 }
 
-// seal aborts the open transactions of a partition, once.
-func (m *Manager) seal(ctx context.Context, p *topics.Partition) {
+// abortOpen aborts the open transactions of a partition, once.
+func (m *Manager) abortOpen(ctx context.Context, p *topics.Partition) {
 	m.mu.Lock()
 	c := m.cursorLocked(p)
-	sealed := c.sealed
+	aborted := c.aborted
 	m.mu.Unlock()
-	if sealed {
+	if aborted {
 		return
 	}
 	open := p.Log.OpenTransactions()
@@ -60,10 +60,10 @@ func (m *Manager) seal(ctx context.Context, p *topics.Partition) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c.sealed = err == nil
+	c.aborted = err == nil
 }
 
-// doneWith returns the topics in a state whose partitions have all done their part of it.
+// doneWith returns the topics in a state whose partitions have all finished that state's work.
 func (m *Manager) doneWith(ctx context.Context, state mirrors.State) []mirrors.Topic {
 	waiting := m.topicsIn(is(state))
 	if len(waiting) == 0 {

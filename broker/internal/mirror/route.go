@@ -23,13 +23,13 @@ import (
 // errDiverged says that the source's log does not continue the mirror's. It stops the topic.
 var errDiverged = errors.New("the source has diverged")
 
-// A catalog has topics of the source.
+// A catalog holds the metadata of source topics.
 type catalog struct {
 	cluster string
 	topics  map[string]*kmsg.MetadataResponseTopic
 }
 
-// lookUp asks the source for the named topics, or without names for all.
+// lookUp fetches the source's metadata for the named topics, or for all if names is empty.
 func (m *Manager) lookUp(ctx context.Context, names []string) (*catalog, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
@@ -75,10 +75,11 @@ func (c *catalog) sourceOf(t *topics.Topic) (*kmsg.MetadataResponseTopic, error)
 	return found, nil
 }
 
-// noTopicID ends the origin of a topic that was copied from a Kafka without topic ids. It may get one by an upgrade.
+// noTopicID is the suffix of the origin of a topic that was copied from a Kafka without topic ids. The source topic may
+// get an id in an upgrade.
 const noTopicID = "/AAAAAAAAAAAAAAAAAAAAAA"
 
-// route hands the cursors that have no fetcher to those of their leaders at the source. It starts fetchers in wg.
+// route assigns each cursor without a fetcher to the fetcher of its source leader. It starts fetchers in wg.
 func (m *Manager) route(ctx context.Context, wg *sync.WaitGroup) {
 	idle, wanted := m.idleCursors(), make(map[string]bool)
 	for _, c := range idle {
@@ -91,9 +92,9 @@ func (m *Manager) route(ctx context.Context, wg *sync.WaitGroup) {
 	defer cancel()
 	found, failed := m.lookUp(call, slices.Collect(maps.Keys(wanted)))
 	for _, c := range idle {
-		leader, err := int32(nobody), failed
+		leader, err := int32(noLeader), failed
 		if err == nil {
-			leader, err = c.aim(found)
+			leader, err = c.findLeader(found)
 		}
 		if err != nil {
 			m.release(ctx, c, err)
@@ -113,7 +114,7 @@ func (m *Manager) idleCursors() (idle []*cursor) {
 			if !p.Leads() {
 				continue
 			}
-			if c := m.cursorLocked(p); c.leader == nobody && !now.Before(c.retry) {
+			if c := m.cursorLocked(p); c.leader == noLeader && !now.Before(c.retry) {
 				idle = append(idle, c)
 			}
 		}
@@ -121,7 +122,7 @@ func (m *Manager) idleCursors() (idle []*cursor) {
 	return idle
 }
 
-// assign gives a cursor to the fetcher of a leader, and reports whether that is yet to be started.
+// assign gives a cursor to the fetcher of a leader, and reports whether that fetcher must be started.
 func (m *Manager) assign(c *cursor, leader int32) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,15 +131,15 @@ func (m *Manager) assign(c *cursor, leader int32) bool {
 	return !runs
 }
 
-// release takes a cursor from its fetcher after an error. Errors are usual while a leader changes, so only one that
-// lasts is logged.
+// release detaches a cursor from its fetcher after an error. Errors are normal during a leader change, so only
+// persistent ones are logged.
 func (m *Manager) release(ctx context.Context, c *cursor, err error) {
 	const lasting = 3
 	if errors.Is(err, errDiverged) {
 		m.stop(ctx, c.Topic, err)
 	}
 	m.mu.Lock()
-	c.leader, c.status.DoneWith, c.status.Problem = nobody, "", err.Error()
+	c.leader, c.status.DoneWith, c.status.Problem = noLeader, "", err.Error()
 	c.retry = time.Now().Add(min(time.Duration(c.failures)*tick, retryPause))
 	c.failures++
 	warn := c.failures == lasting

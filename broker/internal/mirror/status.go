@@ -26,7 +26,7 @@ func (m *Manager) Status(t *topics.Topic) []mirrors.Partition {
 func (m *Manager) statusOf(p *topics.Partition, state mirrors.State) mirrors.Partition {
 	m.mu.Lock()
 	c := m.cursorLocked(p)
-	s, sealed, trouble := c.status, c.sealed, cmp.Or(m.told[p.Topic.Name], m.trouble)
+	s, aborted, pollErr := c.status, c.aborted, cmp.Or(m.topicErrs[p.Topic.Name], m.pollErr)
 	m.mu.Unlock()
 	s.Index, s.End = p.Index, p.HighWatermark()
 	switch {
@@ -35,9 +35,9 @@ func (m *Manager) statusOf(p *topics.Partition, state mirrors.State) mirrors.Par
 	case m.source == nil:
 		s.Problem = "the broker was started without a source"
 	default:
-		s.Problem = cmp.Or(s.Problem, trouble)
+		s.Problem = cmp.Or(s.Problem, pollErr)
 	}
-	if sealed {
+	if aborted {
 		s.DoneWith = mirrors.Promoting
 	}
 	if s.DoneWith != "" && s.End < p.Log.LogEndOffset() {

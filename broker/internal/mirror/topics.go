@@ -21,19 +21,19 @@ import (
 
 type configs = []kmsg.DescribeConfigsResponseResourceConfig
 
-// A look is what is known after the source's topics were followed.
-type look struct {
-	current map[string]*topics.Topic // the mirror topics that have the source's partitions and configs now
+// A pollResult is the result of syncing topics with the source.
+type pollResult struct {
+	current map[string]*topics.Topic // the mirror topics whose partitions and configs match the source
 	mutual  bool                     // the source mirrors topics of this cluster
 }
 
-// watchSource follows the source's topics, ACLs and groups while this broker leads the mirror. It looks once more for
-// topics that have drained, and then has them promoted.
+// watchSource polls the source's topics, ACLs and groups while this broker leads the mirror. For topics that have
+// drained, it polls once more and then starts their promotion.
 func (m *Manager) watchSource(ctx context.Context) {
 	var last time.Time
 	repeat(ctx, func() {
 		if !m.cfg.Leads() {
-			m.noteLook(nil)
+			m.notePoll(nil)
 			return
 		}
 		if time.Since(last) < min(retryPause, m.cfg.Interval) {
@@ -46,7 +46,7 @@ func (m *Manager) watchSource(ctx context.Context) {
 			return
 		}
 		if err := m.followAll(call, drained); ctx.Err() == nil {
-			m.noteLook(err)
+			m.notePoll(err)
 		}
 		last = time.Now()
 	})
@@ -70,28 +70,28 @@ func (m *Manager) followAll(ctx context.Context, drained []mirrors.Topic) error 
 	return err
 }
 
-// noteLook keeps the outcome of a look at the source, and logs when that changes.
-func (m *Manager) noteLook(err error) {
-	trouble := ""
+// notePoll stores the outcome of a poll of the source, and logs when it changes.
+func (m *Manager) notePoll(err error) {
+	pollErr := ""
 	if err != nil {
-		trouble = strings.ReplaceAll(err.Error(), "\n", "; ")
+		pollErr = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 	m.mu.Lock()
-	before := m.trouble
-	m.trouble = trouble
+	before := m.pollErr
+	m.pollErr = pollErr
 	m.mu.Unlock()
-	if err != nil && trouble != before {
-		m.log.Warn("the mirror can't follow the source's topics, ACLs or groups", "err", trouble)
+	if err != nil && pollErr != before {
+		m.log.Warn("the mirror can't follow the source's topics, ACLs or groups", "err", pollErr)
 	} else if err == nil && before != "" && m.cfg.Leads() {
 		m.log.Info("the mirror follows the source's topics, ACLs and groups again")
 	}
 }
 
 // followTopics gives each selected topic of the source a mirror topic with its partitions and configs.
-func (m *Manager) followTopics(ctx context.Context) (look, error) {
+func (m *Manager) followTopics(ctx context.Context) (pollResult, error) {
 	source, err := m.lookUp(ctx, nil)
 	if err != nil {
-		return look{}, err
+		return pollResult{}, err
 	}
 	var wanted []string
 	for name, t := range source.topics {
@@ -102,9 +102,9 @@ func (m *Manager) followTopics(ctx context.Context) (look, error) {
 	slices.Sort(wanted)
 	described, err := m.describe(ctx, wanted)
 	if err != nil {
-		return look{}, err
+		return pollResult{}, err
 	}
-	l, told := look{current: make(map[string]*topics.Topic)}, make(map[string]string)
+	l, errs := pollResult{current: make(map[string]*topics.Topic)}, make(map[string]string)
 	for _, d := range described {
 		if slices.ContainsFunc(d.Configs, m.namesThisCluster) {
 			l.mutual = true
@@ -113,7 +113,7 @@ func (m *Manager) followTopics(ctx context.Context) (look, error) {
 		t, err := m.followTopic(ctx, source, &d)
 		switch name := d.ResourceName; {
 		case err != nil:
-			if told[name] = err.Error(); told[name] != m.told[name] {
+			if errs[name] = err.Error(); errs[name] != m.topicErrs[name] {
 				m.log.Warn("a topic of the source is not mirrored, or not completely", "topic", name, "err", err)
 			}
 		case t != nil:
@@ -122,7 +122,7 @@ func (m *Manager) followTopics(ctx context.Context) (look, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.told = told
+	m.topicErrs = errs
 	return l, nil
 }
 
@@ -150,7 +150,7 @@ func (m *Manager) describe(ctx context.Context, names []string) (all []kmsg.Desc
 
 var errNameTaken = errors.New("an ordinary topic with the same name exists here: it was promoted, or created by a client")
 
-// followTopic creates or updates the mirror topic of a topic of the source. It returns nil if none is to copy it.
+// followTopic creates or updates the mirror of a source topic. It returns nil if the topic is not to be copied.
 func (m *Manager) followTopic(ctx context.Context, source *catalog, d *kmsg.DescribeConfigsResponseResource) (*topics.Topic, error) {
 	t, theirs := m.cfg.Topics.Named(d.ResourceName), source.topics[d.ResourceName]
 	switch {

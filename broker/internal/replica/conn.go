@@ -13,19 +13,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// readChunk is how much of an answer must arrive within the timeout.
+// readChunk is how much of a response must arrive within the timeout.
 const readChunk = 1 << 20
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("millrace-follower"))
 
-// A conn has one fetch under way at a time.
+// A conn has one fetch in flight at a time.
 type conn struct {
 	net.Conn
 	timeout time.Duration
-	buf     []byte // of the request, then of its answer
+	buf     []byte // holds the request, then its response
 }
 
-// fetch sends a request and reads the answer, whose batches are valid until the next call.
+// fetch sends a request and reads the response, whose batches are valid until the next call.
 func (c *conn) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	_ = c.SetDeadline(time.Now().Add(c.timeout + time.Duration(req.MaxWaitMillis)*time.Millisecond))
 	c.buf = formatter.AppendRequest(c.buf[:0], req, req.SessionEpoch)

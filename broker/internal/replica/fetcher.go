@@ -36,15 +36,15 @@ var (
 	connectBackoff   = backoff.Exponential{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 )
 
-// A fetcher copies the partitions of one leader. A request costs by the replicas that are due: those that the last answer
-// has named, and those that pause or are throttled. The leader remembers the positions of the others.
+// A fetcher copies the partitions of one leader. The cost of a request depends only on the replicas that are due: those
+// named in the last response, and those that are paused or throttled. The leader remembers the positions of the others.
 type fetcher struct {
 	m      *Manager
 	leader int32
 	stop   context.CancelFunc
 
 	mu        sync.Mutex
-	assigned  []*topics.Partition // replaced, never changed
+	assigned  []*topics.Partition // replaced, never modified
 	fresh     bool                // run has not seen assigned yet
 	interrupt context.CancelFunc  // ends the connection
 
@@ -55,14 +55,14 @@ type fetcher struct {
 	taken   []topics.Copy // reused by take
 
 	due       []*replica
-	revision  uint64 // of the partitions when all were last due
-	outOfSync bool   // a replica is, in that revision
+	revision  uint64 // the registry's revision when all replicas were last made due
+	outOfSync bool   // some replica is out of sync in that revision
 }
 
 // A replica is a partition as its fetcher knows it.
 type replica struct {
 	*topics.Partition
-	due       bool // it is in the list of its fetcher
+	due       bool // it is in its fetcher's due list
 	throttled bool
 	pause     time.Duration // after its last error; 0: there was none
 	resume    time.Time
@@ -74,7 +74,8 @@ func newFetcher(m *Manager, leader int32, stop context.CancelFunc) *fetcher {
 	return &fetcher{m: m, leader: leader, stop: stop, interrupt: func() {}}
 }
 
-// assign replaces the partitions. If they change, the fetch under way is given up: it may wait for records of others.
+// assign replaces the partitions. If they change, the fetch in flight is cancelled, because it may be waiting for
+// records of the old partitions.
 func (f *fetcher) assign(parts []*topics.Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,7 +115,7 @@ func (f *fetcher) run(ctx context.Context) {
 	}
 }
 
-// follow fetches over one connection until that fails, and reports whether the leader has answered at all.
+// follow fetches over one connection until it fails, and reports whether the leader responded at all.
 func (f *fetcher) follow(ctx context.Context) (answered bool, err error) {
 	member := f.m.cfg.Member
 	leader, _ := member.Meta.Image().Broker(f.leader)
@@ -128,7 +129,7 @@ func (f *fetcher) follow(ctx context.Context) (answered bool, err error) {
 	f.session.restart()
 	for ; ; answered = true {
 		req := f.request(time.Now())
-		if len(f.session.asked) == 0 { // all pause
+		if len(f.session.asked) == 0 { // all replicas are paused
 			if f.session.restart(); !machine.Pause(ctx, time.Duration(req.MaxWaitMillis)*time.Millisecond) {
 				return answered, ctx.Err()
 			}
@@ -138,8 +139,8 @@ func (f *fetcher) follow(ctx context.Context) (answered bool, err error) {
 		if err != nil {
 			return answered, err
 		}
-		f.session.answered(resp)
-		f.take(context.WithoutCancel(ctx), resp)
+		f.session.advance(resp)
+		f.applyResponse(context.WithoutCancel(ctx), resp)
 	}
 }
 
@@ -150,7 +151,7 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 	req.Version, req.MinBytes, req.MaxBytes = fetchVersion, 1, responseBytes
 	req.ReplicaState.ID, req.ReplicaState.Epoch = self.ID, self.Epoch
 	f.session.begin(req)
-	f.review()
+	f.refreshDue()
 	f.m.checks.Add(uint64(len(f.due)))
 	f.due = slices.DeleteFunc(f.due, func(r *replica) bool {
 		if now.Before(r.resume) {
@@ -158,7 +159,7 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 			f.session.forget(req, r.id())
 			return false
 		}
-		f.ask(req, r)
+		f.addPosition(req, r)
 		r.due = r.throttled // its limit changes with time
 		return !r.due
 	})
@@ -169,8 +170,8 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 	return req
 }
 
-// review makes all replicas due for a new session, and after a revision of the partitions.
-func (f *fetcher) review() {
+// refreshDue makes all replicas due in a new session, and when the registry's revision has changed.
+func (f *fetcher) refreshDue() {
 	revision := f.m.cfg.Topics.Revision()
 	if f.session.epoch != 0 && revision == f.revision {
 		return
@@ -187,11 +188,11 @@ func (f *fetcher) makeDue(r *replica) {
 	}
 }
 
-// ask puts the position of a replica into req, or takes the replica out of the session if it can't follow.
-func (f *fetcher) ask(req *kmsg.FetchRequest, r *replica) {
+// addPosition adds a replica's position to req, or removes the replica from the session if it cannot follow.
+func (f *fetcher) addPosition(req *kmsg.FetchRequest, r *replica) {
 	self, last := f.m.cfg.Member.Self.ID, isr.EndOf(r.Log)
 	r.throttled = false
-	if r.Gone() != nil || r.Failure() != nil { // after last: it must be of this leader's records, and flushed
+	if r.Gone() != nil || r.Failure() != nil { // checked after reading last, which must be flushed and from this leader's records
 		f.session.forget(req, r.id())
 		return
 	}
@@ -202,11 +203,12 @@ func (f *fetcher) ask(req *kmsg.FetchRequest, r *replica) {
 			at.maxBytes = f.m.Inbound.Allowed(partitionBytes)
 		}
 	}
-	f.session.ask(req, r.id(), at)
+	f.session.add(req, r.id(), at)
 }
 
-// take applies an answer. The records of all partitions are copied together, so that they share the disk's flushes.
-func (f *fetcher) take(ctx context.Context, resp *kmsg.FetchResponse) {
+// applyResponse applies a fetch response. The records of all partitions are appended together, so that they share disk
+// flushes.
+func (f *fetcher) applyResponse(ctx context.Context, resp *kmsg.FetchResponse) {
 	copies := f.taken[:0]
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -215,7 +217,7 @@ func (f *fetcher) take(ctx context.Context, resp *kmsg.FetchResponse) {
 			switch r := f.byID[meta.PartitionID{Topic: t.TopicID, Index: p.Partition}]; {
 			case r == nil:
 			case p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0:
-				f.settle(r, f.refused(ctx, r, p))
+				f.noteResult(r, f.handleRejection(ctx, r, p))
 			default:
 				f.count(r, len(p.RecordBatches))
 				copies = append(copies, topics.Copy{
@@ -227,17 +229,17 @@ func (f *fetcher) take(ctx context.Context, resp *kmsg.FetchResponse) {
 	topics.Replicate(ctx, copies)
 	for i := range copies {
 		c := &copies[i]
-		f.settle(f.byID[meta.PartitionID{Topic: c.Part.Topic.ID, Index: c.Part.Index}], c.Err)
+		f.noteResult(f.byID[meta.PartitionID{Topic: c.Part.Topic.ID, Index: c.Part.Index}], c.Err)
 	}
-	clear(copies) // they hold the answer's memory
+	clear(copies) // they reference the response's memory
 	f.taken = copies
 }
 
-// errReplaced pauses a replica until the manager assigns the partition that has taken its place.
+// errReplaced pauses a replica until the manager assigns its replacement partition.
 var errReplaced = errors.New("the partition was replaced")
 
-// refused handles an answer without records, and returns why the replica pauses.
-func (f *fetcher) refused(ctx context.Context, r *replica, p *kmsg.FetchResponseTopicPartition) error {
+// handleRejection handles a partition response with an error or a diverging epoch, and returns why the replica pauses.
+func (f *fetcher) handleRejection(ctx context.Context, r *replica, p *kmsg.FetchResponseTopicPartition) error {
 	switch {
 	case p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset >= 0:
 		f.m.truncations.Add(1)
@@ -257,9 +259,9 @@ func (f *fetcher) count(r *replica, bytes int) {
 	}
 }
 
-// settle makes a replica due that an answer has named, and pauses it after an error. Errors are usual while a change of
-// leader spreads, so only one that lasts is logged.
-func (f *fetcher) settle(r *replica, err error) {
+// noteResult makes a replica that a response has named due, and pauses it after an error. Errors are normal while a
+// leader change propagates, so only persistent ones are logged.
+func (f *fetcher) noteResult(r *replica, err error) {
 	f.makeDue(r)
 	if err == nil {
 		r.pause = 0

@@ -19,22 +19,22 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// Config is what a manager needs to know. All fields are required.
+// Config configures a manager. All fields are required.
 type Config struct {
 	Topics    *topics.Registry
 	Member    *cluster.Member
 	Endpoints []meta.Endpoint
-	Timeout   time.Duration // of an answer, beyond the time that the leader may wait for records
+	Timeout   time.Duration // for a response, on top of the time that the leader may wait for records
 	Logger    *slog.Logger
 }
 
-// A Manager runs the fetchers of a broker and writes its reports. Its methods may be called from many goroutines.
+// A Manager runs a broker's fetchers and builds its reports to the controller. It is safe for concurrent use.
 type Manager struct {
 	// Inbound and Outbound limit the bytes of the replicas that are throttled and not in sync.
 	Inbound, Outbound Throttle
 
 	cfg   Config
-	phase atomic.Uint32 // the [control.Phase] that is reported at least
+	phase atomic.Uint32 // the lowest [control.Phase] to report
 
 	copied, truncations, checks atomic.Uint64
 }
@@ -48,7 +48,7 @@ func (m *Manager) Configure(d *conf.Defaults) {
 	m.Outbound.SetRate(d.Int("leader.replication.throttled.rate"))
 }
 
-// Enter tells the controller that the broker is about to stop, or has.
+// Enter reports to the controller that the broker is about to stop, or has stopped.
 func (m *Manager) Enter(phase control.Phase) {
 	m.phase.Store(uint32(phase))
 	m.cfg.Topics.News.Signal()

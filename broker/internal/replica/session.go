@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A position is what a follower asks of one partition.
+// A position is a follower's fetch state for one partition.
 type position struct {
 	leaderEpoch int32
 	last        isr.EpochEnd
@@ -22,7 +22,7 @@ type position struct {
 // A session is the follower's side of an incremental fetch session (KIP-227): a request has only the positions that
 // have changed.
 type session struct {
-	id, epoch int32 // epoch 0: the next request has all, and ends the session of that id
+	id, epoch int32 // epoch 0: the next request is a full fetch, and closes the session with that id
 	asked     map[meta.PartitionID]position
 }
 
@@ -30,8 +30,8 @@ func (s *session) restart() { s.epoch, s.asked = 0, make(map[meta.PartitionID]po
 
 func (s *session) begin(req *kmsg.FetchRequest) { req.SessionID, req.SessionEpoch = s.id, s.epoch }
 
-// ask adds a position to req, unless the leader knows it.
-func (s *session) ask(req *kmsg.FetchRequest, id meta.PartitionID, at position) {
+// add adds a position to req, unless the leader already knows it.
+func (s *session) add(req *kmsg.FetchRequest, id meta.PartitionID, at position) {
 	if known, ok := s.asked[id]; ok && known == at {
 		return
 	}
@@ -54,8 +54,8 @@ func (s *session) forget(req *kmsg.FetchRequest, id meta.PartitionID) {
 	}
 }
 
-// answered moves on to the next epoch, or begins anew if the leader keeps no session.
-func (s *session) answered(resp *kmsg.FetchResponse) {
+// advance moves to the next session epoch, or restarts if the leader keeps no session.
+func (s *session) advance(resp *kmsg.FetchResponse) {
 	if s.id = resp.SessionID; resp.ErrorCode != 0 || s.id == 0 {
 		s.restart()
 		return

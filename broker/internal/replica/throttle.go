@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// A Throttle limits bytes per second on average. A transfer may overdraw it, and later ones wait until that is made
-// up for. The zero value has no limit. Its methods may be called from many goroutines.
+// A Throttle is a token bucket that limits the average bytes per second. A transfer may overdraw it; later transfers
+// then wait until the debt is repaid. The zero value has no limit. It is safe for concurrent use.
 type Throttle struct {
 	mu     sync.Mutex
 	rate   float64 // 0: no limit
-	credit float64 // bytes; those of one second at most
+	credit float64 // bytes; at most one second's worth
 	at     time.Time
 }
 
-// SetRate sets the bytes per second; 0 is no limit. A debt at another rate is forgiven.
+// SetRate sets the bytes per second; 0 is no limit. Changing the rate clears any debt.
 func (t *Throttle) SetRate(rate int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -25,7 +25,7 @@ func (t *Throttle) SetRate(rate int64) {
 	}
 }
 
-// Allowed returns how many of most bytes may go now. If that is more than 0, a whole batch may.
+// Allowed returns how many bytes, up to most, may be transferred now. Any result above 0 allows a whole batch.
 func (t *Throttle) Allowed(most int) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -37,7 +37,7 @@ func (t *Throttle) Allowed(most int) int {
 	return int(max(0, min(t.credit, float64(most))))
 }
 
-// Charge notes that n bytes have gone.
+// Charge records a transfer of n bytes.
 func (t *Throttle) Charge(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

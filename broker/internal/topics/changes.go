@@ -18,29 +18,29 @@ import (
 
 var errCordoned = refusal.New(kerr.InvalidReplicationFactor, "All brokers are currently fenced, or have all their log directories cordoned.")
 
-// cordoned reports whether a single broker takes no new partitions. In a cluster others may.
+// cordoned reports whether this is a single broker that accepts no new partitions. In a cluster, other brokers may.
 func (r *Registry) cordoned() bool { return !r.cfg.Cluster && r.Defaults().Cordoned() }
 
-// room returns how many more partitions the broker may have.
-func (r *Registry) room() int {
+// remainingPartitions returns how many more partitions the broker may have.
+func (r *Registry) remainingPartitions() int {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.cfg.MaxPartitions - r.count
 }
 
-// takeTurn blocks until no other goroutine changes topics or configs.
-func (r *Registry) takeTurn(ctx context.Context) error {
+// lockChanges blocks until no other goroutine is changing topics or configs, or ctx ends.
+func (r *Registry) lockChanges(ctx context.Context) error {
 	select {
-	case r.turn <- struct{}{}:
+	case r.changeLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (r *Registry) endTurn() { <-r.turn }
+func (r *Registry) unlockChanges() { <-r.changeLock }
 
-// The internal topics that are made on first use. A client that made one could write the state of a coordinator.
+// The internal topics that are created on first use. A client that created one could write a coordinator's state.
 const (
 	TransactionState = "__transaction_state"
 	ShareState       = "__share_group_state"
@@ -78,7 +78,7 @@ func (r *Registry) CheckNew(n NewTopic) error {
 	if !n.Internal && r.cordoned() {
 		return fmt.Errorf("Unable to replicate the partition 1 time(s): %w", errCordoned)
 	}
-	if room := r.room(); int(n.Partitions) > room {
+	if room := r.remainingPartitions(); int(n.Partitions) > room {
 		return fmt.Errorf("%w: %d, this broker allows only %d more", ErrPartitions, n.Partitions, room)
 	}
 	return nil
@@ -117,10 +117,10 @@ func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
 	if r.cfg.Cluster {
 		return r.proposeTopic(ctx, n)
 	}
-	if err := r.takeTurn(ctx); err != nil {
+	if err := r.lockChanges(ctx); err != nil {
 		return nil, err
 	}
-	defer r.endTurn()
+	defer r.unlockChanges()
 	if err := r.CheckNew(n); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (r *Registry) recordOf(n NewTopic) meta.Topic {
 	return tm
 }
 
-// makeTopic makes the topic's folders, then its record.
+// makeTopic creates the topic's directories, then its record.
 func (r *Registry) makeTopic(ctx context.Context, t *Topic, tm meta.Topic) ([]*Partition, error) {
 	parts, err := r.extend(ctx, t, &tm)
 	if err != nil {
@@ -156,10 +156,10 @@ func (r *Registry) AddPartitions(ctx context.Context, name string, n int32, assi
 	if r.cfg.Cluster {
 		return r.proposePartitions(ctx, name, n, assignment)
 	}
-	if err := r.takeTurn(ctx); err != nil {
+	if err := r.lockChanges(ctx); err != nil {
 		return err
 	}
-	defer r.endTurn()
+	defer r.unlockChanges()
 	t := r.Named(name)
 	if t == nil {
 		return fmt.Errorf("%w: %q", ErrUnknown, name)
@@ -182,7 +182,7 @@ func (r *Registry) AddPartitions(ctx context.Context, name string, n int32, assi
 	return err
 }
 
-// CheckGrowth returns an error if t can't have n partitions instead of those that it has.
+// CheckGrowth returns an error if t cannot grow to n partitions.
 func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 	before := len(t.Partitions())
 	switch {
@@ -193,22 +193,21 @@ func (r *Registry) CheckGrowth(t *Topic, n int32) error {
 	case r.cordoned():
 		return errCordoned
 	}
-	if room := r.room(); int(n)-before > room {
+	if room := r.remainingPartitions(); int(n)-before > room {
 		return fmt.Errorf("%w: %d, this broker allows only %d more", ErrPartitions, n, room)
 	}
 	return nil
 }
 
-// Delete deletes a topic. Once its record is applied it stays deleted, even if its folder can't be
-// removed.
+// Delete deletes a topic. Once its record is applied it stays deleted, even if its directory cannot be removed.
 func (r *Registry) Delete(ctx context.Context, id ID) error {
 	if r.cfg.Cluster {
 		return r.proposeDeletion(ctx, id)
 	}
-	if err := r.takeTurn(ctx); err != nil {
+	if err := r.lockChanges(ctx); err != nil {
 		return err
 	}
-	defer r.endTurn()
+	defer r.unlockChanges()
 	t := r.WithID(id)
 	if t == nil {
 		return ErrUnknown
@@ -222,7 +221,7 @@ func (r *Registry) Delete(ctx context.Context, id ID) error {
 	return err
 }
 
-// remove takes away a topic that the metadata has no more.
+// remove removes a topic that was deleted from the metadata.
 func (r *Registry) remove(t *Topic) {
 	r.mu.Lock()
 	delete(r.byName, t.Name)
@@ -233,12 +232,12 @@ func (r *Registry) remove(t *Topic) {
 	r.cfg.Metrics.Forget(t.Metrics)
 	r.log.Info("topic deleted", "topic", t.Name, "topic_id", t.ID.String())
 	if err := r.discard(t, t.Partitions()); err != nil {
-		// It is deleted all the same; the next start removes the rest.
+		// The topic is still deleted; the next start removes the remaining files.
 		r.log.Warn("the directory of a deleted topic could not be removed", "topic", t.Name, "topic_id", t.ID.String(), "err", err)
 	}
 }
 
-// discard closes the partitions of a topic and removes its folder.
+// discard closes the partitions of a topic and removes its directory.
 func (r *Registry) discard(t *Topic, parts []*Partition) error {
 	return errors.Join(removeLogs(parts), r.cfg.FS.RemoveAll(r.topicDir(t.ID)))
 }
@@ -253,8 +252,8 @@ func removeLogs(parts []*Partition) error {
 	return errors.Join(errs...)
 }
 
-// record applies the record of a change that is under way, even if its client has left. After
-// [meta.ErrNotDurable] the caller completes the change, then returns the error.
+// record applies the record of a change in progress, even if its client has disconnected. After [meta.ErrNotDurable]
+// the caller completes the change, then returns the error.
 func (r *Registry) record(ctx context.Context, record meta.Record) error {
 	return r.meta.Apply(context.WithoutCancel(ctx), record)
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// In a cluster a change is records alone. Each broker makes and removes its folders when it applies them.
+// In a cluster a change consists only of metadata records. Each broker creates and removes its directories when it
+// applies them.
 
 // Factor returns the number of replicas that the partitions of a new topic get.
 func (r *Registry) Factor(n NewTopic) int {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// defaultsOf returns the broker's configs as m has them.
+// defaultsOf returns the broker's configs according to m.
 func (r *Registry) defaultsOf(m *meta.Image) *conf.Defaults {
 	d := &conf.Defaults{Node: m.NodeConfigs, Cluster: m.ClusterConfigs, Static: r.Defaults().Static}
 	if r.cfg.Cluster {
@@ -23,7 +23,7 @@ func (r *Registry) defaultsOf(m *meta.Image) *conf.Defaults {
 	return d
 }
 
-// Defaults returns the configs of the broker, which hold for topics and groups without their own.
+// Defaults returns the broker's configs, which apply to topics and groups that do not override them.
 func (r *Registry) Defaults() *conf.Defaults { return r.defaults.Load() }
 
 // SetStatic replaces [Config.Static]. It must be called before requests are served.
@@ -40,10 +40,10 @@ type ConfigChange func(old map[string]string) (map[string]string, error)
 // changeConfigs applies the record that decide returns, and then calls apply, unless dry is set. In a cluster the
 // topics have the new configs by then, since they follow the metadata.
 func (r *Registry) changeConfigs(ctx context.Context, dry bool, decide func(*meta.Image) (meta.Record, error), apply func() error) error {
-	if err := r.takeTurn(ctx); err != nil {
+	if err := r.lockChanges(ctx); err != nil {
 		return err
 	}
-	defer r.endTurn()
+	defer r.unlockChanges()
 	err := r.meta.Change(context.WithoutCancel(ctx), func(m *meta.Image) ([]meta.Record, error) {
 		record, err := decide(m)
 		if err != nil || dry {
@@ -57,8 +57,8 @@ func (r *Registry) changeConfigs(ctx context.Context, dry bool, decide func(*met
 	return errors.Join(err, apply())
 }
 
-// ChangeTopicConfig changes the configs of a topic. When it returns, the change holds and is durable. With
-// dry it only checks the change.
+// ChangeTopicConfig changes the configs of a topic. When it returns, the change is in effect and durable. With dry it
+// only validates the change.
 func (r *Registry) ChangeTopicConfig(ctx context.Context, name string, change ConfigChange, dry bool) error {
 	var tm meta.Topic
 	return r.changeConfigs(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
@@ -78,8 +78,8 @@ func (r *Registry) ChangeTopicConfig(ctx context.Context, name string, change Co
 	})
 }
 
-// ChangeBrokerConfig changes the configs of this broker, or with all those of all brokers, as
-// [Registry.ChangeTopicConfig] does.
+// ChangeBrokerConfig is like [Registry.ChangeTopicConfig] for this broker's configs or, if all is set, for the
+// cluster-wide configs.
 func (r *Registry) ChangeBrokerConfig(ctx context.Context, all bool, change ConfigChange, dry bool) error {
 	record := meta.Configs{Scope: meta.ScopeNode}
 	if all {
@@ -110,7 +110,7 @@ func (r *Registry) ChangeBrokerConfig(ctx context.Context, all bool, change Conf
 	})
 }
 
-// configure applies configs to a topic and its logs. The caller holds the turn, or roles.
+// configure applies configs to a topic and its logs. The caller holds changeLock or roles.
 func (r *Registry) configure(t *Topic, defaults *conf.Defaults, set map[string]string) error {
 	now := defaults.ForTopic(maps.Clone(set))
 	t.conf.Store(now)

@@ -11,12 +11,12 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	return p.Log.EpochAt(offset)
 }
 
-// EndOfEpoch returns the latest epoch that is not above epoch, and the offset at which the next one begins.
-// The log knows only epochs that have records. The current epoch ends at the end of the log, and so does an
-// earlier one that left no records after the last known epoch: a client that was told of it at the end of the
-// log (ListOffsets) has lost nothing.
+// EndOfEpoch returns the latest epoch that is not above epoch, and the offset at which the next one begins. The log
+// knows only epochs that have records. The current epoch ends at the log end offset, and so does an earlier epoch
+// without records that follows the last known one: a client that got that epoch for the log end (from ListOffsets) has
+// lost nothing.
 func (p *Partition) EndOfEpoch(epoch int32) (found int32, end int64) {
-	logEnd := p.Log.LogEndOffset() // before the epochs are looked at: an append may begin the leader's
+	logEnd := p.Log.LogEndOffset() // read before the epochs: an append may begin the current epoch
 	if epoch == p.Epoch {          // still growing
 		return epoch, logEnd
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
-// Follows reports whether this broker has a replica that is to copy another broker's. A damaged one is not.
+// Follows reports whether this broker has an undamaged replica that should copy another broker's.
 func (p *Partition) Follows() bool {
 	return p.Log != nil && p.lead == nil && p.Leader != meta.NoLeader && p.Damage() == nil
 }
 
-// A Copy is the leader's answer to a fetch of one partition. [Replicate] puts the outcome into Err.
+// A Copy is the leader's response to a fetch of one partition. [Replicate] stores the outcome in Err.
 type Copy struct {
 	Part                    *Partition
 	Batches                 []byte
@@ -29,8 +29,8 @@ type Copy struct {
 	flushErr error
 }
 
-// Replicate appends the batches of copies, and takes over the leader's high watermarks and log start offsets. When it
-// returns, the flush policy holds for the batches: the next fetch acknowledges them.
+// Replicate appends the batches of copies, and adopts the leader's high watermarks and log start offsets. When it
+// returns, the batches satisfy the flush policy, because the next fetch acknowledges them.
 func Replicate(ctx context.Context, copies []Copy) {
 	var due []Sync
 	for i := range copies {
@@ -39,7 +39,7 @@ func Replicate(ctx context.Context, copies []Copy) {
 			continue
 		}
 		c.Err = c.Part.appendCopy(c.Batches)
-		if c.Part.FlushIsDue() { // after an error too: it may have left the first batches
+		if c.Part.FlushIsDue() { // after an error too: the first batches may have been appended
 			due = append(due, Sync{Part: c.Part, End: c.Part.Log.LogEndOffset(), Err: &c.flushErr})
 		}
 	}
@@ -61,7 +61,7 @@ func (p *Partition) appendCopy(batches []byte) error {
 	return p.r.noteFault(p.Log.Replicate(batches, p.Epoch, time.Now()))
 }
 
-// followLeader takes over the leader's high watermark and log start offset, as far as the log reaches.
+// followLeader adopts the leader's high watermark and log start offset, capped at the log end offset.
 func (p *Partition) followLeader(hw, start int64) error {
 	p.writing.RLock()
 	defer p.writing.RUnlock()
@@ -79,8 +79,7 @@ func (p *Partition) followLeader(hw, start int64) error {
 	return p.r.noteFault(err)
 }
 
-// Truncate removes the records that the leader has not, given its answer of [isr.Diverges]. Another partition takes the
-// place of p.
+// Truncate removes the records that the leader lacks, given its result of [isr.Diverges]. A new partition replaces p.
 func (p *Partition) Truncate(ctx context.Context, leader isr.EpochEnd) error {
 	to, committed := isr.Cut(p.Log, leader, p.HighWatermark())
 	level := slog.LevelInfo
@@ -92,8 +91,8 @@ func (p *Partition) Truncate(ctx context.Context, leader isr.EpochEnd) error {
 	return p.reopen(ctx, func() (*seglog.Log, error) { return p.Log.Truncate(to) })
 }
 
-// Reset empties a replica that has no offset in common with its leader, whose log begins at start. Another partition
-// takes the place of p.
+// Reset empties a replica that has no offset in common with its leader, whose log begins at start. A new partition
+// replaces p.
 func (p *Partition) Reset(ctx context.Context, start int64) error {
 	p.r.log.Info("a replica restarts at its leader's log start offset", "topic", p.Topic.Name, "partition", p.Index,
 		"log_end_offset", p.Log.LogEndOffset(), "start", start, "leader", p.Leader)

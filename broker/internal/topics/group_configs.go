@@ -11,12 +11,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// maxGroupConfigs is the number of groups that may have configs of their own. It is limited because such
-// groups need not exist, and each takes room in the metadata file.
+// maxGroupConfigs limits the groups with configs of their own. These groups need not exist, and each takes space in the
+// metadata file.
 const maxGroupConfigs = 10_000
 
-// ChangeGroupConfig changes the configs of a group, which need not exist. When it returns, the change holds
-// and is durable. With dry it only checks the change.
+// ChangeGroupConfig changes the configs of a group, which need not exist. When it returns, the change is in effect and
+// durable. With dry it only validates the change.
 func (r *Registry) ChangeGroupConfig(ctx context.Context, name string, change ConfigChange, dry bool) error {
 	record := meta.Configs{Scope: meta.ScopeGroup, Name: name}
 	return r.changeConfigs(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
@@ -59,7 +59,7 @@ func (r *Registry) GroupTimes(name string) (session, heartbeat time.Duration) {
 	return g.SessionTimeout, g.HeartbeatInterval
 }
 
-// ShareConfig returns the configs that hold for a share group.
+// ShareConfig returns the effective configs of a share group.
 func (r *Registry) ShareConfig(name string) *conf.Share {
 	return r.Defaults().ForShare(r.GroupConfig(name))
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// SetState takes a later state of the same leader epoch.
+// SetState applies a newer state of the same leader epoch.
 func (p *Partition) SetState(state meta.Partition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.syncs(&state) && p.fsync.Swap(false) { // it has got replicas
+	if !p.syncs(&state) && p.fsync.Swap(false) { // it has gained replicas
 		p.local = p.Log.LogEndOffset()
 	}
 	if p.state = state; p.lead != nil {
@@ -46,11 +46,11 @@ func (p *Partition) Awaits(follower int32) bool {
 	return p.lead.Awaits(follower)
 }
 
-// tick looks for followers that lag, and returns the change of the ISR that the leader waits for, or nil.
+// tick checks for lagging followers, and returns the pending ISR proposal, or nil.
 func (p *Partition) tick(now time.Time) *isr.Proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.lists { // an append under way may have moved the end of the log, and not yet left the lists
+	for _, l := range p.lists { // a concurrent append may have moved the log end before it takes p off the lists
 		p.creditLocked(l)
 	}
 	p.lead.Tick(now, p.Log.LogEndOffset())
@@ -58,7 +58,7 @@ func (p *Partition) tick(now time.Time) *isr.Proposal {
 	return p.lead.Proposal()
 }
 
-// checkStalled checks a batch that a follower does not get past.
+// checkStalled verifies a batch at which a follower is stuck.
 func (p *Partition) checkStalled() {
 	p.mu.Lock()
 	offset, ok := p.lead.Stalled()
@@ -79,8 +79,8 @@ func (p *Partition) anyInSyncLocked(fits func(f *isr.Follower) bool) (id int32, 
 	return 0, false
 }
 
-// AwaitDeletion blocks until all followers of the ISR have deleted the records before start too. Its errors are those
-// of [Partition.AwaitHighWatermark]. This broker must lead.
+// AwaitDeletion blocks until all in-sync followers have deleted the records before start too. It returns the same
+// errors as [Partition.AwaitHighWatermark]. This broker must lead.
 func (p *Partition) AwaitDeletion(ctx context.Context, start int64) error {
 	count := func(n int) {
 		p.mu.Lock()
@@ -95,8 +95,8 @@ func (p *Partition) AwaitDeletion(ctx context.Context, start int64) error {
 	})
 }
 
-// Nearest returns a follower of the ISR in a rack from which a consumer can read at offset (KIP-392), unless the
-// leader is in that rack. This broker must lead.
+// Nearest returns an in-sync follower in rack from which a consumer can read at offset (KIP-392), unless the leader is
+// in that rack. This broker must lead.
 func (p *Partition) Nearest(rack string, offset int64) (id int32, ok bool) {
 	inRack := func(id int32) bool {
 		b, _ := p.r.broker(id)

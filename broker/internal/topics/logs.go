@@ -36,8 +36,8 @@ func (r *Registry) openAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// warnOfMissing logs partitions without a folder. Somebody must have removed it: folders are durable before
-// the metadata file has the topic.
+// warnOfMissing logs partitions without a directory. It must have been removed externally, because directories are
+// durable before the topic is in the metadata file.
 func (r *Registry) warnOfMissing(t *Topic, n int32) {
 	for i := range int(n) {
 		dir := r.partitionDir(t.ID, i)
@@ -53,8 +53,8 @@ func openers(n int) int {
 	return min((n+each-1)/each, most)
 }
 
-// extend opens logs until t has the partitions of tm, and returns all. It makes missing folders, durably. After an
-// error the logs that it has opened are closed again.
+// extend opens logs until t has the partitions of tm, and returns all partitions. It durably creates missing
+// directories. After an error it closes the logs that it has opened.
 func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Partition, error) {
 	old := t.Partitions()
 	opened := make([]*Partition, int(tm.Partitions)-len(old))

@@ -12,16 +12,16 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// ErrMirror refuses what would make a mirror topic differ from its source.
+// ErrMirror rejects operations that would make a mirror topic differ from its source.
 var ErrMirror = refusal.New(kerr.PolicyViolation, "The topic is a mirror of another cluster's, and can only be read until it is promoted.")
 
-// ErrNotCopying says that a topic takes no batches of a source, or no more.
+// ErrNotCopying says that a topic does not accept batches from a source.
 var ErrNotCopying = errors.New("the topic does not copy a source")
 
-// IsMirror reports whether the topic copies another cluster's, or has and is not promoted yet.
+// IsMirror reports whether the topic is a mirror of another cluster's topic and not yet promoted.
 func (t *Topic) IsMirror() bool { return t.Config().Mirror != "" }
 
-// Mirror has the leader append batches of the topic's source: see [seglog.Log.Mirror]. The caller flushes them.
+// Mirror appends batches from the topic's source on the leader: see [seglog.Log.Mirror]. The caller flushes them.
 func (p *Partition) Mirror(batches []byte) (bytes int, err error) {
 	p.writing.RLock()
 	defer p.writing.RUnlock()
@@ -32,15 +32,15 @@ func (p *Partition) Mirror(batches []byte) (bytes int, err error) {
 		return 0, ErrNotCopying
 	}
 	bytes, records, err := p.Log.Mirror(batches, p.Epoch, time.Now())
-	if p.took(p.Log.LogEndOffset()); err != nil {
+	if p.noteAppend(p.Log.LogEndOffset()); err != nil {
 		return 0, p.r.noteFault(err)
 	}
 	p.Topic.Metrics.Appended(bytes, records)
 	return bytes, nil
 }
 
-// AbortMirrored has the leader of a mirror topic abort the open transactions, whose markers will never come, and
-// secures the log. If the topic has stopped copying before the call, no batch of the source follows the markers.
+// AbortMirrored aborts the open transactions of a mirror topic on its leader, because their markers will never arrive,
+// and calls [Partition.Secure]. If the topic stopped copying before the call, no source batch follows the markers.
 func (p *Partition) AbortMirrored(ctx context.Context) error {
 	if err := p.abortMirrored(); err != nil {
 		return err
@@ -55,6 +55,6 @@ func (p *Partition) abortMirrored() error {
 		return err
 	}
 	err := p.Log.AbortOpen(p.Epoch, time.Now())
-	p.took(p.Log.LogEndOffset())
+	p.noteAppend(p.Log.LogEndOffset())
 	return p.r.noteFault(err)
 }

@@ -16,24 +16,24 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// Errors of a partition. Each has a code of the protocol.
+// Errors of a partition. Each maps to a Kafka error code.
 var (
 	// ErrNotAcknowledged says that a batch is in the log, but was not acknowledged before the caller's context ended.
 	ErrNotAcknowledged = errors.New("not acknowledged in time")
-	// ErrNotLeader says that another broker leads the partition, or none, or this one in another leader epoch.
+	// ErrNotLeader says that this broker does not lead the partition, or leads it in a different leader epoch.
 	ErrNotLeader = errors.New("this broker does not lead the partition")
 	// ErrUnderMinISR says that a batch is in the log, but that too few replicas are in sync to acknowledge it.
 	ErrUnderMinISR = errors.New("fewer replicas are in sync than min.insync.replicas")
 )
 
 // A Partition is one partition in one leader epoch, with this broker's replica if it has one. When the epoch ends or
-// the log is truncated, another Partition takes its place in the topic and this one takes no more writes. So a caller
-// that waits for an offset never sees the high watermark of other records.
+// the log is truncated, a new Partition replaces it in the topic, and the old one accepts no more writes. So a caller
+// that waits for an offset never sees a high watermark that refers to different records.
 //
-// The log end offset moves with each append. The high watermark follows once the flush policy and all in-sync
-// followers have acknowledged the records. Consumers can read the records below it, and producers with
-// acks=all wait for it. Consumers that read what is committed only come no further than the last stable
-// offset, at which the first transaction begins that has no marker below the high watermark.
+// The log end offset advances with each append. The high watermark follows once the flush policy is satisfied and all
+// in-sync followers have the records. Consumers can read the records below it, and producers with acks=all wait for it.
+// read_committed consumers read only up to the last stable offset: the start of the first transaction that has no
+// marker below the high watermark.
 type Partition struct {
 	Topic  *Topic
 	Index  int32
@@ -44,32 +44,33 @@ type Partition struct {
 	r        *Registry
 	fsync    atomic.Bool   // only an fsync acknowledges records
 	broken   error         // why the log of the replica is not open
-	replaced chan struct{} // closed when the topic has another in its place
-	// inherited is damage that was known when the leader epoch began, so that the replica has never fetched in it.
+	replaced chan struct{} // closed when another Partition replaces this one
+	// inherited is damage that was already known when the leader epoch began, so the replica has never fetched in this
+	// epoch.
 	inherited error
 
 	writing sync.RWMutex // shared by writes to the log; taken before mu
 
-	mu       sync.Mutex
-	lead     *isr.Leader // nil unless this broker leads; the pointer never changes
-	state    meta.Partition
-	local    int64 // this node has acknowledged all records before it
-	hw       int64
-	stable   int64 // last stable offset
-	visible  int64 // bytes appended in this run that are below the high watermark, about
-	settled  int64 // those below the last stable offset, about
-	waiters  waiters
-	tails    waiters     // those that watch the log itself
-	lists    []watchlist // that hold it
-	deleting int         // calls of AwaitDeletion under way
-	gone     error       // why it takes no more writes; written under writing too
+	mu          sync.Mutex
+	lead        *isr.Leader // nil unless this broker leads; the pointer never changes
+	state       meta.Partition
+	local       int64 // this node has acknowledged all records before it
+	hw          int64
+	stable      int64 // last stable offset
+	visible     int64 // approximate bytes appended in this run that are below the high watermark
+	stableBytes int64 // the same for the last stable offset
+	waiters     waiters
+	tails       waiters     // waiters that watch the log's offsets: see WatchLog
+	lists       []watchlist // the watchlists that hold it
+	deleting    int         // calls of AwaitDeletion in progress
+	gone        error       // why it accepts no more writes; written under writing too
 
-	unsettled bool // the next report looks at it; guarded by mu too
+	unsettled bool // the next report examines it; guarded by mu too
 }
 
-// newPartition returns a partition in a state, with log as its replica if that is not nil. hw is a high watermark
-// that it has had. If this broker leads, all records of the log count as acknowledged by it, after an fsync if the
-// flush policy asks for one.
+// newPartition returns a partition in the given state, with log as its replica unless log is nil. hw is an earlier high
+// watermark of the partition. If this broker leads, it counts all records of the log as locally acknowledged, after an
+// fsync if the flush policy requires one.
 func (r *Registry) newPartition(ctx context.Context, t *Topic, state meta.Partition, log *seglog.Log, hw int64) (*Partition, error) {
 	p := &Partition{
 		Topic: t, Index: state.Index, Epoch: state.LeaderEpoch, Leader: state.Leader, Log: log,
@@ -82,7 +83,7 @@ func (r *Registry) newPartition(ctx context.Context, t *Topic, state meta.Partit
 	p.local = log.LogEndOffset()
 	if p.fsync.Load() && log.FlushedOffset() < p.local {
 		err := log.Flush(ctx, p.local)
-		if err != nil && (!r.cfg.Cluster || log.Failure() == nil) { // opened anew, a log that has failed would pass for sound
+		if err != nil && (!r.cfg.Cluster || log.Failure() == nil) { // in a cluster a failed log stays open: reopened, it would look healthy
 			return nil, fmt.Errorf("flush recovered log: %w", err)
 		}
 		p.local = log.FlushedOffset()
@@ -109,8 +110,8 @@ func (p *Partition) State() meta.Partition {
 	return p.state
 }
 
-// Failure returns why this broker's replica takes no appends until it is opened anew, or nil. Damage is left to
-// [Partition.Damage]: it is no reason for the whole broker to drain.
+// Failure returns the error that blocks appends to this broker's replica until it is reopened, or nil. Damage is
+// reported by [Partition.Damage] instead, because it is no reason to drain the whole broker.
 func (p *Partition) Failure() error {
 	switch {
 	case p.Log != nil:
@@ -121,8 +122,9 @@ func (p *Partition) Failure() error {
 	return p.broken
 }
 
-// distrusted reports whether a failed fsync has closed the log. Opened anew in this run, it would pass for sound.
-func (p *Partition) distrusted() bool { return errors.Is(p.broken, seglog.ErrLogFailed) }
+// fsyncFailed reports whether a failed fsync has closed the log. If reopened in this run, the log would wrongly look
+// healthy.
+func (p *Partition) fsyncFailed() bool { return errors.Is(p.broken, seglog.ErrLogFailed) }
 
 // writable returns why the leader can't append, or nil. The caller holds writing.
 func (p *Partition) writable() error {
@@ -150,12 +152,12 @@ func (p *Partition) Append(batch *seglog.Batch) (seglog.Appended, error) {
 	if !a.Duplicate {
 		p.Topic.Metrics.Appended(batch.Length, a.LastOffset-a.BaseOffset+1)
 	}
-	p.took(a.LastOffset + 1)
+	p.noteAppend(a.LastOffset + 1)
 	return a, nil
 }
 
-// EndTransaction appends a marker, and returns the offset after it, or 0 if m.Before has kept it from that. A mirror
-// topic gets none: it has refused the transaction's records, and the offset is the source's.
+// EndTransaction appends a marker, and returns the offset after it, or 0 if m.Before prevented the write. A mirror
+// topic gets no marker: it rejected the transaction's records, and its offsets belong to the source.
 func (p *Partition) EndTransaction(m seglog.Marker) (end int64, err error) {
 	p.writing.RLock()
 	defer p.writing.RUnlock()
@@ -166,12 +168,12 @@ func (p *Partition) EndTransaction(m seglog.Marker) (end int64, err error) {
 	if err != nil || !ended {
 		return 0, p.r.noteFault(err)
 	}
-	p.took(a.LastOffset + 1)
+	p.noteAppend(a.LastOffset + 1)
 	return a.LastOffset + 1, nil
 }
 
-// took notes that the log has the records before end.
-func (p *Partition) took(end int64) {
+// noteAppend records that the log has the records before end.
+func (p *Partition) noteAppend(end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.tails.wake()
@@ -204,7 +206,7 @@ func (p *Partition) DeleteRecords(upTo int64) (int64, error) {
 	return start, err
 }
 
-// Retain removes the segments that retention does not keep: see [seglog.Log.Retain].
+// Retain removes the segments that exceed r: see [seglog.Log.Retain].
 func (p *Partition) Retain(r seglog.Retention, now time.Time) (removed int, err error) {
 	start := p.Log.LogStartOffset()
 	removed, err = p.Log.Retain(r, p.Stable(), now)
@@ -222,13 +224,13 @@ func (p *Partition) Gone() error {
 	return p.gone
 }
 
-// Replaced returns a channel that is closed when the topic has another partition in the place of p.
+// Replaced returns a channel that is closed when another partition replaces p in the topic.
 func (p *Partition) Replaced() <-chan struct{} { return p.replaced }
 
-// Current returns the partition that the topic has in the place of p now, which may be p.
+// Current returns the topic's current partition with p's index, which may be p.
 func (p *Partition) Current() *Partition { return p.Topic.Partition(p.Index) }
 
-// drop waits for the writes under way, refuses further ones and wakes all waiters.
+// drop waits for writes in progress, rejects further writes and wakes all waiters.
 func (p *Partition) drop(why error) {
 	p.writing.Lock()
 	defer p.writing.Unlock()

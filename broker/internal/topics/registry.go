@@ -28,28 +28,28 @@ import (
 // recentBytes holds two batches of 1 KiB for each of 2000 partitions.
 const recentBytes = 4 << 20
 
-// Errors of the registry. Each has a code of the protocol.
+// Errors of the registry. Each maps to a Kafka error code.
 var (
 	ErrExists     = errors.New("topic exists")
 	ErrUnknown    = errors.New("unknown topic")
-	ErrInvalid    = errors.New("invalid topic name") // or one that the operation does not allow
+	ErrInvalid    = errors.New("invalid topic name") // or a name that the operation does not allow
 	ErrPartitions = errors.New("invalid number of partitions")
 )
 
-// Config is what a registry needs to know. All fields are required.
+// Config configures a registry. All fields are required.
 type Config struct {
 	FS   vfs.FS
 	Dir  string // the broker's data directory
 	Meta *meta.Store
 	Node int32 // this broker's id
 
-	Cluster         bool          // Meta is that of a cluster
-	DefaultReplicas int           // of a topic, if there are so many brokers
+	Cluster         bool          // Meta is a cluster's metadata
+	DefaultReplicas int           // of a topic, capped at the number of brokers
 	ReplicaLag      time.Duration // see [isr.Config]
 
 	MaxPartitions   int // of all topics together
 	MaxOpenSegments int // see [seglog.Handles]
-	MaxBatchBytes   int // of a batch in a log, whatever max.message.bytes is now
+	MaxBatchBytes   int // of a stored batch, regardless of the current max.message.bytes
 	Flush           seglog.FlushPolicy
 	Static          map[string]string // see [conf.Defaults]
 
@@ -61,32 +61,32 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// A Registry has the open topics. Its methods may be called from many goroutines.
+// A Registry holds the open topics. It is safe for concurrent use.
 //
-// One change is made at a time, in this order: folders and logs, then the metadata record, then the maps. If
-// the process dies before the record is durable, the change has not happened.
+// It makes one change at a time, in this order: directories and logs, then the metadata record, then the maps. If the
+// process dies before the record is durable, the change has not happened.
 type Registry struct {
 	ClusterID string          // never changes
 	Handles   *seglog.Handles // the open files of all logs
-	Recent    *seglog.Recent  // their last short batches
+	Recent    *seglog.Recent  // cache of their last short batches
 
 	News *Waiter // woken when the result of [Registry.Report] or the roles of partitions may have changed
 
 	cfg Config
 	log *slog.Logger
 
-	// turn is a lock that is held during I/O, by the goroutine that changes
-	// topics or configs. Waiting for it can be cancelled. Its capacity is 1.
-	turn chan struct{}
-	meta *meta.Store
+	// changeLock is held, including during I/O, by the goroutine that changes topics or configs. It is a channel of
+	// capacity 1, so that waiting for it can be cancelled.
+	changeLock chan struct{}
+	meta       *meta.Store
 
-	// roles is held during I/O too, while partitions are replaced.
+	// roles is held while partitions are replaced, including during I/O.
 	roles    sync.Mutex
 	closed   bool                      // guarded by roles
-	applied  atomic.Int64              // offset of the metadata that the partitions follow
-	fault    atomic.Pointer[time.Time] // when the disk has last refused a write
-	online   time.Time                 // Report's: when all replicas had leaders, or it has last said that they have not
-	reopened time.Time                 // Report's: when it has last tried to open logs
+	applied  atomic.Int64              // the metadata offset that the partitions have applied
+	fault    atomic.Pointer[time.Time] // time of the last failed disk write
+	online   time.Time                 // owned by Report: when all replicas last had leaders, or it last logged that some have none
+	reopened time.Time                 // owned by Report: when it last tried to reopen logs
 
 	repairs repairs
 
@@ -104,13 +104,13 @@ type Registry struct {
 	unsettled unsettled
 }
 
-// Open removes folders that belong to no topic, and opens all logs.
+// Open removes directories that belong to no topic, and opens all logs.
 func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	r := &Registry{
 		cfg: cfg, log: cfg.Logger, meta: cfg.Meta, ClusterID: cfg.Meta.Image().ClusterID,
-		News:    NewWaiter(),
-		turn:    make(chan struct{}, 1),
-		Handles: seglog.NewHandles(cfg.MaxOpenSegments), Recent: seglog.NewRecent(recentBytes),
+		News:       NewWaiter(),
+		changeLock: make(chan struct{}, 1),
+		Handles:    seglog.NewHandles(cfg.MaxOpenSegments), Recent: seglog.NewRecent(recentBytes),
 		byName: make(map[string]*Topic), byID: make(map[ID]*Topic),
 		repairs: repairs{open: make(map[meta.PartitionID]*repair)},
 	}
@@ -125,13 +125,13 @@ func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// CheckDir returns an error if a data directory has logs but no metadata. The file was lost then, and [Open]
-// would remove the logs as left over.
+// CheckDir returns an error if a data directory has logs but no metadata file. The file was lost in that case, and
+// [Open] would delete the logs as leftovers.
 func CheckDir(fsys vfs.FS, dir string, member bool) error {
 	if _, err := fsys.Stat(filepath.Join(dir, meta.FileName)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	logs := filepath.Join(dir, topicsFolder)
+	logs := filepath.Join(dir, topicsDirName)
 	entries, err := fsys.ReadDir(logs)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s: %w", logs, err)
@@ -140,22 +140,23 @@ func CheckDir(fsys vfs.FS, dir string, member bool) error {
 		return nil
 	}
 	remedy := "restore it, or start in another directory"
-	if member { // a copy would have forgotten votes
+	if member { // a restored copy would lack later Raft votes
 		remedy = "a member of a cluster must not restore it; with an empty data directory the broker copies all data from the other brokers"
 	}
 	return fmt.Errorf("%s holds topics, but the file %q beside it is missing: %s", logs, meta.FileName, remedy)
 }
 
-// ClosedLogs returns how many logs of a data directory are as a clean stop has left them, and the sum of their end offsets.
+// ClosedLogs returns how many logs of a data directory are unchanged since a clean stop, and the sum of their end
+// offsets.
 func ClosedLogs(fsys vfs.FS, dir string) (n int, ends int64) {
-	all, _ := fsys.ReadDir(filepath.Join(dir, topicsFolder))
+	all, _ := fsys.ReadDir(filepath.Join(dir, topicsDirName))
 	for _, t := range all {
-		logs, _ := fsys.ReadDir(filepath.Join(dir, topicsFolder, t.Name()))
+		logs, _ := fsys.ReadDir(filepath.Join(dir, topicsDirName, t.Name()))
 		for _, l := range logs {
 			if strings.HasSuffix(l.Name(), asideSuffix) {
 				continue
 			}
-			if end, ok := seglog.ClosedAt(fsys, filepath.Join(dir, topicsFolder, t.Name(), l.Name())); ok {
+			if end, ok := seglog.ClosedAt(fsys, filepath.Join(dir, topicsDirName, t.Name(), l.Name())); ok {
 				n, ends = n+1, ends+end
 			}
 		}
@@ -163,16 +164,16 @@ func ClosedLogs(fsys vfs.FS, dir string) (n int, ends int64) {
 	return n, ends
 }
 
-const topicsFolder = "topics"
+const topicsDirName = "topics"
 
-func (r *Registry) topicsDir() string     { return filepath.Join(r.cfg.Dir, topicsFolder) }
+func (r *Registry) topicsDir() string     { return filepath.Join(r.cfg.Dir, topicsDirName) }
 func (r *Registry) topicDir(id ID) string { return filepath.Join(r.topicsDir(), id.String()) }
 
 func (r *Registry) partitionDir(id ID, index int) string {
 	return filepath.Join(r.topicDir(id), strconv.Itoa(index))
 }
 
-// removeLeftOvers removes the folders of topics whose creation or deletion was interrupted.
+// removeLeftOvers removes the directories of topics whose creation or deletion was interrupted.
 func (r *Registry) removeLeftOvers() error {
 	dir := r.topicsDir()
 	if err := r.cfg.FS.MkdirAll(dir, vfs.PrivateDir); err != nil {
@@ -202,12 +203,12 @@ func (r *Registry) removeLeftOvers() error {
 	return r.cfg.FS.SyncDir(r.cfg.Dir)
 }
 
-// Version returns a number that grows when topics or partitions are added or deleted. A cache of them reads
-// it before it reads the topics: then it may hold newer topics than its version says, never older ones.
+// Version returns a number that grows when topics or partitions are added or deleted. A cache must read it before it
+// reads the topics: the cache may then be newer than its version, but never older.
 func (r *Registry) Version() uint64 { return r.version.Load() }
 
-// Revision returns a number that grows when partitions of a cluster have changed other than by a request to them: by the
-// metadata, by retention, or because others have taken their place. Who skips idle partitions looks at all of them then.
+// Revision returns a number that grows when partitions of a cluster change other than through a request to them:
+// through the metadata, retention or replacement. Code that skips idle partitions must then examine all of them.
 func (r *Registry) Revision() uint64 { return r.revision.Load() }
 
 // publish makes t visible to requests, with parts as its partitions.

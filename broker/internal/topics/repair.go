@@ -19,40 +19,40 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
-// A damaged replica of a cluster is reported to the controller, which takes it out of the ISR (see [control.Damage]).
-// Then its directory is set aside, and an empty replica copies from the leader. The old directory is removed when the
-// new replica is in sync. Until then it supplies the batches that the leader can't, being damaged too.
+// A damaged replica in a cluster is reported to the controller, which removes it from the ISR (see [control.Damage]).
+// Its directory is then set aside, and an empty replica copies from the leader. The old directory is removed once the
+// new replica is in sync. Until then it supplies any batches that are damaged on the leader.
 
 const (
 	// asideSuffix is added to the name of a damaged replica's directory.
 	asideSuffix = ".damaged"
-	// salvageAfter is how long a new copy must have stood still before it reads from the old one.
+	// salvageAfter is how long a new copy must be stalled before it reads from the old one.
 	salvageAfter = 2 * time.Second
-	// salvageBytes is the most that it reads then.
+	// salvageBytes is the most that one salvage reads.
 	salvageBytes = 8 << 20
 )
 
-// repairs has the replicas that are damaged, or have a directory set aside.
+// repairs tracks the replicas that are damaged, or have a directory set aside.
 type repairs struct {
 	mu      sync.Mutex
 	noticed []meta.PartitionID // since the last report
 
-	open    map[meta.PartitionID]*repair // belongs to [Registry.Report]
+	open    map[meta.PartitionID]*repair // owned by [Registry.Report]
 	damaged atomic.Int64                 // len(open)
 }
 
 // A repair is the progress of one replica.
 type repair struct {
-	logged bool      // its damage
-	end    int64     // of the new copy
-	since  time.Time // when it got there
-	tried  bool      // the old copy was read there
+	logged bool      // the damage was logged
+	end    int64     // log end offset of the new copy
+	since  time.Time // when the new copy reached end
+	tried  bool      // salvage was tried at end
 }
 
-// Repairs returns the number of this broker's replicas that are damaged, or are being copied anew for that reason.
+// Repairs returns the number of this broker's replicas that are damaged, or are being copied again after damage.
 func (r *Registry) Repairs() int64 { return r.repairs.damaged.Load() }
 
-// notice has the next report look at a replica. It does not block.
+// notice makes the next report examine a replica. It does not block.
 func (r *Registry) notice(topic ID, index int32) {
 	r.repairs.mu.Lock()
 	defer r.repairs.mu.Unlock()
@@ -76,7 +76,7 @@ func (p *Partition) unreadable() bool { return p.Log == nil && p.Damage() != nil
 
 func (p *Partition) dir() string { return p.r.partitionDir(p.Topic.ID, int(p.Index)) }
 
-// repairAll takes each repair a step further, and returns the replicas that are damaged still.
+// repairAll advances each repair by one step, and returns the replicas that are still damaged.
 func (r *Registry) repairAll(ctx context.Context, now time.Time) (damaged []control.Damage) {
 	all := &r.repairs
 	all.mu.Lock()
@@ -104,7 +104,7 @@ func (r *Registry) repairAll(ctx context.Context, now time.Time) (damaged []cont
 	return damaged
 }
 
-// replaceDamaged puts an empty replica in the place of a damaged one, if the controller has allowed that.
+// replaceDamaged replaces a damaged replica with an empty one, if the controller has allowed that.
 func (p *Partition) replaceDamaged(ctx context.Context, id meta.PartitionID, progress *repair) (x control.Damage, replaced bool) {
 	r, state := p.r, p.State()
 	if !progress.logged {
@@ -116,7 +116,7 @@ func (p *Partition) replaceDamaged(ctx context.Context, id meta.PartitionID, pro
 	if p.inherited != nil {
 		x.LeaderEpoch = -1
 	}
-	if !x.MayRecopy(&state, r.cfg.Node) || p.Log != nil && p.Log.Failure() != nil { // a failed fsync holds until the restart
+	if !x.MayRecopy(&state, r.cfg.Node) || p.Log != nil && p.Log.Failure() != nil { // a failed fsync blocks this until a restart
 		return x, false
 	}
 	if p.reopen(ctx, p.setAside) != nil {
@@ -127,11 +127,11 @@ func (p *Partition) replaceDamaged(ctx context.Context, id meta.PartitionID, pro
 	return x, true
 }
 
-// setAside renames the replica's directory, and returns an empty log. If an earlier one lies aside, that one stays: the
-// present one was not complete yet.
+// setAside renames the replica's directory, and returns an empty log. If a directory is already set aside, that one is
+// kept and the current one, which is an incomplete copy, is discarded.
 func (p *Partition) setAside() (*seglog.Log, error) {
 	if p.Log != nil {
-		_ = p.Log.Close() // after an error it supplies no batches
+		_ = p.Log.Close() // after an error the old copy is not used for salvage
 	}
 	fsys, dir := p.r.cfg.FS, p.dir()
 	_, err := fsys.Stat(dir + asideSuffix)
@@ -147,8 +147,8 @@ func (p *Partition) setAside() (*seglog.Log, error) {
 	return p.r.openReplica(p.Topic, p.Index)
 }
 
-// finishRepair removes the directory that lies aside once it is of no use, and reports whether none is left. On a
-// full disk it gives way to the new copy, if two other replicas are in sync.
+// finishRepair removes the set-aside directory once it is not needed, and reports whether it is gone. On a full disk it
+// removes the directory early to make space for the new copy, if two other replicas are in sync.
 func (p *Partition) finishRepair(ctx context.Context, now time.Time, progress *repair) bool {
 	r, state, aside := p.r, p.State(), p.dir()+asideSuffix
 	if _, err := r.cfg.FS.Stat(aside); errors.Is(err, fs.ErrNotExist) {
@@ -171,11 +171,12 @@ func (p *Partition) finishRepair(ctx context.Context, now time.Time, progress *r
 	return false
 }
 
-// salvage continues the replica with whole batches of its old copy. Both must have the same leader epoch before them, so
-// the result is a log that this broker has had, and the next fetch shows whether it diverges from the leader's.
+// salvage extends the replica with intact batches of its old copy. Both must have the same leader epoch before those
+// batches, so the result is a log that this broker once had, and the next fetch shows whether it diverges from the
+// leader's.
 func (p *Partition) salvage(ctx context.Context, aside string) {
 	r := p.r
-	if _, closed := seglog.ClosedAt(r.cfg.FS, aside); !closed { // a recovery might cut it
+	if _, closed := seglog.ClosedAt(r.cfg.FS, aside); !closed { // recovery might truncate it
 		return
 	}
 	old, err := seglog.Open(seglog.Config{FS: r.cfg.FS, Dir: aside, MaxBatchBytes: r.cfg.MaxBatchBytes, OnDamage: func() {}})

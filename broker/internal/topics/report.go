@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// faultTime is how long a broker drains after its disk has refused a write.
+	// faultTime is how long a broker drains after a disk write has failed.
 	faultTime = 5 * time.Second
-	// reopenPause is the time between two tries to open the logs that have failed to.
+	// reopenPause is the time between two attempts to open the logs that failed to open.
 	reopenPause = time.Second
 	// offlineNotice is the time after which partitions without a leader are logged, and between two such lines.
 	offlineNotice = 10 * time.Second
 )
 
-// noteFault notes the time of an error that has come from the disk, and returns err.
+// noteFault records the time of err if it is a disk error, and returns err.
 func (r *Registry) noteFault(err error) error {
 	if err != nil && (vfs.IsFull(err) || errors.As(err, new(*fs.PathError))) {
 		r.fault.Store(new(time.Now()))
@@ -35,13 +35,13 @@ func (r *Registry) noteFault(err error) error {
 	return err
 }
 
-// faulty reports whether the disk has just refused a write.
+// faulty reports whether a disk write has failed within faultTime.
 func (r *Registry) faulty(now time.Time) bool {
 	at := r.fault.Load()
 	return at != nil && now.Sub(*at) < faultTime
 }
 
-// logEnd returns how far the replica is.
+// logEnd returns where the replica ends.
 func (p *Partition) logEnd() control.LogEnd {
 	l := control.LogEnd{PartitionID: meta.PartitionID{Topic: p.Topic.ID, Index: p.Index}, LeaderEpoch: p.Epoch}
 	if p.Log == nil {
@@ -52,8 +52,8 @@ func (p *Partition) logEnd() control.LogEnd {
 	return l
 }
 
-// Report lets the leaders look for followers that lag, and returns what the controller must know. Its phase is
-// Serving, or Draining if the disk fails. One goroutine calls it.
+// Report has the leaders check for lagging followers, and returns the report for the controller. Its phase is Serving,
+// or Draining if the disk is failing. Only one goroutine may call it.
 func (r *Registry) Report(ctx context.Context, now time.Time) control.Report {
 	report := control.Report{Phase: control.Serving, Applied: r.applied.Load()}
 	report.Damaged = r.repairAll(ctx, now)
@@ -69,7 +69,7 @@ func (r *Registry) Report(ctx context.Context, now time.Time) control.Report {
 			report.Phase = control.Draining
 		}
 		switch {
-		case p.broken != nil && reopen && !p.distrusted() && !p.unreadable():
+		case p.broken != nil && reopen && !p.fsyncFailed() && !p.unreadable():
 			_ = p.reopen(ctx, func() (*seglog.Log, error) { return r.openReplica(p.Topic, p.Index) }) // logged
 		case p.Leads():
 			p.checkStalled()

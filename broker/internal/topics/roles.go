@@ -37,22 +37,22 @@ func (r *Registry) follow(m *meta.Image, records []meta.Record) {
 			touched[t.ID] = true
 		}
 	}
-	var casts []*cast
+	var updates []*topicUpdate
 	for id := range touched {
 		tm, exists := m.TopicWithID(id)
 		switch t := r.WithID(id); {
 		case exists && t == nil:
-			casts = append(casts, &cast{topic: r.newTopicOf(tm), size: tm.Partitions})
+			updates = append(updates, &topicUpdate{topic: r.newTopicOf(tm), size: tm.Partitions})
 		case exists:
 			if all || !maps.Equal(tm.Configs, t.Config().Set) {
 				r.logFailure(r.configure(t, r.Defaults(), tm.Configs))
 			}
-			casts = append(casts, &cast{topic: t, size: tm.Partitions})
+			updates = append(updates, &topicUpdate{topic: t, size: tm.Partitions})
 		case t != nil:
 			r.remove(t)
 		}
 	}
-	r.recast(m, casts)
+	r.updatePartitions(m, updates)
 	r.applied.Store(m.Offset)
 	r.revision.Add(1)
 	r.News.Signal()
@@ -76,24 +76,24 @@ func touchedTopics(records []meta.Record) (touched map[ID]bool, all bool) {
 	return touched, all || records == nil
 }
 
-// A cast has the next partitions of a topic.
-type cast struct {
+// A topicUpdate holds the next partitions of a topic.
+type topicUpdate struct {
 	topic *Topic
 	size  int32
 	parts []*Partition
 }
 
-// recast brings the partitions of topics to their states in m. Logs are opened side by side.
-func (r *Registry) recast(m *meta.Image, casts []*cast) {
+// updatePartitions brings the partitions of topics to their states in m. Logs are opened concurrently.
+func (r *Registry) updatePartitions(m *meta.Image, updates []*topicUpdate) {
 	var jobs []func()
-	for _, c := range casts {
+	for _, c := range updates {
 		c.parts = make([]*Partition, c.size)
 		copy(c.parts, c.topic.Partitions())
 		for i, p := range c.parts {
 			state, _ := m.Partition(meta.PartitionID{Topic: c.topic.ID, Index: int32(i)})
 			switch replica := slices.Contains(state.Replicas, r.cfg.Node); {
 			case p == nil || p.Epoch != state.LeaderEpoch || replica != (p.Log != nil || p.broken != nil):
-				jobs = append(jobs, func() { c.parts[i] = r.assume(c.topic, p, state, replica) })
+				jobs = append(jobs, func() { c.parts[i] = r.assumeRole(c.topic, p, state, replica) })
 			case p.State().Epoch != state.Epoch:
 				r.logISR(p, &state)
 				p.SetState(state)
@@ -101,7 +101,7 @@ func (r *Registry) recast(m *meta.Image, casts []*cast) {
 		}
 	}
 	parallel.Each(len(jobs), openers(len(jobs)), func(i int) { jobs[i]() })
-	for _, c := range casts {
+	for _, c := range updates {
 		if !slices.Equal(c.parts, c.topic.Partitions()) {
 			r.publish(c.topic, c.parts)
 		}
@@ -119,8 +119,8 @@ func (r *Registry) logISR(p *Partition, next *meta.Partition) {
 	}
 }
 
-// assume returns the partition that follows old, which may be nil. It opens, hands on or removes the log.
-func (r *Registry) assume(t *Topic, old *Partition, state meta.Partition, replica bool) *Partition {
+// assumeRole returns the partition that replaces old, which may be nil. It opens, reuses or removes the log.
+func (r *Registry) assumeRole(t *Topic, old *Partition, state meta.Partition, replica bool) *Partition {
 	var log *seglog.Log
 	var hw int64
 	var err error
@@ -129,7 +129,7 @@ func (r *Registry) assume(t *Topic, old *Partition, state meta.Partition, replic
 		log, hw = old.Log, old.HighWatermark()
 	}
 	switch {
-	case replica && old != nil && (old.distrusted() || old.unreadable()):
+	case replica && old != nil && (old.fsyncFailed() || old.unreadable()):
 		err = errors.Unwrap(old.broken)
 	case replica && log == nil:
 		log, err = r.openReplica(t, state.Index)
@@ -161,8 +161,8 @@ func (r *Registry) openReplica(t *Topic, index int32) (*seglog.Log, error) {
 	return log, nil
 }
 
-// successor is newPartition for a log whose opening has ended with err. After any error the partition has no log, and
-// [Registry.Report] tries again unless an fsync has failed.
+// successor is newPartition for a log whose opening returned err. After any error the partition has no log, and
+// [Registry.Report] retries unless an fsync has failed.
 func (r *Registry) successor(ctx context.Context, t *Topic, state meta.Partition, log *seglog.Log, hw int64, err error) *Partition {
 	if err == nil {
 		p, failed := r.newPartition(ctx, t, state, log, hw)
@@ -173,7 +173,7 @@ func (r *Registry) successor(ctx context.Context, t *Topic, state meta.Partition
 	}
 	p, _ := r.newPartition(ctx, t, state, nil, 0) // never fails without a log
 	p.broken = fmt.Errorf("open partition %s-%d: %w", t.Name, state.Index, err)
-	if !p.unreadable() { // its repair logs that
+	if !p.unreadable() { // otherwise the repair logs the error
 		r.logFailure(p.broken)
 	}
 	return p
@@ -187,8 +187,8 @@ func (r *Registry) logFailure(err error) {
 
 func (r *Registry) broker(id int32) (meta.Broker, bool) { return r.meta.Image().Broker(id) }
 
-// removeMoved removes the folders of replicas that have moved away while the broker was down, and what is left of
-// removals.
+// removeMoved removes the directories of replicas that moved away while the broker was down, and the leftovers of
+// interrupted removals.
 func (r *Registry) removeMoved(m *meta.Image, id ID) error {
 	entries, err := r.cfg.FS.ReadDir(r.topicDir(id))
 	if err != nil {

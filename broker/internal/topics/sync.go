@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
-// syncs reports whether only an fsync acknowledges the records of the partition in a state. Within a leader epoch that
-// can end, but not begin: the removal of a replica ends the epoch.
+// syncs reports whether the partition, in the given state, acknowledges records only after an fsync. Within a leader
+// epoch this can become false but not true, because removing a replica ends the epoch.
 //
-// The transaction coordinator secures the records that a commit depends on by itself. To sync its others would
-// nearly double the cost of a commit.
+// The transaction state topic is exempt: its coordinator itself makes the records durable that a commit depends on.
+// Syncing its other records would nearly double the cost of a commit.
 func (p *Partition) syncs(state *meta.Partition) bool {
 	cfg, unreplicated := &p.r.cfg, len(state.Replicas)-len(state.Adding) <= 1
 	return cfg.Flush.Mode == seglog.FlushBatch || cfg.SyncUnreplicated && unreplicated && p.Topic.Name != TransactionState
@@ -35,11 +35,11 @@ func (p *Partition) Flush(ctx context.Context, end int64) error {
 	return p.sync(ctx, end)
 }
 
-// SecureIsDue is [Partition.FlushIsDue] for records that must outlast the crash of a machine, whatever the flush policy is.
+// SecureIsDue is [Partition.FlushIsDue] for records that must survive a machine crash regardless of the flush policy.
 // They need a sync, unless the high watermark waits for a copy on another broker.
 func (p *Partition) SecureIsDue() bool { return p.State().MinISR <= 1 || p.FlushIsDue() }
 
-// Secure is [Partition.Flush] for such records.
+// Secure is [Partition.Flush] for records that must survive a machine crash: see [Partition.SecureIsDue].
 func (p *Partition) Secure(ctx context.Context, end int64) error {
 	if !p.SecureIsDue() {
 		return nil
@@ -65,10 +65,10 @@ type Sync struct {
 	Err  *error
 }
 
-// syncsAtOnce bounds the syncs that one call of [SyncAll] has under way. Each takes a thread.
+// syncsAtOnce limits the concurrent syncs of one call of [SyncAll]. Each takes a thread.
 const syncsAtOnce = 32
 
-// SyncAll syncs several logs side by side, so that they share the disk's flushes. ctx is as for [Partition.Flush].
+// SyncAll syncs several logs concurrently, so that they share disk flushes. ctx is as for [Partition.Flush].
 func SyncAll(ctx context.Context, syncs []Sync) {
 	if len(syncs) > 1 {
 		for _, s := range syncs {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// A Topic has partitions and configs, which may change, and fields that never do.
+// A Topic has partitions and configs, which may change. Its exported fields never change.
 type Topic struct {
 	Name     string
 	ID       ID
@@ -30,7 +30,7 @@ func (r *Registry) newTopicOf(m meta.Topic) *Topic {
 	return t
 }
 
-// Config returns the configs that hold for the topic now.
+// Config returns the topic's current effective configs.
 func (t *Topic) Config() *conf.Topic { return t.conf.Load() }
 
 // Partitions returns all partitions by number. The caller must not modify the slice.

@@ -11,23 +11,23 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A report looks only at the unsettled partitions: those with something to report, or with a follower that may lag.
-// So idle partitions cost little at rest.
+// A report examines only the unsettled partitions: those with something to report, or with a follower that may lag. So
+// idle partitions cost little.
 
-// surveyPause is the time after which a report looks at all partitions anyway. That finds a log that has failed in the
+// fullScanPause is the time after which a report examines all partitions anyway, to find logs that have failed in the
 // background.
-const surveyPause = 5 * time.Second
+const fullScanPause = 5 * time.Second
 
 // unsettled lists the partitions for the next report.
 type unsettled struct {
-	mu    sync.Mutex // taken after that of a partition
+	mu    sync.Mutex // taken after Partition.mu
 	parts []*Partition
 
-	surveyed time.Time // Report's: when it has last looked at all
-	revision uint64    // Report's: of the registry then
+	scanned  time.Time // owned by Report: when it last examined all partitions
+	revision uint64    // owned by Report: the registry's revision at that time
 }
 
-// unsettleLocked has the next report look at p.
+// unsettleLocked makes the next report examine p.
 func (p *Partition) unsettleLocked() {
 	if p.unsettled || !p.r.cfg.Cluster {
 		return
@@ -38,7 +38,7 @@ func (p *Partition) unsettleLocked() {
 	p.unsettled, u.parts = true, append(u.parts, p)
 }
 
-// take empties the list, and returns what it had.
+// take empties the list, and returns its contents.
 func (u *unsettled) take() []*Partition {
 	u.mu.Lock()
 	parts := u.parts
@@ -52,12 +52,13 @@ func (u *unsettled) take() []*Partition {
 	return parts
 }
 
-// toReport returns the partitions that a report must look at. Those that are unsettled afterwards are in the next one too.
+// toReport returns the partitions that a report must examine. Partitions that are still unsettled afterwards stay
+// listed for the next report.
 func (r *Registry) toReport(now time.Time) iter.Seq[*Partition] {
 	u, revision, fault := &r.unsettled, r.Revision(), r.fault.Load()
 	parts := slices.Values(u.take())
-	if revision != u.revision || now.Sub(u.surveyed) >= surveyPause || fault != nil && !fault.Before(u.surveyed) {
-		u.surveyed, u.revision, parts = now, revision, r.Partitions()
+	if revision != u.revision || now.Sub(u.scanned) >= fullScanPause || fault != nil && !fault.Before(u.scanned) {
+		u.scanned, u.revision, parts = now, revision, r.Partitions()
 	}
 	return func(yield func(*Partition) bool) {
 		for p := range parts {

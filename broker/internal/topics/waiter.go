@@ -12,14 +12,15 @@ type Waiter struct {
 	Wake chan struct{}
 
 	committed bool         // it counts the bytes below the last stable offset, not the high watermark
-	missing   atomic.Int64 // bytes until moves wake it
+	missing   atomic.Int64 // bytes still needed to wake it
 }
 
 // NewWaiter returns a waiter that watches no partition yet.
 func NewWaiter() *Waiter { return &Waiter{Wake: make(chan struct{}, 1)} }
 
-// NewByteWaiter returns a waiter that sleeps until so many more bytes are visible, as [Partition.VisibleBytes] counts
-// them. The partitions add them up, so a wait costs by the appends, whatever the number of partitions.
+// NewByteWaiter returns a waiter that sleeps until the given number of further bytes is visible, as
+// [Partition.VisibleBytes] counts them. The partitions update the count, so the cost of a wait depends on the appends,
+// not on the number of partitions.
 func NewByteWaiter(bytes int64, committed bool) *Waiter {
 	w := NewWaiter()
 	w.committed = committed
@@ -27,7 +28,7 @@ func NewByteWaiter(bytes int64, committed bool) *Waiter {
 	return w
 }
 
-// Satisfied reports whether the bytes have come, or a watched partition is gone.
+// Satisfied reports whether enough bytes have arrived, or a watched partition is gone.
 func (w *Waiter) Satisfied() bool { return w.missing.Load() <= 0 }
 
 func (w *Waiter) count(bytes int64) {
@@ -45,7 +46,7 @@ func (w *Waiter) satisfy() {
 func (w *Waiter) Signal() {
 	select {
 	case w.Wake <- struct{}{}:
-	default: // it will check anyway
+	default: // a wake-up is already pending
 	}
 }
 
@@ -65,7 +66,7 @@ func (ws *waiters) wake() {
 	}
 }
 
-// count tells the waiters of a move by so many bytes, below the high watermark and below the last stable offset.
+// count reports to the waiters how many more bytes are below the high watermark and below the last stable offset.
 func (ws *waiters) count(visible, settled int64) {
 	for w := range *ws {
 		if w.committed {

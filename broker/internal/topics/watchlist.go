@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/isr"
 )
 
-// A Watchlist holds partitions until they change, each with a value of its owner's. A change is a move of the high
-// watermark, a call of DeleteRecords or the end of the partition, and for the list of a follower also an append. It takes
-// the partition off the list, so a list that nobody looks at costs later appends nothing. The zero value is empty.
+// A Watchlist holds idle partitions until they change, each with a value that the owner chooses. A change is a move of
+// the high watermark, a call of DeleteRecords, the partition's closing or replacement and, for a follower's list, an
+// append. A change takes the partition off the list, so an abandoned list adds no cost to later appends. The zero value
+// is empty.
 type Watchlist[T any] struct {
-	mu      sync.Mutex // taken after that of a partition
+	mu      sync.Mutex // taken after Partition.mu
 	held    map[*Partition]T
 	changed []T
 	waiter  *Waiter
@@ -37,13 +38,13 @@ type watchlist interface {
 	lastFetch() followerFetch
 }
 
-// Seen is what a reader knows of a partition.
+// Seen is a reader's view of a partition.
 type Seen struct {
 	LogStart, HighWatermark int64
 	Offset                  int64 // of the next record that it wants
 }
 
-// Add puts p on the list, unless p has ended or has more for the list's owner than it has seen, or the list is closed.
+// Add puts p on the list. It returns false if p is gone, p has changed since seen, or the list is closed.
 func (l *Watchlist[T]) Add(p *Partition, seen Seen, value T) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,7 +78,7 @@ func (l *Watchlist[T]) lastFetch() followerFetch {
 	return l.last
 }
 
-// Notify has each further change signal w, and no earlier waiter.
+// Notify makes each further change signal w, which replaces any earlier waiter.
 func (l *Watchlist[T]) Notify(w *Waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,7 +115,7 @@ func (l *Watchlist[T]) ReleaseAll() {
 	}
 }
 
-// Close releases all partitions, and refuses further ones.
+// Close releases all partitions, and rejects further ones.
 func (l *Watchlist[T]) Close() {
 	l.mu.Lock()
 	l.closed = true
@@ -132,8 +133,8 @@ func (l *Watchlist[T]) release(p *Partition) {
 	}
 }
 
-// creditLocked tells the leader of the last fetch of the follower that has p on a list. It returns false for the list of
-// a consumer.
+// creditLocked passes the last fetch of the follower that owns l to p's leader state. It returns false for a consumer's
+// list.
 func (p *Partition) creditLocked(l watchlist) (follower bool) {
 	last := l.lastFetch()
 	if last.happened() {
@@ -142,7 +143,7 @@ func (p *Partition) creditLocked(l watchlist) (follower bool) {
 	return last.happened()
 }
 
-// leaveListsLocked tells the watchlists of a change.
+// leaveListsLocked takes p off all watchlists after a change.
 func (p *Partition) leaveListsLocked() {
 	for _, l := range p.lists {
 		p.creditLocked(l)
@@ -152,7 +153,7 @@ func (p *Partition) leaveListsLocked() {
 	p.lists = p.lists[:0]
 }
 
-// leaveFollowersListsLocked tells of an append, which consumers do not see yet.
+// leaveFollowersListsLocked takes p off the followers' watchlists after an append, which consumers cannot see yet.
 func (p *Partition) leaveFollowersListsLocked() {
 	p.lists = slices.DeleteFunc(p.lists, func(l watchlist) bool {
 		follower := p.creditLocked(l)

@@ -11,26 +11,25 @@ func (p *Partition) advanceLocked() {
 	}
 }
 
-// raiseLocked moves the high watermark up to hw. The counts of bytes grow with each move, also if the bytes were
-// counted at an earlier one.
+// raiseLocked advances the high watermark to hw. The byte counters grow by at least one with each move, even if the
+// bytes were counted at an earlier move.
 func (p *Partition) raiseLocked(hw int64) {
 	if hw <= p.hw || p.gone != nil {
 		return
 	}
-	visible, settled := p.visible, p.settled
+	visible, settled := p.visible, p.stableBytes
 	p.hw, p.visible = hw, max(p.visible+1, p.Log.AppendedBytes())
 	if stable, before := p.Log.Stable(hw); stable > p.stable {
 		if before < 0 {
 			before = p.visible
 		}
-		p.stable, p.settled = stable, max(p.settled+1, before)
+		p.stable, p.stableBytes = stable, max(p.stableBytes+1, before)
 	}
-	p.waiters.count(p.visible-visible, p.settled-settled)
+	p.waiters.count(p.visible-visible, p.stableBytes-settled)
 	p.leaveListsLocked()
 }
 
-// HighWatermark returns the offset below which all records are acknowledged. That of a follower lags behind the
-// leader's.
+// HighWatermark returns the offset below which all records are acknowledged. A follower's lags behind the leader's.
 func (p *Partition) HighWatermark() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,8 +50,8 @@ func (p *Partition) Stable() int64 {
 	return max(p.stable, p.Log.LogStartOffset())
 }
 
-// VisibleBytes returns how many bytes have come below the high watermark since the start, or with committed,
-// below the last stable offset. A fetch that waits learns from their growth how much it could return.
+// VisibleBytes returns how many bytes have passed below the high watermark in this run or, with committed, below the
+// last stable offset. A waiting fetch learns from its growth how much it could return.
 func (p *Partition) VisibleBytes(committed bool) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +60,7 @@ func (p *Partition) VisibleBytes(committed bool) int64 {
 
 func (p *Partition) visibleLocked(committed bool) int64 {
 	if committed {
-		return p.settled
+		return p.stableBytes
 	}
 	return p.visible
 }
