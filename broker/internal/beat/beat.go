@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package beat makes the periodic chores of a process fall due together.
+// Package beat aligns the periodic timers of a process so that they fire together.
 //
-// A timer that wakes an idle Go process wakes three threads. The poller sleeps in whole milliseconds, and the runtime's
-// monitor looks every 20 us until the timer has run. That costs far more than a chore. Timers that are due together
-// share the cost.
+// A timer that fires in an idle Go process wakes three threads: the network poller sleeps in whole milliseconds, and
+// the runtime's sysmon polls every 20 us until the timer has run. That costs far more than a typical periodic task.
+// Timers that fire together share the cost.
 package beat
 
 import "time"
 
-// Period is for chores that may choose theirs. It is the time between a controller's heartbeats by default.
+// Period is the interval for tasks that can choose their own. It equals the default interval of a controller's
+// heartbeats.
 const Period = 300 * time.Millisecond
 
 var start = time.Now()

@@ -17,42 +17,43 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A standing is what a broker says to one that looks for its cluster.
-type standing struct {
+// A probeReply is a broker's response to another broker that is looking for its cluster.
+type probeReply struct {
 	Directory uint64
-	Member    bool // it has founded or found a cluster
-	Single    bool // it has the data of a single broker, and is about to found one
+	Member    bool // it has founded or joined a cluster
+	Single    bool // it has the data of a single broker, and is about to found a cluster
 	Seeds     []string
 }
 
-const askStanding mesh.Method[struct{}, standing] = "standing"
+const askProbe mesh.Method[struct{}, probeReply] = "standing"
 
-// probePause is the time between two rounds of questions to the other brokers.
+// probePause is the time between two rounds of probing the other brokers.
 const probePause = 100 * time.Millisecond
 
-// findCluster returns when a data directory that is no member yet has founded a cluster, or has found one.
+// findCluster blocks until a data directory that is not a member yet has founded a cluster or discovered an existing
+// one.
 //
-// A directory with the data of a single broker founds one at once. Of empty ones the first seed does, but only if all
-// seeds answer that they are empty too and have the same list: a broker that has lost its disk must not found a
-// second cluster.
+// A directory with the data of a single broker founds a cluster immediately. Among empty directories the first seed
+// does, but only if all seeds respond that they are empty too and have the same seed list: a broker that has lost its
+// disk must not found a second cluster.
 func (m *Member) findCluster(ctx context.Context) error {
 	cfg := &m.cfg.Quorum
 	for round := 0; ; round++ {
 		s := m.survey(ctx)
 		switch other := cmp.Or(s.member, s.single); {
-		case len(s.strangers) > 0 && len(s.strangers) == len(cfg.Seeds)-1:
-			return s.strangers[0]
+		case len(s.wrongSecret) > 0 && len(s.wrongSecret) == len(cfg.Seeds)-1:
+			return s.wrongSecret[0]
 		case m.disk.Single() && other != "":
 			return fmt.Errorf("%s has the data of a single broker, which only the first member of a cluster can keep, and the broker at %s has data too: "+
 				"start this one with an empty directory", m.cfg.Dir, other)
 		case m.disk.Single():
 			return m.found()
 		case s.member != "":
-			m.stand(true, false)
+			m.setProbeReply(true, false)
 			return nil
-		case len(s.silent) > 0 && round%100 == 10:
-			m.log.Warn("waiting for all brokers of a new cluster to start", "missing", errors.Join(s.silent...))
-		case len(s.silent) > 0 || other != "":
+		case len(s.unreachable) > 0 && round%100 == 10:
+			m.log.Warn("waiting for all brokers of a new cluster to start", "missing", errors.Join(s.unreachable...))
+		case len(s.unreachable) > 0 || other != "":
 		case s.otherList != nil:
 			return s.otherList
 		case cfg.Seeds[0] == cfg.Addr:
@@ -64,27 +65,27 @@ func (m *Member) findCluster(ctx context.Context) error {
 	}
 }
 
-// stand sets what the broker says to those that look for its cluster.
-func (m *Member) stand(member, single bool) {
-	m.probed.Store(&standing{m.disk.Self.Directory, member, single, m.cfg.Quorum.Seeds})
+// setProbeReply sets the broker's response to probes.
+func (m *Member) setProbeReply(member, single bool) {
+	m.probed.Store(&probeReply{m.disk.Self.Directory, member, single, m.cfg.Quorum.Seeds})
 }
 
-// A survey sums up the answers of the other seeds.
+// A survey summarizes the responses of the other seeds.
 type survey struct {
-	member, single    string  // the address of one that is so
-	silent, strangers []error // strangers have another secret, and are among the silent
-	otherList         error
+	member, single           string  // address of a seed in that state
+	unreachable, wrongSecret []error // seeds with a wrong secret count as unreachable too
+	otherList                error
 }
 
 func (m *Member) survey(ctx context.Context) (s survey) {
 	seeds := m.cfg.Quorum.Seeds
-	for i, a := range m.ask(ctx, seeds) {
+	for i, a := range m.probe(ctx, seeds) {
 		switch addr := seeds[i]; {
 		case errors.Is(a.err, mesh.ErrSecret):
 			err := fmt.Errorf("%s: %w", addr, mesh.ErrSecret)
-			s.silent, s.strangers = append(s.silent, err), append(s.strangers, err)
+			s.unreachable, s.wrongSecret = append(s.unreachable, err), append(s.wrongSecret, err)
 		case a.err != nil:
-			s.silent = append(s.silent, a.err)
+			s.unreachable = append(s.unreachable, a.err)
 		case a.Directory == m.disk.Self.Directory:
 		case a.Member:
 			s.member = addr
@@ -98,12 +99,12 @@ func (m *Member) survey(ctx context.Context) (s survey) {
 	return s
 }
 
-type seedAnswer struct {
-	standing
+type probeResult struct {
+	probeReply
 	err error
 }
 
-// missing returns the addresses of the seeds and the known brokers that don't answer.
+// missing returns the addresses of the seeds and known brokers that do not respond.
 func (m *Member) missing(ctx context.Context) (silent []string) {
 	addrs := slices.Clone(m.cfg.Quorum.Seeds)
 	for b := range m.Meta.Image().Brokers.All() {
@@ -111,7 +112,7 @@ func (m *Member) missing(ctx context.Context) (silent []string) {
 			addrs = append(addrs, b.Addr)
 		}
 	}
-	for i, a := range m.ask(ctx, addrs) {
+	for i, a := range m.probe(ctx, addrs) {
 		if a.err != nil {
 			silent = append(silent, addrs[i])
 		}
@@ -119,16 +120,16 @@ func (m *Member) missing(ctx context.Context) (silent []string) {
 	return silent
 }
 
-func (m *Member) ask(ctx context.Context, addrs []string) []seedAnswer {
-	answers := make([]seedAnswer, len(addrs))
+func (m *Member) probe(ctx context.Context, addrs []string) []probeResult {
+	answers := make([]probeResult, len(addrs))
 	var wg sync.WaitGroup
 	for i, addr := range addrs {
 		if addr == m.cfg.Quorum.Addr {
-			answers[i].standing = *m.probed.Load()
+			answers[i].probeReply = *m.probed.Load()
 			continue
 		}
 		wg.Go(func() {
-			answers[i].standing, answers[i].err = mesh.Call(ctx, m.Mesh, addr, askStanding, struct{}{}, m.session())
+			answers[i].probeReply, answers[i].err = mesh.Call(ctx, m.Mesh, addr, askProbe, struct{}{}, m.session())
 		})
 	}
 	wg.Wait()
@@ -145,7 +146,7 @@ func (m *Member) found() error {
 	if err != nil {
 		return err
 	}
-	m.stand(true, false)
+	m.setProbeReply(true, false)
 	m.log.Info("cluster founded", "cluster_id", image.ClusterID, "topics", image.Topics.Len())
 	return nil
 }

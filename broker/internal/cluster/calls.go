@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// answerCalls has the member answer other members.
-func (m *Member) answerCalls() {
-	m.stand(m.disk.Member(), m.disk.Single())
-	mesh.Handle(m.Mesh, askStanding, func(context.Context, struct{}) (standing, error) { return *m.probed.Load(), nil })
+// registerHandlers sets up the handlers for calls from other members.
+func (m *Member) registerHandlers() {
+	m.setProbeReply(m.disk.Member(), m.disk.Single())
+	mesh.Handle(m.Mesh, askProbe, func(context.Context, struct{}) (probeReply, error) { return *m.probed.Load(), nil })
 	mesh.Handle(m.Mesh, askApplied, func(ctx context.Context, offset int64) (struct{}, error) {
 		return struct{}{}, m.AwaitOffset(ctx, offset)
 	})
@@ -26,7 +26,7 @@ func (m *Member) answerCalls() {
 // Quorum is Raft's state as its leader knows it.
 type Quorum struct {
 	Leader, Term uint64
-	Committed    uint64 // the index of the last entry that is
+	Committed    uint64 // index of the last committed entry
 	Members      []quorum.Member
 }
 
@@ -49,7 +49,7 @@ func (m *Member) Quorum(ctx context.Context) (Quorum, error) {
 
 func (m *Member) ownQuorum(ctx context.Context) (Quorum, error) {
 	answer := make(chan Quorum, 1)
-	m.tell(ctx, func(n *quorum.Node, now time.Time) {
+	m.post(ctx, func(n *quorum.Node, now time.Time) {
 		var q Quorum
 		if s := n.Status(); s.Leader == m.disk.Self.Directory {
 			q.Leader, q.Term = s.Leader, s.Term

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// changeTimeout bounds the wait for a change of the metadata. It is below the time after which clients give up.
+	// changeTimeout limits the wait for a metadata change. It is shorter than the clients' timeouts.
 	changeTimeout = 15 * time.Second
 	// spreadTimeout bounds the wait for other brokers to apply a change.
 	spreadTimeout = time.Second
@@ -26,16 +26,16 @@ const (
 	waitNotice = 10 * time.Second
 )
 
-// errUnknownOutcome ends a change that may have been committed.
+// errUnknownOutcome is returned for a change that may or may not have been committed.
 var errUnknownOutcome = refusal.New(kerr.RequestTimedOut, "The controller has not confirmed the change in time. It may still take effect.")
 
 // A proposal is the change that the member waits for.
 type proposal struct {
 	id      uint64
-	outcome chan error // has room for the one outcome
+	outcome chan error // buffered for the single outcome
 }
 
-// publishAll shows the node's updates to the store, until the member ends.
+// publishAll publishes the node's updates to the metadata store, until the member stops.
 func (m *Member) publishAll() {
 	for {
 		select {
@@ -55,7 +55,7 @@ func (m *Member) publishAll() {
 	}
 }
 
-// logBrokers logs changes of brokers, but not those of the past that a start replays.
+// logBrokers logs changes of brokers, except those replayed at startup.
 func (m *Member) logBrokers(records []meta.Record) {
 	if !m.joined.Load() {
 		return
@@ -73,12 +73,12 @@ func (m *Member) logBrokers(records []meta.Record) {
 	}
 }
 
-// published wakes those who wait for an image. The first update after a proposal decides on it.
+// published wakes the goroutines that wait for an image. The first update after a proposal determines its outcome.
 func (m *Member) published(u quorum.Update) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if u.Image.Offset == m.image.Offset {
-		return // a snapshot without news
+		return // a snapshot with nothing new
 	}
 	m.image = u.Image
 	close(m.moved)
@@ -119,7 +119,7 @@ func (m *Member) AwaitOffset(ctx context.Context, offset int64) error {
 	return m.Await(ctx, func(image *meta.Image) bool { return image.Offset >= offset })
 }
 
-// AwaitLogged is [Member.Await] with a log line from time to time, which says whom the broker waits for.
+// AwaitLogged is like [Member.Await], but periodically logs that the broker is waiting for whom.
 func (m *Member) AwaitLogged(ctx context.Context, whom string, done func(*meta.Image) bool) error {
 	for {
 		round, cancel := context.WithTimeout(ctx, waitNotice)
@@ -135,7 +135,8 @@ func (m *Member) AwaitLogged(ctx context.Context, whom string, done func(*meta.I
 	}
 }
 
-// Propose is that of [meta.Proposer]. Other brokers have applied the change too when it returns, unless they are slow.
+// Propose implements [meta.Proposer]. When it returns, the other brokers have applied the change too, unless they are
+// slow.
 func (m *Member) Propose(ctx context.Context, base *meta.Image, records []meta.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
@@ -153,7 +154,7 @@ func (m *Member) Propose(ctx context.Context, base *meta.Image, records []meta.R
 		p.outcome <- meta.ErrConflict
 	}
 	m.mu.Unlock()
-	m.tell(ctx, func(n *quorum.Node, now time.Time) {
+	m.post(ctx, func(n *quorum.Node, now time.Time) {
 		n.Propose(now, &quorum.Change{ID: p.id, Base: base.Offset, Records: data})
 	})
 	select {
@@ -161,7 +162,7 @@ func (m *Member) Propose(ctx context.Context, base *meta.Image, records []meta.R
 	case <-m.ctx.Done():
 		return errUnknownOutcome
 	case <-ctx.Done():
-		m.tell(m.ctx, func(n *quorum.Node, now time.Time) { n.Propose(now, nil) })
+		m.post(m.ctx, func(n *quorum.Node, now time.Time) { n.Propose(now, nil) })
 		return errUnknownOutcome
 	}
 	if err == nil {
@@ -172,7 +173,7 @@ func (m *Member) Propose(ctx context.Context, base *meta.Image, records []meta.R
 
 const askApplied mesh.Method[int64, struct{}] = "applied"
 
-// Spread blocks until all brokers that are not fenced have applied what this one has, for a short time at most.
+// Spread blocks until all unfenced brokers have caught up with this broker's metadata, for at most spreadTimeout.
 func (m *Member) Spread(ctx context.Context) {
 	image := m.Meta.Image()
 	var wg sync.WaitGroup

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster makes a broker a member of a cluster. It is the shell of package quorum: it runs the node, carries
-// its messages over the mesh, and turns its updates into a [meta.Store].
+// Package cluster makes a broker a member of a cluster. It drives the state machine of package quorum: it runs the
+// node, carries its messages over the mesh, and publishes its updates to a [meta.Store].
 //
-// A [Member] has two goroutines. One owns the node and waits for nothing but its own disk. The other publishes
-// images, which may take long, since watchers open and remove logs.
+// A [Member] has two goroutines. One owns the node and blocks only on its own disk. The other publishes metadata
+// images, which may take long, because watchers open and remove logs.
 package cluster

@@ -22,24 +22,24 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// Config is what a member needs to know. All fields are required.
+// Config configures a member. All fields are required.
 type Config struct {
 	FS     vfs.FS
 	Dir    string
-	Quorum quorum.Config // without Rand
+	Quorum quorum.Config // its Rand is ignored
 
 	Secret  string
 	Encrypt bool // see [mesh.Config]
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// ClosedLogs returns how many logs in Dir are as a clean stop has left them, and the sum of their end offsets.
+	// ClosedLogs returns how many logs in Dir are unchanged since a clean stop, and the sum of their end offsets.
 	ClosedLogs func() (n int, ends int64)
-	// Isolated is called when the member has lost touch with the controller. It must not block.
+	// Isolated is called when the member has lost contact with the controller. It must not block.
 	Isolated func()
-	Now      time.Time // of the start
+	Now      time.Time // the broker's start time
 }
 
-// A Member is a broker's place in a cluster. Its methods may be called from many goroutines.
+// A Member is a broker's membership in a cluster. It is safe for concurrent use.
 type Member struct {
 	Mesh *mesh.Mesh
 	Meta *meta.Store
@@ -48,8 +48,8 @@ type Member struct {
 	cfg    Config
 	log    *slog.Logger
 	disk   *quorum.Disk
-	events chan event // for the goroutine of the node
-	probed atomic.Pointer[standing]
+	events chan event // run by the node's goroutine
+	probed atomic.Pointer[probeReply]
 
 	ctx    context.Context // ends at Close, or when the node fails: see [Member.Err]
 	cancel context.CancelCauseFunc
@@ -60,17 +60,17 @@ type Member struct {
 
 	mu      sync.Mutex
 	updates []quorum.Update // not published yet
-	arrived chan struct{}   // has a value if updates may have some
+	arrived chan struct{}   // signals that updates may be non-empty
 	image   *meta.Image     // the last that was published
 	moved   chan struct{}   // closed when image is replaced
 	pending *proposal
 }
 
-// An event is a call of the node.
+// An event is a function that runs on the node's goroutine.
 type event func(n *quorum.Node, now time.Time)
 
-// Join founds a cluster or joins one, and returns once the controller has registered this start. The broker is fenced
-// until it reports that it serves. The member owns socket, on which other brokers connect.
+// Join founds a cluster or joins one, and returns once the controller has registered this run of the broker. The broker
+// is fenced until it reports that it is serving. The member takes ownership of socket, on which other brokers connect.
 func Join(ctx context.Context, cfg Config, socket net.Listener) (_ *Member, err error) {
 	m := &Member{
 		cfg: cfg, log: cfg.Quorum.Logger, events: make(chan event, 256),
@@ -85,7 +85,7 @@ func Join(ctx context.Context, cfg Config, socket net.Listener) (_ *Member, err 
 	m.Mesh, err = mesh.New(mesh.Config{
 		Secret: cfg.Secret, Encrypt: cfg.Encrypt, Dial: cfg.Dial, Timeout: m.session(), Logger: m.log,
 		Message: m.receive, Refused: func(ctx context.Context, addr string) {
-			m.tell(ctx, func(n *quorum.Node, now time.Time) { n.Refused(now, addr) })
+			m.post(ctx, func(n *quorum.Node, now time.Time) { n.Refused(now, addr) })
 		},
 	}, socket)
 	if err != nil {
@@ -101,7 +101,7 @@ func Join(ctx context.Context, cfg Config, socket net.Listener) (_ *Member, err 
 func (m *Member) session() time.Duration { return m.cfg.Quorum.Control.SessionTimeout }
 
 func (m *Member) start(ctx context.Context) error {
-	m.answerCalls()
+	m.registerHandlers()
 	if !m.disk.Member() {
 		if err := m.findCluster(ctx); err != nil {
 			return err
@@ -124,7 +124,7 @@ func (m *Member) start(ctx context.Context) error {
 	})
 }
 
-// checkLogs withdraws the claim to a clean stop if logs have changed since. The start saves that.
+// checkLogs clears the clean-stop flag if logs have changed since the stop. [quorum.Start] then saves the result.
 func (m *Member) checkLogs() {
 	self := &m.disk.Self
 	if self.CleanEpoch == 0 {
@@ -151,14 +151,14 @@ func (m *Member) Close(clean bool) error {
 	return m.disk.MarkClean(m.Self.Epoch, logs, ends)
 }
 
-// Done returns a channel that is closed when the member has stopped for good.
+// Done returns a channel that is closed when the member has stopped permanently.
 func (m *Member) Done() <-chan struct{} { return m.ctx.Done() }
 
 // Err returns why the member has stopped, or nil.
 func (m *Member) Err() error { return context.Cause(m.ctx) }
 
-// tell has the node's goroutine call e, unless ctx or the member ends first.
-func (m *Member) tell(ctx context.Context, e event) {
+// post queues e for the node's goroutine, unless ctx ends or the member stops first.
+func (m *Member) post(ctx context.Context, e event) {
 	select {
 	case m.events <- e:
 	case <-ctx.Done():
@@ -174,13 +174,13 @@ func (m *Member) receive(_ context.Context, b []byte) {
 	}
 	select {
 	case m.events <- func(n *quorum.Node, now time.Time) { n.Receive(now, message) }:
-	default: // the node is held up by its disk, or not started yet; senders repeat what matters
+	default: // the node is blocked on its disk or not started yet; senders retry important messages
 	}
 }
 
-// Report tells the controller the state of the broker's replicas.
+// Report sends the state of the broker's replicas to the controller.
 func (m *Member) Report(ctx context.Context, r control.Report) {
-	m.tell(ctx, func(n *quorum.Node, now time.Time) { n.Report(now, r) })
+	m.post(ctx, func(n *quorum.Node, now time.Time) { n.Report(now, r) })
 }
 
 // run owns the node until the member ends, or the node fails.
@@ -205,7 +205,7 @@ func (m *Member) run(n *quorum.Node) error {
 			err = m.carryOut(&fx)
 		}
 		if err == nil {
-			err = m.watch(n.Status())
+			err = m.checkStatus(n.Status())
 		}
 		if err != nil {
 			m.log.Error("this broker can't be a member of the cluster", "err", err)
@@ -237,9 +237,9 @@ func (m *Member) carryOut(fx *quorum.Effects) error {
 	return nil
 }
 
-// watch draws the consequences of the controller's answers. A refusal counts once it has lasted: it may be about a
-// broker that has died a moment ago.
-func (m *Member) watch(s quorum.Status) error {
+// checkStatus isolates or stops the member according to the controller's responses. A rejection counts only once it has
+// persisted: it may be caused by a broker that died a moment ago.
+func (m *Member) checkStatus(s quorum.Status) error {
 	if *m.status.Load() != s {
 		m.status.Store(&s)
 	}
@@ -249,7 +249,7 @@ func (m *Member) watch(s quorum.Status) error {
 		m.isolate(m.joined.Load() && time.Since(s.Answered) > patience)
 	case refused > patience:
 		return fmt.Errorf("the controller rejects this broker: %s", s.Refusal)
-	case refused > m.session()/2 && !m.isolated.Swap(true): // it has answered the request that has removed it
+	case refused > m.session()/2 && !m.isolated.Swap(true): // by now it has responded to the request that removed it
 		m.cfg.Isolated()
 	}
 	return nil
@@ -266,12 +266,13 @@ func (m *Member) isolate(isolated bool) {
 	}
 }
 
-// Isolated reports whether the controller has not answered for two sessions. Others may lead the broker's
-// partitions by then.
+// Isolated reports whether the controller has not responded for two session timeouts. Other brokers may lead this
+// broker's partitions by then.
 func (m *Member) Isolated() bool { return m.isolated.Load() }
 
-// Unconfirmed reports whether the broker would not hear of it if others took over its partitions: it knows no controller, or
-// has had no answer for half a session. A controller that is cut off answers itself until it steps down.
+// Unconfirmed reports whether other brokers could have taken over this broker's partitions unnoticed: it knows no
+// controller, or has had no response for half a session timeout. A controller that is cut off responds to itself until
+// it steps down.
 func (m *Member) Unconfirmed() bool {
 	s := m.status.Load()
 	return s.Leader == 0 || time.Since(s.Answered) > m.session()/2
@@ -282,8 +283,8 @@ func (m *Member) Controller() (meta.Broker, bool) {
 	return m.Meta.Image().BrokerWith(m.status.Load().Leader)
 }
 
-// AwaitVoters blocks until as many brokers vote as should, for a session at most. Until then the loss of the first
-// broker would stop a new cluster.
+// AwaitVoters blocks until the quorum has its target number of voters, for at most one session timeout. Until then,
+// losing the first broker would stop a new cluster.
 func (m *Member) AwaitVoters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, m.session())
 	defer cancel()

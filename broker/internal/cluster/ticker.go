@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/quorum"
 )
 
-// A ticker says when a node's next tick is due. A calm node rests until the next beat of the process.
+// A ticker schedules a node's ticks. While the node is [quorum.Node.Calm], ticks are less frequent and aligned by
+// package beat.
 type ticker struct {
 	*time.Timer
 	cfg     *quorum.Config
@@ -25,7 +26,7 @@ func newTicker(cfg *quorum.Config) *ticker {
 // set is called after each event of the node.
 func (t *ticker) set(calm bool) {
 	switch {
-	case t.resting && !calm: // all followers learn of their leader's death at once, and must not campaign in step
+	case t.resting && !calm: // all followers learn of their leader's death together, and must not campaign in lockstep
 		t.Reset(rand.N(t.cfg.Tick()))
 	case !t.fired:
 		return

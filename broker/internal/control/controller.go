@@ -12,35 +12,35 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// Config is what a controller needs to know.
+// Config configures a controller.
 type Config struct {
 	SessionTimeout time.Duration // broker.session.timeout.ms
-	// PreferredInterval is the time between two elections of all preferred leaders; 0: there are none.
+	// PreferredInterval is the time between two elections of all preferred leaders; 0 disables them.
 	PreferredInterval time.Duration
-	// MinISR and Unclean hold unless the topic or the cluster has min.insync.replicas and
-	// unclean.leader.election.enable set.
+	// MinISR and Unclean apply unless the topic or the cluster sets min.insync.replicas or
+	// unclean.leader.election.enable.
 	MinISR  int32
 	Unclean bool
 	// InternalReplicas is the number of replicas to which internal topics grow as brokers join.
 	InternalReplicas int
 }
 
-// A Controller decides for one term of Raft's leader.
+// A Controller makes the decisions for one term of the Raft leader.
 type Controller struct {
 	cfg       Config
 	sessions  map[uint64]*session // by directory
 	preferred time.Time           // when preferred leaders are elected next
 }
 
-// New returns a controller that has heard of nobody yet.
+// New returns a controller without broker sessions.
 func New(cfg Config, now time.Time) *Controller {
 	return &Controller{cfg: cfg, sessions: make(map[uint64]*session), preferred: now.Add(cfg.PreferredInterval)}
 }
 
-// A draft is a change of the metadata in the making.
+// A draft is a metadata change under construction.
 type draft struct {
 	*Controller
-	m       *meta.Image // after records
+	m       *meta.Image // with records applied
 	records []meta.Record
 	err     error // of the first record that is invalid
 	damaged map[meta.PartitionID]damages
@@ -55,8 +55,8 @@ func (d *draft) add(r meta.Record) {
 	d.m, d.records = m, append(d.records, r)
 }
 
-// Decide returns the records that follow m: change, which a broker has asked for and may be empty, and what the
-// controller derives from it, from the heartbeats and from the time.
+// Decide returns the records to apply after m: change, which a broker has requested and may be empty, followed by the
+// records that the controller derives from it, from the heartbeats and from the time.
 func (c *Controller) Decide(now time.Time, m *meta.Image, change []meta.Record) ([]meta.Record, error) {
 	d := &draft{Controller: c, m: m, damaged: c.reportedDamage(m)}
 	d.admit(change)
@@ -66,24 +66,24 @@ func (c *Controller) Decide(now time.Time, m *meta.Image, change []meta.Record) 
 	}
 	changed := false
 	for b := range d.m.Brokers.All() {
-		changed = d.follow(now, b, c.session(now, b.Directory)) || changed
+		changed = d.updateFencing(now, b, c.session(now, b.Directory)) || changed
 	}
 	if changed {
-		d.settleAll(nil)
+		d.reconcileAll(nil)
 	}
 	for b := range d.m.Brokers.All() {
 		if s := c.sessions[b.Directory]; s.Start == b.Start && !b.Fenced {
-			d.answer(b.ID, &s.Report)
+			d.applyReport(b.ID, &s.Report)
 		}
 	}
 	if c.cfg.PreferredInterval > 0 && !now.Before(c.preferred) {
 		c.preferred = now.Add(c.cfg.PreferredInterval)
-		d.settleAll(prefer)
+		d.reconcileAll(prefer)
 	}
 	return d.records, d.err
 }
 
-// admit adds a broker's change, and settles the partitions that it concerns.
+// admit adds a broker's change, and reconciles the affected partitions.
 func (d *draft) admit(change []meta.Record) {
 	for _, r := range change {
 		d.add(r)
@@ -98,13 +98,13 @@ func (d *draft) admit(change []meta.Record) {
 			d.change(r.PartitionID, d.passOverUnreadable)
 		case meta.Configs:
 			if r.Scope == meta.ScopeCluster {
-				d.settleAll(nil)
+				d.reconcileAll(nil)
 			}
 		}
 	}
 }
 
-// register gives a new start of a broker its epoch. The broker is fenced, so it leaves every ISR. Unless it has
+// register assigns a broker epoch to a new run of a broker. The broker is fenced, so it leaves every ISR. Unless it
 // stopped cleanly, it leaves every ELR too.
 func (d *draft) register(now time.Time, s *session) {
 	old, known := d.m.BrokerWith(s.Directory)
@@ -120,15 +120,15 @@ func (d *draft) register(now time.Time, s *session) {
 		ID: id, Directory: s.Directory, Start: s.Start, Nonce: s.Nonce, Epoch: d.m.Offset, Addr: s.Addr, Rack: s.Rack,
 		Endpoints: old.Endpoints, Fenced: true, FencedAt: d.m.Offset,
 	})
-	d.settleAll(nil)
+	d.reconcileAll(nil)
 	if known && s.CleanEpoch == old.Epoch {
 		return
 	}
 	damaged := known && s.DamagedEpoch == old.Epoch
-	d.settleAll(func(p *meta.Partition) {
+	d.reconcileAll(func(p *meta.Partition) {
 		if slices.Contains(p.ELR, id) {
 			p.ELR, p.LastKnownELR = without(p.ELR, id), union(p.LastKnownELR, id)
-			if damaged && len(p.ISR) == 0 { // it may have less than replicas that left the ISR long before
+			if damaged && len(p.ISR) == 0 { // it may have fewer records than replicas that left the ISR long ago
 				p.LastKnownELR = union(p.LastKnownELR, p.Replicas...)
 			}
 		}
@@ -142,8 +142,8 @@ func (c *Controller) expired(now time.Time, s *session) bool {
 	return s.heard.IsZero() || now.Sub(s.heard) > c.cfg.SessionTimeout
 }
 
-// follow fences, unfences or drains a broker by its session, and reports whether it has.
-func (d *draft) follow(now time.Time, b meta.Broker, s *session) bool {
+// updateFencing fences, unfences or drains a broker according to its session, and reports whether it did.
+func (d *draft) updateFencing(now time.Time, b meta.Broker, s *session) bool {
 	current := s.Start == b.Start
 	switch down := d.expired(now, s) || current && s.Phase == Stopped; {
 	case down && !b.Fenced:
@@ -161,8 +161,8 @@ func (d *draft) follow(now time.Time, b meta.Broker, s *session) bool {
 	return true
 }
 
-// answer decides on the proposals of a leader, and elects leaders by the logs that a broker has reported.
-func (d *draft) answer(leader int32, r *Report) {
+// applyReport decides on a leader's ISR proposals, and elects leaders based on the logs that the broker has reported.
+func (d *draft) applyReport(leader int32, r *Report) {
 	for _, asked := range r.Proposals {
 		if p, ok := d.m.Partition(asked.PartitionID); !ok || p.Epoch != asked.Epoch || p.Leader != leader {
 			continue
@@ -173,7 +173,7 @@ func (d *draft) answer(leader int32, r *Report) {
 				b, _ := d.m.Broker(id)
 				return id == leader || i >= 0 && (slices.Contains(p.ISR, id) || b.Serves() && b.Epoch == asked.ISR[i].Epoch)
 			}))
-			p.Epoch++ // also if nothing has changed: that is the refusal
+			p.Epoch++ // even if the ISR is unchanged: the new epoch signals the rejection
 		})
 	}
 	for _, l := range r.Logs {
@@ -184,7 +184,7 @@ func (d *draft) answer(leader int32, r *Report) {
 	}
 }
 
-// logEnd returns what a replica has reported of a partition that has no leader.
+// logEnd returns the log end that a replica has reported for a leaderless partition.
 func (d *draft) logEnd(p *meta.Partition, id int32) (LogEnd, bool) {
 	b, _ := d.m.Broker(id)
 	s := d.sessions[b.Directory]

@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A Damage says that a broker's replica is damaged. Such a replica fetches no more. The controller takes it out of the
-// ISR and the ELR if another one can lead, and ends the leader epoch: until then, a fetch from before the damage
-// could bring it back into the ISR. The broker then sees [MayRecopy].
+// A Damage reports that a broker's replica is damaged. A damaged replica stops fetching. The controller removes it from
+// the ISR and the ELR if another replica can lead, and bumps the leader epoch, so that a fetch from before the damage
+// cannot bring it back into the ISR. [Damage.MayRecopy] then becomes true.
 type Damage struct {
 	meta.PartitionID
-	LeaderEpoch int32 // the last in which it may have fetched, or -1
+	LeaderEpoch int32 // the last epoch in which it may have fetched, or -1
 	Unreadable  bool  `json:",omitempty"` // its log does not open
 }
 
@@ -27,7 +27,7 @@ func candidate(p *meta.Partition, id int32) bool {
 	return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
 }
 
-// damages has the damaged replicas of one partition, by broker.
+// damages holds the damaged replicas of one partition, by broker.
 type damages map[int32]Damage
 
 func (all damages) has(id int32) bool {
@@ -35,7 +35,7 @@ func (all damages) has(id int32) bool {
 	return ok
 }
 
-// reportedDamage returns the damage that brokers have reported in their present starts.
+// reportedDamage returns the damage that brokers have reported in their current runs.
 func (c *Controller) reportedDamage(m *meta.Image) map[meta.PartitionID]damages {
 	all := make(map[meta.PartitionID]damages)
 	for b := range m.Brokers.All() {
@@ -53,8 +53,8 @@ func (c *Controller) reportedDamage(m *meta.Image) map[meta.PartitionID]damages 
 	return all
 }
 
-// shedDamaged takes damaged replicas out of the ISR and the ELR. While no whole one can lead, a damaged leader stays
-// and serves what it can.
+// shedDamaged removes damaged replicas from the ISR and the ELR. As long as no intact replica can lead, a damaged
+// leader stays and serves its readable records.
 func (d *draft) shedDamaged(p *meta.Partition) {
 	damaged := d.damaged[p.PartitionID]
 	if len(damaged) == 0 {
@@ -72,7 +72,7 @@ func (d *draft) shedDamaged(p *meta.Partition) {
 	}
 }
 
-// releaseDamaged ends the leader epoch if only that keeps a damaged replica from being copied anew.
+// releaseDamaged bumps the leader epoch if that is all that keeps a damaged replica from being copied again.
 func (d *draft) releaseDamaged(p *meta.Partition) {
 	for id, x := range d.damaged[p.PartitionID] {
 		if x.LeaderEpoch == p.LeaderEpoch && p.Leader != meta.NoLeader && !candidate(p, id) {
@@ -88,13 +88,13 @@ func (d *draft) suspect(p *meta.Partition, id int32) bool {
 	return end.MayBeShort || d.damaged[p.PartitionID].has(id)
 }
 
-// readable returns those of ids that are alive and whose logs open.
+// readable returns the replicas in ids that are alive and whose logs open.
 func (d *draft) readable(p *meta.Partition, ids []int32) []int32 {
 	return only(ids, func(id int32) bool { return alive(d.m, id) && !d.damaged[p.PartitionID][id].Unreadable })
 }
 
-// passOverUnreadable corrects an unclean election of a replica whose log does not open. The broker that has asked for
-// it could not know that.
+// passOverUnreadable corrects an unclean election of a replica whose log does not open. The broker that requested the
+// election could not know about the damage.
 func (d *draft) passOverUnreadable(p *meta.Partition) {
 	if others := d.readable(p, p.Replicas); d.damaged[p.PartitionID][p.Leader].Unreadable && len(p.ISR) == 1 && len(p.ELR) == 0 && len(others) > 0 {
 		electUnclean(p, others[0])

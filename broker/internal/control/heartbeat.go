@@ -11,31 +11,31 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A Phase is a part of a broker's run.
+// A Phase is a stage of a broker's lifecycle.
 type Phase uint8
 
 // The phases, in their order.
 const (
 	Starting Phase = iota // it recovers its logs
 	Serving
-	Draining // it is about to stop, or its disk fails; it may serve again
+	Draining // it is about to stop, or its disk is failing; it may serve again
 	Stopped
 )
 
-// An Identity tells one start of a data directory from all others.
+// An Identity identifies one run of a broker on a data directory.
 type Identity struct {
 	Directory uint64 // random
 	Start     int64  // counts the starts
 	// CleanEpoch is the broker epoch of the last run that has synced and closed all its logs.
 	CleanEpoch int64 `json:",omitempty"`
-	CleanLogs  int   `json:",omitempty"` // how many they were
+	CleanLogs  int   `json:",omitempty"` // the number of those logs
 	CleanEnds  int64 `json:",omitempty"` // the sum of their end offsets
-	// DamagedEpoch takes the place of CleanEpoch once a start has found those logs changed.
+	// DamagedEpoch replaces CleanEpoch once a later run has found those logs changed.
 	DamagedEpoch int64 `json:",omitempty"`
 }
 
-// CheckLogs withdraws the claim to a clean stop if fewer logs are cleanly closed than it has left, or the sum of their
-// end offsets is less. It reports whether it has.
+// CheckLogs clears CleanEpoch if there are fewer cleanly closed logs than at the clean stop, or the sum of their end
+// offsets is lower. It reports whether it did.
 func (id *Identity) CheckLogs(logs int, ends int64) (changed bool) {
 	if changed = id.CleanEpoch != 0 && (logs < id.CleanLogs || ends < id.CleanEnds); changed {
 		id.DamagedEpoch, id.CleanEpoch = id.CleanEpoch, 0
@@ -47,48 +47,49 @@ func (id *Identity) CheckLogs(logs int, ends int64) (changed bool) {
 type Heartbeat struct {
 	Identity
 	Nonce    uint32 `json:",omitempty"` // see [meta.Broker]
-	Sequence int64  // grows with each heartbeat of a start
+	Sequence int64  // increases with each heartbeat of a run
 	New      bool   `json:",omitempty"` // the directory has no metadata yet
 
-	Node  int32 `json:",omitempty"` // the id that it must get; 0: any
-	Place int32 `json:",omitempty"` // the id that it prefers
+	Node  int32 `json:",omitempty"` // the required node id; 0: any
+	Place int32 `json:",omitempty"` // the preferred node id
 	Addr  string
 	Rack  string `json:",omitempty"`
 
 	Known int64 // the offset of the metadata on its disk
-	Deaf  bool  `json:",omitempty"` // it has had no answer for half a session
+	Deaf  bool  `json:",omitempty"` // it has had no response for half a session timeout
 	Report
 }
 
 // A Report is the state of a broker's listeners and replicas.
 type Report struct {
 	Phase     Phase
-	Applied   int64           // the offset of the metadata that its replicas follow
+	Applied   int64           // the metadata offset that its replicas have applied
 	Endpoints []meta.Endpoint `json:",omitempty"`
 	Proposals []isr.Proposal  `json:",omitempty"` // of the partitions that it leads
-	Logs      []LogEnd        `json:",omitempty"` // of its partitions without a leader, in the order of their ids
+	Logs      []LogEnd        `json:",omitempty"` // of its leaderless partitions, sorted by id
 	Damaged   []Damage        `json:",omitempty"`
 }
 
-// A LogEnd says how far a replica is of a partition that has no leader.
+// A LogEnd reports where a replica of a leaderless partition ends.
 type LogEnd struct {
 	meta.PartitionID
-	LeaderEpoch  int32 // the one without a leader, in which the log does not change
-	isr.EpochEnd       // of a log that does not open: how far it was durable
-	// MayBeShort says that the log was cut or had no checkpoint when it was opened.
+	LeaderEpoch  int32 // the leaderless epoch, during which the log does not change
+	isr.EpochEnd       // for a log that does not open: how far it was durable
+	// MayBeShort says that the log was truncated or had no checkpoint when it was opened.
 	MayBeShort bool `json:",omitempty"`
 }
 
-// A session has the latest heartbeat of a data directory.
+// A session holds the latest heartbeat of a data directory.
 type session struct {
 	Heartbeat
 	heard time.Time // zero: its process is known to be dead
-	// due is the offset that the next heartbeat must know to count. A broker that can't follow the metadata is as
-	// good as silent.
+	// due is the metadata offset that the next heartbeat must have reached to renew the session. A broker that cannot
+	// keep up with the metadata is treated as unreachable.
 	due int64
 }
 
-// Heard takes a heartbeat. It reports whether the broker is to get an answer that lets it serve, or why the broker can't be a member.
+// Heard processes a heartbeat. It reports whether the broker should get a response that lets it serve, or returns why
+// the broker cannot be a member.
 func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (answer bool, refusal string) {
 	if _, refusal = c.idFor(now, m, h); refusal != "" {
 		return false, refusal
@@ -101,13 +102,13 @@ func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (answer b
 	if s.Heartbeat = *h; follows {
 		s.due = m.Offset
 	}
-	if follows && !h.Deaf { // a broker that gets no answers is about to stop serving
+	if follows && !h.Deaf { // a broker that gets no responses is about to stop serving
 		s.heard = now
 	}
 	return follows || !c.expired(now, s), ""
 }
 
-// session returns that of a directory. One that this controller has not heard of begins now.
+// session returns a directory's session. If there is none, it starts one at now.
 func (c *Controller) session(now time.Time, directory uint64) *session {
 	s := c.sessions[directory]
 	if s == nil {
@@ -117,11 +118,11 @@ func (c *Controller) session(now time.Time, directory uint64) *session {
 	return s
 }
 
-// SilentSince shortens the session of a broker that was last heard at a time. The zero time ends it.
+// SilentSince sets the time of a broker's last contact, which shortens its session. The zero time ends the session.
 func (c *Controller) SilentSince(directory uint64, t time.Time) { c.session(t, directory).heard = t }
 
-// Resume extends all sessions by a time in which the controller has not listened. It may have heard a broker since, so
-// no session is extended beyond a full one from now.
+// Resume extends all sessions by the time for which the controller was paused. A heartbeat may have arrived since, so
+// no session is extended beyond a full timeout from now.
 func (c *Controller) Resume(now time.Time, paused time.Duration) {
 	for _, s := range c.sessions {
 		if !s.heard.IsZero() {
@@ -130,10 +131,10 @@ func (c *Controller) Resume(now time.Time, paused time.Duration) {
 	}
 }
 
-// OldCopy is the refusal of a data directory that was restored from a backup.
+// OldCopy is the reason for rejecting a data directory that was restored from a backup.
 const OldCopy = "its data directory is an old copy, which lacks writes that the broker has acknowledged since: empty it, and the broker copies its partitions again"
 
-// runs reports whether a broker serves, or has been heard of while it starts.
+// runs reports whether a broker is serving, or is starting and has a live session.
 func (c *Controller) runs(now time.Time, b *meta.Broker) bool {
 	s := c.sessions[b.Directory]
 	return !b.Fenced || s != nil && s.Start > 0 && s.Phase != Stopped && !c.expired(now, s)

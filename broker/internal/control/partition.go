@@ -13,15 +13,15 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// settleAll is change for all partitions.
-func (d *draft) settleAll(edit func(*meta.Partition)) {
+// reconcileAll calls change for all partitions.
+func (d *draft) reconcileAll(edit func(*meta.Partition)) {
 	for p := range d.m.Partitions.All() {
 		d.change(p.PartitionID, edit)
 	}
 }
 
-// change edits and settles a partition, and adds a record if that has changed it. edit may be nil, and must not
-// modify the lists in place.
+// change edits and reconciles a partition, and adds a record if the partition has changed. edit may be nil, and must
+// not modify the lists in place.
 func (d *draft) change(id meta.PartitionID, edit func(*meta.Partition)) {
 	old, ok := d.m.Partition(id)
 	if !ok {
@@ -31,14 +31,14 @@ func (d *draft) change(id meta.PartitionID, edit func(*meta.Partition)) {
 	if edit != nil {
 		edit(&p)
 	}
-	d.settle(&p)
+	d.reconcile(&p)
 	if !equal(&old, &p) {
 		d.add(successor(&old, p))
 	}
 }
 
-// successor gives p the epochs after those of old. A replica that goes ends the leader epoch too: else it might be
-// added again and join the ISR with a log that it is about to delete.
+// successor gives p the epochs that follow old's. Removing a replica bumps the leader epoch too: otherwise the replica
+// could be added again and join the ISR with a log that it is about to delete.
 func successor(old *meta.Partition, p meta.Partition) meta.Partition {
 	p.Epoch = old.Epoch + 1
 	if p.Leader != old.Leader || len(without(old.Replicas, p.Replicas...)) > 0 {
@@ -53,8 +53,8 @@ func equal(a, b *meta.Partition) bool {
 		slices.Equal(a.ISR, b.ISR) && slices.Equal(a.ELR, b.ELR) && slices.Equal(a.LastKnownELR, b.LastKnownELR)
 }
 
-// settle brings a partition in line with the brokers and the configs.
-func (d *draft) settle(p *meta.Partition) {
+// reconcile makes a partition consistent with the brokers' states and the configs.
+func (d *draft) reconcile(p *meta.Partition) {
 	t, _ := d.m.TopicWithID(p.Topic)
 	if t.Internal && !p.Reassigning() && len(p.Replicas) < d.cfg.InternalReplicas {
 		reassign(p, grow(d.m, p.Replicas, d.cfg.InternalReplicas, int(p.Index)))
@@ -68,7 +68,7 @@ func (d *draft) settle(p *meta.Partition) {
 	d.shedDamaged(p)
 	stay := only(p.ISR, func(id int32) bool { return serves(d.m, id) })
 	if len(stay) == 0 && alive(d.m, p.Leader) {
-		stay = []int32{p.Leader} // it drains, but nobody can take over
+		stay = []int32{p.Leader} // the leader is draining, but no replica can take over
 	}
 	setISR(p, stay)
 	if len(p.ISR) == 0 {
@@ -89,7 +89,7 @@ func (d *draft) config(t *meta.Topic, name string) string {
 	return strings.TrimSpace(cmp.Or(t.Configs[name], d.m.ClusterConfigs[name]))
 }
 
-// setISR replaces the ISR. Below MinISR the high watermark stands still, so those who leave stay eligible.
+// setISR replaces the ISR. Below MinISR the high watermark does not advance, so replicas that leave stay eligible.
 func setISR(p *meta.Partition, members []int32) {
 	if len(members) >= int(p.MinISR) {
 		p.ELR, p.LastKnownELR = nil, nil
@@ -99,9 +99,12 @@ func setISR(p *meta.Partition, members []int32) {
 	p.ISR = members
 }
 
-// revive finds a member for an empty ISR: an eligible replica, or if none is left the one that has kept most of
-// those that have stopped uncleanly, or if the topic allows that the best of any. If all those that have stopped
-// uncleanly show signs of damage, any replica may have kept more.
+// revive picks a member for an empty ISR. In order of preference:
+//
+//  1. a live replica in the ELR;
+//  2. if the ELR is empty, the longest log among the replicas that stopped uncleanly, or among all replicas if each of
+//     those shows signs of damage;
+//  3. if the topic allows unclean elections, the longest log of any live replica.
 func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
 	living := only(p.Replicas, func(id int32) bool { return alive(d.m, id) })
 	id := first(living, func(id int32) bool { return slices.Contains(p.ELR, id) })
@@ -123,8 +126,8 @@ func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
 	}
 }
 
-// longestReadable is longest for the last known ELR. A log that does not open can't lead. It keeps shorter ones from
-// that too, if committed records may be on damaged replicas alone.
+// longestReadable is longest for the last known ELR. A log that does not open cannot lead. It also blocks shorter logs
+// from leading if committed records may exist only on damaged replicas.
 func (d *draft) longestReadable(p *meta.Partition) int32 {
 	id := d.longest(p, p.LastKnownELR)
 	if !d.damaged[p.PartitionID][id].Unreadable {
@@ -136,8 +139,8 @@ func (d *draft) longestReadable(p *meta.Partition) int32 {
 	return d.longest(p, d.readable(p, p.LastKnownELR))
 }
 
-// longest returns the replica with the longest log once all of ids have reported theirs, and else NoLeader. Of equal
-// ones it prefers one that is not damaged.
+// longest returns the replica with the longest log, or NoLeader until all of ids have reported theirs. In a tie it
+// prefers an undamaged replica.
 func (d *draft) longest(p *meta.Partition, ids []int32) int32 {
 	best, bestEnd := int32(meta.NoLeader), isr.EpochEnd{}
 	for _, id := range ids {
@@ -152,7 +155,7 @@ func (d *draft) longest(p *meta.Partition, ids []int32) int32 {
 	return best
 }
 
-// electUnclean makes the log of one replica the truth, whatever others have.
+// electUnclean makes one replica the leader and the only ISR member, even if others have more records.
 func electUnclean(p *meta.Partition, id int32) {
 	p.Leader, p.ISR, p.ELR, p.LastKnownELR = id, []int32{id}, nil, nil
 }
@@ -164,7 +167,7 @@ func prefer(p *meta.Partition) {
 	}
 }
 
-// reassign begins the move to target, in place of any other move.
+// reassign begins a move to target, replacing any move in progress.
 func reassign(p *meta.Partition, target []int32) {
 	original := without(p.Replicas, p.Adding...)
 	p.Removing = without(p.Replicas, target...)
@@ -172,7 +175,7 @@ func reassign(p *meta.Partition, target []int32) {
 	p.Adding = without(p.Replicas, original...)
 }
 
-// finishReassignment removes the old replicas once the new ones, and enough of all that stay, are in sync.
+// finishReassignment removes the old replicas once all new replicas, and enough of the target set, are in sync.
 func finishReassignment(p *meta.Partition, minISR int32) {
 	if !p.Reassigning() {
 		return

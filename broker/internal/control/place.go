@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Takers returns the brokers that take new replicas: all whose data directory is not cordoned (KIP-1066). Neighbours
-// in the list are in different racks where that is possible.
+// Takers returns the brokers that accept new replicas: those whose data directory is not cordoned (KIP-1066).
+// Neighbours in the list are in different racks where possible.
 func Takers(m *meta.Image) []meta.Broker {
 	var all []meta.Broker
 	rank, inRack := make(map[int32]int), make(map[string]int)
@@ -29,8 +29,8 @@ func Takers(m *meta.Image) []meta.Broker {
 	return all
 }
 
-// Place returns the replicas of n new partitions. Leaders go round the brokers, from where the last topic has left
-// off. The replicas of a partition are in as many racks as possible, and on brokers that serve while there are some.
+// Place returns the replicas of n new partitions. Leaders are assigned round-robin, continuing from the previous topic.
+// The replicas of a partition span as many racks as possible, and serving brokers are preferred.
 func Place(m *meta.Image, n int32, factor int) ([][]int32, error) {
 	all := Takers(m)
 	if factor > len(all) {
@@ -51,13 +51,13 @@ func TooFewBrokers(factor, brokers int) error {
 		"cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, brokers)
 }
 
-// grow adds brokers that serve to replicas, until there are factor.
+// grow adds serving brokers to replicas, until there are factor.
 func grow(m *meta.Image, replicas []int32, factor, turn int) []int32 {
 	return pick(m, slices.DeleteFunc(Takers(m), func(b meta.Broker) bool { return !b.Serves() }), replicas, factor, turn)
 }
 
-// pick adds brokers of from to replicas until there are factor, or none is left. In each round of turns the
-// followers are at another distance from the leader, so the partitions of a dead broker go to all others.
+// pick adds brokers of from to replicas until there are factor, or none is left. turn is the round-robin position. Each
+// round shifts the followers relative to the leader, so that a dead broker's partitions fail over to all other brokers.
 func pick(m *meta.Image, from []meta.Broker, replicas []int32, factor, turn int) []int32 {
 	replicas = slices.Clone(replicas)
 	inRack := make(map[string]int)
@@ -86,8 +86,8 @@ func pick(m *meta.Image, from []meta.Broker, replicas []int32, factor, turn int)
 	return replicas
 }
 
-// NewPartition returns the record of an empty partition. All its replicas are in sync. The controller takes out
-// those that are fenced.
+// NewPartition returns the record of an empty partition with all replicas in sync. The controller then removes fenced
+// brokers from the ISR.
 func NewPartition(m *meta.Image, id meta.PartitionID, replicas []int32) meta.Partition {
 	return meta.Partition{
 		PartitionID: id, Replicas: replicas, ISR: replicas, MinISR: 1,

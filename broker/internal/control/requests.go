@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Reassign returns the record that begins to move a partition to target. Without a target the partition goes back to
-// the replicas that it had before the move under way.
+// Reassign returns the record that begins to move a partition to target. A nil target cancels the move in progress and
+// restores the original replicas.
 func Reassign(old meta.Partition, target []int32, registered func(id int32) bool, mayChangeFactor bool) (meta.Partition, error) {
 	original := without(old.Replicas, old.Adding...)
 	if target == nil {
@@ -35,8 +35,8 @@ func Reassign(old meta.Partition, target []int32, registered func(id int32) bool
 // ErrElectionNotNeeded says that a partition has the leader that an election would give it.
 var ErrElectionNotNeeded = refusal.New(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 
-// Elect returns the record that makes the preferred replica the leader. With unclean it gives a partition without
-// a leader the first replica that is alive, which may lack committed records. Those that were in sync last come first.
+// Elect returns the record that makes the preferred replica the leader. With unclean it elects the first live replica
+// of a leaderless partition, which may lack committed records. Replicas in the last known ELR are preferred.
 func Elect(m *meta.Image, old meta.Partition, unclean bool) (meta.Partition, error) {
 	p := old
 	switch {

@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-// maxIdle bounds the connections for calls that are kept open to one address.
+// maxIdle limits the idle call connections to one address.
 const maxIdle = 64
 
-// maxDials bounds the handshakes for calls to one address. A burst of calls must not keep out those of followers and Raft.
+// maxDials limits the concurrent handshakes for calls to one address, so that a burst of calls cannot crowd out the
+// handshakes of followers and Raft.
 const maxDials = 4
 
-// A Method is a call with a request of type Q and an answer of type A, both JSON. It must be safe to do it twice.
+// A Method is a call with a request of type Q and a response of type A, both JSON. It must be idempotent.
 type Method[Q, A any] string
 
 type handler func(ctx context.Context, request json.RawMessage) (any, error)
@@ -33,7 +34,7 @@ type reply struct {
 	Error  string          `json:",omitempty"`
 }
 
-// Handle has fn answer the calls of a method. Its context ends when the caller's patience does.
+// Handle registers fn as the handler of a method. Its context ends after the caller's timeout.
 func Handle[Q, A any](m *Mesh, method Method[Q, A], fn func(context.Context, Q) (A, error)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,7 +47,8 @@ func Handle[Q, A any](m *Mesh, method Method[Q, A], fn func(context.Context, Q) 
 	}
 }
 
-// Call has the broker at addr answer a request within timeout. Of the handler's error only the text comes back.
+// Call sends a request to the broker at addr, and waits up to timeout for the response. A handler's error is returned
+// as text only.
 func Call[Q, A any](ctx context.Context, m *Mesh, addr string, method Method[Q, A], request Q, timeout time.Duration) (answer A, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -80,7 +82,7 @@ func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, _ e
 			err = readJSON(nc, &r)
 		}
 		if !keep() {
-			m.dropIdle(addr) // they may be as dead
+			m.dropIdle(addr) // they may be dead too
 			return r, ctx.Err()
 		}
 		if err == nil {
@@ -93,7 +95,7 @@ func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, _ e
 	}
 }
 
-// connect returns a connection for a call: with reuse one that has been used, if there is any or one becomes idle
+// connect returns a connection for a call. With reuse it prefers an idle connection, including one that becomes idle
 // while the call waits for its turn to dial.
 func (m *Mesh) connect(ctx context.Context, addr string, reuse bool) (_ net.Conn, used bool, _ error) {
 	m.mu.Lock()
@@ -144,7 +146,7 @@ func (m *Mesh) putIdle(addr string, nc net.Conn) {
 	m.idle[addr] = append(m.idle[addr], nc)
 }
 
-func (m *Mesh) answerCalls(nc net.Conn) {
+func (m *Mesh) serveCalls(nc net.Conn) {
 	for {
 		var c call
 		if readJSON(nc, &c) != nil {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mesh connects the brokers of a cluster with each other, and with nobody else.
+// Package mesh provides the connections between the brokers of a cluster.
 //
-// Each connection begins with TLS, in which both ends prove that they have a key derived from the cluster's secret.
-// Then the caller says what the connection is for:
+// Each connection begins with a TLS handshake, in which both ends prove that they have a key derived from the cluster's
+// secret. Then the dialing end declares the connection's purpose:
 //
-//   - messages, which go one way and may be lost ([Mesh.Send]);
-//   - calls, each with an answer ([Call]);
-//   - a stream that belongs to the caller, for Kafka's protocol ([Mesh.Stream]). Unless one end asks for encryption,
-//     a stream leaves TLS after the handshake, so that records go from file to socket as they do for clients.
+//   - one-way messages, which may be lost ([Mesh.Send]);
+//   - request-response calls ([Call]);
+//   - a raw stream for Kafka's protocol, owned by the caller ([Mesh.Stream]). Unless one end asks for encryption, a
+//     stream drops TLS after the handshake, so that records can go from file to socket as they do for clients.
 package mesh

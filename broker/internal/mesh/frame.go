@@ -9,16 +9,16 @@ import (
 	"io"
 )
 
-// maxFrame is above the longest snapshot of the metadata.
+// maxFrame is larger than any metadata snapshot.
 const maxFrame = 1 << 30
 
-// writeFrame writes b behind its length, a big-endian uint32.
+// writeFrame writes b with its length as a big-endian uint32 prefix.
 func writeFrame(w io.Writer, b []byte) error {
 	_, err := w.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(b)), uint32(len(b))), b...))
 	return err
 }
 
-// readFrame reads a frame. Its memory grows with the bytes that arrive.
+// readFrame reads a frame. It allocates as bytes arrive, not by the claimed length.
 func readFrame(r io.Reader) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -17,26 +17,26 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// Config is what a mesh needs to know. All fields are required.
+// Config configures a mesh. All fields are required.
 type Config struct {
 	Secret  string
-	Encrypt bool // streams too
+	Encrypt bool // encrypt streams too
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Timeout bounds a handshake, and the silence on a connection for messages.
+	// Timeout limits a handshake, and how long a message connection may be unresponsive.
 	Timeout time.Duration
 
-	// Message takes a message. Refused is told that nothing listens at an address to which messages go. Both may
-	// block until ctx ends.
+	// Message is called for each received message. Refused is called when the destination of messages refuses the
+	// connection. Both may block until ctx ends.
 	Message func(ctx context.Context, message []byte)
 	Refused func(ctx context.Context, addr string)
 	Logger  *slog.Logger
 }
 
-// A Mesh is one broker's end of all connections. Its methods may be called from many goroutines.
+// A Mesh is one broker's end of all connections. It is safe for concurrent use.
 type Mesh struct {
-	cfg       Config
-	tls       *tls.Config
-	strangers chan struct{} // has a value for each handshake under way
+	cfg        Config
+	tls        *tls.Config
+	handshakes chan struct{} // semaphore for handshakes in progress
 
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
@@ -44,14 +44,14 @@ type Mesh struct {
 
 	mu       sync.Mutex
 	handlers map[string]handler
-	streams  func(nc net.Conn, principal string) // nil: streams are refused
+	streams  func(nc net.Conn, principal string) // nil: streams are rejected
 	senders  map[string]chan []byte              // by address
 	idle     map[string][]net.Conn               // connections for calls, by address
-	dials    map[string]chan struct{}            // by address; has a value for each call that is getting a connection
+	dials    map[string]chan struct{}            // by address: semaphore for calls that are getting a connection
 }
 
-// maxStrangers bounds the connections that have not shown the secret yet.
-const maxStrangers = 256
+// maxHandshakes limits the connections that have not yet proved that they know the secret.
+const maxHandshakes = 256
 
 // New returns a mesh that serves socket, which it owns from then on.
 func New(cfg Config, socket net.Listener) (*Mesh, error) {
@@ -60,7 +60,7 @@ func New(cfg Config, socket net.Listener) (*Mesh, error) {
 		return nil, errors.Join(err, socket.Close())
 	}
 	m := &Mesh{
-		cfg: cfg, tls: secured, strangers: make(chan struct{}, maxStrangers),
+		cfg: cfg, tls: secured, handshakes: make(chan struct{}, maxHandshakes),
 		handlers: make(map[string]handler), senders: make(map[string]chan []byte), idle: make(map[string][]net.Conn),
 		dials: make(map[string]chan struct{}),
 	}
@@ -73,7 +73,7 @@ func New(cfg Config, socket net.Listener) (*Mesh, error) {
 	return m, nil
 }
 
-// Close ends all connections but streams, and waits for the mesh's goroutines.
+// Close closes all connections except streams, and waits for the mesh's goroutines.
 func (m *Mesh) Close() {
 	m.mu.Lock()
 	m.cancel()
@@ -93,10 +93,10 @@ const (
 	forStream   = "stream"
 )
 
-// version is that of all that brokers say to each other.
+// version is the version of the inter-broker protocol.
 const version = 1
 
-// A hello is the first frame of both ends.
+// A hello is the first frame that each end sends.
 type hello struct {
 	Version   int
 	Purpose   string `json:",omitempty"`
@@ -105,14 +105,15 @@ type hello struct {
 	Refusal   string `json:",omitempty"`
 }
 
-// secured is a connection in TLS whose Close does not wait for the other end.
+// secured is a TLS connection whose Close does not wait for the other end.
 type secured struct{ *tls.Conn }
 
 // Close closes the socket.
 func (s secured) Close() error { return s.NetConn().Close() }
 
-// settled returns the connection on which a purpose goes on.
-func (s secured) settled(purpose string, encrypt bool) net.Conn {
+// afterHello clears the deadline and returns the connection to use from then on: the raw socket for an unencrypted
+// stream, otherwise s.
+func (s secured) afterHello(purpose string, encrypt bool) net.Conn {
 	_ = s.SetDeadline(time.Time{})
 	if purpose == forStream && !encrypt {
 		return s.NetConn()
@@ -146,16 +147,16 @@ func (m *Mesh) dial(ctx context.Context, addr string, h hello) (_ net.Conn, err 
 		_ = nc.Close()
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	return s.settled(h.Purpose, answer.Encrypt), nil
+	return s.afterHello(h.Purpose, answer.Encrypt), nil
 }
 
-// Stream returns a connection that the broker at addr gives to its function of [Mesh.AcceptStreams]. The caller
-// must write first: TLS might have read ahead of the handshake.
+// Stream returns a connection that the broker at addr passes to its [Mesh.AcceptStreams] function. The caller must
+// write first: its TLS layer might otherwise read past the handshake.
 func (m *Mesh) Stream(ctx context.Context, addr, principal string) (net.Conn, error) {
 	return m.dial(ctx, addr, hello{Purpose: forStream, Principal: principal})
 }
 
-// AcceptStreams has take own each stream from now on. With nil, streams are refused again.
+// AcceptStreams passes ownership of each new stream to take. With nil, streams are rejected again.
 func (m *Mesh) AcceptStreams(take func(nc net.Conn, principal string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -165,12 +166,12 @@ func (m *Mesh) AcceptStreams(take func(nc net.Conn, principal string)) {
 func (m *Mesh) accept(socket net.Listener) {
 	for m.ctx.Err() == nil {
 		nc, err := socket.Accept()
-		if err != nil { // out of file descriptors, say
+		if err != nil { // for example, out of file descriptors
 			machine.Pause(m.ctx, redialPause)
 			continue
 		}
 		select {
-		case m.strangers <- struct{}{}:
+		case m.handshakes <- struct{}{}:
 			m.wg.Go(func() { m.serve(nc) })
 		default:
 			m.cfg.Logger.Warn("too many handshakes on the listener for brokers", "client", nc.RemoteAddr().String())
@@ -186,7 +187,7 @@ func (m *Mesh) serve(nc net.Conn) {
 	take := m.streams
 	m.mu.Unlock()
 	conn, h, err := m.greet(nc, take != nil)
-	<-m.strangers
+	<-m.handshakes
 	switch {
 	case err != nil:
 		if !hasLeft(err) && !errors.Is(err, errNotReady) && m.ctx.Err() == nil {
@@ -198,19 +199,19 @@ func (m *Mesh) serve(nc net.Conn) {
 	case h.Purpose == forMessages:
 		m.receive(conn)
 	case h.Purpose == forCalls:
-		m.answerCalls(conn)
+		m.serveCalls(conn)
 	}
 	_ = nc.Close()
 }
 
-// hasLeft reports whether the other end has given a handshake up, as a follower does whose partitions change.
+// hasLeft reports whether the other end has abandoned a handshake, as a follower does when its partitions change.
 func hasLeft(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 var errNotReady = errors.New("the broker is starting or stopping")
 
-// greet does the handshake of an accepted connection, and answers its hello.
+// greet does the handshake of an accepted connection, and replies to its hello.
 func (m *Mesh) greet(nc net.Conn, streams bool) (_ net.Conn, h hello, err error) {
 	_ = nc.SetDeadline(time.Now().Add(m.cfg.Timeout))
 	s := secured{tls.Server(nc, m.tls)}
@@ -229,5 +230,5 @@ func (m *Mesh) greet(nc net.Conn, streams bool) (_ net.Conn, h hello, err error)
 	if err = errors.Join(err, writeJSON(s, answer)); err != nil {
 		return nil, h, err
 	}
-	return s.settled(h.Purpose, answer.Encrypt), h, nil
+	return s.afterHello(h.Purpose, answer.Encrypt), h, nil
 }

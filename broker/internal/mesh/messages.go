@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	queueLength = 256                   // messages that wait for one address; further ones are dropped
-	redialPause = 50 * time.Millisecond // after a connection could not be made
-	// pingsPerTimeout makes their interval two beats by default.
+	queueLength = 256                   // queued messages per address; further ones are dropped
+	redialPause = 50 * time.Millisecond // after a failed dial
+	// pingsPerTimeout makes the default ping interval twice [beat.Period].
 	pingsPerTimeout = 5
 	// idlePings is the number of pings without a message after which a connection is closed.
 	idlePings = 100
-	// slowestRate is in bytes per second. A long message has the time that it takes at this rate.
+	// slowestRate is in bytes per second. A long message extends the deadline by its transfer time at this rate.
 	slowestRate = 1 << 20
 )
 
@@ -43,8 +43,8 @@ func (m *Mesh) Send(addr string, message []byte) {
 	}
 }
 
-// sendAll keeps a connection to addr while messages come. It connects again at once when one breaks: that shows
-// whether the process there has died.
+// sendAll keeps a connection to addr open while there are messages. When it breaks, sendAll reconnects immediately,
+// which reveals whether the remote process has died.
 func (m *Mesh) sendAll(addr string, queue chan []byte) {
 	reached := true
 	for wanted := true; m.ctx.Err() == nil; {
@@ -72,7 +72,7 @@ func (m *Mesh) sendAll(addr string, queue chan []byte) {
 	}
 }
 
-// retire ends the sender of an address, unless a message waits.
+// retire removes the sender of an address unless a message is queued, and reports whether it did.
 func (m *Mesh) retire(addr string, queue chan []byte) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,14 +82,14 @@ func (m *Mesh) retire(addr string, queue chan []byte) bool {
 	return len(queue) == 0
 }
 
-// pump writes messages and pings until the connection breaks, or is idle (false). A ping is an empty frame, which
-// the other end echoes. Without echoes the connection is given up: TCP itself would wait for minutes.
+// pump writes messages and pings until the connection breaks (true) or is idle (false). A ping is an empty frame, which
+// the other end echoes. Without echoes the connection is closed: TCP itself would wait for minutes.
 func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer nc.Close()
 	defer context.AfterFunc(m.ctx, func() { _ = nc.Close() })()
-	var long atomic.Int64 // bytes since the last echo
+	var long atomic.Int64 // bytes of long messages since the last echo
 	extend := func(bytes int64) {
 		_ = nc.SetDeadline(time.Now().Add(m.cfg.Timeout + time.Duration(bytes)*time.Second/slowestRate))
 	}
@@ -106,13 +106,13 @@ func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 
 // writeQueued is the writing half of pump. It calls slow before a long message.
 //
-// Frames that go together wake the other end once. So while messages flow, a ping waits for the next one, for one
-// interval at most.
+// Frames that are sent together wake the other end only once. So while messages flow, a ping is delayed until the next
+// message, for at most one interval.
 func (m *Mesh) writeQueued(out *bufio.Writer, queue chan []byte, ended chan struct{}, slow func(bytes int)) (broken bool) {
 	interval := m.cfg.Timeout / pingsPerTimeout
 	timer := time.NewTimer(beat.Until(interval))
 	defer timer.Stop()
-	for pings := 0; pings < idlePings; { // that were due since the last message
+	for pings := 0; pings < idlePings; { // pings that were due since the last message
 		var err error
 		select {
 		case message := <-queue:

@@ -12,13 +12,14 @@ import (
 	"math/big"
 )
 
-// MinSecret is the length of the shortest secret. Whoever reaches the listener can try secrets without asking again.
+// MinSecret is the minimum length of a secret. Anyone who can reach the listener can guess secrets offline.
 const MinSecret = 16
 
 // ErrSecret says that the other end has not proved that it knows the secret.
 var ErrSecret = errors.New("it is not a broker with the secret of this cluster")
 
-// tlsConfig returns the config of both ends. They show a certificate for the key of the secret, and accept no other.
+// tlsConfig returns the config of both ends. Each presents a certificate for the key derived from the secret, and
+// accepts no other key.
 func tlsConfig(secret string) (*tls.Config, error) {
 	seed, err := pbkdf2.Key(sha256.New, secret, []byte("millrace cluster"), 10_000, ed25519.SeedSize)
 	if err != nil {
@@ -35,8 +36,8 @@ func tlsConfig(secret string) (*tls.Config, error) {
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
 		ClientAuth:             tls.RequireAnyClientCert,
-		InsecureSkipVerify:     true, // no authority and no host name count, but the key
-		SessionTicketsDisabled: true, // a stream that leaves TLS must have no record in flight
+		InsecureSkipVerify:     true, // VerifyConnection checks the key instead of a CA and a host name
+		SessionTicketsDisabled: true, // a stream that drops TLS must have no TLS record in flight
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if len(s.PeerCertificates) == 0 || !public.Equal(s.PeerCertificates[0].PublicKey) {
 				return ErrSecret

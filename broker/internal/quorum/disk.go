@@ -27,11 +27,11 @@ import (
 //
 //	<CRC-32C of the JSON, hex> <JSON of a save>\n
 //
-// Each line is synced before the next is written. The zeros keep room for further lines, so that topics can be
-// deleted when the disk is full. docs/reference/metadata.md has the fields.
+// Each line is synced before the next is written. The zeros reserve space for further lines, so that topics can be
+// deleted when the disk is full. docs/reference/metadata.md describes the fields.
 const (
 	defaultCompactBytes = 2 << 20
-	private             = 0o600 // the file has what is derived from passwords
+	private             = 0o600 // the file contains password-derived credentials
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -85,26 +85,26 @@ func (s *savedSnapshot) raft() *raftpb.Snapshot {
 	return &raftpb.Snapshot{Data: s.Image, Metadata: &raftpb.SnapshotMetadata{Index: &s.Index, Term: &s.Term, ConfState: members}}
 }
 
-// A Disk has a member's identity and Raft's log, in the metadata file and in memory.
+// A Disk stores a member's identity and Raft's log, in the metadata file and in memory.
 type Disk struct {
 	Self control.Identity
-	// CompactBytes is the length of the lines after a snapshot at which the file is written anew, unless the snapshot
-	// is longer. Half as much room is kept free.
+	// CompactBytes is how many bytes of lines after a snapshot trigger a rewrite of the file, unless the snapshot is
+	// longer. Half as much space is preallocated.
 	CompactBytes int
 
 	fs     vfs.FS
 	name   string
 	memory *raft.MemoryStorage
-	single bool // the file is that of a single broker
+	single bool // the file belongs to a single broker
 
-	end, size int  // of the lines, and of the file; 0: there is no file of a member
+	end, size int  // of the lines, and of the file; 0: there is no member file
 	torn      int  // the bytes from end to here may not be zeros
 	compacted int  // end after the last snapshot
-	unlisted  bool // the folder was not synced since the file was replaced
+	dirDirty  bool // the directory was not synced since the file was replaced
 }
 
-// OpenDisk reads the metadata file of a data directory. If it is not that of a member, the disk is empty, has the id
-// directory, and writes nothing until it is used.
+// OpenDisk reads the metadata file of a data directory. If there is no cluster member's file, the disk is empty, uses
+// directory as its id, and writes nothing until it is used.
 func OpenDisk(fsys vfs.FS, dir string, directory uint64) (*Disk, error) {
 	d := &Disk{
 		Self: control.Identity{Directory: directory}, CompactBytes: defaultCompactBytes,
@@ -128,13 +128,14 @@ func OpenDisk(fsys vfs.FS, dir string, directory uint64) (*Disk, error) {
 	return d, nil
 }
 
-// sync makes durable what a killed process has left in the page cache: Raft tells others that it has what was loaded.
+// sync flushes data that a killed process may have left in the page cache. Raft acknowledges the loaded entries to
+// other nodes, so they must be durable.
 func (d *Disk) sync() error {
 	f, err := d.fs.OpenFile(d.name, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close(), d.list())
+	return errors.Join(f.Sync(), f.Close(), d.syncDir())
 }
 
 func readAll(fsys vfs.FS, name string) ([]byte, error) {
@@ -157,7 +158,7 @@ func (d *Disk) load(b []byte) error {
 	}
 	d.size, d.end = len(b), len(meta.ClusterHeader)
 	b = bytes.TrimRight(b, "\x00")
-	d.torn, d.unlisted, d.Self = len(b), true, control.Identity{}
+	d.torn, d.dirDirty, d.Self = len(b), true, control.Identity{}
 	whole := true
 	for line := range bytes.Lines(b[d.end:]) {
 		s, ok := decodeLine(line)
@@ -192,7 +193,7 @@ func decodeLine(line []byte) (*save, bool) {
 	return s, ended && string(sum) == fmt.Sprintf("%08x", crc32.Checksum(body, castagnoli)) && json.Unmarshal(body, s) == nil
 }
 
-// apply changes the memory as s says.
+// apply applies s to the in-memory state.
 func (d *Disk) apply(s *save) error {
 	if s.Self != nil {
 		d.Self = *s.Self
@@ -248,15 +249,15 @@ func (d *Disk) Found(m *meta.Image) error {
 	return d.apply(s)
 }
 
-// MarkClean notes that the run with a broker epoch has synced and closed all its logs, which are so many and have
-// end offsets of that sum.
+// MarkClean records that the run with the given broker epoch has synced and closed all its logs. logs is their number,
+// and ends the sum of their end offsets.
 func (d *Disk) MarkClean(epoch int64, logs int, ends int64) error {
 	self := d.Self
 	self.CleanEpoch, self.CleanLogs, self.CleanEnds, self.DamagedEpoch = epoch, logs, ends, 0
 	return d.save(&save{Self: &self})
 }
 
-// save makes s durable, and then applies it to the memory.
+// save makes s durable, and then applies it to the in-memory state.
 func (d *Disk) save(s *save) error {
 	write := d.append
 	if !d.Member() {
@@ -273,7 +274,7 @@ func (d *Disk) append(s *save) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := d.list(); err != nil {
+	if err := d.syncDir(); err != nil {
 		return err
 	}
 	f, err := d.fs.OpenFile(d.name, os.O_RDWR, 0)
@@ -306,7 +307,7 @@ func writeAndSync(f vfs.File, b []byte, at int) error {
 	return f.Sync()
 }
 
-// replace puts a file with s as its only line in the place of the old one.
+// replace atomically replaces the file with one that has s as its only line.
 func (d *Disk) replace(s *save) error {
 	line, err := encodeLine(s)
 	if err != nil {
@@ -314,7 +315,7 @@ func (d *Disk) replace(s *save) error {
 	}
 	temp := d.name + ".tmp"
 	b := slices.Concat([]byte(meta.ClusterHeader), line, make([]byte, d.CompactBytes/2))
-	if err := d.fs.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) { // others might be able to read it
+	if err := d.fs.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) { // a leftover file might be readable by others
 		return err
 	}
 	if err := vfs.WriteFileMode(d.fs, temp, b, private); err != nil {
@@ -323,25 +324,25 @@ func (d *Disk) replace(s *save) error {
 	if err := d.fs.Rename(temp, d.name); err != nil {
 		return err
 	}
-	d.size, d.end, d.torn, d.unlisted = len(b), len(meta.ClusterHeader)+len(line), 0, true
+	d.size, d.end, d.torn, d.dirDirty = len(b), len(meta.ClusterHeader)+len(line), 0, true
 	d.compacted = d.end
-	return d.list()
+	return d.syncDir()
 }
 
-// list makes the last replacement of the file durable. Lines must not be added before.
-func (d *Disk) list() error {
-	if d.unlisted {
+// syncDir makes the last replacement of the file durable. No line may be appended before that.
+func (d *Disk) syncDir() error {
+	if d.dirDirty {
 		if err := d.fs.SyncDir(filepath.Dir(d.name)); err != nil {
 			return err
 		}
-		d.unlisted = false
+		d.dirDirty = false
 	}
 	return nil
 }
 
 func (d *Disk) wantsSnapshot() bool { return d.end-d.compacted > max(d.CompactBytes, d.compacted) }
 
-// compact replaces the entries up to a snapshot. After a failure it is not due until the file has grown again.
+// compact replaces the entries up to a snapshot. After a failure it is not retried until the file has grown again.
 func (d *Disk) compact(snapshot *raftpb.Snapshot) (err error) {
 	index := snapshot.GetMetadata().GetIndex()
 	var rest []*raftpb.Entry

@@ -21,11 +21,12 @@ type Member struct {
 	Directory       uint64
 	Voter           bool
 	Index           uint64    // of the last entry that it is known to have
-	Heard, CaughtUp time.Time // when it has last sent anything, and while it had all entries; zero: never
+	Heard, CaughtUp time.Time // its last message, and its last message while it had all entries; zero: never
 	Dead            bool
 }
 
-// Members returns the members and the index of the last entry that is committed. Only the leader knows how far others are.
+// Members returns the members and the index of the last committed entry. Only the leader knows the progress of the
+// others.
 func (n *Node) Members(now time.Time) (all []Member, committed uint64) {
 	if n.raft == nil {
 		return nil, n.applied
@@ -45,19 +46,19 @@ func (n *Node) Members(now time.Time) (all []Member, committed uint64) {
 	return all, n.applied
 }
 
-// A roster has Raft's members by what may be done with them.
+// A roster groups Raft's members by role.
 type roster struct {
 	voters, learners []Member // that are registered brokers
-	gone             []Member // that are not
-	fit              map[uint64]bool
+	gone             []Member // that are not registered brokers
+	healthy          map[uint64]bool
 }
 
-// roster sorts the members. One is fit if it has all entries and has been heard of just now.
+// roster classifies the members. A member is healthy if it has all entries and has sent a message recently.
 func (n *Node) roster(now time.Time) roster {
-	r := roster{fit: make(map[uint64]bool)}
+	r := roster{healthy: make(map[uint64]bool)}
 	all, committed := n.Members(now)
 	for _, m := range all {
-		r.fit[m.Directory] = m.Index == committed && !m.Dead && now.Sub(m.Heard) < n.ticks(electionTicks)
+		r.healthy[m.Directory] = m.Index == committed && !m.Dead && now.Sub(m.Heard) < n.ticks(electionTicks)
 		switch _, registered := n.image.BrokerWith(m.Directory); {
 		case !registered:
 			r.gone = append(r.gone, m)
@@ -70,13 +71,13 @@ func (n *Node) roster(now time.Time) roster {
 	return r
 }
 
-// canSpare reports whether a majority of the voters is fit without one of them.
+// canSpare reports whether a majority of the voters is healthy without the given member.
 func (r *roster) canSpare(directory uint64) bool {
 	margin := 0
 	for _, m := range slices.Concat(r.voters, r.gone) {
 		switch {
 		case !m.Voter || m.Directory == directory:
-		case r.fit[m.Directory]:
+		case r.healthy[m.Directory]:
 			margin++
 		default:
 			margin--
@@ -85,8 +86,8 @@ func (r *roster) canSpare(directory uint64) bool {
 	return margin > 0
 }
 
-// arrangeMembers takes one step that brings Raft's members closer to the registered brokers. A leader that is about to
-// stop, or was removed, hands over.
+// arrangeMembers makes one change that brings Raft's membership closer to the registered brokers. A leader that is
+// about to stop, or was removed, transfers its leadership.
 func (n *Node) arrangeMembers(now time.Time) {
 	r := n.roster(now)
 	if kind, directory := n.nextMemberChange(&r); directory != raft.None {
@@ -97,27 +98,27 @@ func (n *Node) arrangeMembers(now time.Time) {
 		return
 	}
 	for _, m := range r.voters {
-		if b, _ := n.image.BrokerWith(m.Directory); m.Directory != n.self() && r.fit[m.Directory] && b.Serves() {
+		if b, _ := n.image.BrokerWith(m.Directory); m.Directory != n.self() && r.healthy[m.Directory] && b.Serves() {
 			n.raft.TransferLeader(m.Directory)
 			return
 		}
 	}
 }
 
-// wantedVoters is the largest odd number that there are brokers for.
+// wantedVoters returns the largest odd number up to the number of brokers and maxVoters.
 func (n *Node) wantedVoters() int { return (min(n.image.Brokers.Len(), maxVoters) - 1) | 1 }
 
-// nextMemberChange adds before it removes. It takes the vote from a broker last: one that was removed may stop at any
-// moment, and must not be needed for a majority.
+// nextMemberChange returns the next membership change, additions before removals. It demotes a registered broker last:
+// an unregistered one may stop at any moment, and must not be needed for a majority.
 func (n *Node) nextMemberChange(r *roster) (raftpb.ConfChangeType, uint64) {
 	for b := range n.image.Brokers.All() {
-		if _, member := r.fit[b.Directory]; !member {
+		if _, member := r.healthy[b.Directory]; !member {
 			return raftpb.ConfChangeAddLearnerNode, b.Directory
 		}
 	}
 	wanted := n.wantedVoters()
 	for _, m := range r.learners {
-		if len(r.voters) < wanted && r.fit[m.Directory] {
+		if len(r.voters) < wanted && r.healthy[m.Directory] {
 			return raftpb.ConfChangeAddNode, m.Directory
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A Message goes from one node to another. It may be lost, repeated or overtaken. It has one of the last four fields.
+// A Message goes from one node to another. It may be lost, duplicated or reordered. One of the last four fields is set.
 type Message struct {
-	Cluster string `json:",omitempty"` // the id that the sender knows
+	Cluster string `json:",omitempty"` // the cluster id that the sender knows
 	From    uint64 // the sender's directory
 	Addr    string // the sender's address
-	To      uint64 `json:",omitempty"` // 0: whoever is at the address
+	To      uint64 `json:",omitempty"` // 0: any node at the address
 
 	Raft      []byte             `json:",omitempty"`
 	Heartbeat *control.Heartbeat `json:",omitempty"`
@@ -22,12 +22,12 @@ type Message struct {
 	Change    *Change            `json:",omitempty"`
 }
 
-// An Answer is the controller's to a heartbeat.
+// An Answer is the controller's response to a heartbeat.
 type Answer struct {
 	Refusal string `json:",omitempty"`
 }
 
-// A Change is committed only as the next after the image of offset Base, so it is safe to send it again.
+// A Change is committed only directly after the image with offset Base, so it is safe to resend.
 type Change struct {
 	ID      uint64 // random
 	Base    int64
@@ -40,20 +40,20 @@ type entry struct {
 	Records json.RawMessage `json:"records"`
 }
 
-// An Envelope is a message with the address that it goes to.
+// An Envelope is a message with its destination address.
 type Envelope struct {
 	Addr string
 	Message
 }
 
-// An Update is the next image.
+// An Update is the next metadata image.
 type Update struct {
 	Image   *meta.Image
-	Records []meta.Record // that lead to it; nil: it has come as a snapshot
-	Change  uint64        // the id of the change that it has, or 0
+	Records []meta.Record // that produced it; nil if it came as a snapshot
+	Change  uint64        // the id of the change that it includes, or 0
 }
 
-// Effects is what a node asks of its shell.
+// Effects are the outputs of a node, which its driver carries out.
 type Effects struct {
 	Messages []Envelope
 	Updates  []Update

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// Config is what a node needs to know.
+// Config configures a node.
 type Config struct {
 	Addr        string   // at which other nodes reach it
 	Seeds       []string // addresses of other nodes
@@ -32,8 +32,8 @@ type Config struct {
 // All times are multiples of a tick.
 const (
 	sessionTicks   = 30
-	electionTicks  = 10 // of silence, before a follower gives up its leader
-	heartbeatTicks = 3  // between two heartbeats of Raft. A broker sends its own with the answer, or else a tick later
+	electionTicks  = 10 // without messages, before a follower gives up its leader
+	heartbeatTicks = 3  // between Raft heartbeats; a broker sends its own with the response, or a tick later
 )
 
 // Tick returns the time between two calls of [Node.Tick].
@@ -42,8 +42,8 @@ func (c *Config) Tick() time.Duration { return c.Control.SessionTimeout / sessio
 // Rest returns the longest time between two calls of [Node.Tick] while the node is [Node.Calm].
 func (c *Config) Rest() time.Duration { return heartbeatTicks * c.Tick() }
 
-// A Node is one broker's part of the quorum. It belongs to one goroutine, which calls [Node.Drain] after each of
-// the other methods, or after several.
+// A Node is one broker's part of the quorum. One goroutine owns it, and calls [Node.Drain] after one or more calls of
+// the other methods.
 type Node struct {
 	cfg  Config
 	log  *slog.Logger
@@ -51,24 +51,24 @@ type Node struct {
 
 	raft    *raft.RawNode // nil after the disk has failed, until retry
 	retry   time.Time
-	applied uint64 // index of the entry that has led to image
+	applied uint64 // index of the last entry applied to image
 	members *raftpb.ConfState
 	image   *meta.Image
 
-	leader, term uint64
-	previous     uint64        // the last other leader
-	campaign     time.Time     // when it runs for leader, unless it hears of one
-	patience     time.Duration // between two campaigns
-	ticked       time.Time
+	leader, term    uint64
+	previous        uint64        // the last leader other than this node
+	campaign        time.Time     // when it campaigns, unless it hears from a leader
+	campaignBackoff time.Duration // between two campaigns
+	ticked          time.Time
 
 	peers map[uint64]*peer // by directory
 
 	heartbeat control.Heartbeat
 	beat      time.Time // when the next heartbeat is due
-	change    *Change   // its own, until the image has moved on
+	change    *Change   // its own pending change, resent until the image advances
 	answered  time.Time
 	refusal   string
-	refused   time.Time // since when
+	refused   time.Time // when the rejections began
 
 	controller *control.Controller // nil unless it leads
 	changes    []*Change           // of all brokers, for the controller
@@ -77,12 +77,12 @@ type Node struct {
 	failure error
 }
 
-// A peer is another node that has sent a message, or has refused one.
+// A peer is another node that has sent a message or refused a connection.
 type peer struct {
 	addr     string
 	heard    time.Time
-	caughtUp time.Time // when it was last heard while it had all entries
-	dead     bool      // its address has refused a connection since it was heard
+	caughtUp time.Time // its last message while it had all entries
+	dead     bool      // its address has refused a connection since its last message
 }
 
 func (n *Node) peer(directory uint64, addr string) *peer {
@@ -93,7 +93,7 @@ func (n *Node) peer(directory uint64, addr string) *peer {
 	return n.peers[directory]
 }
 
-// Start counts a start on the disk, and returns its node.
+// Start durably increments the disk's start counter, and returns the node.
 func Start(cfg Config, disk *Disk, now time.Time) (*Node, error) {
 	self := disk.Self
 	self.Start++
@@ -110,18 +110,18 @@ func Start(cfg Config, disk *Disk, now time.Time) (*Node, error) {
 			return nil, err
 		}
 	}
-	n.hurry(now)
+	n.campaignSoon(now)
 	return n, n.openRaft()
 }
 
-// Heartbeat returns what the node tells the controller.
+// Heartbeat returns the heartbeat that the node sends to the controller.
 func (n *Node) Heartbeat() control.Heartbeat { return n.heartbeat }
 
 func (n *Node) self() uint64 { return n.heartbeat.Directory }
 
 func (n *Node) ticks(count int) time.Duration { return time.Duration(count) * n.cfg.Tick() }
 
-// Receive takes a message of another node.
+// Receive processes a message from another node.
 func (n *Node) Receive(now time.Time, m *Message) {
 	if m.To != 0 && m.To != n.self() || m.From == n.self() {
 		return
@@ -145,7 +145,7 @@ func (n *Node) handle(now time.Time, m *Message) {
 		if answer, refusal := n.controller.Heard(now, n.image, m.Heartbeat); answer || refusal != "" {
 			n.send(now, m.Heartbeat.Directory, m.Heartbeat.Addr, Message{Answer: &Answer{refusal}})
 		}
-	case m.Heartbeat != nil && m.To == 0 && n.leader != raft.None: // its seeds may not have the controller
+	case m.Heartbeat != nil && m.To == 0 && n.leader != raft.None: // forward it: the sender's seeds may not include the controller
 		n.send(now, n.leader, n.addrOf(n.leader), Message{Heartbeat: m.Heartbeat})
 	case m.Change != nil && n.controller != nil:
 		n.changes = append(n.changes, m.Change)
@@ -170,7 +170,7 @@ func (n *Node) send(now time.Time, to uint64, addr string, m Message) {
 	}
 }
 
-// addrOf returns the address from which a node has sent last, or else its registered one.
+// addrOf returns the address of a node's last message, or else its registered address.
 func (n *Node) addrOf(directory uint64) string {
 	if p := n.peers[directory]; p != nil {
 		return p.addr
@@ -179,7 +179,7 @@ func (n *Node) addrOf(directory uint64) string {
 	return b.Addr
 }
 
-// Refused says that no process listens at an address. The broker there is taken for dead without a timeout.
+// Refused reports that no process listens at an address. The broker there counts as dead without waiting for a timeout.
 func (n *Node) Refused(now time.Time, addr string) {
 	for b := range n.image.Brokers.All() {
 		if b.Directory == n.self() || n.addrOf(b.Directory) != addr {
@@ -191,25 +191,25 @@ func (n *Node) Refused(now time.Time, addr string) {
 		}
 		if b.Directory == n.leader && n.raft != nil {
 			_ = n.raft.ForgetLeader() // never fails
-			n.hurry(now)
+			n.campaignSoon(now)
 		}
 	}
 }
 
-// Report replaces the report of the heartbeats. If it has news, a heartbeat is sent at once.
+// Report sets the report that heartbeats carry. If it has changed, a heartbeat is sent immediately.
 func (n *Node) Report(now time.Time, r control.Report) {
 	if !reflect.DeepEqual(r, n.heartbeat.Report) {
 		n.heartbeat.Report, n.beat = r, now
 	}
 }
 
-// Propose sends a change to the controller until the image has moved on, or until the next call. c may be nil.
+// Propose sends a change to the controller until the image advances, or until the next call. c may be nil.
 func (n *Node) Propose(now time.Time, c *Change) { n.change, n.beat = c, now }
 
-// Tick lets time pass.
+// Tick advances the node's timers.
 func (n *Node) Tick(now time.Time) {
 	paused := now.Sub(n.ticked)
-	if paused > n.ticks(electionTicks/2) { // the messages of that time may still come
+	if paused > n.ticks(electionTicks/2) { // the process was paused: messages from that time may still arrive
 		n.campaign = n.campaign.Add(paused)
 		if n.controller != nil {
 			n.controller.Resume(now, paused)
@@ -228,7 +228,8 @@ func (n *Node) Tick(now time.Time) {
 	}
 }
 
-// Calm reports whether no timeout is near: a follower has just heard its leader, or the leader all brokers that are not fenced.
+// Calm reports whether no timeout is near: a follower has recently heard from its leader, or the leader from all
+// unfenced brokers.
 func (n *Node) Calm(now time.Time) bool {
 	near := n.ticks(electionTicks / 2)
 	heard := func(directory uint64) bool {
@@ -246,7 +247,8 @@ func (n *Node) Calm(now time.Time) bool {
 	return true
 }
 
-// sendHeartbeat sends the heartbeat and the change to the leader. Without one it asks everybody.
+// sendHeartbeat sends the heartbeat and the pending change to the leader. Without a leader it sends the heartbeat to
+// all known addresses.
 func (n *Node) sendHeartbeat(now time.Time) {
 	n.beat = now.Add(n.ticks(heartbeatTicks + 1))
 	n.heartbeat.Sequence++
@@ -271,7 +273,7 @@ func (n *Node) sendHeartbeat(now time.Time) {
 	}
 }
 
-// Drain does all that the earlier calls have made due, and returns the effects. After an error the node can't go on.
+// Drain does the work that earlier calls have made due, and returns the effects. After an error the node is unusable.
 func (n *Node) Drain(now time.Time) (Effects, error) {
 	if n.failure != nil {
 		return Effects{}, n.failure
@@ -326,17 +328,17 @@ func (n *Node) lead(now time.Time) {
 		n.log.Error("the controller drops a change of the metadata", "err", err)
 		return
 	}
-	_ = n.raft.Propose(data) // dropped while the leadership moves: the next controller decides anew
+	_ = n.raft.Propose(data) // dropped during a leadership change: the next controller decides again
 }
 
 // Status is a node's view of the quorum.
 type Status struct {
 	Leader   uint64 // its directory; 0: none is known
 	Term     uint64
-	Settled  bool      // as many brokers vote as should
+	Settled  bool      // the quorum has its target number of voters
 	Answered time.Time // when the controller has last confirmed the broker's session
-	Refusal  string    // why the controller does not take the broker
-	Refused  time.Time // since when
+	Refusal  string    // why the controller rejects the broker
+	Refused  time.Time // when the rejections began
 }
 
 // Status returns the node's view of the quorum.

@@ -18,19 +18,19 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// storage is Raft's view of the disk. Its snapshot is the present image, so that it has the newest member.
+// storage is Raft's view of the disk. Its snapshot is the current image, so that it includes the newest member.
 type storage struct {
 	*raft.MemoryStorage
 	n *Node
 }
 
-// InitialState is that of [raft.Storage].
+// InitialState implements [raft.Storage].
 func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	state, _, err := s.MemoryStorage.InitialState()
 	return state, s.n.members, err
 }
 
-// Snapshot is that of [raft.Storage].
+// Snapshot implements [raft.Storage].
 func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	n := s.n
 	term, err := s.Term(n.applied)
@@ -41,10 +41,10 @@ func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	return (&savedSnapshot{n.applied, term, n.members.GetVoters(), n.members.GetLearners(), image}).raft(), err
 }
 
-// raftLogger drops Raft's own lines, and keeps its panics.
+// raftLogger discards Raft's log lines, but still panics.
 var raftLogger = &raft.DefaultLogger{Logger: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)}
 
-// openRaft starts Raft from what the disk has.
+// openRaft starts Raft from the state on the disk.
 func (n *Node) openRaft() (err error) {
 	n.raft, err = raft.NewRawNode(&raft.Config{
 		ID: n.self(), ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: storage{n.disk.memory, n}, Applied: n.applied,
@@ -59,7 +59,7 @@ func (n *Node) stepRaft(now time.Time, b []byte) {
 	if n.raft == nil || proto.Unmarshal(b, m) != nil {
 		return // as if it was lost
 	}
-	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= n.term && m.GetCommit() > n.disk.lastIndex() { // it has acknowledged more
+	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= n.term && m.GetCommit() > n.disk.lastIndex() { // it lost acknowledged entries
 		n.failure = errors.New(control.OldCopy)
 		return
 	}
@@ -67,11 +67,11 @@ func (n *Node) stepRaft(now time.Time, b []byte) {
 		return
 	}
 	if s := n.raft.BasicStatus(); s.Lead == m.GetFrom() || s.GetTerm() != n.term && s.RaftState == raft.StateFollower {
-		n.patience = n.ticks(electionTicks)
-		n.campaign = now.Add(n.patience + n.jitter(n.patience/2))
+		n.campaignBackoff = n.ticks(electionTicks)
+		n.campaign = now.Add(n.campaignBackoff + n.jitter(n.campaignBackoff/2))
 	}
 	if m.GetType() == raftpb.MsgHeartbeat {
-		n.beat = now // one packet then has both answers
+		n.beat = now // so one packet carries both the Raft response and the broker's heartbeat
 	}
 }
 
@@ -79,10 +79,10 @@ func (n *Node) jitter(d time.Duration) time.Duration {
 	return time.Duration(n.cfg.Rand.Int64N(int64(d)))
 }
 
-// hurry has a node that knows of no leader campaign soon.
-func (n *Node) hurry(now time.Time) {
-	n.patience = n.ticks(2)
-	n.campaign = now.Add(n.jitter(n.patience))
+// campaignSoon schedules an early campaign for a node that knows no leader.
+func (n *Node) campaignSoon(now time.Time) {
+	n.campaignBackoff = n.ticks(2)
+	n.campaign = now.Add(n.jitter(n.campaignBackoff))
 }
 
 // awaitLeader is the election timer of a follower or a candidate. A follower grants no vote while it knows a leader.
@@ -93,21 +93,21 @@ func (n *Node) awaitLeader(now time.Time) {
 	if now.Before(n.campaign) {
 		return
 	}
-	n.campaign = now.Add(n.patience + n.jitter(n.patience))
-	n.patience = min(2*n.patience, n.ticks(electionTicks))
+	n.campaign = now.Add(n.campaignBackoff + n.jitter(n.campaignBackoff))
+	n.campaignBackoff = min(2*n.campaignBackoff, n.ticks(electionTicks))
 	_ = n.raft.ForgetLeader()
-	_ = n.raft.Campaign() // a learner does not
+	_ = n.raft.Campaign() // a learner does not campaign
 }
 
-// advance saves, sends and applies what Raft has ready. If the disk fails, Raft is dropped as in a crash, and
-// started again later.
+// advance saves, sends and applies Raft's ready state. If the disk fails, Raft is dropped as in a crash, and restarted
+// later.
 func (n *Node) advance(now time.Time) error {
 	for n.raft != nil && n.raft.HasReady() {
 		ready := n.raft.Ready()
 		if err := n.persist(&ready); err != nil {
 			n.log.Error("this broker leaves the quorum until its disk works again", "err", err)
 			n.raft, n.retry = nil, now.Add(n.ticks(electionTicks))
-			n.follow(now, raft.None)
+			n.setLeader(now, raft.None)
 			return nil
 		}
 		if !raft.IsEmptySnap(ready.Snapshot) {
@@ -126,7 +126,7 @@ func (n *Node) advance(now time.Time) error {
 		}
 		s := n.raft.BasicStatus()
 		n.term = s.GetTerm()
-		n.follow(now, s.Lead)
+		n.setLeader(now, s.Lead)
 	}
 	if n.raft != nil && n.applied > 0 && n.disk.wantsSnapshot() {
 		n.compact()
@@ -134,8 +134,8 @@ func (n *Node) advance(now time.Time) error {
 	return nil
 }
 
-// persist saves what Raft needs after a crash. A commit index alone waits for the next save, unless it changes the
-// members: a node that forgot that could wait for the vote of a dead one.
+// persist saves the state that Raft needs after a crash. A change of only the commit index waits for the next save,
+// unless it commits a membership change: a node that forgot one could wait for the vote of a dead member.
 func (n *Node) persist(ready *raft.Ready) error {
 	state := ready.HardState
 	if raft.IsEmptyHardState(state) {
@@ -187,7 +187,7 @@ func (n *Node) apply(e *raftpb.Entry) error {
 		n.members = n.raft.ApplyConfChange(change)
 		return nil
 	}
-	if len(e.GetData()) == 0 { // the first of a term
+	if len(e.GetData()) == 0 { // the empty first entry of a term
 		return nil
 	}
 	var data entry
@@ -207,14 +207,14 @@ func (n *Node) apply(e *raftpb.Entry) error {
 	return nil
 }
 
-// follow takes note of Raft's leader, and starts or ends the controller.
-func (n *Node) follow(now time.Time, leader uint64) {
+// setLeader records Raft's leader, and starts or stops the controller.
+func (n *Node) setLeader(now time.Time, leader uint64) {
 	if leader == n.leader {
 		return
 	}
 	if n.controller != nil {
 		n.log.Info("this broker has stopped being the controller", "term", n.term)
-		n.hurry(now)
+		n.campaignSoon(now)
 	}
 	n.leader, n.controller, n.changes, n.beat = leader, nil, nil, now
 	if leader != raft.None && leader != n.self() {
@@ -225,8 +225,8 @@ func (n *Node) follow(now time.Time, leader uint64) {
 	}
 	n.log.Info("this broker is the controller", "term", n.term)
 	n.controller = control.New(n.cfg.Control, now)
-	// Only a leader has to talk to the others, so of no other broker is the last news recent: one that has refused a
-	// connection may be back. If it is not, it refuses this controller's first message.
+	// Only the previous leader was in regular contact with this node, so only its last contact is meaningful. Another
+	// broker that once refused a connection may be back; if it is not, it refuses this controller's first message.
 	if p := n.peers[n.previous]; p != nil && p.dead {
 		n.controller.SilentSince(n.previous, time.Time{})
 	} else if p != nil {
