@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package acls keeps a broker's ACLs in its metadata, and the set that decides by them up to date.
+// Package acls stores a broker's ACLs in its metadata, and keeps the [acl.Set] that authorizes requests up to date.
 package acls
 
 import (
@@ -14,11 +14,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// maxMatches bounds the answer to one deletion, which has an ACL once for each filter that selects it.
+// maxMatches limits the response to one deletion, which lists an ACL once for each filter that selects it.
 const maxMatches = 1_000_000
 
-// A Store has the ACLs of a broker. Its methods may be called from many goroutines. A change is durable and holds
-// when its method returns.
+// A Store holds the ACLs of a broker. It is safe for concurrent use. A change is durable and in effect when its method
+// returns.
 type Store struct {
 	meta *meta.Store
 	set  atomic.Pointer[acl.Set]
@@ -31,7 +31,7 @@ func New(m *meta.Store) *Store {
 	return s
 }
 
-// Set returns the present ACLs: the same pointer until they change.
+// Set returns the current ACLs. The pointer stays the same until they change.
 func (s *Store) Set() *acl.Set { return s.set.Load() }
 
 func (s *Store) follow(m *meta.Image, records []meta.Record) {
@@ -65,7 +65,7 @@ func (s *Store) Create(ctx context.Context, acls []acl.ACL) error {
 	})
 }
 
-// Delete removes the ACLs that filters select, all or none, and returns those of each filter.
+// Delete atomically removes the ACLs that filters select, and returns the matches of each filter.
 func (s *Store) Delete(ctx context.Context, filters []acl.Filter) (deleted [][]acl.ACL, err error) {
 	err = s.meta.Change(ctx, func(*meta.Image) (records []meta.Record, _ error) {
 		deleted = nil
@@ -84,8 +84,8 @@ func (s *Store) Delete(ctx context.Context, filters []acl.Filter) (deleted [][]a
 	return deleted, err
 }
 
-// Mirror adds the ACLs of a mirror's source that are within a scope. Of those that it has added earlier, it removes the
-// ones within the scope that the source has no more. ACLs that clients have created stay.
+// Mirror adds the ACLs of a mirror's source cluster for which within is true. It removes previously mirrored ACLs in
+// that scope that the source has since deleted. ACLs that clients have created are kept.
 func (s *Store) Mirror(ctx context.Context, source []acl.ACL, within func(acl.ACL) bool) (added, removed []acl.ACL, err error) {
 	err = s.meta.Change(ctx, func(m *meta.Image) (records []meta.Record, _ error) {
 		added, removed = nil, nil

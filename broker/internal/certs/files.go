@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// maxFileBytes is many times the length of a bundle of all public authorities.
+// maxFileBytes is many times the size of a bundle of all public CAs.
 const maxFileBytes = 8 << 20
 
 const pemBegin = "-----BEGIN "
@@ -45,7 +45,7 @@ func read(source string) (string, error) {
 	return string(data), err
 }
 
-// nameOf returns what a message may say of a source.
+// nameOf returns a description of a source that is safe to put in a message.
 func nameOf(source string) string {
 	if IsPEM(source) {
 		return "the PEM text"
@@ -58,8 +58,8 @@ type block struct {
 	der  []byte
 }
 
-// parsePEM returns the blocks whose kind ends in suffix. Unlike package pem it refuses a block that is cut
-// short, and needs no line ends: a value in server.properties has none.
+// parsePEM returns the blocks whose kind ends in suffix. Unlike package pem it rejects a truncated block, and needs no
+// line breaks: a value in server.properties has none.
 func parsePEM(text, suffix string) ([]block, error) {
 	var blocks []block
 	for _, part := range strings.Split(charset.Decode(text), pemBegin)[1:] {
@@ -82,7 +82,7 @@ func parsePEM(text, suffix string) ([]block, error) {
 	return blocks, nil
 }
 
-// storeError explains why data that is no PEM could not be read as PKCS #12.
+// storeError explains why data, which is not PEM, could not be read as PKCS #12.
 func storeError(data string, err error) error {
 	switch {
 	case err == nil:
@@ -151,14 +151,14 @@ func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) 
 		return nil, errors.New("it is encrypted, and no password is given (ssl.key.password)")
 	}
 	defer func() {
-		if recover() != nil { // package pkcs8 hands lengths to the cipher unchecked
+		if recover() != nil { // package pkcs8 passes unchecked lengths to the cipher
 			err = errors.New("the encrypted key is damaged")
 		}
 	}()
 	return pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
 }
 
-// pairOf puts the certificate of key in front of the others. ok is false if there is none.
+// pairOf returns the chain with the certificate of key first. ok is false if no certificate matches key.
 func pairOf(chain []*x509.Certificate, key crypto.PrivateKey) (pair tls.Certificate, ok bool) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
@@ -174,7 +174,7 @@ func pairOf(chain []*x509.Certificate, key crypto.PrivateKey) (pair tls.Certific
 	pair = tls.Certificate{PrivateKey: key, Leaf: chain[at], Certificate: [][]byte{chain[at].Raw}}
 	for _, c := range chain {
 		if !slices.ContainsFunc(pair.Certificate, func(der []byte) bool { return slices.Equal(der, c.Raw) }) {
-			pair.Certificate = append(pair.Certificate, c.Raw) // keytool stores an authority twice
+			pair.Certificate = append(pair.Certificate, c.Raw) // skips duplicates: keytool stores a CA twice
 		}
 	}
 	return pair, true

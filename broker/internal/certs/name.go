@@ -20,11 +20,11 @@ type attribute struct {
 	Value asn1.RawValue
 }
 
-// attributeSET is one part of a name. Package asn1 takes a type with this suffix for a set.
+// attributeSET is one relative distinguished name. Package asn1 decodes a type with this suffix as a SET.
 type attributeSET []attribute
 
-// DistinguishedName writes a subject, given in DER, as Java's X500Principal does, so that ACLs made for
-// Apache Kafka apply. pkix.Name has another order, other keywords and other escapes.
+// DistinguishedName formats a DER subject as Java's X500Principal does, so that ACLs written for Apache Kafka apply.
+// pkix.Name uses a different order, keywords and escapes.
 func DistinguishedName(subject []byte) (string, error) {
 	var sets []attributeSET
 	if _, err := asn1.Unmarshal(subject, &sets); err != nil {

@@ -37,7 +37,7 @@ func ParseRules(text string) (Rules, error) {
 		if strings.HasPrefix(text, "DEFAULT") {
 			m[1], m[2] = `(?s).*`, "$0"
 		}
-		_, alone := regexp.Compile(m[1]) // or "a)|(b" would pass
+		_, alone := regexp.Compile(m[1]) // compiled alone too, or "a)|(b" would pass
 		pattern, err := regexp.Compile(`^(?:` + m[1] + `)$`)
 		if err = cmp.Or(alone, err); err != nil {
 			return nil, err
@@ -48,8 +48,8 @@ func ParseRules(text string) (Rules, error) {
 	return rules, nil
 }
 
-// templateOf translates a replacement of Java's. There a backslash quotes, and a reference takes as many
-// digits as name a group. Kafka keeps a reference to no group as text.
+// templateOf translates a Java regex replacement to a Go template. In Java a backslash escapes, and a group reference
+// takes the longest run of digits that names a group. Kafka keeps a reference to a missing group as text.
 func templateOf(replacement string, groups int) string {
 	return regexp.MustCompile(`\\.|\$\{\w+\}|\$\d*`).ReplaceAllStringFunc(replacement, func(s string) string {
 		if s[0] == '\\' {

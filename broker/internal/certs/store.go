@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package certs is the TLS of one listener: it reads certificates and keys, follows their files, and
-// derives a user's name from a client's certificate as Apache Kafka does.
+// Package certs provides TLS for one listener: it loads certificates and keys, reloads them when their files change,
+// and derives a user name from a client certificate as Apache Kafka does.
 package certs
 
 import (
@@ -25,11 +25,11 @@ type Config struct {
 	CipherSuites               []uint16
 }
 
-// pollInterval is the time between two looks at the files. Their contents are compared, because a copy may
-// keep the modification time, and Kubernetes swaps a link above them.
+// pollInterval is how often the files are checked. Their contents are compared, because a copy may keep the
+// modification time, and Kubernetes updates them by swapping a parent symlink.
 const pollInterval = time.Second
 
-// A Store has the certificates that are in force. It is safe for concurrent use.
+// A Store holds the current certificates. It is safe for concurrent use.
 type Store struct {
 	cfg     Config
 	rules   Rules
@@ -38,10 +38,10 @@ type Store struct {
 	current atomic.Pointer[tls.Config]
 }
 
-// contents are those of a store's files at one moment.
+// contents is a snapshot of a store's files.
 type contents struct{ cert, key, clientCA, failure string }
 
-// Open reads the files of cfg. [Store.Run] follows their changes.
+// Open reads the files of cfg. [Store.Run] reloads them when they change.
 func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	if cfg.Cert == "" {
 		return nil, errors.New("TLS needs a certificate (ssl.keystore.location)")
@@ -59,10 +59,10 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 // TLS returns the configuration for a new connection.
 func (s *Store) TLS() *tls.Config { return s.current.Load() }
 
-// Expiry returns the end of the validity of the listener's certificate.
+// Expiry returns when the listener's certificate expires.
 func (s *Store) Expiry() time.Time { return s.TLS().Certificates[0].Leaf.NotAfter }
 
-// User returns the name of the user whose certificate has a subject, given in DER.
+// User returns the user name for a certificate's DER subject.
 func (s *Store) User(subject []byte) (string, error) {
 	dn, err := DistinguishedName(subject)
 	if err != nil {
@@ -71,8 +71,8 @@ func (s *Store) User(subject []byte) (string, error) {
 	return s.rules.User(dn)
 }
 
-// Run loads the files when they have changed and then stayed the same for one interval, until ctx ends. If
-// they make no sense, the old certificates stay in force.
+// Run reloads the files when they have changed and then stayed the same for one interval, until ctx ends. If they are
+// invalid, the old certificates stay in use.
 func (s *Store) Run(ctx context.Context) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -117,7 +117,7 @@ func (s *Store) load(files contents) error {
 	next := &tls.Config{
 		Certificates: []tls.Certificate{pair},
 		MinVersion:   max(s.cfg.MinVersion, tls.VersionTLS12), MaxVersion: s.cfg.MaxVersion, CipherSuites: s.cfg.CipherSuites,
-		SessionTicketsDisabled: true, // every connection meets the certificates that are in force
+		SessionTicketsDisabled: true, // every connection is checked against the current certificates
 	}
 	if s.cfg.ClientCA != "" {
 		if next.ClientCAs, err = parseAuthorities(files.clientCA, s.cfg.ClientCAPassword); err != nil {

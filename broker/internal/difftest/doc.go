@@ -1,33 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package difftest has a test alone: it sends the same requests, right and
-// wrong, of every announced key and version, to the bundled broker and to a real
-// Apache Kafka 4.4.0, and compares the answers field by field.
+// Package difftest has only tests. They send the same requests, valid and invalid, for every advertised API key and
+// version, to the bundled broker and to a real Apache Kafka 4.4.0, and compare the responses field by field.
 //
-// A case is a script that runs on both nodes, each with topics and groups of its
-// own. General rules keep out what says nothing (flatten_test.go, compare):
+// A case is a script that runs on both nodes, each with its own topics and groups. General rules filter out meaningless
+// differences (flatten_test.go, compare):
 //
-//   - What differs from run to run has symbols in place of values: ids of topics,
-//     members, producers and sessions, ports, times of day. Texts of errors are
-//     compared word for word, with the exceptions in texts_test.go.
-//   - Elements of lists are matched by what names them, not by their place; the
-//     partitions of a topic that is told twice are told together.
-//   - Where the error codes of an element differ, that is the difference, and what
-//     one node does not have has no fields that could differ.
-//   - How long the records of offsets are in the log is not compared: they carry
-//     ids of the node.
-//   - A hint at the leader -1 and one at the node 0, which does not exist, both mean none.
-//   - Keys that only Kafka announces are no difference.
+//   - Values that vary between runs are replaced by symbols: ids of topics, members, producers and sessions, ports, and
+//     wall-clock times. Error texts are compared word for word, with the exceptions in texts_test.go.
+//   - List elements are matched by their key, not by position. If a topic appears twice, its partitions are merged.
+//   - If the error codes of an element differ, only that difference is reported. If one node lacks an element, its
+//     fields are not compared.
+//   - The size of offset records in the log is not compared, because they contain node-specific ids.
+//   - A leader hint of -1 and a hint at node 0, which does not exist, both mean no hint.
+//   - Keys that only Kafka advertises are not differences.
 //
-// Questions that Kafka leaves without an answer (null records in Produce, a
-// resource twice in AlterConfigs) are not asked.
+// Requests to which Kafka does not respond (null records in Produce, a duplicate resource in AlterConfigs) are not
+// sent.
 //
-// A second pair of nodes has SASL and ACLs: authorization_test.go sends every announced key as users with
-// different rights. Its differences are in testdata/authorization.txt.
+// A second pair of nodes has SASL and ACLs: authorization_test.go sends every advertised key as users with different
+// permissions. Its differences are in testdata/authorization.txt.
 //
-// A difference that stays is a line of testdata/exceptions.txt, with its reason.
-// One that is not there fails the test, and so does a line that nothing matches
-// any more. DIFFTEST=pattern runs only the cases whose name matches the regular
-// expression; lines without a match are no failure then. MILLRACE_TIER=long tries long
-// lists of wrong values at every version, not at the highest alone.
+// Each accepted difference is a line in testdata/exceptions.txt, with its reason. An unlisted difference fails the
+// test, and so does a line that matches nothing. DIFFTEST=pattern runs only the cases whose name matches the regular
+// expression; unmatched lines are then allowed. MILLRACE_TIER=long tries the long lists of invalid values at every
+// version, not only at the highest.
 package difftest

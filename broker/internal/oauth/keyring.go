@@ -24,19 +24,19 @@ import (
 )
 
 const (
-	fetchPause   = 5 * time.Second // after a fetch, whatever clients send; below their time-outs
+	fetchPause   = 5 * time.Second // minimum time between fetches, whatever clients send; below their timeouts
 	fetchTimeout = 10 * time.Second
 	retryAfter   = 30 * time.Second
 	maxKeysBytes = 4 << 20
 	minRSABits   = 2048 // RFC 7518
 )
 
-// A keyring has the keys of the last fetch that has succeeded.
+// A keyring holds the keys of the last successful fetch.
 type keyring struct {
 	from   *url.URL
 	client http.Client
 	log    *slog.Logger
-	asked  chan struct{} // of capacity 1: all who ask share a fetch
+	asked  chan struct{} // capacity 1, so concurrent requests share a fetch
 
 	mu      sync.Mutex
 	keys    []jose.JSONWebKey
@@ -71,7 +71,7 @@ func (r *keyring) current() []jose.JSONWebKey {
 	return r.keys
 }
 
-// ask asks for a fetch, and returns a channel that is closed after it.
+// ask requests a fetch, and returns a channel that is closed after it.
 func (r *keyring) ask() <-chan struct{} {
 	r.mu.Lock()
 	fetched := r.fetched
@@ -96,7 +96,7 @@ func (r *keyring) run(ctx context.Context, every time.Duration) {
 			r.log.Error("refreshing the keys of the OAuth provider failed", "err", err, "keys_in_force", len(r.current()))
 			due = time.After(min(every, retryAfter))
 		}
-		_ = backoff.Sleep(ctx, fetchPause) // the next step sees the end of ctx
+		_ = backoff.Sleep(ctx, fetchPause) // the next iteration sees the end of ctx
 	}
 }
 
@@ -170,7 +170,7 @@ func parseKey(raw []byte) (k jose.JSONWebKey, ok bool) {
 	if json.Unmarshal(raw, &fields) != nil {
 		return k, false
 	}
-	// Certificates and their thumbprints are not needed, and package jose refuses the key if one is malformed.
+	// Certificates and their thumbprints are not needed, and package jose rejects the key if one is malformed.
 	for _, name := range []string{"x5c", "x5t", "x5t#S256", "x5u"} {
 		delete(fields, name)
 	}

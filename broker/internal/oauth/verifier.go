@@ -30,7 +30,8 @@ type Config struct {
 	Transport http.RoundTripper
 }
 
-// algorithms are those with a public key. With any other, whoever reads the provider's keys could sign.
+// algorithms lists only asymmetric algorithms. With a symmetric one, anyone who can read the provider's keys could
+// sign.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
@@ -57,7 +58,7 @@ func Open(ctx context.Context, cfg Config, log *slog.Logger) (*Verifier, error) 
 	return &Verifier{cfg: cfg, keys: keys}, err
 }
 
-// Run fetches the keys regularly and when a token calls for it, until ctx ends.
+// Run fetches the keys periodically and when a token needs an unknown key, until ctx ends.
 func (v *Verifier) Run(ctx context.Context) { v.keys.run(ctx, cmp.Or(v.cfg.Refresh, time.Hour)) }
 
 // Verify returns the user of a token, and when the user's session ends. If the token's key is unknown, it

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package refusal makes errors whose text goes to a client as it is. Scripts and libraries look for the words of
-// Apache Kafka, such as "already exists", so these texts are part of the protocol and don't follow Go's style.
-// The differential test compares them.
+// Package refusal creates errors whose text is sent to a client verbatim. Scripts and libraries match Apache Kafka's
+// wording, such as "already exists", so these texts are part of the protocol and do not follow Go's style. The
+// differential test compares them.
 package refusal
 
 import (
@@ -11,8 +11,8 @@ import (
 	"unicode"
 )
 
-// New returns an error that wraps kind, which decides the protocol's code, and has only the formatted text. Strings
-// among args come from the client: they are shortened, and their control characters are replaced.
+// New returns an error whose text is only the formatted message. It wraps kind, which determines the protocol's error
+// code. Strings in args come from the client, so they are shortened and their control characters are replaced.
 func New(kind error, format string, args ...any) error {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
@@ -22,7 +22,7 @@ func New(kind error, format string, args ...any) error {
 	return &refusal{kind, fmt.Sprintf(format, args...)}
 }
 
-// maxArgument is more bytes than the longest name of a topic has.
+// maxArgument is the byte limit of a string argument. It exceeds the longest topic name.
 const maxArgument = 300
 
 func printable(r rune) rune {

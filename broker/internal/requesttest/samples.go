@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package requesttest makes requests of any key about given resources, for tests of authorization. Fields are
-// filled by their names, so a new key has a sample before anybody writes one.
+// Package requesttest builds requests of any API key for given resources, for authorization tests. Fields are filled by
+// name, so a new key gets a sample automatically.
 package requesttest
 
 import (
@@ -19,7 +19,7 @@ import (
 type Names struct {
 	Topic      string
 	TopicID    [16]byte
-	Group      string // "-Consumer", "-Share" or "-Streams" follows it in the requests of these protocols
+	Group      string // "-Consumer", "-Share" or "-Streams" is appended in the requests of these protocols
 	TxnID      string
 	ProducerID int64
 }
@@ -64,7 +64,7 @@ type sampler struct {
 	all     []Sample
 }
 
-// add adds a sample if R is the request of the key, from a version on.
+// add adds a sample if R is the key's request type and the version is at least from.
 func add[R kmsg.Request](s *sampler, label string, from int16, change func(R)) {
 	if req, ok := s.key.Request().(R); ok && s.version >= from {
 		s.fill(req)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// invalidToken is all that a client hears about a token that is refused.
+// invalidToken is the only detail that a client gets about a rejected token.
 const invalidToken = `{"status":"invalid_token"}`
 
 // bearer is the exchange of RFC 7628. Extensions (KIP-342) are ignored.

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// ParseJAAS returns the passwords, by user, of a value of sasl.jaas.config. Its errors quote none of it.
+// ParseJAAS returns the passwords, by user, in a sasl.jaas.config value. Its errors never quote the value.
 //
 //	org.apache.kafka.common.security.plain.PlainLoginModule required user_billing="secret";
 func ParseJAAS(text string) (map[string]string, error) {

@@ -44,7 +44,8 @@ func (s *Server) checkPassword(user, password string) (known, right bool) {
 	return known, clientconfig.SameSecret(stored, password)
 }
 
-// wrongLogin leaves out a name that no user has: it may be a password in the wrong field.
+// wrongLogin returns the error for a failed login. It omits an unknown user name, which may be a password in the wrong
+// field.
 func wrongLogin(user string, known bool) error {
 	if !known {
 		return errUnknownUser

@@ -65,7 +65,7 @@ func (s *scram) final(message string) (step, error) {
 	if !ok || err != nil || header != "biws" && header != base64.StdEncoding.EncodeToString([]byte(s.header)) {
 		return step{}, errMalformed
 	}
-	// librdkafka before 2.6.1 repeats its own part. The proof covers the server's part all the same.
+	// librdkafka before 2.6.1 repeats its own part of the nonce. The proof still covers the server's part.
 	if nonce, _ := cutAttribute(rest, "r="); nonce != s.nonce && nonce != s.clientNonce+s.nonce {
 		return step{}, errors.New("the nonce does not belong to this exchange")
 	}
@@ -77,7 +77,7 @@ func (s *scram) final(message string) (step, error) {
 	return step{reply: "v=" + base64.StdEncoding.EncodeToString(signature), user: s.user}, nil
 }
 
-// cutAttribute returns the value of the first attribute of a list, or "" if that has another prefix.
+// cutAttribute returns the value of the first attribute of a list, or "" if it lacks the prefix.
 func cutAttribute(list, prefix string) (value, rest string) {
 	if after, ok := strings.CutPrefix(list, prefix); ok {
 		value, rest, _ = strings.Cut(after, ",")

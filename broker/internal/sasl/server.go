@@ -25,7 +25,7 @@ const (
 	OAuthBearer = "OAUTHBEARER"
 )
 
-// CheckMechanisms refuses names of mechanisms that are not implemented.
+// CheckMechanisms rejects names of mechanisms that are not implemented.
 func CheckMechanisms(names []string) error {
 	for _, name := range names {
 		switch name {
@@ -39,21 +39,21 @@ func CheckMechanisms(names []string) error {
 	return nil
 }
 
-// Config is the SASL of one listener.
+// Config configures SASL for one listener.
 type Config struct {
 	Mechanisms []string
 	Lifetimes  map[string]time.Duration // of sessions, by mechanism; 0: no limit
 	Passwords  map[string]string        // of PLAIN, by user; nil: the stored users
-	Image      func() *meta.Image       // has the stored users
+	Image      func() *meta.Image       // provides the stored users
 
 	// VerifyToken returns the user of a token of OAUTHBEARER, and the end of the user's session.
 	VerifyToken func(ctx context.Context, now time.Time, token string) (string, time.Time, error)
 }
 
-// A Server makes the sessions of one listener. It is safe for concurrent use.
+// A Server creates the sessions of one listener. It is safe for concurrent use.
 type Server struct {
 	cfg     Config
-	hashing chan struct{} // one for each password being hashed: strangers get a quarter of the processors
+	hashing chan struct{} // semaphore for password hashing: unauthenticated clients get at most a quarter of the CPUs
 }
 
 // NewServer returns a server for mechanisms that have passed [CheckMechanisms].
@@ -61,11 +61,11 @@ func NewServer(cfg Config) *Server {
 	return &Server{cfg: cfg, hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/4))}
 }
 
-// An exchange answers the messages of one attempt to authenticate. Its errors contain no secret.
+// An exchange responds to the messages of one authentication attempt. Its errors contain no secret.
 type exchange func(ctx context.Context, now time.Time, message string) (step, error)
 
-// A step is the outcome of one message. If it has a reply beside an error, the client gets that reply
-// first, and the refusal after its next message.
+// A step is the outcome of one message. If an error comes with a reply, the client gets the reply first, and the
+// rejection after its next message.
 type step struct {
 	reply string
 	user  string    // empty until the client has proved it
@@ -91,8 +91,8 @@ var (
 	errActsFor     = errors.New("the authorization id is not the user's own name")
 )
 
-// cutHeader splits the first message of SCRAM or OAUTHBEARER after its GS2 header (RFC 5801), and returns
-// the authorization id in that. Channel binding is not offered.
+// cutHeader splits the first message of SCRAM or OAUTHBEARER after its GS2 header (RFC 5801), and returns the header's
+// authorization id. Channel binding is not offered.
 func cutHeader(message string) (actsFor, rest string, ok bool) {
 	parts := strings.SplitN(message, ",", 3)
 	if len(parts) < 3 || parts[0] != "n" && parts[0] != "y" {

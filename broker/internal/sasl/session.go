@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An Observer hears of the outcome of each attempt to authenticate, before the client does.
+// An Observer is notified of the outcome of each authentication attempt, before the client is.
 type Observer interface {
 	Authenticated(user string)
 	Failed(ctx context.Context, cause error)
@@ -24,20 +24,20 @@ type Observer interface {
 // maxLifetime keeps a lifetime in the range of clients that count it in nanoseconds.
 const maxLifetime = 10 * 365 * 24 * time.Hour
 
-// A Session is the SASL of one connection. A nil session is that of a listener without SASL, which refuses
+// A Session is the SASL state of one connection. A nil session stands for a listener without SASL, and rejects
 // Handshake and Authenticate.
 //
 //	new --Handshake--> exchange --Authenticate--> authenticated
-//	                    |   ^------Handshake---------'  if the session has an end
+//	                    |   ^------Handshake---------'  if the session can expire
 //	                    '--> over
 type Session struct {
 	server   *Server
 	observer Observer
 
 	mechanism string
-	exchange  exchange // nil: none is under way
-	raw       bool     // messages come without a request around them
-	verdict   string   // the reply that has announced a refusal
+	exchange  exchange // nil: none is in progress
+	raw       bool     // messages arrive without a Kafka request header
+	verdict   string   // the reply that has announced a rejection
 	over      bool
 
 	user  string
@@ -53,13 +53,13 @@ func (s *Session) User() string { return s.user }
 // Expired reports whether the client should have authenticated again by now.
 func (s *Session) Expired(now time.Time) bool { return !s.until.IsZero() && now.After(s.until) }
 
-// Over reports whether the connection must be closed after the present answer.
+// Over reports whether the connection must be closed after the current response.
 func (s *Session) Over() bool { return s != nil && s.over }
 
 // Raw reports whether the next frame is a message for [Session.Next], as after version 0 of the handshake.
 func (s *Session) Raw() bool { return s.exchange != nil && s.raw }
 
-// Allows reports whether the client may send a request. During a re-authentication the old session lasts.
+// Allows reports whether the client may send a request. During a re-authentication the old session stays valid.
 func (s *Session) Allows(key kmsg.Key, now time.Time) bool {
 	switch {
 	case key == kmsg.SASLHandshake, key == kmsg.SASLAuthenticate && s.exchange != nil:
@@ -96,7 +96,7 @@ func (s *Session) Handshake(ctx context.Context, req *kmsg.SASLHandshakeRequest)
 	return resp
 }
 
-// Authenticate answers a message that comes in a request.
+// Authenticate responds to a message that arrives in a SaslAuthenticate request.
 func (s *Session) Authenticate(ctx context.Context, now time.Time, req *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	if s == nil || s.exchange == nil {
@@ -105,14 +105,14 @@ func (s *Session) Authenticate(ctx context.Context, now time.Time, req *kmsg.SAS
 	}
 	resp.SASLAuthBytes, resp.ErrorMessage = s.Next(ctx, now, req.SASLAuthBytes), new("")
 	if s.over {
-		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(cmp.Or(s.verdict, s.refusal()))
+		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(cmp.Or(s.verdict, s.rejectionText()))
 	} else if s.exchange == nil && !s.until.IsZero() {
 		resp.SessionLifetimeMillis = max(1, min(s.until.Sub(now), maxLifetime).Milliseconds())
 	}
 	return resp
 }
 
-// Next returns the reply to a message of the exchange that is under way, unless the session is over then.
+// Next returns the reply to a message of the current exchange. The reply is empty if the message ends the session.
 func (s *Session) Next(ctx context.Context, now time.Time, message []byte) []byte {
 	if s.verdict != "" {
 		s.over = true
@@ -136,7 +136,7 @@ func (s *Session) Next(ctx context.Context, now time.Time, message []byte) []byt
 
 func (s *Session) begin(now time.Time, proved step) {
 	s.exchange, s.until = nil, proved.until
-	s.user = strings.Clone(proved.user) // without the message, which may hold a password
+	s.user = strings.Clone(proved.user) // does not retain the message, which may hold a password
 	if d := s.server.cfg.Lifetimes[s.mechanism]; d > 0 && (s.until.IsZero() || d < s.until.Sub(now)) {
 		s.until = now.Add(d)
 	}
@@ -148,8 +148,8 @@ func (s *Session) end(ctx context.Context, cause error) {
 	s.observer.Failed(ctx, cause)
 }
 
-// refusal returns Kafka's text for wrong credentials, which scripts and users search for.
-func (s *Session) refusal() string {
+// rejectionText returns Kafka's text for wrong credentials, which scripts and users search for.
+func (s *Session) rejectionText() string {
 	if s.mechanism == Plain {
 		return "Authentication failed: Invalid username or password"
 	}

@@ -12,7 +12,7 @@ import (
 // maxModels bounds the users that one login looks at.
 const maxModels = 64
 
-// javaSalt has the bytes of which Java's clients make salts.
+// javaSalt is the alphabet of the salts that Java clients generate.
 const javaSalt = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 // Lookup returns a user's credential. If there is none, it returns a decoy that no password matches.
@@ -25,8 +25,8 @@ func (m Mechanism) Lookup(image *meta.Image, name string) (c meta.Credential, fo
 	return decoy, false
 }
 
-// decoy makes up the salt and the iterations, which SCRAM tells before the client has proved anything. They
-// are the same at each try, and look like those of a user that exists.
+// decoy fabricates the salt and the iteration count, which SCRAM reveals before the client has proved anything. They
+// are the same on each attempt, and resemble those of an existing user.
 func (m Mechanism) decoy(image *meta.Image, name string) meta.Credential {
 	random := rand.NewChaCha8([32]byte(m.mac(image.DecoyKey, name)))
 	model := m.model(image, random.Uint64())
@@ -40,7 +40,7 @@ func (m Mechanism) decoy(image *meta.Image, name string) meta.Credential {
 	return meta.Credential{Salt: salt, Iterations: model.Iterations}
 }
 
-// model picks a stored credential by lot.
+// model picks the stored credential for a decoy to imitate; lot is a random number.
 func (m Mechanism) model(image *meta.Image, lot uint64) meta.Credential {
 	var models []meta.Credential
 	seen := 0

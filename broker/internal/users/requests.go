@@ -15,14 +15,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// Bounds of what clients can make the broker store.
+// Limits on the user data that clients can make the broker store.
 const (
 	maxUsers     = 100_000
 	maxNameBytes = 1024
 	maxSaltBytes = 1024
 )
 
-// A refusal is a code of the protocol with the text that Kafka's tools show for it.
+// A refusal is a Kafka error code with the text that Kafka's tools show for it.
 type refusal struct {
 	code *kerr.Error
 	text string
@@ -87,7 +87,7 @@ type change struct {
 	upsertion *kmsg.AlterUserSCRAMCredentialsRequestUpsertion
 }
 
-// Changes are those of one request, by user.
+// Changes holds the changes of one request, by user.
 type Changes map[string][]change
 
 // ChangesOf returns the changes that req asks for.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package users has the users that the broker stores: their SCRAM credentials (RFC 5802), and the
-// requests that describe and change them (KIP-554). No password is stored.
+// Package users manages the users that the broker stores: their SCRAM credentials (RFC 5802), and the requests that
+// describe and change them (KIP-554). No password is stored.
 package users
 
 import (
@@ -97,8 +97,8 @@ func (m Mechanism) Verify(c meta.Credential, messages string, proof []byte) (sig
 	return m.mac(c.ServerKey, messages), true
 }
 
-// Prepare returns the records that an image lacks before the first login: its decoy key, and if it has no
-// user, those with the given passwords.
+// Prepare returns the records that an image needs before the first login: a decoy key and, if it has no users, users
+// with the given passwords.
 func Prepare(image *meta.Image, passwords map[string]string) (records []meta.Record, err error) {
 	if image.DecoyKey == nil {
 		records = append(records, meta.DecoyKey{Key: []byte(rand.Text())})
