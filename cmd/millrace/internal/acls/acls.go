@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// New is "millrace acls".
+// New returns the command "millrace acls".
 func New(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("acls", "List, add, remove and explain ACLs", newList(f), newAdd(f), newRemove(f), newExplain(f))
 	f.Add(cmd)
@@ -49,7 +49,7 @@ func rowsOf(acls []acl.ACL) []row {
 	return rows
 }
 
-// ordered returns each ACL once, in order.
+// ordered returns the ACLs sorted, without duplicates.
 func ordered(acls []acl.ACL) []acl.ACL {
 	return slices.Compact(slices.SortedFunc(slices.Values(acls), func(a, b acl.ACL) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource.Type, b.Resource.Type),
@@ -58,7 +58,7 @@ func ordered(acls []acl.ACL) []acl.ACL {
 	}))
 }
 
-// report prints what has happened to ACLs.
+// report prints each ACL after an event such as "added".
 func report(f *cli.Flags, w io.Writer, event string, acls []acl.ACL) error {
 	return f.Print(w, rowsOf(acls), func(w io.Writer) error {
 		for _, a := range ordered(acls) {
@@ -87,11 +87,11 @@ func errorOf(code int16, text *string) error {
 	return cli.Explain(kerr.ErrorForCode(code), *cmp.Or(text, new(string)))
 }
 
-// typed matches a principal that begins with its type, or with a misspelt "User:". The names of OAuth's
-// subjects often have colons too.
+// typed matches a principal that begins with its type, or with a misspelt "User:". A colon alone is not enough, because
+// OAuth subject names often contain colons.
 var typed = regexp.MustCompile(`^([A-Z][A-Za-z]*|user):`)
 
-// principalOf completes the name of a user.
+// principalOf prefixes a user name with "User:", unless it already has a type.
 func principalOf(name string) string {
 	if typed.MatchString(name) {
 		return name

@@ -150,7 +150,7 @@ func FuzzQuestionsNameAResourceAndOneOfItsOperations(f *testing.F) {
 	f.Add("write topic x", "::1")
 	f.Add(" DESCRIBE_CONFIGS  cluster", "")
 	f.Fuzz(func(t *testing.T, action, host string) {
-		q, err := parseQuestion("shop", action, host)
+		q, err := parseAccessQuery("shop", action, host)
 		if err == nil && (q.on.Name == "" || !slices.Contains(q.on.Type.Operations(), q.op) || q.Addr.IsValid() != (host != "")) {
 			t.Errorf("parseQuestion(%q, %q) = %+v", action, host, q)
 		}

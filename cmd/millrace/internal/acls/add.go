@@ -53,7 +53,7 @@ func (s *selection) toAdd() ([]acl.ACL, error) {
 	return ordered(acls), err
 }
 
-// checkEffect refuses an ACL that could never apply. Brokers would store most of them.
+// checkEffect rejects an ACL that could never apply. Brokers would accept most such ACLs.
 func checkEffect(a acl.ACL) error {
 	switch r := a.Resource; {
 	case r.Type == acl.AnyType:

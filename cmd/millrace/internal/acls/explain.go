@@ -19,14 +19,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// A question is whether a client may do an operation.
-type question struct {
+// An accessQuery asks whether a client may perform an operation on a resource.
+type accessQuery struct {
 	acl.Client
 	op acl.Operation
 	on acl.Resource
 }
 
-// An explanation is the answer.
+// An explanation is the result of an accessQuery.
 type explanation struct {
 	Allowed bool     `json:"allowed"`
 	Reason  string   `json:"reason"`
@@ -40,7 +40,7 @@ func newExplain(f *cli.Flags) *cobra.Command {
 		Example: `  millrace acls explain --as shop --do "write topic orders"
   millrace acls explain --as billing --do "alter cluster" --host 10.0.0.7`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			q, err := parseQuestion(user, action, host)
+			q, err := parseAccessQuery(user, action, host)
 			if err != nil {
 				return cli.Usagef("%v", err)
 			}
@@ -59,7 +59,7 @@ func newExplain(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-func parseQuestion(user, action, host string) (q question, err error) {
+func parseAccessQuery(user, action, host string) (q accessQuery, err error) {
 	op, rest, _ := strings.Cut(strings.TrimSpace(action), " ")
 	kind, name, _ := strings.Cut(strings.TrimSpace(rest), " ")
 	if user == "" || kind == "" {
@@ -84,7 +84,7 @@ func parseQuestion(user, action, host string) (q question, err error) {
 	return q, checkOperation(q.op, q.on.Type)
 }
 
-func (q question) explain(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (explanation, error) {
+func (q accessQuery) explain(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (explanation, error) {
 	acls, err := describe(ctx, cl, applyingTo(q.on), applyingTo(acl.Cluster()))
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return explanation{Allowed: true, Reason: "the cluster has no authorizer"}, nil
@@ -104,16 +104,16 @@ func (q question) explain(ctx context.Context, adm *kadm.Client, cl *kgo.Client)
 	}
 	e := q.decide(set, p.ifNoACL)
 	if !e.Allowed && q.on.Type == acl.TopicType && (q.op == acl.Create || q.op == acl.Delete) {
-		if wider := (question{q.Client, q.op, acl.Cluster()}).decide(set, p.ifNoACL); wider.Allowed {
+		if wider := (accessQuery{q.Client, q.op, acl.Cluster()}).decide(set, p.ifNoACL); wider.Allowed {
 			e = wider
 			e.Notes = append(e.Notes, fmt.Sprintf("%v on the cluster allows %[1]vTopics for every topic", q.op))
 		}
 	}
-	e.Notes = append(e.Notes, p.doubts(e.Allowed)...)
+	e.Notes = append(e.Notes, p.caveats(e.Allowed)...)
 	return e, nil
 }
 
-func (q question) decide(set *acl.Set, ifNoACL bool) explanation {
+func (q accessQuery) decide(set *acl.Set, ifNoACL bool) explanation {
 	d := set.Decide(q.Client, q.op, q.on)
 	e := explanation{Allowed: d.Allows(ifNoACL)}
 	switch {

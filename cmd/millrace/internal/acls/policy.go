@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// A policy is the part of a broker's configs that decides beside the ACLs.
+// A policy holds the broker configs that affect authorization in addition to the ACLs.
 type policy struct {
 	superUsers []string
 	ifNoACL    bool
@@ -24,7 +24,8 @@ const (
 	ifNoACLConfig    = "allow.everyone.if.no.acl.found"
 )
 
-// readPolicy asks one broker. Apache Kafka hides both values as it hides passwords.
+// readPolicy reads the policy from one broker. Apache Kafka treats super.users and allow.everyone.if.no.acl.found as
+// sensitive and hides their values.
 func readPolicy(ctx context.Context, adm *kadm.Client) (p policy) {
 	configs, ok := brokerConfigs(ctx, adm)
 	if !ok {
@@ -57,8 +58,8 @@ func brokerConfigs(ctx context.Context, adm *kadm.Client) ([]kadm.Config, bool) 
 	return all[0].Configs, all[0].Err == nil
 }
 
-// doubts returns the reasons why the broker may decide otherwise than the ACLs.
-func (p policy) doubts(allowed bool) (notes []string) {
+// caveats returns the reasons why the broker's decision may differ from the ACLs.
+func (p policy) caveats(allowed bool) (notes []string) {
 	if !allowed && len(p.hidden) > 0 {
 		notes = append(notes, "the broker does not show "+strings.Join(p.hidden, " and ")+", which may allow it")
 	}

@@ -65,7 +65,7 @@ func given(s string) *string {
 	return &s
 }
 
-// remove returns the ACLs that are gone, and the first error.
+// remove deletes the ACLs that filters select. It returns the deleted ACLs and the first error.
 func remove(ctx context.Context, cl *kgo.Client, filters ...acl.Filter) (removed []acl.ACL, _ error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// roleRights returns the rights of the shorthands. Those of producers and consumers are the ones of kafka-acls, so
-// each tool removes what the other has added.
-func (s *selection) roleRights() (all []acl.ACL, _ error) {
+// rolePermissions returns the permissions for --producer, --consumer and --application. The first two match kafka-acls,
+// so each tool can remove the ACLs that the other has added.
+func (s *selection) rolePermissions() (all []acl.ACL, _ error) {
 	ops := map[acl.Type][]acl.Operation{}
 	if s.producer {
 		ops[acl.TopicType] = []acl.Operation{acl.Write, acl.Describe, acl.Create}
@@ -25,24 +25,24 @@ func (s *selection) roleRights() (all []acl.ACL, _ error) {
 		if ops[r.Type] == nil {
 			return nil, cli.Usagef("the shorthand grants no permissions on %v: use --reads, --writes, or a separate command with --operation", r)
 		}
-		all = append(all, rightsOn(r, s.pattern(r), ops[r.Type]...)...)
+		all = append(all, permissionsOn(r, s.pattern(r), ops[r.Type]...)...)
 	}
-	return append(all, s.applicationRights()...), nil
+	return append(all, s.applicationPermissions()...), nil
 }
 
-func (s *selection) applicationRights() []acl.ACL {
+func (s *selection) applicationPermissions() []acl.ACL {
 	if s.application == "" {
 		return nil
 	}
 	all := slices.Concat(
-		rightsOn(acl.Group(s.application), acl.Literal, acl.Read),
-		rightsOn(acl.Topic(s.application+"-"), acl.Prefixed, acl.Read, acl.Write, acl.Create, acl.Delete, acl.AlterConfigs),
-		rightsOn(acl.TransactionalID(s.application+"/"), acl.Prefixed, acl.Write))
+		permissionsOn(acl.Group(s.application), acl.Literal, acl.Read),
+		permissionsOn(acl.Topic(s.application+"-"), acl.Prefixed, acl.Read, acl.Write, acl.Create, acl.Delete, acl.AlterConfigs),
+		permissionsOn(acl.TransactionalID(s.application+"/"), acl.Prefixed, acl.Write))
 	for _, r := range named(acl.Topic, s.reads) {
-		all = append(all, rightsOn(r, s.pattern(r), acl.Read, acl.DescribeConfigs)...)
+		all = append(all, permissionsOn(r, s.pattern(r), acl.Read, acl.DescribeConfigs)...)
 	}
 	for _, r := range named(acl.Topic, s.writes) {
-		all = append(all, rightsOn(r, s.pattern(r), acl.Write, acl.DescribeConfigs)...)
+		all = append(all, permissionsOn(r, s.pattern(r), acl.Write, acl.DescribeConfigs)...)
 	}
 	return all
 }

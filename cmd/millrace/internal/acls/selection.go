@@ -45,7 +45,7 @@ func named(kind func(string) acl.Resource, names []string) (all []acl.Resource) 
 	return all
 }
 
-// A selection is the flags of add and remove.
+// A selection holds the flags of "acls add" and "acls remove".
 type selection struct {
 	resourceFlags
 	allow, deny, hosts, operations []string
@@ -72,7 +72,8 @@ func (s *selection) register(cmd *cobra.Command, f *cli.Flags) {
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return cmp.Or(noneEmpty(cmd), s.check()) }
 }
 
-// noneEmpty refuses the value of a shell variable that is not set: a flag that is left out selects everything.
+// noneEmpty rejects empty flag values, as from an unset shell variable. Treating such a flag as omitted would select
+// everything.
 func noneEmpty(cmd *cobra.Command) (err error) {
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		values := []string{f.Value.String()}
@@ -104,16 +105,16 @@ func (s *selection) check() error {
 	return nil
 }
 
-// acls returns each right for each user and host. Where the flags name no resource, operation or host, the ACLs
-// have AnyType, AnyOperation and "".
+// acls returns an ACL for each combination of permission, user and host. If the flags name no resource, operation or
+// host, the ACLs have AnyType, AnyOperation or "" there.
 func (s *selection) acls() (all []acl.ACL, _ error) {
-	rights, err := s.rights()
+	permissions, err := s.permissions()
 	if err != nil {
 		return nil, err
 	}
 	for i, user := range slices.Concat(s.allow, s.deny) {
 		for _, host := range orElse(s.hosts, "") {
-			for _, a := range rights {
+			for _, a := range permissions {
 				if a.Principal, a.Host, a.Permission = principalOf(user), host, acl.Allow; i >= len(s.allow) {
 					a.Permission = acl.Deny
 				}
@@ -124,10 +125,10 @@ func (s *selection) acls() (all []acl.ACL, _ error) {
 	return all, nil
 }
 
-// rights returns ACLs that have only a pattern and an operation.
-func (s *selection) rights() (all []acl.ACL, _ error) {
+// permissions returns partial ACLs that have only a resource pattern and an operation.
+func (s *selection) permissions() (all []acl.ACL, _ error) {
 	if s.hasRole() {
-		return s.roleRights()
+		return s.rolePermissions()
 	}
 	var ops []acl.Operation
 	for _, name := range s.operations {
@@ -138,7 +139,7 @@ func (s *selection) rights() (all []acl.ACL, _ error) {
 		ops = append(ops, op)
 	}
 	for _, r := range orElse(s.resources(), acl.Resource{Type: acl.AnyType}) {
-		all = append(all, rightsOn(r, s.pattern(r), orElse(ops, acl.AnyOperation)...)...)
+		all = append(all, permissionsOn(r, s.pattern(r), orElse(ops, acl.AnyOperation)...)...)
 	}
 	return all, nil
 }
@@ -154,7 +155,7 @@ func (s *selection) pattern(r acl.Resource) kmsg.ACLResourcePatternType {
 	}
 }
 
-func rightsOn(r acl.Resource, pattern kmsg.ACLResourcePatternType, ops ...acl.Operation) (all []acl.ACL) {
+func permissionsOn(r acl.Resource, pattern kmsg.ACLResourcePatternType, ops ...acl.Operation) (all []acl.ACL) {
 	for _, op := range ops {
 		all = append(all, acl.ACL{Resource: r, Pattern: pattern, Operation: op})
 	}

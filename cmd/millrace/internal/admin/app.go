@@ -24,33 +24,33 @@ import (
 	"github.com/millrace/millrace/internal/rescale"
 )
 
-// NewApp is "millrace app", with more commands.
+// NewApp returns the command "millrace app", with more as additional subcommands.
 func NewApp(f *cli.Flags, more ...*cobra.Command) *cobra.Command {
 	cmd := cli.Group("app", "Inspect, reset or rescale a streaming application", append(more, newAppReset(f), newAppRescale(f))...)
 	f.Add(cmd)
 	return cmd
 }
 
-// A reset is what "app reset" is asked for.
+// A reset holds the arguments of "app reset".
 type reset struct {
 	app           string
-	way           kafkaio.Config
+	conn          kafkaio.Config
 	inputs        []string
 	internals     []string
-	layout        []string // the topic that describes the internal ones, if it goes with them
+	layout        []string // the topic that describes the internal topics, if it is deleted with them
 	to            target
 	state         string
 	dryRun, force bool
-	allowPartial  bool // windows
+	allowPartial  bool // --allow-partial-windows
 }
 
-// An appReport is what "app reset --json" prints.
+// An appReport is the output of "app reset --json".
 type appReport struct {
 	Application string   `json:"application"`
 	Executed    bool     `json:"executed"`
 	Removed     []string `json:"removedMembers"`
 	Offsets     []move   `json:"offsets"`       // of input topics
-	Deleted     []string `json:"deletedTopics"` // internal ones
+	Deleted     []string `json:"deletedTopics"` // internal topics
 	State       string   `json:"deletedState,omitempty"`
 }
 
@@ -80,7 +80,7 @@ would be rebuilt from only part of their records, and would overwrite the comple
 			}
 			return f.Admin(cmd.Context(), func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 				var err error
-				if r.way, err = f.Link(r.app); err != nil {
+				if r.conn, err = f.Link(r.app); err != nil {
 					return err
 				}
 				report, err := r.run(ctx, adm, cl)
@@ -105,7 +105,7 @@ would be rebuilt from only part of their records, and would overwrite the comple
 	return cmd
 }
 
-// run finds out all that is to be done before it does any of it.
+// run plans and checks the whole reset before it changes anything.
 func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*appReport, error) {
 	report := &appReport{Application: r.app, Executed: !r.dryRun, Removed: []string{}}
 	members, err := membersOf(ctx, cl, r.app)
@@ -152,7 +152,7 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 	return report, r.execute(ctx, adm, cl, report, members, committed, cluster)
 }
 
-// checkRewind fails if offsets go back to before a rescale, unless that is forced.
+// checkRewind fails if the offsets would move back to before a rescale, unless --force is set.
 func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 	if r.force || r.layout == nil {
 		return nil
@@ -161,14 +161,14 @@ func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 	for _, m := range moves {
 		to[kafkaio.Partition{Topic: m.Topic, Num: m.Partition}] = m.To
 	}
-	if err := rescale.CheckRewind(ctx, r.way, to); err != nil {
+	if err := rescale.CheckRewind(ctx, r.conn, to); err != nil {
 		return fmt.Errorf("%w; --force resets anyway", err)
 	}
 	return nil
 }
 
-// execute does what the report says: the state first, since it is what a mistake in
-// between would leave unfit.
+// execute applies the report. It deletes the local state first, because a failure halfway would otherwise leave state
+// that does not match the topics.
 func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, report *appReport, members []groups.Member, committed kadm.OffsetResponses, cluster string) error {
 	if err := removeMembers(ctx, cl, r.app, members); err != nil {
 		return err
@@ -178,7 +178,7 @@ func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, r
 			return err
 		}
 	}
-	if err := forget(ctx, adm, r.app, report.Deleted, committed); err != nil {
+	if err := deleteTopicOffsets(ctx, adm, r.app, report.Deleted, committed); err != nil {
 		return err
 	}
 	if err := dropTopics(ctx, adm, slices.Concat(report.Deleted, r.layout)); err != nil {
@@ -190,7 +190,7 @@ func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, r
 	return commit(ctx, adm, r.app, report.Offsets)
 }
 
-// moves plans where the offsets of input topics go.
+// moves plans the new offsets of the input topics.
 func (r *reset) moves(ctx context.Context, adm *kadm.Client, committed kadm.OffsetResponses) ([]move, error) {
 	of := r.to.listed()
 	if of == nil {
@@ -201,7 +201,7 @@ func (r *reset) moves(ctx context.Context, adm *kadm.Client, committed kadm.Offs
 		}
 	}
 	of = slices.DeleteFunc(of, func(tp topicPartition) bool { return isInternal(r.app, tp.Topic) })
-	if len(r.inputs) == 0 { // what was committed of topics that are gone is of no interest
+	if len(r.inputs) == 0 { // ignore committed offsets of deleted topics
 		topics, err := adm.ListTopics(ctx)
 		if err != nil {
 			return nil, err
@@ -211,8 +211,8 @@ func (r *reset) moves(ctx context.Context, adm *kadm.Client, committed kadm.Offs
 	return r.to.plan(ctx, adm, of, committed)
 }
 
-// internalTopics lists the application's internal topics. Those that begin with the
-// id of another group that goes on where this one's ends belong to that.
+// internalTopics lists the application's internal topics. It skips the topics of groups whose id extends this
+// application's id: "shop-eu-counts-changelog" belongs to the group "shop-eu", if that exists, and not to "shop".
 func (r *reset) internalTopics(ctx context.Context, adm *kadm.Client) ([]string, error) {
 	topics, err := adm.ListTopics(ctx)
 	if err != nil {
@@ -248,14 +248,14 @@ func (r *reset) internalTopics(ctx context.Context, adm *kadm.Client) ([]string,
 	return r.internals, nil
 }
 
-// isInternal tells whether a topic has the name of an internal one of an application,
-// as Kafka's StreamsResetter decides it, and of plan.Replays.
+// isInternal reports whether topic is named like an internal topic of app. It follows Kafka's StreamsResetter, and also
+// matches plan.Replays.
 func isInternal(app, topic string) bool {
 	name, ok := strings.CutPrefix(topic, app+"-")
 	return ok && (strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition") || name == "replays")
 }
 
-// membersOf lists the members of a group, none of one that does not exist.
+// membersOf lists the members of a group. A group that does not exist has none.
 func membersOf(ctx context.Context, cl *kgo.Client, group string) ([]groups.Member, error) {
 	var unknown cli.Failures
 	infos, err := describeGroups(ctx, cl, &unknown, group)
@@ -265,7 +265,8 @@ func membersOf(ctx context.Context, cl *kgo.Client, group string) ([]groups.Memb
 	return infos[0].Members, nil
 }
 
-// removeMembers ends the memberships. Instances that live join again, and are found.
+// removeMembers removes members from a group. It fails if the group still has members afterwards, because live
+// instances rejoin.
 func removeMembers(ctx context.Context, cl *kgo.Client, group string, members []groups.Member) error {
 	if len(members) == 0 {
 		return nil
@@ -288,8 +289,8 @@ func clusterID(ctx context.Context, adm *kadm.Client) (string, error) {
 	return meta.Cluster, nil
 }
 
-// dropTopics deletes topics and waits until the cluster does not show them any more:
-// an application that is started before would take them for its own.
+// dropTopics deletes topics and waits until the cluster stops listing them. An application that started earlier would
+// try to use them.
 func dropTopics(ctx context.Context, adm *kadm.Client, topics []string) error {
 	if len(topics) == 0 {
 		return nil
@@ -305,11 +306,11 @@ func dropTopics(ctx context.Context, adm *kadm.Client, topics []string) error {
 	if err := failures.Err(); err != nil {
 		return err
 	}
-	return gone(ctx, adm, topics)
+	return awaitDeleted(ctx, adm, topics)
 }
 
-// gone waits until topics that are being deleted are not shown any more.
-func gone(ctx context.Context, adm *kadm.Client, topics []string) error {
+// awaitDeleted waits until the cluster stops listing topics.
+func awaitDeleted(ctx context.Context, adm *kadm.Client, topics []string) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -325,9 +326,9 @@ func gone(ctx context.Context, adm *kadm.Client, topics []string) error {
 	}
 }
 
-// forget deletes what is committed of topics that are to be deleted: of topics that are
-// gone a broker may not know what that means.
-func forget(ctx context.Context, adm *kadm.Client, group string, topics []string, committed kadm.OffsetResponses) error {
+// deleteTopicOffsets deletes the group's committed offsets for topics. It must run before the topics are deleted,
+// because a broker may reject the request for an unknown topic.
+func deleteTopicOffsets(ctx context.Context, adm *kadm.Client, group string, topics []string, committed kadm.OffsetResponses) error {
 	var set kadm.TopicsSet
 	committed.Each(func(o kadm.OffsetResponse) {
 		if slices.Contains(topics, o.Topic) {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/rescale"
 )
 
-// checkWindows fails if the reset deletes a store of windows and skips records that reach it.
+// checkWindows fails if the reset would delete a window store and skip some of that store's input.
 func (r *reset) checkWindows(ctx context.Context, adm *kadm.Client, report *appReport, committed kadm.OffsetResponses) error {
 	if r.allowPartial || len(report.Deleted) == 0 {
 		return nil
@@ -23,7 +23,7 @@ func (r *reset) checkWindows(ctx context.Context, adm *kadm.Client, report *appR
 	if err != nil || len(skipping) == 0 {
 		return err
 	}
-	l, err := rescale.ReadLayout(ctx, r.way)
+	l, err := rescale.ReadLayout(ctx, r.conn)
 	if err != nil {
 		return fmt.Errorf("look for windows: %w; --allow-partial-windows resets without this check", err)
 	}
@@ -43,7 +43,8 @@ func (r *reset) checkWindows(ctx context.Context, adm *kadm.Client, report *appR
 	return nil
 }
 
-// skippingInputs lists the input partitions that go on behind their first record after a reset, whether it moves them or not.
+// skippingInputs lists the input partitions that would resume past their first record after the reset, whether or not
+// the reset moves their offsets.
 func (r *reset) skippingInputs(ctx context.Context, adm *kadm.Client, moves []move, committed kadm.OffsetResponses) ([]move, error) {
 	next := map[topicPartition]int64{}
 	committed.Each(func(o kadm.OffsetResponse) {

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/rescale"
 )
 
-// A rescaling is what "app rescale" is asked for.
+// A rescaling holds the arguments of "app rescale".
 type rescaling struct {
 	rescale.Options
 	force, cancel bool
@@ -98,7 +98,8 @@ func (r *rescaling) run(cmd *cobra.Command, f *cli.Flags, app string) error {
 	return f.Print(cmd.OutOrStdout(), report, func(w io.Writer) error { return writeRescale(w, report) })
 }
 
-// stopped fails if the application has members. Those that --force removes are found by the next call if they are alive.
+// stopped fails if the application has members. With --force, the first call removes them instead; live members rejoin,
+// and the next call finds them.
 func (r *rescaling) stopped(ctx context.Context, cl *kgo.Client, app string) error {
 	members, err := membersOf(ctx, cl, app)
 	force := r.force

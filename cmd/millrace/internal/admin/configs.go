@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// NewConfigs is "millrace configs".
+// NewConfigs returns the command "millrace configs".
 func NewConfigs(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("configs", "Describe and alter configurations", newConfigsDescribe(f), newConfigsAlter(f))
 	f.Add(cmd)
 	return cmd
 }
 
-// resourceNames are what can be configured, as the first argument.
+// resourceNames are the resource types that the first argument can name.
 var resourceNames = []string{"topic", "broker", "broker-logger", "client-metrics", "group"}
 
 var resourceTypes = []kmsg.ConfigResourceType{
@@ -34,10 +34,10 @@ func resourceType(name string) (kmsg.ConfigResourceType, error) {
 	return 0, cli.Usagef("%q can't be configured: want topic, broker, broker-logger, client-metrics or group", name)
 }
 
-// unknownBroker is kgo's error for a node id that the metadata lacks; it has no name.
+// unknownBroker is the text of kgo's error for a node id that is not in the metadata. kgo does not export the error.
 const unknownBroker = "unknown broker"
 
-// failedShard returns what has failed, and why, if a part of a request got no answer.
+// failedShard returns the subject and the error to report for a request shard that got no response.
 func failedShard(doing string, shard *kgo.ResponseShard) (string, error) {
 	if shard.Err.Error() == unknownBroker {
 		switch req := shard.Req.(type) {
@@ -50,7 +50,7 @@ func failedShard(doing string, shard *kgo.ResponseShard) (string, error) {
 	return doing, shard.Err
 }
 
-// completeResources completes the type, then names of it.
+// completeResources completes the resource type, then names of that type.
 func completeResources(f *cli.Flags) cli.Completion {
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		switch {

@@ -17,13 +17,13 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// alterFlags are those of "configs alter".
+// alterFlags are the flags of "configs alter".
 type alterFlags struct {
 	set, remove, add, subtract []string
 	validateOnly               bool
 }
 
-// An alterResult is what became of one thing.
+// An alterResult is the outcome for one resource.
 type alterResult struct {
 	Type  string `json:"type"`
 	Name  string `json:"name"`
@@ -61,7 +61,7 @@ func newConfigsAlter(f *cli.Flags) *cobra.Command {
 
 type alteration = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
-// changes are the flags as the protocol has them.
+// changes converts the flags to the entries of an IncrementalAlterConfigs request.
 func (a *alterFlags) changes() ([]alteration, error) {
 	var all []alteration
 	for _, k := range a.remove {
@@ -97,7 +97,7 @@ func (a *alterFlags) changes() ([]alteration, error) {
 	return all, nil
 }
 
-// alterConfigs changes what args name: a type and names.
+// alterConfigs applies changes to resources. args holds the resource type, then the names.
 func alterConfigs(
 	ctx context.Context, f *cli.Flags, cl *kgo.Client, typ kmsg.ConfigResourceType, args []string, changes []alteration, validateOnly bool, w io.Writer,
 ) error {

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// A resourceConfigs is what is configured on one thing.
+// A resourceConfigs is the configuration of one resource.
 type resourceConfigs struct {
 	Type    string        `json:"type"`
 	Name    string        `json:"name"`
@@ -43,7 +43,7 @@ type configSynonym struct {
 	Source string  `json:"source"`
 }
 
-// describeFlags are those of "configs describe".
+// describeFlags are the flags of "configs describe".
 type describeFlags struct{ all, docs bool }
 
 func newConfigsDescribe(f *cli.Flags) *cobra.Command {
@@ -68,7 +68,7 @@ that differ from the defaults are shown, unless you pass --all.`,
 	return cmd
 }
 
-// describeConfigs describes what args name: a type and names.
+// describeConfigs prints the configs of resources. args holds the resource type, then the names.
 func describeConfigs(ctx context.Context, f *cli.Flags, cl *kgo.Client, typ kmsg.ConfigResourceType, args []string, d describeFlags, w io.Writer) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms, req.IncludeDocumentation = true, d.docs

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package admin has the commands that look after a cluster: topics, groups,
-// transactions, offsets, configs and logdirs. They speak Kafka's protocol and work with any
-// broker of it. Each prints a table or, with --json, what the table is made of.
+// Package admin implements the commands that administer a cluster: topics, groups, transactions, offsets, configs and
+// logdirs. They work with any broker that speaks Kafka's protocol. Each prints a table or, with --json, the same data
+// as JSON.
 package admin

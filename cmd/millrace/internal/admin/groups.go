@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// NewGroups is "millrace groups".
+// NewGroups returns the command "millrace groups".
 func NewGroups(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("groups", "List, describe and delete consumer groups",
 		newGroupsList(f), newGroupsDescribe(f), newGroupsMembers(f), newGroupsRemoveMember(f), newGroupsDelete(f))
@@ -22,11 +22,9 @@ func NewGroups(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// A topicPartition is what most commands are about.
 type topicPartition = groups.TopicPartition
 
-// describeGroups tells of groups by name. Those that could not be described are
-// in failures.
+// describeGroups describes the named groups, and adds the error for each group that fails to failures.
 func describeGroups(ctx context.Context, cl *kgo.Client, failures *cli.Failures, names ...string) ([]groups.Group, error) {
 	return groups.Describe(ctx, cl, func(group string, err error, text string) { failures.Add("group "+group, cli.Explain(err, text)) }, names...)
 }

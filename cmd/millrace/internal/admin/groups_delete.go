@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// A groupResult is what became of one group.
+// A groupResult is the outcome for one group.
 type groupResult struct {
 	Group string `json:"group"`
 	Error string `json:"error,omitempty"`

@@ -48,7 +48,7 @@ func newGroupsList(f *cli.Flags) *cobra.Command {
 func listGroups(ctx context.Context, f *cli.Flags, cl *kgo.Client, states []string, w io.Writer) error {
 	all := []listedGroup{}
 	var failures cli.Failures
-	shards, _ := watchdog.AskAll(ctx, func() (shards []kgo.ResponseShard, err error) { // each has its own error
+	shards, _ := watchdog.AskAll(ctx, func() (shards []kgo.ResponseShard, err error) { // each shard carries its own error
 		shards = cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest())
 		for _, shard := range shards {
 			err = cmp.Or(err, shard.Err)

@@ -60,7 +60,7 @@ func writeThreads(w io.Writer, members []groups.Member) error {
 	return table.Write(w)
 }
 
-// assignment is "orders:0,1 payments:4".
+// assignment formats sorted partitions as "orders:0,1 payments:4".
 func assignment(all []topicPartition) string {
 	var b strings.Builder
 	for i, tp := range all {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// A memberResult is what became of one member.
+// A memberResult is the outcome for one member.
 type memberResult struct {
 	Member   string `json:"member"`
 	Instance string `json:"instance,omitempty"`
@@ -42,7 +42,7 @@ Use it for instances that have died: a live instance just joins again.`,
 	}
 }
 
-// removeSome removes the members named, or none if one of them is not there.
+// removeSome removes the named members. It removes none if one of them is not in the group.
 func removeSome(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string, names []string, w io.Writer) error {
 	var failures cli.Failures
 	infos, err := describeGroups(ctx, cl, &failures, group)
@@ -91,7 +91,7 @@ func removeSome(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string,
 	return failures.Err()
 }
 
-// leaveFor has members leave a group, in their names.
+// leaveFor sends a LeaveGroup request on behalf of members.
 func leaveFor(ctx context.Context, cl *kgo.Client, group string, members []groups.Member, reason string) (*kmsg.LeaveGroupResponse, error) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group = group

@@ -20,13 +20,13 @@ import (
 
 var errNotLive = errors.New("it is down or not in the cluster: see millrace brokers list")
 
-// A logDir is one folder of one broker.
+// A logDir is one log directory of one broker.
 type logDir struct {
 	Broker     int32          `json:"broker"`
 	Dir        string         `json:"dir"`
-	Bytes      int64          `json:"bytes"`        // of the logs asked for
-	Total      int64          `json:"total_bytes"`  // of the disk; -1: not told
-	Usable     int64          `json:"usable_bytes"` // of the disk; -1: not told
+	Bytes      int64          `json:"bytes"`        // total size of the requested logs
+	Total      int64          `json:"total_bytes"`  // of the disk; -1: not reported
+	Usable     int64          `json:"usable_bytes"` // of the disk; -1: not reported
 	Error      string         `json:"error,omitempty"`
 	Partitions []logDirectory `json:"partitions"`
 }
@@ -34,11 +34,11 @@ type logDir struct {
 type logDirectory struct {
 	topicPartition
 	Bytes  int64 `json:"bytes"`
-	Lag    int64 `json:"lag"` // of a replica that follows
+	Lag    int64 `json:"lag"` // offset lag of a follower replica
 	Future bool  `json:"future"`
 }
 
-// NewLogDirs is "millrace logdirs".
+// NewLogDirs returns the command "millrace logdirs".
 func NewLogDirs(f *cli.Flags) *cobra.Command {
 	var summary bool
 	var brokers []int32

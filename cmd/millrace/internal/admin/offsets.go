@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// NewOffsets is "millrace offsets".
+// NewOffsets returns the command "millrace offsets".
 func NewOffsets(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("offsets", "List the offsets of topics; reset, delete and export the offsets of groups",
 		newOffsetsList(f), newOffsetsReset(f), newOffsetsDelete(f), newOffsetsExport(f))
@@ -24,10 +24,10 @@ func NewOffsets(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// A selection is what of a group's offsets a command is about.
+// A selection names the partitions whose committed offsets a command works on.
 type selection struct {
 	topics []string // "orders" or "orders:0,3"
-	all    bool     // what the group has committed
+	all    bool     // all partitions with a committed offset
 }
 
 func (s *selection) add(f *cli.Flags, cmd *cobra.Command) {
@@ -36,7 +36,7 @@ func (s *selection) add(f *cli.Flags, cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("topic", f.Topics())
 }
 
-// check finds mistakes before the cluster is asked.
+// check validates the flags without contacting the cluster.
 func (s *selection) check() error {
 	if s.all == (len(s.topics) > 0) {
 		return cli.Usagef("want one of --topic and --all-topics")
@@ -65,7 +65,7 @@ func splitTopic(s string) (topic string, partitions []int32, err error) {
 	return topic, partitions, nil
 }
 
-// find turns the selection into partitions, in order, each once.
+// find returns the selected partitions, sorted and without duplicates.
 func (s *selection) find(ctx context.Context, adm *kadm.Client, committed kadm.OffsetResponses) ([]topicPartition, error) {
 	var all []topicPartition
 	if s.all {

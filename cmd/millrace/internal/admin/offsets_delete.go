@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// A deleteReport is what "offsets delete --json" prints.
+// A deleteReport is the output of "offsets delete --json".
 type deleteReport struct {
 	Group    string           `json:"group"`
 	Executed bool             `json:"executed"`

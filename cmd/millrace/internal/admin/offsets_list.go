@@ -20,7 +20,7 @@ type offsetRange struct {
 	topicPartition
 	Start   int64  `json:"start"`
 	End     int64  `json:"end"`
-	At      *int64 `json:"at,omitempty"` // with --at: the first offset of that time or later
+	At      *int64 `json:"at,omitempty"` // with --at: the first offset at or after that time
 	Records int64  `json:"records"`      // End - Start; compaction and transactions may have left fewer
 	Error   string `json:"error,omitempty"`
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// A move is what a reset does to one partition.
+// A move is the change of one partition's committed offset.
 type move struct {
 	topicPartition
 	From int64 `json:"from"` // -1: nothing is committed
 	To   int64 `json:"to"`
 }
 
-// A resetReport is what "offsets reset --json" prints.
+// A resetReport is the output of "offsets reset --json".
 type resetReport struct {
 	Group    string `json:"group"`
 	Executed bool   `json:"executed"`
@@ -60,7 +60,7 @@ only shows what it would do. Offsets are clamped to the start and end of the log
 }
 
 func resetOffsets(ctx context.Context, f *cli.Flags, cl *kgo.Client, group string, s *selection, to *target, execute bool, w io.Writer) error {
-	if err := refuseMembers(ctx, cl, group); err != nil {
+	if err := requireNoMembers(ctx, cl, group); err != nil {
 		return err
 	}
 	adm := kadm.NewClient(cl)
@@ -99,7 +99,7 @@ func resetOffsets(ctx context.Context, f *cli.Flags, cl *kgo.Client, group strin
 	})
 }
 
-// dryRun says that nothing was done.
+// dryRun prints that nothing was changed, unless executed is true.
 func dryRun(w io.Writer, executed bool) error {
 	if executed {
 		return nil
@@ -108,8 +108,8 @@ func dryRun(w io.Writer, executed bool) error {
 	return err
 }
 
-// refuseMembers fails if the group has members: their commits would undo ours.
-func refuseMembers(ctx context.Context, cl *kgo.Client, group string) error {
+// requireNoMembers fails if the group has members, because their commits would overwrite the reset.
+func requireNoMembers(ctx context.Context, cl *kgo.Client, group string) error {
 	var unknown cli.Failures
 	infos, err := describeGroups(ctx, cl, &unknown, group)
 	if err != nil {
@@ -120,7 +120,7 @@ func refuseMembers(ctx context.Context, cl *kgo.Client, group string) error {
 			return fmt.Errorf("group %s has %d members: stop them first", group, len(g.Members))
 		}
 	}
-	return nil // a group that does not exist will
+	return nil // the commit creates a group that does not exist
 }
 
 func commit(ctx context.Context, adm *kadm.Client, group string, moves []move) error {
@@ -139,7 +139,7 @@ func commit(ctx context.Context, adm *kadm.Client, group string, moves []move) e
 	return failures.Err()
 }
 
-// plan says where each partition goes.
+// plan computes the new offset of each partition.
 func (t *target) plan(ctx context.Context, adm *kadm.Client, of []topicPartition, committed kadm.OffsetResponses) ([]move, error) {
 	starts, ends, err := groups.Ranges(ctx, adm, of)
 	if err != nil {

@@ -20,7 +20,8 @@ func setStartOffsets(ctx context.Context, adm *kadm.Client, group string, moves 
 	return cmp.Or(err, resps.Error())
 }
 
-// deleteStartOffsets makes a share group forget partitions, which must be all that it has of their topics.
+// deleteStartOffsets deletes a share group's start offsets. For each topic that it names, of must include every
+// partition for which the group has an offset.
 func deleteStartOffsets(ctx context.Context, adm *kadm.Client, group string, of []topicPartition, has kadm.OffsetResponses, execute bool) error {
 	named := make(map[string]int)
 	for _, tp := range of {

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// A target says where a reset goes: exactly one of its flags.
+// A target holds the flags that choose the new offsets of a reset. Exactly one of them must be set.
 type target struct {
 	earliest, latest bool
 	datetime         string
@@ -27,12 +27,12 @@ type target struct {
 	shift, exact     int64
 	file             string
 
-	at       time.Time // of datetime and ago
+	at       time.Time // from datetime or ago
 	fromFile map[topicPartition]int64
-	kind     string // the name of the flag
+	kind     string // name of the flag that is set
 }
 
-// targets are the flags of which a user sets one.
+// targets are the names of the mutually exclusive target flags.
 var targets = []string{"to-earliest", "to-latest", "to-datetime", "by-duration", "shift", "to-offset", "from-file"}
 
 func (t *target) add(cmd *cobra.Command) {
@@ -46,7 +46,7 @@ func (t *target) add(cmd *cobra.Command) {
 	p.StringVar(&t.file, "from-file", "", "move to the offsets in a `file` of topic,partition,offset lines")
 }
 
-// check settles which flag it is.
+// check determines which target flag is set, and validates it together with the selection.
 func (t *target) check(cmd *cobra.Command, s *selection) error {
 	if err := t.checkAlone(cmd, ""); err != nil {
 		return err
@@ -60,7 +60,8 @@ func (t *target) check(cmd *cobra.Command, s *selection) error {
 	return nil
 }
 
-// checkAlone settles which flag it is; without any it is otherwise, unless that is "".
+// checkAlone determines which target flag is set, and parses its value. otherwise names the default flag; if it is "",
+// a flag is required.
 func (t *target) checkAlone(cmd *cobra.Command, otherwise string) error {
 	n := 0
 	for _, name := range targets {
@@ -112,7 +113,7 @@ func parseOffsets(r io.Reader) (map[topicPartition]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.ContainsRune(text, '\n') { // as old Mac programs end lines
+	if !bytes.ContainsRune(text, '\n') { // classic Mac OS line endings
 		text = bytes.ReplaceAll(text, []byte{'\r'}, []byte{'\n'})
 	}
 	rows := csv.NewReader(bytes.NewReader(text))
@@ -151,7 +152,7 @@ func parseOffsets(r io.Reader) (map[topicPartition]int64, error) {
 	return all, nil
 }
 
-// listed are the partitions of the file; nil without one.
+// listed returns the partitions in --from-file, or nil without that flag.
 func (t *target) listed() []topicPartition {
 	var all []topicPartition
 	for tp := range t.fromFile {
@@ -161,8 +162,8 @@ func (t *target) listed() []topicPartition {
 	return all
 }
 
-// offset is where a partition goes, which may be beyond what the log has. after
-// is the first offset of the time asked for, -1 if there is none.
+// offset returns a partition's new offset, which may be outside the log's range. after is the first offset at or after
+// the requested time, or -1 if there is none.
 func (t *target) offset(m move, start, end, after int64) (int64, error) {
 	switch t.kind {
 	case "to-earliest":

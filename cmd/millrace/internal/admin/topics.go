@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// NewTopics is "millrace topics".
+// NewTopics returns the command "millrace topics".
 func NewTopics(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("topics", "List, create, describe and delete topics",
 		newTopicsList(f), newTopicsCreate(f), newTopicsDescribe(f), newTopicsDelete(f), newTopicsAddPartitions(f))
@@ -25,7 +25,7 @@ func NewTopics(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// A topicResult is what became of one topic.
+// A topicResult is the outcome for one topic.
 type topicResult struct {
 	Topic             string `json:"topic"`
 	ID                string `json:"id,omitempty"`
@@ -45,7 +45,7 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// topicID is an id as Kafka's tools write it, "" if there is none.
+// topicID formats an id as Kafka's tools do. It returns "" for the zero id.
 func topicID(id kadm.TopicID) string {
 	if id == (kadm.TopicID{}) {
 		return ""

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// growth is how many partitions topics get: some more, or a number in all.
+// growth holds the flags of "topics add-partitions": a number of partitions to add, or a new total.
 type growth struct {
 	by, to       int
 	validateOnly bool

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// createFlags are those of "topics create".
+// createFlags are the flags of "topics create".
 type createFlags struct {
 	partitions   int32
 	replication  int16

@@ -17,12 +17,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// A topicDescription is what "topics describe" tells of a topic.
+// A topicDescription is the output of "topics describe" for one topic.
 type topicDescription struct {
 	Topic      string                 `json:"topic"`
 	ID         string                 `json:"id"`
 	Internal   bool                   `json:"internal"`
-	Configs    map[string]string      `json:"configs"` // those set on the topic
+	Configs    map[string]string      `json:"configs"` // only the topic's overrides
 	Partitions []partitionDescription `json:"partitions"`
 }
 
@@ -111,7 +111,7 @@ func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets, configs 
 	return d
 }
 
-// offsetOf is -1 if it is unknown.
+// offsetOf returns a partition's offset, or -1 if it is unknown.
 func offsetOf(all kadm.ListedOffsets, topic string, partition int32) int64 {
 	return groups.OffsetOf(all, topicPartition{Topic: topic, Partition: partition})
 }
@@ -136,12 +136,12 @@ func (d *topicDescription) write(w io.Writer) error {
 	return table.Write(w)
 }
 
-// ids is "1,2,3".
+// ids formats broker ids as "1,2,3".
 func ids(all []int32) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(all), " ", ","), "[]")
 }
 
-// known is an offset, or "" for one that is not known.
+// known formats an offset. It returns "" for an unknown (negative) offset.
 func known(offset int64) string {
 	if offset < 0 {
 		return ""

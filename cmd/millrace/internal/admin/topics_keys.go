@@ -15,8 +15,8 @@ import (
 // sampleTime bounds how long keyed looks for records.
 const sampleTime = 5 * time.Second
 
-// keyed returns the topics whose newest records have keys, of one partition at least. It
-// looks at the last record of each; what it can't read in time it takes for records without.
+// keyed returns the topics in which the last record of at least one partition has a key. A partition that cannot be
+// read in time counts as having no keys.
 func keyed(ctx context.Context, f *cli.Flags, adm *kadm.Client, topics []string) map[string]bool {
 	found := map[string]bool{}
 	starts, err := adm.ListStartOffsets(ctx, topics...)

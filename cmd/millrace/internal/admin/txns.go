@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// NewTxns is "millrace txns".
+// NewTxns returns the command "millrace txns".
 func NewTxns(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("txns", "List, describe and abort transactions, and find hanging ones",
 		newTxnsList(f), newTxnsDescribe(f), newTxnsAbort(f), newTxnsFindHanging(f))
@@ -28,13 +28,13 @@ func NewTxns(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// A txnInfo is a transactional id.
+// A txnInfo describes a transactional id.
 type txnInfo struct {
 	TransactionalID string           `json:"transactional_id"`
 	State           string           `json:"state"`
 	ProducerID      int64            `json:"producer_id"`
 	ProducerEpoch   int16            `json:"producer_epoch"`
-	Started         int64            `json:"started,omitempty"` // ms since the Unix epoch, of the open transaction
+	Started         int64            `json:"started,omitempty"` // start of the open transaction, in ms since the Unix epoch
 	TimeoutMs       int32            `json:"timeout_ms"`
 	Coordinator     int32            `json:"coordinator"`
 	Partitions      []topicPartition `json:"partitions"` // that the open transaction writes to
@@ -56,10 +56,10 @@ func txnInfoOf(d *kadm.DescribedTransaction) txnInfo {
 	return info
 }
 
-// openFor is how long the transaction is open.
+// openFor formats how long the transaction has been open.
 func (t *txnInfo) openFor(now time.Time) string { return since(t.Started, now) }
 
-// since is the time from ms since the Unix epoch to now, "" if ms is not known.
+// since formats the time from ms (since the Unix epoch) to now. It returns "" if ms is unknown.
 func since(ms int64, now time.Time) string {
 	if ms <= 0 {
 		return ""
@@ -212,14 +212,14 @@ can no longer use the id and fails with an error. For transactions without an id
 	}
 }
 
-// A txnResult tells what became of a transactional id.
+// A txnResult is the outcome for one transactional id.
 type txnResult struct {
 	TransactionalID string `json:"transactional_id"`
 	Error           string `json:"error,omitempty"`
 }
 
 func abortTxns(ctx context.Context, f *cli.Flags, adm *kadm.Client, cl *kgo.Client, ids []string, w io.Writer) error {
-	described, err := adm.DescribeTransactions(ctx, ids...) // an id that nobody has must not come to be
+	described, err := adm.DescribeTransactions(ctx, ids...) // fencing an unknown id would create it
 	if err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func abortTxns(ctx context.Context, f *cli.Flags, adm *kadm.Client, cl *kgo.Clie
 	return failures.Err()
 }
 
-// fence takes the place of an id's producer, which aborts what it has open.
+// fence fences the producer of a transactional id, which aborts its open transaction.
 func fence(ctx context.Context, cl *kgo.Client, d *kadm.DescribedTransaction) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &d.TxnID, max(1, d.TimeoutMillis)
@@ -260,7 +260,7 @@ func fence(ctx context.Context, cl *kgo.Client, d *kadm.DescribedTransaction) er
 		if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
 			return err
 		}
-		select { // Apache Kafka has begun to abort, and wants to be asked again
+		select { // Apache Kafka has started the abort and expects a retry
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			return err

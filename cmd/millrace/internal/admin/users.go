@@ -80,7 +80,7 @@ prompt on a terminal. --user and --password are the administrator's credentials.
 	})
 }
 
-// checkUserName refuses a principal, which the cluster would take for the name of another user.
+// checkUserName rejects a principal such as "User:bob", which the cluster would treat as a different user name.
 func checkUserName(user string) error {
 	if name, ok := strings.CutPrefix(user, "User:"); ok {
 		return cli.Usagef("%q is a principal: the user's name is %q", user, name)
@@ -100,7 +100,7 @@ func newUsersDelete(f *cli.Flags) *cobra.Command {
 // A credentialChange is the request for one mechanism: a request may name a user only once.
 type credentialChange func(context.Context, *kadm.Client, kadm.ScramMechanism) (kadm.AlteredUserSCRAMs, error)
 
-// changesUser makes cmd apply the change that plan returns for each mechanism.
+// changesUser sets up cmd to apply the change that plan returns, once for each mechanism.
 func changesUser(cmd *cobra.Command, f *cli.Flags, verb string, plan func(user string) (credentialChange, error)) *cobra.Command {
 	only := cmd.Flags().String("mechanism", "", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)")
 	cmd.Args, cmd.ValidArgsFunction = cli.Args(cobra.ExactArgs(1)), cobra.NoFileCompletions
@@ -128,7 +128,7 @@ func changesUser(cmd *cobra.Command, f *cli.Flags, verb string, plan func(user s
 	return cmd
 }
 
-// each returns the credentials that it has changed, also after an error.
+// each applies the change for each mechanism. It returns the changed credentials, even after an error.
 func (change credentialChange) each(ctx context.Context, adm *kadm.Client, user string, mechanisms []kadm.ScramMechanism) ([]credential, error) {
 	done := []credential{}
 	for _, m := range mechanisms {

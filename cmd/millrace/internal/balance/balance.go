@@ -9,27 +9,29 @@ import (
 	"slices"
 )
 
-// A Broker takes replicas. Brokers without a rack count as one rack.
+// A Broker is a broker that may be assigned replicas. Brokers without a rack count as one rack.
 type Broker struct {
 	ID   int32
 	Rack string
 }
 
-// A Partition has replicas, of which the first is the preferred leader. They may be on brokers that take none.
+// A Partition lists its current replicas; the first is the preferred leader. They may be on brokers that are not
+// eligible for replicas.
 type Partition struct {
 	Topic    string
 	Replicas []int32
-	Factor   int // how many replicas it is to have
+	Factor   int // desired replication factor
 }
 
-// Even returns the replicas of each partition after few moves. These rules hold, the earlier before the later:
+// Even returns a balanced replica assignment for each partition, and moves few replicas. These rules hold, in order of
+// priority:
 //
-//   - A replica stays on another broker than those given only if the partition's factor leaves no choice.
-//   - Each partition is in as many racks as it can be.
-//   - The brokers' numbers of replicas differ by at most one, in each topic and in all together.
-//   - Their numbers of preferred leaders differ by at most one. This only reorders replicas.
+//   - A replica stays on a broker that is not in brokers only if the replication factor leaves no choice.
+//   - Each partition spans as many racks as possible.
+//   - The brokers' replica counts differ by at most one, per topic and in total.
+//   - The brokers' preferred leader counts differ by at most one. This rule only reorders replicas.
 //
-// A plan of a plan changes nothing. The cost is about linear in the number of replicas.
+// Even is idempotent. Its cost is about linear in the number of replicas.
 func Even(brokers []Broker, partitions []Partition) [][]int32 {
 	l := newLayout(brokers, partitions)
 	for p := range partitions {
@@ -43,9 +45,9 @@ func Even(brokers []Broker, partitions []Partition) [][]int32 {
 	return l.plan()
 }
 
-// Evacuate returns the replicas of each partition without those on the broker gone, which is not among brokers. The
-// least loaded brokers replace it, if possible in a rack that the partition lacks, and no other replica moves. If no
-// broker is left for a partition, it has fewer replicas than its factor.
+// Evacuate moves all replicas off the broker gone, which must not be in brokers, and returns the new assignment of each
+// partition. The least loaded brokers replace it, if possible in a rack that the partition lacks, and no other replica
+// moves. If no broker is left for a partition, it gets fewer replicas than its replication factor.
 func Evacuate(brokers []Broker, partitions []Partition, gone int32) [][]int32 {
 	l := newLayout(brokers, partitions)
 	leaders := l.countLeaders()
@@ -56,7 +58,7 @@ func Evacuate(brokers []Broker, partitions []Partition, gone int32) [][]int32 {
 		}
 		l.drop(p, l.replicas[p][at])
 		l.fill(p, part.Factor)
-		if fit := l.onTakers(p); at == 0 && len(fit) > 0 {
+		if fit := l.onEligible(p); at == 0 && len(fit) > 0 {
 			b := slices.MinFunc(fit, func(a, b int) int { return leaders.compare(l.topic[p], a, b) })
 			leaders.add(l.topic[p], b, 1)
 			l.prefer(p, b)
@@ -65,21 +67,21 @@ func Evacuate(brokers []Broker, partitions []Partition, gone int32) [][]int32 {
 	return l.plan()
 }
 
-// release drops the replicas of a partition that can't stay: first those on brokers that take none, then those that
-// exceed the factor or share a rack while another rack has none.
+// release drops the replicas of a partition that can't stay: first replicas on ineligible brokers, then replicas that
+// exceed the replication factor or share a rack while another rack has none.
 func (l *layout) release(p, factor int) {
 	for _, b := range slices.Backward(slices.Clone(l.replicas[p])) {
-		if b >= l.takers && len(l.replicas[p])-len(l.onTakers(p)) > factor-l.takers {
+		if b >= l.eligible && len(l.replicas[p])-len(l.onEligible(p)) > factor-l.eligible {
 			l.drop(p, b)
 		}
 	}
 	for {
-		stay := l.onTakers(p)
+		stay := l.onEligible(p)
 		lacking := max(0, min(factor, l.racks)-l.racksOf(stay))
 		if len(stay) == 0 || len(l.replicas[p])+lacking <= factor {
 			return
 		}
-		slices.Reverse(stay) // of equals the last goes, not the leader
+		slices.Reverse(stay) // on a tie, drop the last replica and not the leader
 		l.drop(p, slices.MaxFunc(stay, func(a, b int) int {
 			return cmp.Or(cmp.Compare(l.inRack(p, a), l.inRack(p, b)), l.load.compare(l.topic[p], a, b))
 		}))
@@ -90,7 +92,7 @@ func (l *layout) release(p, factor int) {
 func (l *layout) fill(p, factor int) {
 	for len(l.replicas[p]) < factor {
 		best, bestShared := -1, 0
-		for b := range l.takers {
+		for b := range l.eligible {
 			if slices.Contains(l.replicas[p], b) {
 				continue
 			}
@@ -116,7 +118,7 @@ func (l *layout) levelReplicas() {
 // replicaTransfer moves a replica unless its partition would be in fewer racks.
 func (l *layout) replicaTransfer() transfer {
 	return transfer{
-		holders: l.onTakers,
+		holders: l.onEligible,
 		cheap:   func(p, b int) bool { return !slices.Contains(l.before[p].Replicas, l.ids[b]) },
 		allowed: func(p, from, to int) bool {
 			return slices.Contains(l.replicas[p], from) && !slices.Contains(l.replicas[p], to) &&
@@ -129,17 +131,17 @@ func (l *layout) replicaTransfer() transfer {
 	}
 }
 
-// levelLeaders evens out the preferred leaders. Even totals come before even topics, so its last step may undo some of
-// the first. A round is kept only if it is an improvement: a second plan then changes nothing.
+// levelLeaders evens out the preferred leaders. Even totals take priority over even topics, so the second step of a
+// round may undo part of the first. A round is kept only if it reduces the skew, which makes planning idempotent.
 func (l *layout) levelLeaders() {
 	for p := range l.replicas {
-		if fit := l.onTakers(p); len(fit) > 0 {
+		if fit := l.onEligible(p); len(fit) > 0 {
 			l.prefer(p, fit[0])
 		}
 	}
 	leaders := l.countLeaders()
 	move := transfer{
-		holders: func(p int) []int { return l.replicas[p][:min(1, len(l.onTakers(p)))] },
+		holders: func(p int) []int { return l.replicas[p][:min(1, len(l.onEligible(p)))] },
 		cheap:   func(int, int) bool { return false },
 		allowed: func(p, from, to int) bool { return l.replicas[p][0] == from && slices.Contains(l.replicas[p], to) },
 		apply: func(p, from, to int) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// A layout is a plan in the making. Brokers, racks, topics and partitions are numbered from 0. The brokers that take
-// replicas come first.
+// A layout is a plan under construction. Brokers, racks, topics and partitions are numbered from 0. The eligible
+// brokers, which may be assigned replicas, come first.
 type layout struct {
 	before   []Partition
 	replicas [][]int // by partition
@@ -16,14 +16,14 @@ type layout struct {
 	all      []int   // the partitions
 	ofTopic  [][]int // the partitions, by topic
 
-	ids           []int32 // by broker
-	rack          []int   // by broker that takes replicas
-	takers, racks int
-	load          counts // of replicas
+	ids             []int32 // by broker
+	rack            []int   // by eligible broker
+	eligible, racks int
+	load            counts // of replicas
 }
 
 func newLayout(brokers []Broker, partitions []Partition) *layout {
-	l := &layout{before: partitions, takers: len(brokers)}
+	l := &layout{before: partitions, eligible: len(brokers)}
 	byID, racks, topics := map[int32]int{}, map[string]int{}, map[string]int{}
 	for _, b := range brokers {
 		number(byID, b.ID)
@@ -45,7 +45,7 @@ func newLayout(brokers []Broker, partitions []Partition) *layout {
 	for id, b := range byID {
 		l.ids[b] = id
 	}
-	l.load = newCounts(len(topics), l.takers)
+	l.load = newCounts(len(topics), l.eligible)
 	for p, on := range l.replicas {
 		for _, b := range on {
 			l.load.add(l.topic[p], b, 1)
@@ -75,15 +75,15 @@ func (l *layout) plan() [][]int32 {
 	return plan
 }
 
-// onTakers returns the replicas of a partition that are on brokers that take replicas.
-func (l *layout) onTakers(p int) []int {
-	return slices.DeleteFunc(slices.Clone(l.replicas[p]), func(b int) bool { return b >= l.takers })
+// onEligible returns the replicas of a partition that are on eligible brokers.
+func (l *layout) onEligible(p int) []int {
+	return slices.DeleteFunc(slices.Clone(l.replicas[p]), func(b int) bool { return b >= l.eligible })
 }
 
 // inRack counts the replicas of a partition in the rack of a broker.
 func (l *layout) inRack(p, broker int) (n int) {
 	for _, b := range l.replicas[p] {
-		if b < l.takers && l.rack[b] == l.rack[broker] {
+		if b < l.eligible && l.rack[b] == l.rack[broker] {
 			n++
 		}
 	}
@@ -113,7 +113,7 @@ func (l *layout) prefer(p, broker int) {
 }
 
 func (l *layout) countLeaders() counts {
-	c := newCounts(len(l.ofTopic), l.takers)
+	c := newCounts(len(l.ofTopic), l.eligible)
 	for p, on := range l.replicas {
 		if len(on) > 0 {
 			c.add(l.topic[p], on[0], 1)
@@ -122,7 +122,7 @@ func (l *layout) countLeaders() counts {
 	return c
 }
 
-// counts has a number for each broker that takes replicas.
+// counts holds a count for each eligible broker, in total and per topic.
 type counts struct {
 	total   []int
 	ofTopic [][]int
@@ -148,12 +148,13 @@ func (c *counts) move(topic, from, to int) {
 	c.add(topic, to, 1)
 }
 
-// compare orders brokers by their number in a topic, then by their total.
+// compare orders brokers by their count in a topic, then by their total.
 func (c *counts) compare(topic, a, b int) int {
 	return cmp.Or(cmp.Compare(c.ofTopic[topic][a], c.ofTopic[topic][b]), cmp.Compare(c.total[a], c.total[b]))
 }
 
-// skew returns the sums of the squares of the totals and of the topics' numbers. They are least when all is even.
+// skew returns the sums of squares of the totals and of the per-topic counts. Both are smallest when the counts are
+// even.
 func (c *counts) skew() []int {
 	sums := make([]int, 2)
 	for _, n := range c.total {

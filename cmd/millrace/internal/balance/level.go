@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A transfer hands a replica, or the place of the preferred leader, from one broker to another.
+// A transfer moves a replica, or preferred leadership, from one broker to another.
 type transfer struct {
 	holders func(p int) []int
 	cheap   func(p, from int) bool // the plan moves it anyway
@@ -15,9 +15,9 @@ type transfer struct {
 	apply   func(p, from, to int)
 }
 
-// level makes transfers among partitions until no broker can pass one to a broker whose count is lower by two, neither
-// directly nor along a chain of brokers. move.apply keeps count up to date, and tie orders brokers of equal count. It
-// reports whether anything has moved.
+// level applies transfers to partitions until no broker can pass a partition to a broker whose count is at least two
+// lower, either directly or along a chain of brokers. move.apply keeps count up to date, and tie orders brokers of
+// equal count. It reports whether anything has moved.
 func level(partitions, count, tie []int, move transfer) (moved bool) {
 	for len(count) > 0 && slices.Max(count)-slices.Min(count) > 1 && newPass(partitions, count, tie, move).run() {
 		moved = true
@@ -30,8 +30,8 @@ func level(partitions, count, tie []int, move transfer) (moved bool) {
 type pass struct {
 	transfer
 	count, tie []int
-	held       [][]int        // by broker, cheap ones first; those that it has passed on stay in the list
-	tried      map[[2]int]int // by pair of brokers, how much of held can't go from the first to the second
+	held       [][]int        // partitions by broker, cheap ones first; transferred partitions stay in the list
+	tried      map[[2]int]int // by (from, to): length of the prefix of held[from] that can't be transferred
 }
 
 func newPass(partitions, count, tie []int, move transfer) *pass {
@@ -86,8 +86,8 @@ func (s *pass) next(from, to int) (p int, ok bool) {
 	return held[i], true
 }
 
-// chain returns a shortest way of transfers from a broker to one whose count is lower by two, the last broker first, or
-// nil. order has the brokers by rising count.
+// chain returns a shortest path of transfers from a broker to one whose count is at least two lower, or nil. The path
+// lists the last broker first. order lists the brokers by ascending count.
 func (s *pass) chain(from int, order []int) []int {
 	previous := slices.Repeat([]int{-1}, len(order))
 	previous[from] = from
@@ -101,11 +101,11 @@ func (s *pass) chain(from int, order []int) []int {
 			}
 			previous[b], queue = queue[0], append(queue, b)
 			if s.count[from]-s.count[b] > 1 {
-				way := []int{b}
+				path := []int{b}
 				for ; b != from; b = previous[b] {
-					way = append(way, previous[b])
+					path = append(path, previous[b])
 				}
-				return way
+				return path
 			}
 		}
 	}
@@ -113,17 +113,17 @@ func (s *pass) chain(from int, order []int) []int {
 }
 
 // shift makes the transfers along a chain. If one of them rules out another, it makes none and returns false.
-func (s *pass) shift(way []int) bool {
-	if len(way) < 2 {
-		return len(way) == 1
+func (s *pass) shift(path []int) bool {
+	if len(path) < 2 {
+		return len(path) == 1
 	}
-	to, from := way[0], way[1]
+	to, from := path[0], path[1]
 	p, ok := s.next(from, to)
 	if !ok {
 		return false
 	}
 	s.apply(p, from, to)
-	if !s.shift(way[1:]) {
+	if !s.shift(path[1:]) {
 		s.apply(p, to, from)
 		return false
 	}

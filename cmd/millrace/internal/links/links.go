@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package links has the command line of mirror topics: the flags of "millrace broker" that name their source, and
-// "millrace mirrors".
+// Package links implements the command line for mirror topics: the flags of "millrace broker" that name the source
+// cluster, and the command "millrace mirrors".
 package links
 
 import (
@@ -54,7 +54,7 @@ func newList(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// find returns the named mirror topics, or without names all.
+// find returns the named mirror topics, or all mirror topics if names is empty.
 func find(ctx context.Context, cl *kgo.Client, names []string) ([]mirrors.Topic, error) {
 	all, err := mirrors.List(ctx, cl, names...)
 	if err != nil {

@@ -22,8 +22,8 @@ const (
 	envPassword = "MILLRACE_MIRROR_PASSWORD" //nolint:gosec // the name of a variable
 )
 
-// Source has the flags of a broker that name the source of its mirror topics. It never takes the credentials that other
-// commands have from the environment: those are for this cluster.
+// Source holds the broker flags that name the source cluster of its mirror topics. It never uses the credentials that
+// other commands read from the environment, because those belong to the local cluster.
 type Source struct {
 	mirror       broker.Mirror
 	from         string
@@ -55,7 +55,7 @@ func (s *Source) Register(f *pflag.FlagSet) {
 	f.StringVar(&s.tokens.Extensions, prefix+"token-extensions", "", "`name=value,...` to send with the OAUTHBEARER token, such as logicalCluster=lkc-1")
 }
 
-// Apply sets m by the flags, which f has parsed.
+// Apply sets m from the flags, which f must have parsed.
 func (s *Source) Apply(m *broker.Mirror, f *pflag.FlagSet) (err error) {
 	if s.mirror.From = clientconfig.Addresses(s.from); len(s.mirror.From) == 0 {
 		f.Visit(func(given *pflag.Flag) {

@@ -51,15 +51,15 @@ open transactions are aborted.`,
 		case !errors.Is(err, context.DeadlineExceeded):
 			return err
 		case force:
-			return fmt.Errorf("the promotion continues: %v", err) //nolint:errorlint // the cluster has answered
+			return fmt.Errorf("the promotion continues: %v", err) //nolint:errorlint // the cluster has responded, so this must not count as a timeout
 		default:
 			return fmt.Errorf("%v\nThe promotion continues. \"millrace mirrors resume\" cancels it, and --force completes it without the source", err) //nolint:errorlint // the same
 		}
 	})
 }
 
-// forTopics completes a command that does something to the mirror topics of its arguments, or to all, and then says that
-// they are done.
+// forTopics sets up cmd to call do on the mirror topics that its arguments name, or on all with --all. Afterwards it
+// prints the topics, labelled with done.
 func forTopics(f *cli.Flags, cmd *cobra.Command, done string, do func(context.Context, *kgo.Client, []mirrors.Topic) error) *cobra.Command {
 	var everything bool
 	cmd.Use += " TOPIC...|--all"
@@ -88,7 +88,7 @@ func forTopics(f *cli.Flags, cmd *cobra.Command, done string, do func(context.Co
 	return cmd
 }
 
-// set gives topics a state. One that is being promoted already is beyond draining.
+// set changes the state of topics. A topic that is already being promoted is not set back to draining.
 func set(ctx context.Context, cl *kgo.Client, all []mirrors.Topic, state mirrors.State) (err error) {
 	for _, t := range all {
 		if t.State != mirrors.Promoting || state == mirrors.Following || state == mirrors.Stopped {

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/mirror"
 )
 
-// cluster reads the properties of Kafka's clients that say where a cluster is and how to log in.
+// cluster reads the Kafka client properties for a cluster's address, TLS and login.
 func (s scope) cluster(dial dialer) mirror.Cluster {
 	c := mirror.Cluster{Alias: s.owner, Brokers: s.text("bootstrap.servers")}
 	if len(clientconfig.Addresses(c.Brokers)) == 0 {
@@ -40,7 +40,7 @@ func (s scope) cluster(dial dialer) mirror.Cluster {
 
 func (s scope) tls() *tls.Config {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	s.text("ssl.truststore.type", "ssl.keystore.type") // the contents tell
+	s.text("ssl.truststore.type", "ssl.keystore.type") // only marked as used: the type is detected from the contents
 	var err error
 	if store, password := s.store("ssl.truststore.location", "ssl.truststore.certificates"), s.text("ssl.truststore.password"); store != nil {
 		if cfg.RootCAs, err = authorities(store, password); err != nil {
@@ -55,7 +55,7 @@ func (s scope) tls() *tls.Config {
 		cfg.Certificates = []tls.Certificate{pair}
 	}
 	if algorithm, ok := s.lookup("ssl.endpoint.identification.algorithm"); ok && algorithm == "" {
-		// Kafka's way to leave the host's name unchecked. The chain is still verified.
+		// In Kafka, an empty algorithm turns off host name verification. The chain is still verified.
 		cfg.InsecureSkipVerify = true
 		cfg.VerifyConnection = func(state tls.ConnectionState) error {
 			options := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool()}
@@ -69,7 +69,8 @@ func (s scope) tls() *tls.Config {
 	return cfg
 }
 
-// pemLine is the first or last line of a PEM block. The value of a property has lost its ends of lines.
+// pemLine matches the first or last line of a PEM block. It is used to restore the line breaks that a property value
+// has lost.
 var pemLine = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
 // store returns the contents of the file that a property names, or else the PEM text of other properties, or nil.

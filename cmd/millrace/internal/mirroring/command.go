@@ -73,6 +73,6 @@ func run(cmd *cobra.Command, cfg mirror.Config, metrics string, profiles bool) e
 		cfg.Metrics = collectors
 		cfg.Logger.Info("metrics", "url", m.URL()+"metrics")
 	}
-	m.Serve(monitor.Checks{Healthy: func() error { return nil }, Handlers: cli.Profiles(profiles)}) // a restart mends nothing that the flows don't
+	m.Serve(monitor.Checks{Healthy: func() error { return nil }, Handlers: cli.Profiles(profiles)}) // a restart fixes nothing that the flows' own retries don't
 	return errors.Join(mirror.Run(cmd.Context(), cfg), m.Close())
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/mirror"
 )
 
-// flags say which flows there are. Each stands for some properties.
+// flags define the flows. Each flag is shorthand for some MirrorMaker 2 properties.
 type flags struct {
 	shared *cli.Flags
 
@@ -35,7 +35,8 @@ func (f *flags) register(cmd *cobra.Command) {
 	p.StringArrayVar(&f.set, "set", nil, "set a MirrorMaker 2 property, as `name=value`")
 }
 
-// flows returns the checked flows of the flags and of the file that args may name, and the properties without a meaning.
+// flows returns the validated flows from the flags and from the file in args, if any, and the names of the ignored
+// properties.
 func (f *flags) flows(args []string) (_ []mirror.Flow, ignored []string, err error) {
 	props := properties{}
 	if len(args) > 0 {
@@ -80,14 +81,14 @@ func (f *flags) addTo(props properties) error {
 	for _, s := range f.set {
 		name, value, ok := cli.CutProperty(s)
 		if !ok {
-			return errors.New("--set: want name=value") // its text may be a secret
+			return errors.New("--set: want name=value") // the argument may be a secret, so it is not quoted
 		}
 		props[name] = value
 	}
 	return nil
 }
 
-// addClusters makes the flows of --from and --to the only ones.
+// addClusters enables the flows of --from and --to, and disables all others.
 func (f *flags) addClusters(props properties) error {
 	switch {
 	case f.from == "" && f.to == "" && !f.both:

@@ -25,21 +25,21 @@ const (
 	identityPolicy = "org.apache.kafka.connect.mirror.IdentityReplicationPolicy"
 )
 
-// properties are those of an mm2.properties file. A name stands alone for all flows and clusters, after "west->east." for
-// a flow, or after "west." for a cluster.
+// properties holds an mm2.properties file. A name without a prefix applies to all flows and clusters, a name after
+// "west->east." to one flow, and a name after "west." to one cluster.
 type properties map[string]string
 
 type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// flows returns the enabled flows, and the names of the properties that nothing has asked for.
+// flows returns the enabled flows, and the names of the properties that were never read.
 func (p properties) flows(dial dialer) (flows []mirror.Flow, ignored []string, _ error) {
-	r := &reading{all: p, used: map[string]bool{}}
+	r := &propertyReader{all: p, used: map[string]bool{}}
 	aliases := slices.Compact(slices.Sorted(slices.Values(r.of("").list("clusters"))))
 	if len(aliases) < 2 {
 		return nil, nil, errors.New("the property clusters must name at least two aliases")
 	}
 	clusters := map[string]mirror.Cluster{}
-	cluster := func(alias string) mirror.Cluster { // only those of enabled flows need their files and secrets
+	cluster := func(alias string) mirror.Cluster { // lazy: only the clusters of enabled flows need their files and secrets
 		if _, ok := clusters[alias]; !ok {
 			clusters[alias] = r.of(alias).cluster(dial)
 		}
@@ -63,18 +63,20 @@ func (p properties) flows(dial dialer) (flows []mirror.Flow, ignored []string, _
 	return flows, ignored, errors.Join(r.errs...)
 }
 
-// A reading notes which properties were asked for, and what is wrong with them.
-type reading struct {
+// A propertyReader tracks which properties were read, and collects their errors.
+type propertyReader struct {
 	all  properties
 	used map[string]bool
 	errs []error
 }
 
-// plainName is what a warning may quote. Other names may be lines of a key whose backslash is missing.
+// plainName matches the names that a warning may safely quote. Any other name may be a line of a private key, after a
+// missing backslash.
 var plainName = regexp.MustCompile(`^[\w>-]+(\.[\w-]+)+$|^[a-z]{1,20}$`)
 
-// unused returns a property's name if it is worth a warning. It refuses those that would change what is copied.
-func (r *reading) unused(name string, aliases []string, flows []mirror.Flow, clusters map[string]mirror.Cluster) []string {
+// unused returns the name of an unread property if it deserves a warning. It records an error instead if ignoring the
+// property would change which records are copied.
+func (r *propertyReader) unused(name string, aliases []string, flows []mirror.Flow, clusters map[string]mirror.Cluster) []string {
 	owner, rest, _ := strings.Cut(name, ".")
 	source, target, ofFlow := strings.Cut(owner, "->")
 	_, inUse := clusters[owner]
@@ -95,13 +97,13 @@ func (r *reading) unused(name string, aliases []string, flows []mirror.Flow, clu
 
 // A scope reads the properties of a flow or of a cluster.
 type scope struct {
-	*reading
+	*propertyReader
 	owner string
 }
 
-func (r *reading) of(owner string) scope { return scope{r, owner} }
+func (r *propertyReader) of(owner string) scope { return scope{r, owner} }
 
-// lookup returns a property under one of its names: the scope's own, or else the general one.
+// lookup returns a property under one of its names. The scope's own property takes precedence over the general one.
 func (s scope) lookup(names ...string) (value string, ok bool) {
 	for _, prefix := range []string{s.owner + ".", ""} {
 		for _, name := range names {
@@ -156,7 +158,7 @@ func (s scope) list(names ...string) []string {
 	return nil
 }
 
-// list splits at commas, but not at those in the braces of a regular expression.
+// list splits at commas, except for commas in the braces of a regular expression.
 func list(value string) []string {
 	items := []string{}
 	for _, item := range listItem.FindAllString(value, -1) {
@@ -169,7 +171,7 @@ func list(value string) []string {
 
 var listItem = regexp.MustCompile(`(?:\{\d+,\d*\}|[^,])+`)
 
-// oneOf returns the choice that a property names, in any case. The first one is the default.
+// oneOf returns the choice that a property names, ignoring case. The first choice is the default.
 func (s scope) oneOf(name string, choices ...string) string {
 	value := cmp.Or(s.text(name), choices[0])
 	at := slices.IndexFunc(choices, func(choice string) bool { return strings.EqualFold(choice, value) })
@@ -194,7 +196,7 @@ func (s scope) number(name string, bits int) int64 {
 	return n
 }
 
-// interval reads NAME.enabled and NAME.interval.seconds. As in MirrorMaker 2, a negative interval is none.
+// interval reads NAME.enabled and NAME.interval.seconds. As in MirrorMaker 2, a negative interval means disabled.
 func (s scope) interval(name string) time.Duration {
 	seconds := s.number(name+".interval.seconds", 32)
 	if !s.is(name+".enabled", true) || seconds < 0 {
@@ -204,7 +206,7 @@ func (s scope) interval(name string) time.Duration {
 }
 
 func (s scope) flow(source, target mirror.Cluster) mirror.Flow {
-	// MirrorMaker 2 has this property on the target cluster, with the value "preparing" on the way to "enabled".
+	// MirrorMaker 2 sets this property on the target cluster. "preparing" is its migration step before "enabled".
 	once := s.of(target.Alias).oneOf("exactly.once.source.support", "preparing", "enabled", "disabled")
 	return mirror.Flow{
 		Source: source, Target: target,

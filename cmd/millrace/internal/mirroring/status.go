@@ -40,7 +40,7 @@ func newStatus(f *flags) *cobra.Command {
 	return cmd
 }
 
-// readAll asks about all flows at once, so that a site that is down does not hide the flows to the others.
+// readAll queries all flows concurrently, so that an unreachable cluster does not hide the status of the other flows.
 func readAll(ctx context.Context, flows []mirror.Flow) ([]mirror.Status, error) {
 	statuses, errs := make([]mirror.Status, len(flows)), make([]error, len(flows))
 	var asking sync.WaitGroup

@@ -55,8 +55,8 @@ func checkFactor(cmd *cobra.Command, factor int) error {
 	return nil
 }
 
-// takers returns the brokers that take new replicas.
-func takers(state *replicas.State) (all []balance.Broker) {
+// eligibleBrokers returns the brokers that accept new replicas.
+func eligibleBrokers(state *replicas.State) (all []balance.Broker) {
 	for _, b := range state.Brokers {
 		if !b.Fenced && !b.Cordoned {
 			all = append(all, balance.Broker{ID: b.ID, Rack: b.Rack})
@@ -65,7 +65,7 @@ func takers(state *replicas.State) (all []balance.Broker) {
 	return all
 }
 
-// planned returns partitions as they will be after the moves under way, which a plan builds on.
+// planned returns the partitions as they will be after the moves in progress. Plans start from that state.
 func planned(partitions []*replicas.Partition) []balance.Partition {
 	all := make([]balance.Partition, len(partitions))
 	for i, p := range partitions {
@@ -75,9 +75,10 @@ func planned(partitions []*replicas.Partition) []balance.Partition {
 	return all
 }
 
-// planBalance returns the moves that even out the selected topics. A factor of 0 keeps that of each partition.
+// planBalance returns the moves that even out the selected topics. A factor of 0 keeps each partition's replication
+// factor.
 func (s *session) planBalance(state *replicas.State, sel selection, factor int) (moves []move, err error) {
-	brokers := takers(state)
+	brokers := eligibleBrokers(state)
 	if len(brokers) == 0 {
 		return nil, errors.New("no broker accepts replicas: all are down or cordoned")
 	}

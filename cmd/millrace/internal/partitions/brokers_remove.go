@@ -62,7 +62,7 @@ func (rm *removal) run(ctx context.Context, s *session, state *replicas.State) e
 	r := removalReport{Broker: rm.id, report: newReport()}
 	if rm.dryRun {
 		if len(j.moves) == 0 {
-			s.sayf("nothing to move\nnothing was changed: leave out --dry-run to remove broker %d", rm.id)
+			s.printf("nothing to move\nnothing was changed: leave out --dry-run to remove broker %d", rm.id)
 		}
 		return errors.Join(s.execute(ctx, state, j, r.report), s.finish(r))
 	}
@@ -73,7 +73,7 @@ func (rm *removal) run(ctx context.Context, s *session, state *replicas.State) e
 		err = fmt.Errorf("%w\nbroker %d is still in the cluster: run this command again to continue", err, rm.id)
 	} else if err = rm.unregister(ctx, s, state); err == nil {
 		r.Executed, r.Finished, r.Removed = true, true, true
-		s.sayf("removed broker %d", rm.id)
+		s.printf("removed broker %d", rm.id)
 	}
 	return errors.Join(err, s.finish(r))
 }
@@ -101,7 +101,7 @@ func (rm *removal) plan(state *replicas.State) (*job, error) {
 		return nil, fmt.Errorf("there is no leader to copy from for %s: start a broker that was in sync, delete the topic, "+
 			`or give up records with "millrace partitions elect --unclean"`, some(offline))
 	}
-	others := slices.DeleteFunc(takers(state), func(b balance.Broker) bool { return b.ID == rm.id })
+	others := slices.DeleteFunc(eligibleBrokers(state), func(b balance.Broker) bool { return b.ID == rm.id })
 	all, j := state.Where(anyPartition), &job{moveFlags: rm.moveFlags}
 	var short []*replicas.Partition
 	fewest := len(state.Brokers)
@@ -127,7 +127,7 @@ func (rm *removal) plan(state *replicas.State) (*job, error) {
 
 func (rm *removal) isLiveOther(b replicas.Broker) bool { return b.ID != rm.id && !b.Fenced }
 
-// cordon keeps new partitions off a live broker (KIP-1066). Only the broker itself can be asked for that.
+// cordon keeps new partitions off a live broker (KIP-1066). The request must go to that broker itself.
 func (rm *removal) cordon(ctx context.Context, s *session, b *replicas.Broker) error {
 	if b.Fenced || b.Cordoned {
 		return nil
@@ -136,14 +136,14 @@ func (rm *removal) cordon(ctx context.Context, s *session, b *replicas.Broker) e
 	if err != nil {
 		return fmt.Errorf("cordon the broker: %w", err)
 	}
-	s.sayf("cordoned broker %d", b.ID)
+	s.printf("cordoned broker %d", b.ID)
 	return nil
 }
 
 // evacuate moves replicas until the broker has none. A broker that is not cordoned may get new ones meanwhile.
 func (rm *removal) evacuate(ctx context.Context, s *session, r *report) error {
 	for {
-		state, err := s.look(ctx)
+		state, err := s.loadState(ctx)
 		if err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func (rm *removal) evacuate(ctx context.Context, s *session, r *report) error {
 	}
 }
 
-// unregister asks another broker than the one that leaves, which might stop before it answers.
+// unregister sends the request to another broker, because the leaving broker might stop before it responds.
 func (rm *removal) unregister(ctx context.Context, s *session, state *replicas.State) (err error) {
 	for _, b := range state.Brokers {
 		if !rm.isLiveOther(b) {
@@ -174,8 +174,8 @@ func (rm *removal) unregister(ctx context.Context, s *session, state *replicas.S
 		if err != nil {
 			continue
 		}
-		// An attempt whose answer was lost may have done it.
-		if err = refusal(resp.ErrorCode, resp.ErrorMessage); err == nil || errors.Is(err, kerr.BrokerIDNotRegistered) {
+		// An earlier attempt may have succeeded although its response was lost.
+		if err = responseError(resp.ErrorCode, resp.ErrorMessage); err == nil || errors.Is(err, kerr.BrokerIDNotRegistered) {
 			return nil
 		}
 	}

@@ -43,11 +43,11 @@ func newElect(f *cli.Flags) *cobra.Command {
 				all, err := s.elect(ctx, how, sel.where(state, needs))
 				for _, e := range all {
 					if e.Error == "" {
-						s.sayf("elected a leader of %s", name(e.Topic, e.Partition))
+						s.printf("elected a leader of %s", name(e.Topic, e.Partition))
 					}
 				}
 				if len(all) == 0 && err == nil {
-					s.sayf("no partition needs an election")
+					s.printf("no partition needs an election")
 				}
 				return errors.Join(s.finish(all), err)
 			})
@@ -67,7 +67,7 @@ func canHavePreferredLeader(p *replicas.Partition) bool {
 	return lacksPreferredLeader(p) && !p.Offline() && slices.Contains(p.ISR, p.Replicas[0])
 }
 
-// elect returns the elections that were needed, and the errors of those that failed.
+// elect elects leaders for partitions. It returns the elections that were needed, and an error if any failed.
 func (s *session) elect(ctx context.Context, how kadm.ElectLeadersHow, partitions []*replicas.Partition) ([]election, error) {
 	all := []election{}
 	if len(partitions) == 0 { // an empty request would mean all partitions

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// A filter lets a partition pass that is in any of the states asked for. The zero value lets all pass.
+// A filter matches a partition that is in any of the selected states. The zero value matches all partitions.
 type filter struct{ underReplicated, offline, moving bool }
 
 func (f filter) passes(p *replicas.Partition) bool {

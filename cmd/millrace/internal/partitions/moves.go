@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// A move gives a partition other replicas, or the same in another order.
+// A move changes a partition's replicas, or their order.
 type move struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
@@ -24,7 +24,7 @@ type move struct {
 	Error     string  `json:"error,omitempty"`
 }
 
-// appendMove adds the move of p to a target, unless p is there or on its way there.
+// appendMove adds a move of p to the replicas to, unless p already has them or is moving to them.
 func appendMove(all []move, p *replicas.Partition, to []int32) []move {
 	if slices.Equal(p.Target(), to) {
 		return all
@@ -59,22 +59,22 @@ func (m *moveFlags) addNoWait(cmd *cobra.Command) {
 
 const resumeHint = `"millrace partitions reassign --wait" waits for them, removes throttles and elects leaders`
 
-// A job is moves, and what is done around them.
+// A job is a set of moves, with the settings for throttling, waiting and elections.
 type job struct {
 	moveFlags
 	moves   []move
-	scope   selection // the partitions whose moves are waited for, and whose preferred leaders are elected
-	cleanUp bool      // remove throttles also if this job has set none
+	scope   selection // the partitions to wait for and to elect preferred leaders for
+	cleanUp bool      // remove throttles even if this job has set none
 }
 
-// execute shows a job's moves, starts them and waits for them. It adds what it has done to r.
+// execute prints a job's moves, starts them and waits for them. It records the outcome in r.
 func (s *session) execute(ctx context.Context, state *replicas.State, j *job, r *report) error {
 	if err := s.showMoves(j.moves); err != nil {
 		return err
 	}
 	defer func() { r.Moves = append(r.Moves, j.moves...) }()
 	if j.dryRun {
-		s.sayDryRun(j.moves)
+		s.printDryRun(j.moves)
 		return nil
 	}
 	r.Executed, r.Finished = true, false
@@ -86,7 +86,7 @@ func (s *session) execute(ctx context.Context, state *replicas.State, j *job, r 
 	refused := s.alter(ctx, j.moves, false)
 	started := slices.DeleteFunc(slices.Clone(j.moves), func(m move) bool { return m.Error != "" })
 	if j.noWait && len(started) > 0 {
-		s.sayf("started %s: %s", cli.Count(len(started), "move"), resumeHint)
+		s.printf("started %s: %s", cli.Count(len(started), "move"), resumeHint)
 		return refused
 	}
 	if refused != nil && len(started) == 0 {
@@ -96,7 +96,7 @@ func (s *session) execute(ctx context.Context, state *replicas.State, j *job, r 
 		return refused
 	}
 	if j.noWait && len(state.Where((*replicas.Partition).Moving)) > 0 {
-		s.sayf("earlier moves are in progress: %s", resumeHint)
+		s.printf("earlier moves are in progress: %s", resumeHint)
 		return nil
 	}
 	err := s.complete(ctx, j, started, r)
@@ -106,7 +106,7 @@ func (s *session) execute(ctx context.Context, state *replicas.State, j *job, r 
 // complete waits for the moves of a job, removes the throttle and elects the preferred leaders.
 func (s *session) complete(ctx context.Context, j *job, started []move, r *report) error {
 	awaited, throttled := j.scope, j.throttle > 0 || j.cleanUp
-	if throttled { // the rate is common to all moves of the cluster
+	if throttled { // all moves in the cluster share the rate, so wait for all
 		awaited = nil
 	}
 	state, err := s.await(ctx, awaited, started)
@@ -114,12 +114,12 @@ func (s *session) complete(ctx context.Context, j *job, started []move, r *repor
 		return fmt.Errorf("%w\nthe moves continue: %s", err, resumeHint)
 	}
 	var failures cli.Failures
-	astray := strayed(state, started)
-	for _, m := range astray {
+	missed := offTarget(state, started)
+	for _, m := range missed {
 		failures.Add(name(m.Topic, m.Partition), fmt.Errorf("the move to %s was cancelled or replaced", ids(m.To)))
 	}
-	if n := len(started) - len(astray); n > 0 {
-		s.sayf("reassigned %s", cli.Count(n, "partition"))
+	if n := len(started) - len(missed); n > 0 {
+		s.printf("reassigned %s", cli.Count(n, "partition"))
 	}
 	if throttled {
 		err = s.removeThrottle(ctx, state)
@@ -127,9 +127,9 @@ func (s *session) complete(ctx context.Context, j *job, started []move, r *repor
 	elections, notElected := s.elect(ctx, kadm.ElectPreferredReplica, j.scope.where(state, canHavePreferredLeader))
 	if n := len(slices.DeleteFunc(elections, func(e election) bool { return e.Error != "" })); n > 0 {
 		r.Elected += n
-		s.sayf("elected %s", cli.Count(n, "preferred leader"))
+		s.printf("elected %s", cli.Count(n, "preferred leader"))
 	}
-	r.Finished = len(astray) == 0
+	r.Finished = len(missed) == 0
 	return errors.Join(failures.Err(), err, notElected)
 }
 
@@ -144,7 +144,7 @@ func (s *session) showMoves(moves []move) error {
 	return table.Write(s.out)
 }
 
-func (s *session) sayDryRun(moves []move) {
+func (s *session) printDryRun(moves []move) {
 	if len(moves) == 0 {
 		return
 	}
@@ -152,10 +152,11 @@ func (s *session) sayDryRun(moves []move) {
 	for _, m := range moves {
 		copies += len(replicas.Without(m.To, m.From...))
 	}
-	s.sayf("\n%s to copy\nnothing was changed: leave out --dry-run to do it", cli.Count(copies, "replica"))
+	s.printf("\n%s to copy\nnothing was changed: leave out --dry-run to do it", cli.Count(copies, "replica"))
 }
 
-// alter starts moves, or cancels those of their partitions. It sets the Error of each that has failed.
+// alter starts the moves or, with cancel, cancels the reassignments of their partitions. It sets Error on each move
+// that failed.
 func (s *session) alter(ctx context.Context, moves []move, cancel bool) error {
 	var req kadm.AlterPartitionAssignmentsReq
 	for _, m := range moves {

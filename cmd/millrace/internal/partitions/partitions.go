@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package partitions has the commands that look after the replicas of a cluster: "millrace partitions" and
-// "millrace brokers". They speak Kafka's protocol and work with any cluster of it.
+// Package partitions implements the commands that manage a cluster's replicas: "millrace partitions" and "millrace
+// brokers". They work with any cluster that speaks Kafka's protocol.
 package partitions
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// New is "millrace partitions".
+// New returns the command "millrace partitions".
 func New(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("partitions", "List partitions, move their replicas and elect their leaders",
 		newList(f), newReassign(f), newBalance(f), newElect(f))
@@ -27,7 +27,7 @@ func New(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// NewBrokers is "millrace brokers".
+// NewBrokers returns the command "millrace brokers".
 func NewBrokers(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("brokers", "List the brokers of a cluster, or remove one", newBrokersList(f), newBrokersRemove(f))
 	f.Add(cmd)
@@ -41,8 +41,8 @@ type session struct {
 	adm        *kadm.Client
 	out, notes io.Writer
 	throttled  map[string]bool // the topics that this session has throttled
-	rate       rate            // that this session has set
-	unrated    []int32         // the brokers that were down then, and have not got it yet
+	rate       rate            // the throttle rate that this session has set
+	unrated    []int32         // brokers that were down when the rate was set, and still lack it
 }
 
 // connect runs fn with a session and the state of the cluster.
@@ -54,7 +54,7 @@ func connect(cmd *cobra.Command, f *cli.Flags, fn func(ctx context.Context, s *s
 	defer client.Close()
 	s := &session{flags: f, client: client, adm: kadm.NewClient(client), out: cmd.OutOrStdout(), notes: cmd.ErrOrStderr(), throttled: map[string]bool{}}
 	s.adm.SetTimeoutMillis(int32(min(f.Timeout.Milliseconds(), 1<<31-1)))
-	state, err := s.look(cmd.Context())
+	state, err := s.loadState(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *session) step(ctx context.Context, fn func(ctx context.Context) error) 
 	return err
 }
 
-func (s *session) look(ctx context.Context) (state *replicas.State, err error) {
+func (s *session) loadState(ctx context.Context) (state *replicas.State, err error) {
 	err = s.step(ctx, func(ctx context.Context) error {
 		if state, err = replicas.Look(ctx, s.client); err == nil {
 			state.Measure(ctx, s.client)
@@ -82,8 +82,8 @@ func (s *session) look(ctx context.Context) (state *replicas.State, err error) {
 	return state, err
 }
 
-// sayf prints a line of the result, unless that is JSON.
-func (s *session) sayf(format string, args ...any) {
+// printf prints a line of the result, unless --json is set.
+func (s *session) printf(format string, args ...any) {
 	if !s.flags.JSON {
 		fmt.Fprintf(s.out, format+"\n", args...)
 	}
@@ -92,7 +92,7 @@ func (s *session) sayf(format string, args ...any) {
 // notef prints a line on standard error.
 func (s *session) notef(format string, args ...any) { fmt.Fprintf(s.notes, format+"\n", args...) }
 
-// finish prints the result of a command that has used sayf, if that is to be JSON.
+// finish prints result if --json is set. Otherwise the command has already printed its text with printf.
 func (s *session) finish(result any) error {
 	return s.flags.Print(s.out, result, func(io.Writer) error { return nil })
 }

@@ -22,7 +22,7 @@ type reassignFlags struct {
 	cancel, wait bool
 }
 
-// A target is the replicas that a partition is to have, or all partitions of a topic.
+// A target holds the desired replicas of one partition, or of all partitions of a topic.
 type target struct {
 	selector
 	replicas []int32
@@ -109,7 +109,7 @@ func checkReplicas(all []int32) error {
 	return nil
 }
 
-// targets returns the partitions that the arguments or the file name, and where they go.
+// targets returns the partitions that the arguments or the file name, and their desired replicas.
 func (f *reassignFlags) targets(cmd *cobra.Command, args []string) (sel selection, all []target, err error) {
 	if f.file != "" {
 		if all, err = readTargets(f.file, cmd.InOrStdin()); err != nil {
@@ -127,7 +127,8 @@ func (f *reassignFlags) targets(cmd *cobra.Command, args []string) (sel selectio
 	return sel, all, err
 }
 
-// movesTo returns the moves to targets. It refuses one that could not end because a broker is unknown or down.
+// movesTo returns the moves that reach targets. It rejects a move that could not finish because a broker is unknown or
+// down.
 func movesTo(state *replicas.State, targets []target) (moves []move, err error) {
 	wanted := make(map[selector][]int32, len(targets))
 	for _, t := range targets {
@@ -162,38 +163,38 @@ func noSuchBroker(state *replicas.State, id int32) error {
 	return fmt.Errorf("there is no broker %d: the cluster has %s", id, ids(all))
 }
 
-// run executes a job that is all of a command.
+// run executes a command that consists of a single job, and prints the result.
 func (s *session) run(ctx context.Context, state *replicas.State, j *job) error {
 	earlier := len(j.scope.where(state, (*replicas.Partition).Moving))
 	if len(j.moves) == 0 && earlier == 0 {
-		s.sayf("nothing to move")
+		s.printf("nothing to move")
 	}
 	r := newReport()
 	err := s.execute(ctx, state, j, r)
 	if len(j.moves) == 0 && earlier > 0 {
 		if r.Finished {
-			s.sayf("%s ended", cli.Count(earlier, "move"))
+			s.printf("%s ended", cli.Count(earlier, "move"))
 		} else if j.dryRun {
-			s.sayf("nothing to move beyond %s in progress", cli.Count(earlier, "move"))
+			s.printf("nothing to move beyond %s in progress", cli.Count(earlier, "move"))
 		}
 	}
 	return errors.Join(err, s.finish(r))
 }
 
-// cancel takes the selected partitions that are moving back to their replicas from before.
+// cancel returns the selected partitions that are moving to their original replicas.
 func (s *session) cancel(ctx context.Context, state *replicas.State, sel selection, dryRun bool) error {
 	r := newReport()
 	for _, p := range sel.where(state, (*replicas.Partition).Moving) {
 		r.Moves = append(r.Moves, move{Topic: p.Topic, Partition: p.Partition, From: p.Target(), To: p.Source()})
 	}
 	if len(r.Moves) == 0 {
-		s.sayf("no move to cancel")
+		s.printf("no move to cancel")
 	}
 	if err := s.showMoves(r.Moves); err != nil {
 		return err
 	}
 	if dryRun {
-		s.sayf("\nnothing was changed: leave out --dry-run to do it")
+		s.printf("\nnothing was changed: leave out --dry-run to do it")
 		return s.finish(r)
 	}
 	err := s.alter(ctx, r.Moves, true)
@@ -210,12 +211,12 @@ func (s *session) cancel(ctx context.Context, state *replicas.State, sel selecti
 	return errors.Join(err, s.finish(r))
 }
 
-// awaitCancellation waits until the cluster has dropped the replicas that the moves had added. It can do so only while
-// enough of the old ones are in sync.
+// awaitCancellation waits until the cluster has dropped the replicas that the moves had added. The cluster can drop
+// them only while enough of the original replicas are in sync.
 func (s *session) awaitCancellation(ctx context.Context, cancelled selection) error {
 	if _, err := s.await(ctx, cancelled, nil); err != nil {
 		return fmt.Errorf("wait for the old replicas: %w", err)
 	}
-	s.sayf("cancelled %s", cli.Count(len(cancelled), "move"))
+	s.printf("cancelled %s", cli.Count(len(cancelled), "move"))
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 
 const fileExample = `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3]}]}`
 
-// readTargets reads a file as kafka-reassign-partitions takes it for --reassignment-json-file. The path "-" is stdin.
+// readTargets reads a file in the format of kafka-reassign-partitions --reassignment-json-file. The path "-" is stdin.
 func readTargets(path string, stdin io.Reader) ([]target, error) {
 	if path == "-" {
 		return decodeTargets(stdin)

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// A selection is the partitions that a command is about. An empty one is all of the cluster.
+// A selection names the partitions that a command works on. An empty selection means all partitions.
 type selection []selector
 
 type selector struct {
@@ -53,7 +53,7 @@ func (sel selection) check(state *replicas.State) error {
 	return nil
 }
 
-// where returns the selected partitions for which is holds, in order and each once.
+// where returns the selected partitions that satisfy the predicate, sorted and without duplicates.
 func (sel selection) where(state *replicas.State, is func(*replicas.Partition) bool) []*replicas.Partition {
 	named := make(map[selector]bool, len(sel))
 	for _, s := range sel {

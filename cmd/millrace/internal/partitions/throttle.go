@@ -19,14 +19,15 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// Kafka's throttle (KIP-73) is a rate on each broker, and on each topic the replicas for which the rate holds.
+// Kafka's replication throttle (KIP-73) consists of a rate on each broker and, on each topic, the list of replicas that
+// the rate applies to.
 const (
 	leaderRate       = "leader.replication.throttled.rate"
 	followerRate     = "follower.replication.throttled.rate"
 	leaderReplicas   = "leader.replication.throttled.replicas"
 	followerReplicas = "follower.replication.throttled.replicas"
 
-	maxConfigBytes = 1<<15 - 1 // of a value in Apache Kafka
+	maxConfigBytes = 1<<15 - 1 // maximum length of a config value in Apache Kafka
 	minRate        = 1 << 10
 )
 
@@ -47,7 +48,7 @@ func (r *rate) Set(text string) error {
 
 type configChange = kmsg.IncrementalAlterConfigsRequestResource
 
-// changeOf sets configs of a topic or broker, and deletes those whose value is empty.
+// changeOf returns a change that sets configs of a topic or broker. An empty value deletes the config.
 func changeOf(kind kmsg.ConfigResourceType, resource any, values map[string]string) configChange {
 	c := configChange{ResourceType: kind, ResourceName: fmt.Sprint(resource)}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -60,7 +61,7 @@ func changeOf(kind kmsg.ConfigResourceType, resource any, values map[string]stri
 	return c
 }
 
-// alterConfigs makes changes. A topic that has been deleted meanwhile is no error.
+// alterConfigs applies changes. It ignores topics that have been deleted in the meantime.
 func (s *session) alterConfigs(ctx context.Context, changes ...configChange) error {
 	return s.step(ctx, func(ctx context.Context) error {
 		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: changes}).RequestWith(ctx, s.client)
@@ -70,15 +71,15 @@ func (s *session) alterConfigs(ctx context.Context, changes ...configChange) err
 		var failures cli.Failures
 		for _, r := range resp.Resources {
 			if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-				failures.Add(strings.ToLower(r.ResourceType.String())+" "+cli.Clean(r.ResourceName), refusal(r.ErrorCode, r.ErrorMessage))
+				failures.Add(strings.ToLower(r.ResourceType.String())+" "+cli.Clean(r.ResourceName), responseError(r.ErrorCode, r.ErrorMessage))
 			}
 		}
 		return failures.Err()
 	})
 }
 
-// refusal returns the error of a response, or nil.
-func refusal(code int16, message *string) error {
+// responseError returns the error of a response, or nil.
+func responseError(code int16, message *string) error {
 	if message == nil {
 		return kerr.ErrorForCode(code)
 	}
@@ -89,7 +90,7 @@ func rateOf(broker int32, value string) configChange {
 	return changeOf(kmsg.ConfigResourceTypeBroker, broker, map[string]string{leaderRate: value, followerRate: value})
 }
 
-// rates returns the changes that give all live brokers a rate, or with "" none.
+// rates returns the changes that set a rate on all live brokers, or remove it if value is "".
 func rates(state *replicas.State, value string) (all []configChange) {
 	for _, b := range state.Brokers {
 		if !b.Fenced {
@@ -99,7 +100,7 @@ func rates(state *replicas.State, value string) (all []configChange) {
 	return all
 }
 
-// setThrottle limits moves that are about to start, and those under way.
+// setThrottle throttles the moves that are about to start, and the moves in progress.
 func (s *session) setThrottle(ctx context.Context, state *replicas.State, moves []move, limit rate) error {
 	moves = slices.Clone(moves)
 	for _, p := range state.Where((*replicas.Partition).Moving) {
@@ -140,15 +141,16 @@ func (s *session) setThrottle(ctx context.Context, state *replicas.State, moves 
 	return nil
 }
 
-// rateReturned gives the rate to brokers that have returned. One that fails to take it is tried again by the next call.
-func (s *session) rateReturned(ctx context.Context, state *replicas.State) {
+// throttleReturned sets the rate on brokers that have come back up. If that fails for a broker, the next call retries.
+func (s *session) throttleReturned(ctx context.Context, state *replicas.State) {
 	s.unrated = slices.DeleteFunc(s.unrated, func(id int32) bool {
 		b := state.Broker(id)
 		return b != nil && !b.Fenced && s.alterConfigs(ctx, rateOf(id, s.rate.String())) == nil
 	})
 }
 
-// replicaList returns the value of a config that names replicas: all of the topic, if the list is too long.
+// replicaList returns the value of a throttled-replicas config. If the list is too long, it returns "*", which means
+// all replicas of the topic.
 func replicaList(all []string) string {
 	slices.Sort(all)
 	if list := strings.Join(slices.Compact(all), ","); len(list) <= maxConfigBytes {
@@ -157,8 +159,8 @@ func replicaList(all []string) string {
 	return "*"
 }
 
-// removeThrottle deletes the throttle's configs from all topics and live brokers. The rate of a broker that is down
-// stays, but holds for no replica.
+// removeThrottle deletes the throttle's configs from all topics and live brokers. A broker that is down keeps its rate,
+// but the rate then applies to no replica.
 func (s *session) removeThrottle(ctx context.Context, state *replicas.State) error {
 	topics, err := s.throttledTopics(ctx, state)
 	if err == nil {
@@ -172,14 +174,14 @@ func (s *session) removeThrottle(ctx context.Context, state *replicas.State) err
 		return fmt.Errorf("remove the throttle: %w", err)
 	}
 	if len(topics) > 0 {
-		s.sayf("removed the throttle")
+		s.printf("removed the throttle")
 	}
 	return nil
 }
 
 // removeIdleThrottle removes the throttle unless a move still needs it.
 func (s *session) removeIdleThrottle(ctx context.Context) error {
-	state, err := s.look(ctx)
+	state, err := s.loadState(ctx)
 	if err != nil || len(state.Where((*replicas.Partition).Moving)) > 0 {
 		return err
 	}
@@ -202,7 +204,7 @@ func (s *session) throttledTopics(ctx context.Context, state *replicas.State) (t
 			return err
 		}
 		for _, r := range resp.Resources {
-			// The broker that answers may not know yet of a throttle that was set a moment ago.
+			// The responding broker may not know yet about a throttle that was set a moment ago.
 			if s.throttled[r.ResourceName] || slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 				return c.Source == kmsg.ConfigSourceDynamicTopicConfig
 			}) {

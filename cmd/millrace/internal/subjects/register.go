@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// A file says how a schema is read.
+// A file holds the flags that control how a schema file is read.
 type file struct {
 	language   string
 	references []string
@@ -29,7 +29,7 @@ var (
 	extensions = map[string]string{".proto": "protobuf", ".json": "json"}
 )
 
-// maxFile is above what registries take.
+// maxFile limits a schema file's size. It is larger than any schema that registries accept.
 const maxFile = 16 << 20
 
 func (f *file) add(cmd *cobra.Command) *cobra.Command {
@@ -92,7 +92,7 @@ func (f *flags) newRegister() *cobra.Command {
 	})
 }
 
-// asRegistered is the version by which sr asks for the check of a registration.
+// asRegistered is the version that makes sr run the same compatibility check as a registration would.
 const asRegistered = -2
 
 func (f *flags) newCheck() *cobra.Command {

@@ -16,13 +16,13 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// flags are those that the commands share.
+// flags are the flags that the subcommands share.
 type flags struct {
 	registry cli.Registry
 	output   cli.Flags // only JSON is set
 }
 
-// New is "millrace schemas".
+// New returns the command "millrace schemas".
 func New() *cobra.Command {
 	var f flags
 	cmd := cli.Group("schemas", "List, get, register and check the schemas of a registry", f.newList(), f.newGet(), f.newRegister(), f.newCheck())
