@@ -17,19 +17,20 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// An output is a column of the rows that a mapping makes. Its name, type and inputs follow from the expression and the
-// table alone. So an event without a row has them too, and a column whose inputs are unchanged need not be computed.
+// An output is a column of the rows that a mapping produces. Its name, type and inputs depend only on the expression
+// and the table. So they are known even for an event without a row, and a column whose inputs are unchanged need not be
+// computed.
 type output struct {
 	change.Column
-	copyOf string         // the column that it copies, or ""
-	eval   func() ref.Val // if it is no copy
+	copyOf string         // the input column that it copies, or ""
+	eval   func() ref.Val // nil for a copy
 	reads  reads
 }
 
-// nullType is the type of a constant null. It goes with any other.
+// nullType is the type of a constant null. It is compatible with every other type.
 const nullType change.Type = "null"
 
-// A shaper finds the outputs of an expression for a table.
+// A shaper derives the output columns of an expression for a table.
 type shaper struct {
 	*scope
 	*expression
@@ -152,8 +153,8 @@ func (s shaper) evaluator(e ast.Expr) (func() ref.Val, error) {
 	}, err
 }
 
-// choice returns the columns of both rows. One that the chosen row lacks is null. A condition on the topic alone
-// chooses for the whole table.
+// choice returns the columns of a conditional: the union of both branches. A column that the chosen branch lacks is
+// null. A condition that reads only the topic is evaluated once, for the whole table.
 func (s shaper) choice(condition, then, otherwise ast.Expr) ([]output, error) {
 	test, err := s.evaluator(condition)
 	if err != nil {
@@ -211,7 +212,7 @@ var columnTypes = map[types.Kind]change.Type{
 	types.ListKind: change.JSON, types.MapKind: change.JSON, types.NullTypeKind: nullType,
 }
 
-// typeOf returns the type of a column for the results of e, or "".
+// typeOf returns the column type for the results of e, or "" if it is unknown.
 func (s shaper) typeOf(e ast.Expr) change.Type {
 	function, args := call(e)
 	if function == "double" {
@@ -284,7 +285,7 @@ var numberTypes = []change.Type{change.Int, change.Decimal, change.Float}
 
 func isNumber(t change.Type) bool { return slices.Contains(numberTypes, t) }
 
-// common returns a type for the values of two.
+// common returns a type that can hold values of both a and b.
 func common(a, b change.Type) change.Type {
 	switch {
 	case a == "" || b == "":
@@ -299,8 +300,8 @@ func common(a, b change.Type) change.Type {
 	return change.Text
 }
 
-// markKey finds the outputs that stand for the table's key. They may differ from it only if the record's key is mapped
-// too, since a tombstone has nothing else.
+// markKey marks the outputs that correspond to the table's key columns. They may differ from those columns only if the
+// record key is mapped too, because a tombstone has nothing but its key.
 func markKey(all []output, t envelope.Table, keyMapped bool) error {
 	for _, c := range t.Columns {
 		if !c.Key {

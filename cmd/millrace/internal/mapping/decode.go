@@ -16,11 +16,11 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// digits has the text of each double that was read from the current record. A double that is found here is written
-// with that text, so a decimal of any length comes through whichever way an expression copies it.
+// digits maps each double read from the current record to its original text. A double found here is written with that
+// text, so a decimal of any length keeps its precision however an expression copies it.
 type digits map[float64]jsondoc.Value
 
-// decodeData returns a key or value: JSON as its value, other text as a string, the rest as bytes.
+// decodeData decodes a key or value: JSON to its value, other text to a string, and anything else to bytes.
 func (d digits) decodeData(data []byte) ref.Val {
 	if v, ok := jsondoc.Parse(data); ok {
 		return d.decode(v)
@@ -75,7 +75,7 @@ func (d digits) decode(v jsondoc.Value) ref.Val {
 	}
 }
 
-// maxNeighbours bounds the search for a double of its own, per number.
+// maxNeighbours bounds the search for an unused double, per number.
 const maxNeighbours = 1000
 
 func (d digits) decodeNumber(v jsondoc.Value) ref.Val {

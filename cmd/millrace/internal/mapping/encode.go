@@ -16,12 +16,12 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// maxResult bounds the JSON of a result: a list may hold one large value many times at little cost.
+// maxResult limits the size of a result's JSON. A list can repeat one large value many times at little CEL cost.
 const maxResult = 64 << 20
 
 var errTooLarge = errors.New("the result is larger than 64 MiB")
 
-// data returns a result as a key or value: a null as nil, text and bytes as they are, the rest as JSON.
+// data encodes a result as a key or value: null as nil, text and bytes unchanged, and anything else as JSON.
 func (d digits) data(v ref.Val) ([]byte, error) {
 	v, _ = present(v)
 	switch v := v.(type) {

@@ -29,7 +29,7 @@ import (
 // maxCost bounds the work of one expression for one record, in CEL's units: about one per operation.
 const maxCost = 10_000_000
 
-// baseEnv has all that does not depend on a task.
+// baseEnv is the part of the CEL environment that all tasks share.
 var baseEnv = sync.OnceValues(func() (*cel.Env, error) {
 	dyn := cel.DynType
 	replaced := &celenv.LibrarySubset{ExcludeFunctions: []*celenv.Function{
@@ -47,7 +47,7 @@ var baseEnv = sync.OnceValues(func() (*cel.Env, error) {
 		cel.Variable("text", cel.StringType), cel.Variable("topic", cel.StringType), cel.Variable("timestamp", cel.TimestampType),
 		cel.OptionalTypes(), cel.EnableIdentifierEscapeSyntax(),
 		ext.Strings(), ext.Math(), ext.Lists(), ext.Sets(), ext.Regex(), ext.Bindings(), ext.TwoVarComprehensions(),
-		ext.Encoders(ext.EncodersVersion(0)), // later versions have JSON that rounds whole numbers
+		ext.Encoders(ext.EncodersVersion(0)), // later versions add JSON functions that round integers
 		binary("div", cel.IntType, cel.IntType, cel.IntType, func(a, b ref.Val) ref.Val { return a.(types.Int).Divide(b) }),
 		binary("round", dyn, cel.IntType, dyn, round),
 		unary(overloads.TypeConvertTimestamp, cel.StringType, cel.TimestampType, parseTimestamp),
@@ -61,7 +61,7 @@ var baseEnv = sync.OnceValues(func() (*cel.Env, error) {
 	})...)
 })
 
-// newEnv adds the functions that use the digits of a task's record.
+// newEnv extends baseEnv with the functions that use d, the number texts of a task's current record.
 func newEnv(d digits) (*cel.Env, error) {
 	env, err := baseEnv()
 	if err != nil {
@@ -98,7 +98,8 @@ func binary(name string, a, b, result *cel.Type, do func(a, b ref.Val) ref.Val) 
 	return cel.Function(name, cel.Overload("own"+name, []*cel.Type{a, b}, result, cel.BinaryBinding(do)))
 }
 
-// round rounds the decimal digits of x, halves away from zero: 1.005 becomes 1.01, although its double lies below.
+// round rounds the decimal digits of x, half away from zero: 1.005 becomes 1.01, although the nearest double is
+// slightly less than 1.005.
 func round(x, places ref.Val) ref.Val {
 	n := places.(types.Int)
 	f, ok := toFloat(x)
@@ -141,7 +142,7 @@ func Check(expression string) error {
 	return err
 }
 
-// An expression is checked, and ready to run as a whole or in parts.
+// An expression is a checked CEL expression that can run as a whole or in parts.
 type expression struct {
 	env     *cel.Env
 	digits  digits
@@ -180,7 +181,8 @@ func compile(env *cel.Env, d digits, text string, want *cel.Type) (x *expression
 	return x, err
 }
 
-// sizeCost charges for the size of what our own functions build. CEL knows the costs of the others.
+// sizeCost charges this package's functions by the size of the data they handle. CEL knows the costs of its own
+// functions.
 type sizeCost struct{}
 
 // CallCost implements CEL's ActualCostEstimator.

@@ -15,13 +15,13 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A tablePlan is how a mapping treats the change events of one table.
+// A tablePlan describes how a mapping treats the change events of one table.
 type tablePlan struct {
 	envelope.Table
-	onRow   map[string]bool // by the rule's name: its variable value is the row, not the envelope
-	outputs []output        // of the rule "value", if that is on the row
+	onRow   map[string]bool // by rule name: whether the variable value is the row, not the envelope
+	outputs []output        // of the rule "value", if it works on the row
 	columns jsondoc.Value
-	added   []change.Column // that a rule "value" on the envelope has added so far
+	added   []change.Column // columns that a "value" rule on the envelope has added so far
 }
 
 func (s *scope) planTable(e *envelope.Event, t envelope.Table) (*tablePlan, error) {
@@ -70,7 +70,7 @@ func (p *tablePlan) keyOf(row jsondoc.Object) jsondoc.Object {
 	return slices.DeleteFunc(slices.Clone(row), func(f jsondoc.Field) bool { return !p.IsKey(string(f.Name)) })
 }
 
-// unchanged returns the columns that a row leaves out.
+// unchanged returns the columns that a row omits or marks as unchanged.
 func (p *tablePlan) unchanged(row jsondoc.Object) (names []string) {
 	for i, c := range p.Columns {
 		if i < len(row) && string(row[i].Name) == c.Name && !envelope.Unchanged(row[i].Value) {
@@ -83,7 +83,8 @@ func (p *tablePlan) unchanged(row jsondoc.Object) (names []string) {
 	return names
 }
 
-// rowObject returns a row in which an unknown column is an error, also for has and ?: it is not absent from the table.
+// rowObject returns row as an object. Reading a column in unknown is an error, even with has or ?, because the column
+// exists in the table and only its value is missing.
 func (s *scope) rowObject(row jsondoc.Object, unknown []string) *object {
 	o := &object{fields: make([]field, 0, len(row)+len(unknown)), digits: s.digits}
 	for _, f := range row {
@@ -107,7 +108,7 @@ func (s *scope) bind(e *envelope.Event, p *tablePlan, r *rule) {
 	}
 }
 
-// bindRow is bind as if the event had led to this row.
+// bindRow is like bind, but uses row as the event's new row.
 func (s *scope) bindRow(e *envelope.Event, p *tablePlan, r *rule, row jsondoc.Object) {
 	s.value = s.rowObject(row, p.unchanged(row))
 	if p.onRow[r.name] && !r.reads.of("event") {
@@ -140,7 +141,7 @@ func (s *scope) applyToEvent(e *envelope.Event) error {
 			err = s.mapRows(*e, p)
 		case r.name == "value":
 			err = s.mapEnvelope(r, e, p)
-		case r.name == "key" && !e.HasRow(): // it goes to every partition
+		case r.name == "key" && !e.HasRow(): // an event without a row goes to every partition
 		default:
 			s.bind(e, p, r)
 			if err = s.run(r); e.After == nil && (r.name == "headers" || !e.HasRow()) {
@@ -189,8 +190,8 @@ func (s *scope) mapRows(e envelope.Event, p *tablePlan) (err error) {
 	return nil
 }
 
-// mapRow leaves out the columns that have not changed. An old row only identifies: it lacks those that depend on the
-// event, and those that fail if there is a key.
+// mapRow maps one row, and omits the unchanged columns. An old row only serves to identify the row, so it also omits
+// the columns that depend on the event and, if the table has a key, non-key columns that fail to evaluate.
 func (s *scope) mapRow(row jsondoc.Object, p *tablePlan, old bool) (jsondoc.Object, error) {
 	unchanged := p.unchanged(row)
 	s.value = s.rowObject(row, unchanged)
@@ -216,7 +217,8 @@ func (s *scope) mapRow(row jsondoc.Object, p *tablePlan, old bool) (jsondoc.Obje
 	return mapped, nil
 }
 
-// same reports whether an output is made of unchanged columns and the key alone. mark is what the row has for them.
+// same reports whether an output depends only on unchanged columns and the key. mark is the row's placeholder for those
+// unchanged columns.
 func (p *tablePlan) same(o output, row jsondoc.Object, unchanged []string) (mark jsondoc.Value, same bool) {
 	for _, r := range o.reads {
 		switch {
@@ -229,7 +231,7 @@ func (p *tablePlan) same(o output, row jsondoc.Object, unchanged []string) (mark
 	return mark, same
 }
 
-// cell returns a result in the form of its column's type.
+// cell encodes a result as the JSON value for a column of type t.
 func (s *scope) cell(v ref.Val, t change.Type) (jsondoc.Value, error) {
 	if stamp, ok := v.(types.Timestamp); ok {
 		v = types.Timestamp{Time: stamp.UTC()}
@@ -241,8 +243,8 @@ func (s *scope) cell(v ref.Val, t change.Type) (jsondoc.Value, error) {
 	return text, err
 }
 
-// mapEnvelope evaluates a rule for the whole event. If the rule needs a row and there is none, a deletion becomes a
-// tombstone, and another event passes without its columns, which are not those of the results.
+// mapEnvelope evaluates a rule on the whole event. If the rule needs a row and there is none, a deletion becomes a
+// tombstone. Any other event then passes without its column list, which would not describe the mapped rows.
 func (s *scope) mapEnvelope(r *rule, e *envelope.Event, p *tablePlan) error {
 	s.bind(e, p, r)
 	switch err := s.run(r); {
@@ -260,7 +262,7 @@ func (s *scope) mapEnvelope(r *rule, e *envelope.Event, p *tablePlan) error {
 	return nil
 }
 
-// redeclare makes the columns of a result that is still an event agree with its new row.
+// redeclare updates the column list of a result that is still a change event, to match its new row.
 func (s *scope) redeclare(in *envelope.Event, p *tablePlan) {
 	out := envelope.Parse(s.out.Value)
 	if out == nil || !p.Typed || string(out.Fields.Get("columns")) != string(in.Fields.Get("columns")) {

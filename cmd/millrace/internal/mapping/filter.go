@@ -11,18 +11,18 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A verdict is what a filter makes of an event.
+// A verdict is a filter's decision about an event.
 type verdict uint8
 
 const (
 	passes verdict = iota
 	dropped
-	leaves // the row no longer matches, and the copy may have it
-	enters // the row matches, and the copy may lack it
+	leaves // the row has stopped matching, and the downstream copy may have it
+	enters // the row matches, and the downstream copy may lack it
 )
 
-// judge returns the verdict on an update, from the filter's result for the new row and for the old one. The latter is
-// often an error, since an event may have no more of the old row than its key.
+// judge returns the verdict on an update, from the filter's results for the new row (now) and the old row (was).
+// unknown is the error from evaluating the old row. It is common, since an event may carry only the old row's key.
 func judge(now, was bool, unknown error) verdict {
 	switch {
 	case unknown == nil && now && was:
@@ -35,7 +35,8 @@ func judge(now, was bool, unknown error) verdict {
 	return leaves
 }
 
-// filter decides about an event so that a copy holds the rows that match. It may change the event.
+// filter decides about an event so that a downstream copy of the table holds exactly the matching rows. It may change
+// the event.
 func (s *scope) filter(r *rule, e *envelope.Event, p *tablePlan) (verdict, error) {
 	holds := func(row jsondoc.Object) (bool, error) {
 		s.bindRow(e, p, r, row)
@@ -56,7 +57,8 @@ func (s *scope) filter(r *rule, e *envelope.Event, p *tablePlan) (verdict, error
 		if keep, err := holds(key); err == nil && !keep {
 			return dropped, nil
 		}
-		// Debezium fills the other columns with defaults, so they can't decide. They may be those of a row to hide.
+		// Debezium fills the non-key columns with defaults, so they can't decide whether to drop the deletion. They are
+		// removed if they don't match, since they may belong to a row that the filter hides.
 		if keep, _ := holds(e.Before); !keep {
 			e.Before = key
 		}
@@ -90,7 +92,7 @@ func keepIf(keep bool) verdict {
 	return dropped
 }
 
-// readsChange reports whether a filter looks at the old row too. Then it chooses changes, not rows.
+// readsChange reports whether a filter also reads the old row. Such a filter selects changes, not rows.
 func (r *rule) readsChange(onRow bool) bool {
 	return slices.ContainsFunc(r.reads, func(read read) bool {
 		return read.variable == "text" || read.field == "before" && (read.variable == "event" || read.variable == "value" && !onRow)
@@ -112,7 +114,8 @@ func (s *scope) filterUnwrapped(r *rule, e *envelope.Event) (verdict, error) {
 	if err != nil {
 		return dropped, err
 	}
-	// Transforms may have changed the row since. Only columns that they have left alone tell of the old one.
+	// Transforms may have changed the row since it was unwrapped. The event's old values are valid only for the columns
+	// that they left unchanged.
 	old, unknown := jsondoc.Object{}, slices.Clone(missing)
 	for _, f := range row {
 		switch name := string(f.Name); {

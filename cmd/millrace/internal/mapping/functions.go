@@ -19,7 +19,7 @@ import (
 	"cel.dev/cel-go/interpreter"
 )
 
-// text returns a number with the digits that it was read with, or else with the fewest that identify it.
+// text formats a number with its original digits, or else with the fewest digits that identify it.
 func (d digits) text(v ref.Val) string {
 	f, ok := v.(types.Double)
 	if !ok {
@@ -31,7 +31,7 @@ func (d digits) text(v ref.Val) string {
 	return strconv.FormatFloat(float64(f), 'f', -1, 64)
 }
 
-// decimal matches the numbers that are quick to make exact.
+// decimal matches the numbers that are short enough to convert to a big.Rat quickly.
 var decimal = regexp.MustCompile(`^[-+]?(\d{1,1000}(\.\d{0,1000})?|\.\d{1,1000})([eE][-+]?\d{1,3})?$`)
 
 func exact(text string) (*big.Rat, bool) {
@@ -66,7 +66,7 @@ func (d digits) sum(list ref.Val) ref.Val {
 	return d.decodeNumber([]byte(total.FloatString(max(places, 1))))
 }
 
-// hash returns SHA-256 in hex of a value as a key would have it. A null stays a null.
+// hash returns the hex SHA-256 of a value, encoded as it would be for a key. A null stays null.
 func (d digits) hash(v ref.Val) ref.Val {
 	data, err := d.data(v)
 	switch {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mapping changes records by expressions in CEL, the Common Expression Language.
+// Package mapping transforms records with expressions in CEL, the Common Expression Language.
 //
-// It departs from standard CEL where JSON asks for that: numbers of all types mix (operators.go), a number that is only
-// copied keeps its digits (decode.go), and maps keep the order of their fields (object.go).
+// It departs from standard CEL to suit JSON: numbers of all types mix (operators.go), a number that is only copied
+// keeps its digits (decode.go), and maps keep the order of their fields (object.go).
 //
-// Of a change event, expressions see the row (event.go). A filter keeps a copy equal to the rows that match (filter.go),
-// and the columns of the result follow from the expression (columns.go).
+// For a change event, expressions see the row (event.go). A filter keeps a downstream copy of the table equal to the
+// matching rows (filter.go), and the columns of the result are derived from the expression (columns.go).
 //
 // docs/guide/pipelines.md is the manual.
 package mapping
@@ -26,9 +26,9 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// A Mapping is a transform. Each expression sees the record as it came in; a part without one stays as it is.
+// A Mapping is a transform. Each expression sees the original record; a part without an expression stays unchanged.
 //
-// A tombstone stays a tombstone: Value is not evaluated for it, and another expression that fails on it is left out.
+// A tombstone stays a tombstone: Value is not evaluated for it, and any other expression that fails on it is skipped.
 type Mapping struct {
 	Filter  string `connect:"filter" doc:"A condition in CEL. Records for which it is false are dropped."`
 	Value   string `connect:"value" doc:"The new value, in CEL."`
@@ -42,7 +42,7 @@ func Plugins() connect.Plugins {
 	return connect.Plugins{{Name: "Mapping", Aliases: []string{"cel"}, Doc: "Filters and rewrites records by expressions in CEL.", Value: Mapping{}}}
 }
 
-// A rule is an expression with the place for its result.
+// A rule is an expression and the function that stores its result.
 type rule struct {
 	name, text string
 	want       *cel.Type
@@ -228,7 +228,7 @@ func (s *scope) ResolveName(name string) (any, bool) {
 	case "topic":
 		return types.String(s.in.Topic), true
 	case "timestamp":
-		if s.out.Timestamp == 0 { // a source leaves it to the clock
+		if s.out.Timestamp == 0 { // a source left it unset, which means now
 			s.out.Timestamp = time.Now().UnixMilli()
 		}
 		return types.Timestamp{Time: time.UnixMilli(s.out.Timestamp).UTC()}, true

@@ -17,12 +17,12 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// An object is a map of CEL that keeps the order of its fields. As in JSON, names are text: 1 and "1" are one name.
-// Of two fields with one name, the last counts.
+// An object is a CEL map that keeps the order of its fields. As in JSON, names are text: 1 and "1" are the same name.
+// If two fields have the same name, the last one wins.
 type object struct {
 	fields []field
 	digits digits         // for fields that are still JSON
-	index  map[string]int // of a large object, made at the first search
+	index  map[string]int // only for a large object; built on the first search
 }
 
 type field struct {
@@ -42,7 +42,7 @@ func nameOf(key ref.Val) (string, bool) {
 	return "", false
 }
 
-// asObject returns any map as an object. Those that CEL's macros make have no order, and are sorted.
+// asObject converts any map to an object. The maps that CEL's macros build have no order, so their fields are sorted.
 func asObject(v ref.Val) (*object, bool) {
 	if o, ok := v.(*object); ok {
 		return o, true
@@ -72,7 +72,7 @@ func (o *object) at(i int) ref.Val {
 	return f.value
 }
 
-// search returns the place of a name, or -1.
+// search returns the index of the field with a name, or -1.
 func (o *object) search(name string) int {
 	const small = 64
 	if len(o.fields) <= small {
@@ -120,7 +120,7 @@ func (o *object) merge(other *object) *object {
 	return both
 }
 
-// without returns a map without the field of a name, or those of a list of names.
+// without returns m without the named fields. names is one name or a list of names.
 func without(m, names ref.Val) ref.Val {
 	o, ok := asObject(m)
 	if !ok {
@@ -195,7 +195,7 @@ func (o *object) IsZeroValue() bool { return len(o.fields) == 0 }
 func (o *object) Type() ref.Type    { return types.MapType }
 func (o *object) Value() any        { return o }
 
-// keepOrder makes the literal of a map yield an object. The empty one stays CEL's, because macros fill it in place.
+// keepOrder makes a map literal yield an object. An empty literal stays a CEL map, because macros fill it in place.
 func keepOrder(i interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 	if c, ok := i.(interpreter.InterpretableConstructor); ok && c.Type() == types.MapType && len(c.InitVals()) > 0 {
 		return &literal{c.ID(), c.InitVals()}, nil
@@ -206,7 +206,7 @@ func keepOrder(i interpreter.InterpretableV2) (interpreter.InterpretableV2, erro
 // A literal is a map in an expression. It leaves out a field whose value is an absent optional.
 type literal struct {
 	id    int64
-	parts []interpreter.InterpretableV2 // keys and values in turn
+	parts []interpreter.InterpretableV2 // alternating keys and values
 }
 
 func (l *literal) ID() int64 { return l.id }

@@ -13,7 +13,8 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 )
 
-// binaryOperators replace CEL's, which refuse 2 * 1.5 and cut 7 / 2 to 3. In JSON, 7 and 7.0 are the same number.
+// binaryOperators replace CEL's operators, which reject 2 * 1.5 and truncate 7 / 2 to 3. In JSON, 7 and 7.0 are the
+// same number.
 var binaryOperators = []struct {
 	name   string
 	result *cel.Type
@@ -36,7 +37,7 @@ type arithmetic struct {
 	ints   func(types.Int, ref.Val) ref.Val
 	wide   func(z, a, b *big.Int) *big.Int
 	floats func(a, b float64) float64
-	others func(a, b ref.Val) ref.Val // nil, or a nil result: only for numbers
+	others func(a, b ref.Val) ref.Val // for non-numbers; nil, or a nil result: not supported
 }
 
 func (op arithmetic) do(a, b ref.Val) ref.Val {
@@ -58,7 +59,7 @@ func (op arithmetic) do(a, b ref.Val) ref.Val {
 	return mismatch(a, op.sign, b)
 }
 
-// join adds what is no number. The fields of a second map replace those of the first.
+// join implements + for non-numbers. For two maps, the fields of the second replace those of the first.
 func join(a, b ref.Val) ref.Val {
 	if adder, ok := a.(traits.Adder); ok {
 		return adder.Add(b)

@@ -12,10 +12,10 @@ import (
 
 var variables = []string{"value", "event", "key", "headers", "text", "topic", "timestamp"}
 
-// A read is the use of a variable: of one of its fields, or with field "" of the whole.
+// A read is a use of one field of a variable, or of the whole variable if field is "".
 type read struct {
 	variable, field string
-	removed         bool // without names the field
+	removed         bool // the field is an argument of without
 }
 
 type reads []read
@@ -29,7 +29,7 @@ func (all reads) only(variables ...string) bool {
 	return !slices.ContainsFunc(all, func(r read) bool { return !slices.Contains(variables, r.variable) })
 }
 
-// readsOf returns all that an expression may read.
+// readsOf returns every variable and field that an expression may read.
 func readsOf(e ast.Expr) reads { return readsAmong(e, variables) }
 
 func readsAmong(e ast.Expr, free []string) (all reads) {
@@ -71,7 +71,7 @@ func call(e ast.Expr) (string, []ast.Expr) {
 	return c.FunctionName(), c.Args()
 }
 
-// selection takes x.a, x.?a, x["a"] and has(x.a) apart.
+// selection splits x.a, x.?a, x["a"] or has(x.a) into x and a.
 func selection(e ast.Expr) (from ast.Expr, field string, ok bool) {
 	if e.Kind() == ast.SelectKind {
 		return e.AsSelect().Operand(), e.AsSelect().FieldName(), true
@@ -84,7 +84,7 @@ func selection(e ast.Expr) (from ast.Expr, field string, ok bool) {
 	return nil, "", false
 }
 
-// removal takes x.without(names) apart, if the names are constants.
+// removal splits x.without(names) into x and the names, if the names are constants.
 func removal(e ast.Expr) (from ast.Expr, names []string, ok bool) {
 	function, args := call(e)
 	if function != "without" {

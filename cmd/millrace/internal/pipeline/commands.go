@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/app/gctune"
 )
 
-// Commands returns run, test, source, sink and plugins. Their parent must have the flags f. The mapping is added to
-// the plugins if they lack it.
+// Commands returns the commands run, test, source, sink and plugins. Their parent must have the flags f. The mapping
+// transform is added to plugins if it is missing.
 func Commands(f *cli.Flags, plugins connect.Plugins) []*cobra.Command {
 	plugins = withMapping(plugins)
 	return []*cobra.Command{
@@ -35,7 +35,7 @@ func withMapping(plugins connect.Plugins) connect.Plugins {
 	return plugins
 }
 
-// A session is the flags and the streams of a command that runs a pipeline.
+// A session holds the flags and output streams of a command that runs a pipeline.
 type session struct {
 	flags      *cli.Flags
 	out, notes io.Writer

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// differences are lines that each name a place, what is there, and what should be.
+// differences has one line per mismatch, with its location, the actual value and the expected value.
 type differences []string
 
 func (d *differences) add(place string, got, want any) {
@@ -62,7 +62,8 @@ func orNull(data []byte) jsondoc.Value {
 	return jsondoc.Of(data)
 }
 
-// json ignores the order of fields, and how numbers and strings are spelled. Nil is a field that is absent.
+// json compares two JSON values. It ignores field order and the spelling of numbers and strings. A nil value is an
+// absent field.
 func (d *differences) json(place string, got, want jsondoc.Value) {
 	switch kind := got.Kind(); {
 	case got == nil:

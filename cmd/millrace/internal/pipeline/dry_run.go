@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// quietTime ends the dry run of a source that waits for more.
+// quietTime is how long a dry run waits for the source's next record before it ends.
 const quietTime = 10 * time.Second
 
 var (
@@ -27,12 +27,12 @@ var (
 	errQuiet = fmt.Errorf("no record came for %v", quietTime)
 )
 
-// A previewer is a source that can show records without the effects of reading them.
+// A previewer is a source that can show records without the side effects of reading them.
 type previewer interface {
 	Preview(context.Context, *connect.Task, connect.Output) error
 }
 
-// A preview is the output of a source in a dry run. It has no positions and keeps none.
+// A preview is the output of a source in a dry run. It neither loads nor stores positions.
 type preview struct {
 	out, notes io.Writer
 	step       connect.Step
@@ -143,7 +143,7 @@ func (v *preview) print(w io.Writer, line string) error {
 	return v.failed
 }
 
-// show returns a record as a line of JSON, which is also a record of a test.
+// show returns a record as a line of JSON, in the format that pipeline tests use for records.
 func show(r connect.Record) jsondoc.Value {
 	var o jsondoc.Object
 	if r.Topic != "" {
@@ -154,7 +154,7 @@ func show(r connect.Record) jsondoc.Value {
 		o = o.Set("headers", showHeaders(r.Headers))
 	}
 	line := jsontext.Value(o.Value())
-	_ = line.Compact() // it is valid
+	_ = line.Compact() // cannot fail: the JSON is valid
 	return jsondoc.Value(line)
 }
 

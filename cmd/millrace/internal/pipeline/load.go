@@ -18,14 +18,14 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// A loader makes a pipeline of a document.
+// A loader builds a pipeline from a YAML document.
 type loader struct {
 	document
 	p    *pipeline
-	keys map[string]*yaml.Node // of the options: "source.path"
+	keys map[string]*yaml.Node // key node of each option, by a name such as "source.path"
 }
 
-// load reads a pipeline's file. It leaves the options of connectors to pipeline.check.
+// load reads a pipeline file. Connector options are validated later, by pipeline.check.
 func load(path string, plugins connect.Plugins) (*pipeline, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -120,7 +120,8 @@ func (l *loader) options(c config, side, prefix string, n *yaml.Node) {
 	}
 }
 
-// checkTopicEnd allows a topic that is read the options of all sinks, and one that is written those of all sources.
+// checkTopicEnd validates the options of an end that is a topic. A source topic accepts the options common to all
+// sinks, and a sink topic the options common to all sources.
 func (l *loader) checkTopicEnd(c config, kind connect.Kind) {
 	common := connect.KindSource
 	if kind == connect.KindSource {
@@ -149,7 +150,7 @@ func (l *loader) checkTopics(source, sink *yaml.Node) {
 		read = p.topicsBetween()
 	}
 	isRead := func(topic string) bool {
-		topics, err := wholeMatch(read) // pipeline.check tells of a wrong one
+		topics, err := wholeMatch(read) // pipeline.check reports an invalid expression
 		return err == nil && topic != "" && topics.MatchString(topic)
 	}
 	switch to := p.sink.options["topic"]; {
@@ -168,7 +169,8 @@ func (l *loader) checkTopics(source, sink *yaml.Node) {
 	}
 }
 
-// checkClashes refuses what would be lost where the options of both ends are joined.
+// checkClashes rejects options and transform names that would overwrite each other when the options of both ends are
+// merged.
 func (l *loader) checkClashes() {
 	p, taken := l.p, []string{"mapping", "guard", "sink-topic"}
 	for _, side := range []struct {
@@ -202,13 +204,13 @@ func (l *loader) mapping(n *yaml.Node) config {
 	return c
 }
 
-// expression returns a scalar as CEL, and a map or list of expressions as the literal of one.
+// expression returns the CEL text of a node: a scalar as it is, and a map or list of expressions as a CEL literal.
 func (l *loader) expression(n *yaml.Node, what string) string {
 	var parts []string
 	switch {
 	case n.Kind == yaml.MappingNode:
 		for key, value := range l.pairs(n, what) {
-			parts = append(parts, string(jsondoc.String(key.Value))+": "+l.expression(value, what+"."+key.Value)+"\n") // it may end with a comment
+			parts = append(parts, string(jsondoc.String(key.Value))+": "+l.expression(value, what+"."+key.Value)+"\n") // the newline ends a trailing CEL comment
 		}
 		return "{" + strings.Join(parts, ", ") + "}"
 	case n.Kind == yaml.SequenceNode:

@@ -18,20 +18,22 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// A marker is a truncation or the end of a snapshot. Every partition of its topic has a copy, and every partition of
-// the new topic needs one, at the same place among the rows. So a partition waits at a marker until the others have
-// reached it. One of them then sends it everywhere, and the others skip their copies.
+// A marker is a change event for a truncation or for the end of a snapshot. Every partition of the input topic has a
+// copy, and every partition of the output topic needs one, at the same position among the rows. So an input partition
+// waits at a marker until the others have reached it. One of them then sends it to all output partitions, and the
+// others skip their copies.
 type marker struct {
 	record connect.Record
 	event  *envelope.Event
-	id     uint64 // equal for its copies
+	id     uint64 // the same for all copies
 	time   int64
 
-	rest []*kgo.Record      // fetched behind it
-	ends kadm.ListedOffsets // of its topic after it was fetched: a partition that has come so far lacks it
+	rest []*kgo.Record      // records already fetched after the marker
+	ends kadm.ListedOffsets // end offsets, listed after the marker was fetched: a partition that reaches its end has no copy
 }
 
-// markerOf returns nil for other records, and for Debezium's truncations, which are in one partition only.
+// markerOf returns the marker in r. It returns nil for other records, and for Debezium's truncations, which are in only
+// one partition.
 func markerOf(r connect.Record) *marker {
 	if r.Key != nil {
 		return nil
@@ -41,13 +43,13 @@ func markerOf(r connect.Record) *marker {
 		return nil
 	}
 	hash := fnv.New64a()
-	_, _ = hash.Write(r.Value)                                         // a hash takes all
+	_, _ = hash.Write(r.Value)                                         // a hash write never fails
 	time, _ := strconv.ParseInt(string(e.Fields.Get("ts_ms")), 10, 64) // 0 if it has none
 	return &marker{record: r, event: e, id: hash.Sum64(), time: time}
 }
 
 // cursorsOf returns the cursors of a topic.
-func (r *reading) cursorsOf(topic string) (found []*cursor) {
+func (r *sourceRun) cursorsOf(topic string) (found []*cursor) {
 	for at, c := range r.cursors {
 		if at.Topic == topic {
 			found = append(found, c)
@@ -56,8 +58,8 @@ func (r *reading) cursorsOf(topic string) (found []*cursor) {
 	return found
 }
 
-// meet has a cursor wait at a marker, unless another has sent it.
-func (r *reading) meet(c *cursor, m *marker, rest []*kgo.Record) {
+// reachMarker pauses a cursor at a marker. If another cursor has already sent the marker, c skips it.
+func (r *sourceRun) reachMarker(c *cursor, m *marker, rest []*kgo.Record) {
 	if slices.ContainsFunc(r.cursorsOf(c.at.Topic), func(other *cursor) bool { return other != c && other.Marker == m.id }) {
 		c.pass(m)
 		return
@@ -71,8 +73,8 @@ func (c *cursor) pass(m *marker) {
 	c.Rejected = c.Rejected && m.event.Op != change.Truncate
 }
 
-// align sends the markers that all partitions have reached, and the records that have waited behind them.
-func (r *reading) align(ctx context.Context) error {
+// align sends the markers that all partitions have reached, and then the records that were waiting after them.
+func (r *sourceRun) align(ctx context.Context) error {
 	for again := true; again; {
 		again = false
 		for _, c := range r.cursors {
@@ -88,8 +90,8 @@ func (r *reading) align(ctx context.Context) error {
 	return nil
 }
 
-// due reports whether a cursor waits at a marker before which no partition has records left.
-func (r *reading) due(ctx context.Context, c *cursor) (bool, error) {
+// due reports whether c waits at a marker, and no partition has records left before that marker.
+func (r *sourceRun) due(ctx context.Context, c *cursor) (bool, error) {
 	m := c.waiting
 	if m == nil {
 		return false, nil
@@ -118,9 +120,9 @@ func (r *reading) due(ctx context.Context, c *cursor) (bool, error) {
 	return true, nil
 }
 
-// release sends a cursor's marker, and lets all cursors that wait at it go on. The sender's position is marked first,
-// so that the others skip their copies after a crash too.
-func (r *reading) release(sender *cursor) error {
+// release sends a cursor's marker, and resumes all cursors that wait at it. The sender's position is marked first, so
+// that the others skip their copies even after a crash.
+func (r *sourceRun) release(sender *cursor) error {
 	m, all := sender.waiting, r.cursorsOf(sender.at.Topic)
 	if m.event.Op == change.SnapshotEnd && slices.ContainsFunc(all, func(c *cursor) bool { return c.Rejected }) {
 		m.event.MarkIncomplete()

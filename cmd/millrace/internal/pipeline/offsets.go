@@ -16,10 +16,10 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// onlyConnector is the value of --reset-offsets without one.
+// onlyConnector is the value of --reset-offsets when the flag is given without a value.
 const onlyConnector = "all"
 
-// An offset says how far a connector is in a part of its source, or in a partition.
+// An offset is a connector's position in a part of its source, or in a topic partition.
 type offset struct {
 	Connector string          `json:"connector"`
 	Part      json.RawMessage `json:"part"`
@@ -62,14 +62,14 @@ func (p *pipeline) showOffsets(ctx context.Context, s *session, cfg connect.Conf
 	})
 }
 
-// toReset returns the connector that a value of --reset-offsets means, and the part of its source if it names one.
+// toReset returns the connector that a value of --reset-offsets refers to, and the source part if the value names one.
 func (p *pipeline) toReset(which string) (name string, part connect.Part, _ error) {
 	if strings.HasPrefix(which, "{") {
 		var fields map[string]json.RawMessage
 		if err := json.Unmarshal([]byte(which), &fields); err != nil {
 			return "", "", fmt.Errorf("--reset-offsets: the part is not a JSON object: %w", err)
 		}
-		text, _ := json.Marshal(fields) // it was JSON; this sorts its keys
+		text, _ := json.Marshal(fields) // cannot fail; sorts the keys
 		which, part = "source", connect.Part(text)
 	}
 	switch two := !p.source.isTopic() && !p.sink.isTopic(); {
@@ -83,7 +83,7 @@ func (p *pipeline) toReset(which string) (name string, part connect.Part, _ erro
 	return "", "", fmt.Errorf("--reset-offsets: %s has no offsets of a %s: give the flag without a value", p.name, which)
 }
 
-// resetOffsets has a connector of the pipeline, or a part of its source, begin anew.
+// resetOffsets deletes the offsets of one of the pipeline's connectors, or of one source part, so that it starts over.
 func (p *pipeline) resetOffsets(ctx context.Context, s *session, cfg connect.Config) error {
 	name, part, _ := p.toReset(s.reset) // start has checked it
 	store, err := connect.OpenOffsets(ctx, cfg)

@@ -98,14 +98,15 @@ func parseEnd(plugins connect.Plugins, kind connect.Kind, args []string) (e end,
 
 var optionName = regexp.MustCompile(`^[\w.$-]+$`)
 
-// identifying are the options that say which data a connector moves, and where to. Others may change between runs
-// without the connector beginning anew.
+// identifying lists the options that determine which data a connector moves, and where to. Other options may change
+// between runs without making the connector start over.
 var identifying = []string{
 	"topic", "topics", "topics.regex", "path", "url", "table.name.format", "index", "prefix", "endpoint",
 	"database.hostname", "database.port", "database.dbname", "slot.name",
 }
 
-// identifies adds required options, and the key that a sink writes to. A source's "key" only names a field.
+// identifies reports whether an option is part of a connector's identity: the identifying options, required options
+// other than passwords, and the key that a sink writes to. A source's "key" only names a field.
 func identifies(p connect.Plugin, o connect.Option) bool {
 	return slices.Contains(identifying, o.Name) || o.Required && o.Type != "PASSWORD" || o.Name == "key" && p.Kind() == connect.KindSink
 }
@@ -131,7 +132,8 @@ var (
 	password  = regexp.MustCompile(`(?i)password\s*=\s*('[^']*'|[^\s&]*)|^[^:/@]*:[^/].*@`)
 )
 
-// canonical returns an option's text so that another password, order or working directory changes nothing.
+// canonical normalizes an option's text, so that it does not depend on passwords, on the order of topics, or on whether
+// a path is relative.
 func canonical(e end, option, text string) string {
 	switch option {
 	case "topics":

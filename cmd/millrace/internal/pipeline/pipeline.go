@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pipeline has the commands that run connectors without a program and without a REST worker: "millrace connect"
-// run, test, source, sink and plugins.
+// Package pipeline implements the commands that run connectors without a Go program or a REST worker: "millrace
+// connect" run, test, source, sink and plugins.
 //
-// A file (load.go) or a command line (one_liner.go) describes a pipeline, which becomes one or two connectors
-// (pipeline.go) of a worker in this process (run.go). Tests and dry runs take the same transforms without a worker.
+// A file (load.go) or a command line (one_liner.go) describes a pipeline. It becomes one or two connectors
+// (pipeline.go) on a worker in this process (run.go). Tests and dry runs apply the same transforms without a worker.
 //
 // docs/guide/pipelines.md is the manual.
 package pipeline
@@ -30,13 +30,13 @@ type pipeline struct {
 	tests        []test
 
 	plugins connect.Plugins
-	where   map[string]string // the place in the file of "source", "source.path", "mapping"
+	where   map[string]string // file location by name, such as "source", "source.path" or "mapping"
 }
 
-// A config is options by name.
+// A config maps option names to values.
 type config = map[string]string
 
-// An end is a connector, or a topic if it has no plugin.
+// An end is the source or the sink of a pipeline: a connector, or a topic if it has no plugin.
 type end struct {
 	plugin  connect.Plugin
 	options config
@@ -44,7 +44,7 @@ type end struct {
 
 func (e end) isTopic() bool { return e.plugin.Value == nil }
 
-// option returns the text of an option of the plugin, also by an alias, and whether the plugin has the option.
+// option returns the value of a plugin option, which may be set under an alias, and whether the plugin has the option.
 func (e end) option(name string) (text string, exists bool) {
 	for _, o := range e.plugin.Options() {
 		if o.Name == name {
@@ -94,7 +94,7 @@ func (p *pipeline) connectors() map[string]config {
 
 func classOf(p connect.Plugin) config { return config{"connector.class": p.Class()} }
 
-// firstTopic is the topic of the records for which a source names none.
+// firstTopic returns the topic for records to which the source assigns none.
 func (p *pipeline) firstTopic() string {
 	if p.sink.isTopic() {
 		return cmp.Or(p.source.options["topic"], p.source.options["kafka.topic"], p.sink.options["topic"])
@@ -122,7 +122,8 @@ func topicsOf(c config) string {
 	return cmp.Or(c["topics.regex"], strings.Join(names, "|"))
 }
 
-// quote returns a regular expression for the name of a topic. It leaves a reference in the name for the worker to resolve.
+// quote returns a regular expression for a topic name. A name with an ${env:...} or ${file:...} reference stays
+// unquoted, for the worker to resolve.
 func quote(name string) string {
 	if reference.MatchString(name) {
 		return name
@@ -141,7 +142,7 @@ func (p *pipeline) mappingStage() config {
 	return transform("mapping", "Mapping", p.mapping)
 }
 
-// middle returns the transforms between those of the source and those of the sink.
+// middle returns the transforms that run between the source's and the sink's transforms.
 func (p *pipeline) middle() config {
 	to := p.sink.options["topic"]
 	if !p.sink.isTopic() || to == "" || p.mapping["topic"] != "" || !p.source.isTopic() && !p.source.namesTopics() {
@@ -159,7 +160,7 @@ func transform(name, plugin string, options config) config {
 	return c
 }
 
-// chain joins configs. Their transforms follow each other.
+// chain merges configs, and concatenates their lists of transforms and predicates.
 func chain(parts ...config) config {
 	all := config{}
 	for _, part := range parts {
@@ -173,7 +174,7 @@ func chain(parts ...config) config {
 	return all
 }
 
-// only returns the options whose names are among those given, or below one of them.
+// only returns the options that have one of the names, or are nested below one of them.
 func only(c config, names ...string) config {
 	c = maps.Clone(c)
 	maps.DeleteFunc(c, func(key, _ string) bool { return !isBelow(key, names...) })
@@ -208,7 +209,7 @@ func (p *pipeline) steps(ctx context.Context) (connect.Step, error) {
 	}, nil
 }
 
-// build checks a config. Its error has a line for each problem, with the place in the file.
+// build validates a config and builds its connector. The error has one line per problem, with its location in the file.
 func (p *pipeline) build(c config) (*connect.Connector, error) {
 	built, err := p.with(topicSource{}).Build(p.name, c)
 	wrong, ok := errors.AsType[*connect.ConfigError](err)
@@ -222,7 +223,7 @@ func (p *pipeline) build(c config) (*connect.Connector, error) {
 	var all []error
 	for _, problem := range wrong.Problems {
 		text := strings.TrimPrefix(problem.Option+": "+problem.Err.Error(), ": ")
-		option, _, _ := strings.Cut(text, ":") // the error of a Check begins with its option
+		option, _, _ := strings.Cut(text, ":") // an error from Check begins with the option's name
 		place := cmp.Or(p.where[ends[0]+"."+option], p.where[ends[1]+"."+option], p.where[ends[0]])
 		if rest, ok := strings.CutPrefix(text, "transforms.mapping: "); ok && len(p.mapping) > 0 {
 			part, _, _ := strings.Cut(rest, ":")
@@ -233,7 +234,7 @@ func (p *pipeline) build(c config) (*connect.Connector, error) {
 	return nil, errors.Join(all...)
 }
 
-// check returns all that is wrong with the pipeline's options.
+// check returns all errors in the pipeline's options.
 func (p *pipeline) check() error {
 	var errs []error
 	for _, c := range p.configs() {
@@ -243,7 +244,7 @@ func (p *pipeline) check() error {
 	return errors.Join(errs...)
 }
 
-// configs are those of the connectors, and that of a topicSource's reader.
+// configs returns the configs of the connectors and, for a topicSource, of its reader.
 func (p *pipeline) configs() (all []config) {
 	connectors := p.connectors()
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(connectors))) { // the source first
@@ -257,7 +258,7 @@ func (p *pipeline) configs() (all []config) {
 
 var reference = regexp.MustCompile(`\$\{(env|file):`)
 
-// checkWithoutSecrets is check for a machine that lacks the secrets. It passes over a connector that refers to one.
+// checkWithoutSecrets is check for a machine that lacks the secrets. It skips connectors that refer to a secret.
 func (p *pipeline) checkWithoutSecrets() error {
 	var errs []error
 	for _, c := range p.configs() {

@@ -80,7 +80,8 @@ func newPlugins(f *cli.Flags, plugins connect.Plugins) *cobra.Command {
 	return cmd
 }
 
-// isNamed also takes "Cast" for "Cast$Key" and "Cast$Value", which is what a shell leaves of them.
+// isNamed reports whether name refers to p. It also accepts "Cast" for "Cast$Key" and "Cast$Value", because a shell
+// expands the unquoted $Key to nothing.
 func isNamed(p connect.Plugin, name string) bool {
 	_, err := connect.Plugins{p}.Find(name, kinds...)
 	return err == nil || strings.EqualFold(outerName(p), name)

@@ -17,7 +17,7 @@ type statusLine interface {
 	Clear()
 }
 
-// A progress shares a terminal between the log, which is written to it, and a line with the counts of a run.
+// A progress lets the log and a status line with the run's counts share one terminal. The log is written to it.
 type progress struct {
 	mu   sync.Mutex
 	w    io.Writer
@@ -31,7 +31,7 @@ func (g *progress) Write(text []byte) (int, error) {
 	return g.w.Write(text)
 }
 
-// follow shows the counts each second, until stop removes them.
+// follow shows the counts every second. The returned function stops that and clears the line.
 func (g *progress) follow(ctx context.Context, p *pipeline, statuses func(context.Context) ([]connect.Status, error)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -18,7 +18,7 @@ const (
 	topicSinkClass   = "topic-sink"
 )
 
-// with returns the user's plugins and those of pipelines.
+// with returns the user's plugins plus the plugins that only pipelines use.
 func (p *pipeline) with(source topicSource) connect.Plugins {
 	return slices.Concat(p.plugins, connect.Plugins{
 		{Name: routePlugin, Value: route{}},
@@ -40,7 +40,7 @@ func (t route) Step() (connect.Step, error) {
 	}, nil
 }
 
-// guard rejects a record that would miss the sink's topics or, with Refuse, would come back into the source's.
+// guard rejects a record whose topic the sink does not read or, with Refuse, a record whose topic the source reads.
 type guard struct {
 	Regex  string `connect:"regex"`
 	Refuse bool   `connect:"refuse"`

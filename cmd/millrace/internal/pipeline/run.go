@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
-// run runs the pipeline until it has nothing more to do, or ctx ends. Or it shows or resets its offsets.
+// run runs the pipeline until it finishes or ctx ends. With --show-offsets or --reset-offsets, it does only that.
 func (p *pipeline) run(ctx context.Context, s *session) (err error) {
 	terminal, bar := cli.IsTerminal(s.notes), &progress{w: s.notes, line: cli.NewProgress(s.notes)}
 	s.notes = bar
@@ -42,7 +42,7 @@ func (p *pipeline) run(ctx context.Context, s *session) (err error) {
 		}
 		defer func() { err = errors.Join(err, b.Close()) }()
 		cfg.Brokers, cfg.ClientOptions = b.Bootstrap(), []kgo.Opt{kgo.Dialer(b.Dial)}
-	} else if cfg.ClientOptions, err = p.reach(ctx, s, log); err != nil {
+	} else if cfg.ClientOptions, err = p.clusterOptions(ctx, s, log); err != nil {
 		return err
 	}
 	if s.showOffsets {
@@ -85,7 +85,7 @@ func (p *pipeline) run(ctx context.Context, s *session) (err error) {
 // isFinite reports whether the pipeline is known to end by itself, so that a signal leaves it unfinished.
 func (p *pipeline) isFinite(s *session) bool {
 	text, exists := p.source.option("follow")
-	follows, _ := strconv.ParseBool(text) // check has refused other texts
+	follows, _ := strconv.ParseBool(text) // check has rejected invalid values
 	return s.untilEnd || exists && !follows
 }
 
@@ -99,8 +99,9 @@ func openBroker(ctx context.Context, dir string, log *slog.Logger) (*broker.Brok
 	return b, nil
 }
 
-// reach returns the options of the cluster once it has answered: a worker would wait for it without end.
-func (p *pipeline) reach(ctx context.Context, s *session, log *slog.Logger) ([]kgo.Opt, error) {
+// clusterOptions checks that the cluster is reachable, and returns its client options. A worker would wait forever for
+// an unreachable cluster.
+func (p *pipeline) clusterOptions(ctx context.Context, s *session, log *slog.Logger) ([]kgo.Opt, error) {
 	if err := s.flags.Admin(ctx, func(ctx context.Context, admin *kadm.Client, _ *kgo.Client) error {
 		names := list(p.readerConfig()["topics"])
 		if !p.source.isTopic() || len(names) == 0 || s.untilEnd {
@@ -131,7 +132,7 @@ func (s summary) print(w io.Writer, p *pipeline) error {
 	return err
 }
 
-// progress is the line of a run that goes on. Between two connectors it has the counts of both.
+// progress returns the status line of a running pipeline. With two connectors it shows the counts of both.
 func (s summary) progress(p *pipeline) string {
 	if p.source.isTopic() || p.sink.isTopic() {
 		return s.line(p)
@@ -154,16 +155,18 @@ func (s summary) line(p *pipeline) string {
 type watcher struct {
 	w        *connect.Worker
 	log      *slog.Logger
-	ends     bool   // when the sources are exhausted and the sinks have caught up
-	unused   string // ends the error of Drain if the source has never sent a record
+	ends     bool   // the run ends when the sources are exhausted and the sinks have caught up
+	unused   string // suffix of Drain's error if the source has never sent a record
 	began    time.Time
-	restarts map[string]int64 // that were logged, by task
+	restarts map[string]int64 // restart count that was last logged, by task
 }
 
-// deadLetters is an option. The failure of a task that has met a bad record, and tolerates none, recommends it.
+// deadLetters is the option that names the dead-letter topic. It appears in the failure of a task that met a bad record
+// and tolerates none, as advice.
 const deadLetters = "errors.deadletterqueue.topic.name"
 
-// settleTime is how long a task without records must have run for its failure to count as an outage, not as a mistake.
+// settleTime is how long a task without records must have run before its failure counts as an outage, and not as a
+// configuration mistake.
 const settleTime = 2 * time.Minute
 
 func (r *watcher) wait(ctx context.Context) (summary, error) {
@@ -181,7 +184,7 @@ func (r *watcher) wait(ctx context.Context) (summary, error) {
 				continue
 			}
 			if now, unknown := r.w.Statuses(ctx); unknown == nil && !anyRestarted(now) && ctx.Err() == nil {
-				return summary{}, err // it is no task's failure
+				return summary{}, err // not caused by a task's failure
 			}
 		}
 		select {
@@ -194,7 +197,8 @@ func (r *watcher) wait(ctx context.Context) (summary, error) {
 	}
 }
 
-// fatal returns a failure that no retry mends: of a task that has never worked, at a bad record or at a gap. It logs the others.
+// fatal returns a task failure that no retry can fix: the task has never worked, or it failed at a bad record or at a
+// gap. It logs other failures.
 func (r *watcher) fatal(all []connect.Status) error {
 	for _, s := range all {
 		for _, t := range s.Tasks {
@@ -248,7 +252,8 @@ func sum(all []connect.Status) (total summary) {
 	return total
 }
 
-// quietFailures drops the worker's line that a task will be started again: the watcher decides that, and tells.
+// quietFailures drops the worker's log line that a task will be restarted. The watcher makes that decision, and logs
+// it.
 type quietFailures struct{ slog.Handler }
 
 func (h quietFailures) Handle(ctx context.Context, r slog.Record) error {

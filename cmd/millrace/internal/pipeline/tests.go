@@ -17,14 +17,14 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A test is records for the transforms and the mapping, and what the sink should get.
+// A test holds input records for the transforms and the mapping, and the records that the sink should receive.
 type test struct {
 	name, where   string
 	input, output []example
-	failure       string // a part of the error that the input should cause
+	failure       string // a substring of the error that the input should cause
 }
 
-// An example is a record of a test. Only the parts that an expected record gives are compared.
+// An example is a record in a test. For an expected record, only the given parts are compared.
 type example struct {
 	connect.Record
 	given map[string]*yaml.Node
@@ -107,7 +107,7 @@ func (p *pipeline) runTest(t test, step connect.Step) (differences []string) {
 	if t.failure != "" && !failed {
 		differences = append(differences, fmt.Sprintf("no input fails with %q", t.failure))
 	}
-	if len(differences) > 0 { // the records behind a failed one would be compared with the wrong ones
+	if len(differences) > 0 { // after a failed record, the rest would be compared with the wrong expected records
 		return differences
 	}
 	return compareRecords(got, t.output)

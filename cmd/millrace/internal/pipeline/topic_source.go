@@ -26,10 +26,10 @@ import (
 type topicSource struct {
 	pipeline *pipeline
 	flags    *cli.Flags
-	untilEnd bool // it is exhausted at the offsets that were the ends at its start
+	untilEnd bool // stop at the end offsets as of the start of the run
 }
 
-// reader stands for a sink in the config that has the topics and converters of a topicSource.
+// reader is a placeholder sink. Its config holds the topics and converters of a topicSource.
 type reader struct {
 	Regex string `connect:"topics.regex"`
 	Reset string `connect:"consumer.override.auto.offset.reset"`
@@ -56,32 +56,32 @@ func (p *pipeline) readerConfig() config {
 // discoveryInterval is how often a topicSource looks for new topics and partitions.
 const discoveryInterval = 5 * time.Second
 
-// A position is where a partition is read next. TopicID tells the topic from an earlier one of its name, or Witness if
-// the cluster has no ids.
+// A position is the stored read position of a partition. TopicID distinguishes the topic from an earlier topic of the
+// same name. If the cluster has no topic ids, Witness, a record that was read, does that instead.
 type position struct {
 	Offset  int64                `json:"offset"`
 	TopicID string               `json:"topic_id,omitempty"`
 	Witness topicidentity.Record `json:"witness,omitzero"`
-	// Rejected says that a record was rejected since the last truncation, so that a snapshot is incomplete.
+	// Rejected is set if a record was rejected since the last truncation, which makes a snapshot incomplete.
 	Rejected bool `json:"rejected,omitempty"`
 	// Marker identifies the last [marker] that the partition has passed.
 	Marker uint64 `json:"marker,string,omitempty"`
 }
 
-// A cursor is a partition that is being read.
+// A cursor is the read state of one partition.
 type cursor struct {
 	part connect.Part
 	position
 	end     int64
-	noID    bool                 // the topic has none
-	checked topicidentity.Record // an earlier Witness: a newer one may be of a topic that has replaced this one
+	noID    bool                 // the topic has no id
+	checked topicidentity.Record // an earlier Witness, since a newer one may come from a topic that has replaced this one
 	at      connect.Partition
 	split   bool    // another task reads a partition of the topic
-	waiting *marker // at Offset, or nil
+	waiting *marker // the marker at Offset that the cursor waits at, or nil
 }
 
-// A reading is one run of a topicSource.
-type reading struct {
+// A sourceRun is one run of a topicSource.
+type sourceRun struct {
 	topicSource
 	task    *connect.Task
 	out     connect.Output
@@ -105,7 +105,7 @@ func (s topicSource) Read(ctx context.Context, task *connect.Task, out connect.O
 	if err != nil {
 		return err
 	}
-	r := &reading{
+	r := &sourceRun{
 		topicSource: s, task: task, out: out, named: c.Topics, reads: topics.MatchString,
 		latest: strings.EqualFold(options.Reset, "latest"), cursors: map[connect.Partition]*cursor{},
 	}
@@ -122,7 +122,7 @@ func (s topicSource) Read(ctx context.Context, task *connect.Task, out connect.O
 	return r.run(ctx)
 }
 
-func (r *reading) run(ctx context.Context) error {
+func (r *sourceRun) run(ctx context.Context) error {
 	for first := true; ctx.Err() == nil; first = false {
 		if first || !r.untilEnd {
 			if err := r.discover(ctx, first); err != nil {
@@ -141,7 +141,7 @@ func (r *reading) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (r *reading) atEnd() bool {
+func (r *sourceRun) atEnd() bool {
 	for _, c := range r.cursors {
 		if c.Offset < c.end {
 			return false
@@ -150,8 +150,8 @@ func (r *reading) atEnd() bool {
 	return true
 }
 
-// discover begins to read the partitions that are new to the task.
-func (r *reading) discover(ctx context.Context, first bool) error {
+// discover starts reading the partitions that are new to the task.
+func (r *sourceRun) discover(ctx context.Context, first bool) error {
 	admin := kadm.NewClient(r.client.Client)
 	all, err := admin.ListTopics(ctx)
 	if err != nil {
@@ -173,7 +173,7 @@ func (r *reading) discover(ctx context.Context, first bool) error {
 	return nil
 }
 
-func (r *reading) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDetail, atEnd bool) error {
+func (r *sourceRun) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDetail, atEnd bool) error {
 	var starts, ends kadm.ListedOffsets
 	partOf := func(n int32) connect.Part { return connect.PartOf("partition", fmt.Sprintf("%s:%d", t.Topic, n)) }
 	split := slices.ContainsFunc(t.Partitions.Numbers(), func(n int32) bool { return !r.task.Owns(partOf(n)) })
@@ -216,7 +216,7 @@ func (r *reading) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDetai
 		c.Offset = max(c.Offset, start)
 		r.cursors[at], c.checked = c, c.Witness
 		r.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.Topic: {n: kgo.NewOffset().At(c.Offset)}})
-		if next == gaps.New && start > 0 { // with a position, the next run would not check the first record
+		if next == gaps.New && start > 0 { // with a stored position, the next run would not check the first record
 			continue
 		}
 		if err := r.out.Mark(c.part, c.position); err != nil {
@@ -227,7 +227,7 @@ func (r *reading) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDetai
 }
 
 // checkSame fails if the topic of a cursor was replaced. The next run then reads the new one from its start.
-func (r *reading) checkSame(ctx context.Context, at connect.Partition, c *cursor, id string) error {
+func (r *sourceRun) checkSame(ctx context.Context, at connect.Partition, c *cursor, id string) error {
 	replaced := fmt.Errorf("topic %s was deleted and created again", at.Topic)
 	if c.TopicID != id {
 		return replaced
@@ -237,7 +237,7 @@ func (r *reading) checkSame(ctx context.Context, at connect.Partition, c *cursor
 	}
 	found, err := topicidentity.Find(ctx, r.client.Client, at.Topic, at.Number, c.checked.Offset)
 	if err != nil {
-		r.task.Log.Debug("a topic could not be checked", "err", err) // the next check has the same witness
+		r.task.Log.Debug("a topic could not be checked", "err", err) // the next check retries with the same witness
 		return nil
 	}
 	if !found.Refutes(c.checked) {
@@ -260,7 +260,7 @@ func bounds(ctx context.Context, admin *kadm.Client, topic string) (starts, ends
 	return starts, ends, cli.OffsetsErr(ends, err)
 }
 
-func (r *reading) poll(ctx context.Context, until time.Time) error {
+func (r *sourceRun) poll(ctx context.Context, until time.Time) error {
 	wait, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	fetches := r.client.PollFetches(wait)
@@ -284,8 +284,9 @@ func (r *reading) poll(ctx context.Context, until time.Time) error {
 	return r.align(ctx)
 }
 
-// value returns the decoded value of a record. If that is the record's fault, send rejects it later.
-func (r *reading) value(fetched *kgo.Record) ([]byte, error) {
+// value returns the decoded value of a record. It ignores decoding errors that the record itself causes, because send
+// rejects the record later.
+func (r *sourceRun) value(fetched *kgo.Record) ([]byte, error) {
 	record := recordOf(fetched)
 	if _, err := r.decode(&record); errors.Is(err, connect.ErrUnavailable) {
 		return nil, err
@@ -293,7 +294,7 @@ func (r *reading) value(fetched *kgo.Record) ([]byte, error) {
 	return record.Value, nil
 }
 
-func (r *reading) send(c *cursor, records []*kgo.Record) error {
+func (r *sourceRun) send(c *cursor, records []*kgo.Record) error {
 	var in, decoded connect.Record
 	if c.noID && len(records) > 0 {
 		c.Witness = topicidentity.OfFetched(records[len(records)-1])
@@ -308,7 +309,7 @@ func (r *reading) send(c *cursor, records []*kgo.Record) error {
 		rejections := r.rejections()
 		_, err := r.decode(&decoded)
 		if m := markerOf(decoded); err == nil && m != nil {
-			if r.meet(c, m, records[i+1:]); c.waiting != nil {
+			if r.reachMarker(c, m, records[i+1:]); c.waiting != nil {
 				break
 			}
 		} else if err == nil {
@@ -335,7 +336,7 @@ func recordOf(fetched *kgo.Record) connect.Record {
 	return r
 }
 
-func (r *reading) rejections() int64 {
+func (r *sourceRun) rejections() int64 {
 	if out, ok := r.out.(connect.RejectionCounter); ok {
 		return out.Rejections()
 	}

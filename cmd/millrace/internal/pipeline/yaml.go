@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// Limits of a file. Aliases count as what they stand for.
+// Limits of a file. An alias counts with the size of the node that it refers to.
 const (
 	maxFileBytes = 16 << 20
 	maxNodes     = 1 << 20
@@ -72,7 +72,7 @@ func (d *document) syntaxError(err error) error {
 	return fmt.Errorf("%s: %s", d.path, cause)
 }
 
-// inspect replaces aliases, and refuses what YAML would misread in silence. It reports whether the limits hold.
+// inspect replaces aliases, and rejects input that YAML would silently misread. It reports whether the limits hold.
 func (d *document) inspect(n *yaml.Node, depth int) bool {
 	if d.nodes, d.bytes = d.nodes+1, d.bytes+len(n.Value); d.nodes > maxNodes || d.bytes > maxFileBytes || depth > maxDepth {
 		d.fail(n, "it nests deeper than %d levels, or is too large with its aliases", maxDepth)
@@ -100,7 +100,8 @@ func (d *document) inspect(n *yaml.Node, depth int) bool {
 	return true
 }
 
-// isNegated reports whether a scalar begins with a single "!". The parser drops the tag of "! x" without a trace.
+// isNegated reports whether a scalar begins with a single "!". The parser reads the "!" of "! x" as a tag, and silently
+// drops it.
 func (d *document) isNegated(n *yaml.Node) bool {
 	if n.Kind != yaml.ScalarNode || n.Line < 1 || n.Line > len(d.lines) {
 		return false
@@ -115,10 +116,10 @@ func (d *document) isNegated(n *yaml.Node) bool {
 	return false
 }
 
-// at returns the beginning of a message about a line.
+// at returns the "path:line: " prefix of a message.
 func (d *document) at(line int) string { return fmt.Sprintf("%s:%d: ", d.path, line) }
 
-// maxErrors keeps the mistakes of a file that is no pipeline on one screen.
+// maxErrors keeps the errors on one screen, even for a file that is not a pipeline.
 const maxErrors = 20
 
 func (d *document) fail(n *yaml.Node, format string, args ...any) {
@@ -165,7 +166,7 @@ func didYouMean(word string, known []string, otherwise string) string {
 	return otherwise
 }
 
-// items returns those of a list. A null has none.
+// items returns the items of a list. A null has none.
 func (d *document) items(n *yaml.Node, what string) []*yaml.Node {
 	if isNull(n) {
 		return nil
@@ -200,7 +201,8 @@ func (d *document) data(n *yaml.Node) []byte {
 	return data
 }
 
-// json keeps the digits of numbers. A scalar that only YAML takes for a number, such as 007, is a string.
+// json converts a node to JSON, and keeps the digits of numbers. A scalar that is a number in YAML but not in JSON,
+// such as 007, becomes a string.
 func (d *document) json(n *yaml.Node) jsondoc.Value {
 	switch {
 	case isNull(n):
