@@ -41,10 +41,10 @@ it holds now. Timing starts at the first response that contains records.`,
 	return cmd
 }
 
-// measureConsume reads records of a topic, 0 for all. The time until the first
-// answer, in which the client gets to know the cluster, is left out.
+// measureConsume consumes the given number of records from a topic, or all if records is 0. Timing starts at the first
+// response, which excludes the client's cluster discovery.
 func measureConsume(ctx context.Context, f *cli.Flags, topic string, records int64, lines io.Writer) (*meter, error) {
-	ends, begin, err := reach(ctx, f, topic)
+	ends, begin, err := offsetBounds(ctx, f, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -91,9 +91,8 @@ func fetchError(fetches kgo.Fetches) error {
 	return errors.Join(errs...)
 }
 
-// reach finds where the partitions of a topic begin, and where those that are
-// not empty end.
-func reach(ctx context.Context, f *cli.Flags, topic string) (ends map[int32]int64, begin map[int32]kgo.Offset, err error) {
+// offsetBounds returns the end offsets of a topic's non-empty partitions, and the start offsets of all its partitions.
+func offsetBounds(ctx context.Context, f *cli.Flags, topic string) (ends map[int32]int64, begin map[int32]kgo.Offset, err error) {
 	ends, begin = make(map[int32]int64), make(map[int32]kgo.Offset)
 	err = f.Admin(ctx, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
 		first, err := adm.ListStartOffsets(ctx, topic)

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package perf measures what a cluster does: how fast it takes records and gives
-// them back, and how long a record needs. Loads with a rate are open loops: each
-// record has a time at which it is meant to be sent, and its latency counts from
-// there, so that a broker that stalls can't hide it by slowing the load down.
+// Package perf measures a cluster's produce throughput, consume throughput and latency. A rate-limited load is an open
+// loop: each record has a scheduled send time, and its latency counts from that time, so a broker cannot hide a stall
+// by slowing the load down.
 package perf

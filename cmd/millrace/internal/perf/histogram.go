@@ -8,11 +8,9 @@ import (
 	"time"
 )
 
-// A Histogram counts durations, each to within 0.8 %. The zero value is empty.
-// It is for one goroutine at a time.
+// A Histogram counts durations, each to within 0.8 %. The zero value is empty. It is not safe for concurrent use.
 //
-// Buckets are linear within powers of two: a duration of b bits is told apart by
-// its first 8.
+// Buckets are linear within powers of two: a duration's 8 most significant bits select its bucket.
 type Histogram struct {
 	counts   [(64 - precision) << precision]uint64
 	n        uint64
@@ -21,7 +19,7 @@ type Histogram struct {
 	shortest time.Duration
 }
 
-const precision = 7 // bits, without the first
+const precision = 7 // significant bits after the leading one
 
 // Add counts d; a negative one counts as 0.
 func (h *Histogram) Add(d time.Duration) {
@@ -40,16 +38,16 @@ func bucket(v uint64) int {
 	return shift<<precision + int(v>>shift)
 }
 
-// upper is the longest duration of a bucket.
+// upper returns the longest duration in bucket i.
 func upper(i int) time.Duration {
 	shift := max(i>>precision-1, 0)
 	return time.Duration((uint64(i-shift<<precision)+1)<<shift - 1)
 }
 
-// Count is how many durations were added.
+// Count returns the number of durations added.
 func (h *Histogram) Count() uint64 { return h.n }
 
-// Quantile is a duration that q of all are not longer than; 0 if there are none.
+// Quantile returns the q-quantile, for q from 0 to 1, or 0 if the histogram is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := max(uint64(math.Ceil(q*float64(h.n))), 1)
 	seen := uint64(0)
@@ -61,7 +59,7 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	return h.longest
 }
 
-// Mean is 0 if there are none.
+// Mean returns the mean, or 0 if the histogram is empty.
 func (h *Histogram) Mean() time.Duration {
 	if h.n == 0 {
 		return 0
@@ -69,5 +67,5 @@ func (h *Histogram) Mean() time.Duration {
 	return time.Duration(h.sum / float64(h.n))
 }
 
-// Max is the longest, exactly.
+// Max returns the exact longest duration.
 func (h *Histogram) Max() time.Duration { return h.longest }

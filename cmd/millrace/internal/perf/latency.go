@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
-// A latencyResult is what "perf latency" prints.
+// A latencyResult is the output of "perf latency".
 type latencyResult struct {
 	result
 	EndToEnd *latency `json:"end_to_end_ms"`
@@ -88,7 +88,7 @@ func measureLatency(ctx context.Context, f *cli.Flags, topic string, l *load, li
 	v := newValues(l.size)
 	sent := s.run(ctx, l, func(due time.Duration) []byte { return v.stamped(rec.run, int64(due)) })
 	if s.acknowledged() < l.records {
-		stop() // what failed does not arrive
+		stop() // failed records never arrive
 	}
 	late := time.AfterFunc(f.Timeout, stop)
 	wg.Wait()
@@ -100,7 +100,7 @@ func measureLatency(ctx context.Context, f *cli.Flags, topic string, l *load, li
 	return r, errors.Join(sent, rec.err)
 }
 
-// endOf is where a topic ends now.
+// endOf returns the current end offsets of a topic.
 func endOf(ctx context.Context, f *cli.Flags, topic string) (map[int32]kgo.Offset, error) {
 	at := make(map[int32]kgo.Offset)
 	err := f.Admin(ctx, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error {
@@ -117,7 +117,7 @@ func endOf(ctx context.Context, f *cli.Flags, topic string) (map[int32]kgo.Offse
 	return at, err
 }
 
-// A receiver takes the records of one run and notes how old they are.
+// A receiver consumes the records of one run and measures their end-to-end latency.
 type receiver struct {
 	cl    *decompress.Consumer
 	run   uint64
@@ -127,7 +127,7 @@ type receiver struct {
 	err   error
 }
 
-// receive returns when all are there, or ctx ends. Fields are to be read only
+// receive returns when all records have arrived, a fetch fails or ctx ends. The receiver's fields may be read only
 // after that.
 func (r *receiver) receive(ctx context.Context) {
 	for r.took.Count() < uint64(r.want) {

@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// New is "millrace perf".
+// New returns the command "millrace perf".
 func New(f *cli.Flags) *cobra.Command {
 	cmd := cli.Group("perf", "Measure throughput and latency of a cluster", newProduce(f), newConsume(f), newLatency(f))
 	f.Add(cmd)
 	return cmd
 }
 
-// A load is what is sent.
+// A load describes the records to send.
 type load struct {
 	records int64
 	size    int
@@ -44,8 +44,7 @@ func (l *load) check(smallest int) error {
 	return nil
 }
 
-// values hands out values that compress about as text does not: letters at
-// random, the same in each run.
+// values generates record values of random letters, which compress poorly. Each run generates the same values.
 type values struct {
 	letters []byte
 	random  *rand.Rand
@@ -66,7 +65,7 @@ func (v *values) next() []byte {
 	return v.letters[at : at+v.size : at+v.size]
 }
 
-// stamped returns a fresh value that begins with a run's id and a time of it.
+// stamped returns a new value that begins with a run's id and a time in ns since the start of the run.
 func (v *values) stamped(run uint64, ns int64) []byte {
 	b := append([]byte(nil), v.next()...)
 	binary.BigEndian.PutUint64(b, run)
@@ -77,7 +76,7 @@ func (v *values) stamped(run uint64, ns int64) []byte {
 // stampBytes is the size of a stamp.
 const stampBytes = 16
 
-// unstamp reads what stamped wrote.
+// unstamp reads the run id and the time that stamped wrote.
 func unstamp(b []byte) (run uint64, ns int64, ok bool) {
 	if len(b) < stampBytes {
 		return 0, 0, false

@@ -63,7 +63,7 @@ type sender struct {
 	mu     sync.Mutex
 	meter  *meter
 	errors int64
-	err    error // the first
+	err    error // the first error
 	ended  time.Time
 }
 
@@ -71,8 +71,8 @@ func newSender(cl *kgo.Client, lines io.Writer) *sender {
 	return &sender{cl: cl, meter: newMeter(lines)}
 }
 
-// run sends l.records records and waits for their acknowledgements. value gets
-// the time, since the start, at which a record is meant to be sent.
+// run sends l.records records and waits for their acknowledgements. value is called with each record's scheduled send
+// time, relative to the start.
 func (s *sender) run(ctx context.Context, l *load, value func(time.Duration) []byte) error {
 	pace := cli.NewPace(l.rate)
 	for n := range l.records {
@@ -121,7 +121,7 @@ func (s *sender) result() result {
 	return r
 }
 
-// acknowledged is how many records were.
+// acknowledged returns the number of acknowledged records.
 func (s *sender) acknowledged() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// A meter counts records and how long they took, since the start and since the
-// last line. It is for one goroutine at a time.
+// A meter tracks record counts and latencies, since the start and since the last progress line. It is not safe for
+// concurrent use.
 type meter struct {
 	start time.Time
 	all   window
 	last  window
-	lines io.Writer // nil: none
+	lines io.Writer // receives progress lines; nil: quiet
 	next  time.Time
 }
 
@@ -36,7 +36,7 @@ func newMeter(lines io.Writer) *meter {
 	return m
 }
 
-// count adds records of so many bytes.
+// count adds a number of records and their total size.
 func (m *meter) count(records, bytes int64) {
 	for _, w := range []*window{&m.all, &m.last} {
 		w.records, w.bytes = w.records+records, w.bytes+bytes
@@ -64,7 +64,7 @@ func (m *meter) tick(now time.Time) {
 	m.next = now.Add(lineEvery)
 }
 
-// A result is what a measurement comes to.
+// A result is the outcome of a measurement.
 type result struct {
 	Records          int64    `json:"records"`
 	Bytes            int64    `json:"bytes"`
@@ -93,7 +93,7 @@ func (w *window) result(now time.Time) result {
 	}
 }
 
-// latencyOf is nil of none.
+// latencyOf summarizes h. It returns nil if h is empty.
 func latencyOf(h *Histogram) *latency {
 	if h.Count() == 0 {
 		return nil
@@ -107,7 +107,7 @@ func latencyOf(h *Histogram) *latency {
 
 func ms(v float64) string { return fmt.Sprintf("%.2f ms", v) }
 
-// write is the result for a reader. what says whose latency it is.
+// write prints the result as text. what labels the latency line.
 func (r *result) write(w io.Writer, what string) error {
 	fmt.Fprintf(w, "records     %d in %.2f s\n", r.Records, r.Seconds)
 	if r.Errors > 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
-// consumeFlags are those of "consume".
+// consumeFlags are the flags of "consume".
 type consumeFlags struct {
 	offset, format, null, group string
 	keys, values                string // names of types
@@ -36,7 +36,7 @@ type consumeFlags struct {
 	print   func(dst []byte, r *kgo.Record) []byte
 }
 
-// NewConsume is "millrace consume".
+// NewConsume returns the command "millrace consume".
 func NewConsume(f *cli.Flags) *cobra.Command {
 	var c consumeFlags
 	cmd := &cobra.Command{
@@ -113,7 +113,7 @@ func (c *consumeFlags) check(asJSON bool) error {
 	return nil
 }
 
-// consume prints until c says that it is enough, or ctx ends.
+// consume prints records until --count or --exit is satisfied, or ctx ends.
 func consume(ctx context.Context, f *cli.Flags, topics []string, c *consumeFlags, out, errs io.Writer) error {
 	var spans map[topicPartition]span
 	err := f.Admin(ctx, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) (err error) {
@@ -146,7 +146,7 @@ func consume(ctx context.Context, f *cli.Flags, topics []string, c *consumeFlags
 	defer cl.CloseAllowingRebalance()
 	p := &printer{c: c, cl: cl, track: track, out: bufio.NewWriterSize(out, 64<<10), progress: cli.NewProgress(errs)}
 	if cli.IsTerminal(out) {
-		p.progress = cli.NewProgress(nil) // the records are progress enough
+		p.progress = cli.NewProgress(nil) // the printed records already show progress
 	}
 	if c.schemas == nil && c.value == nil && !f.JSON {
 		p.hints = errs
@@ -170,25 +170,24 @@ func offsets(spans map[topicPartition]span) map[string]map[int32]kgo.Offset {
 	return all
 }
 
-// A printer prints what a client fetches.
+// A printer prints the records that a client fetches.
 type printer struct {
 	c        *consumeFlags
 	cl       *decompress.Consumer
 	track    *tracker
 	out      *bufio.Writer
 	progress *cli.Progress
-	hints    io.Writer // nil after the hint at --registry, or if it needs none
+	hints    io.Writer // receives the hint about --registry; nil once it is printed, or if it is not needed
 
 	printed int64
 	line    []byte
 }
 
-// pollFor is how long a poll waits before the printer looks whether it is done:
-// a group may have assigned it nothing.
+// pollFor is how long a poll waits before the printer checks whether it is done. The group may have assigned it no
+// partitions.
 const pollFor = 500 * time.Millisecond
 
-// run prints until it is done. That the user interrupts it is no failure: it is
-// how an endless command ends.
+// run prints until it is done. Without --exit or --count, an interrupt is the normal way to stop, and not an error.
 func (p *printer) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if p.c.exit && p.track.done() {
@@ -215,12 +214,12 @@ func (p *printer) run(ctx context.Context) error {
 	return nil
 }
 
-// all prints what was fetched. done says that it was enough.
+// all prints the fetched records. done reports that the command should stop.
 func (p *printer) all(fetches kgo.Fetches) (done bool, err error) {
 	for _, e := range fetches.Errors() {
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
-		case e.Topic == "": // of the group
+		case e.Topic == "": // an error of the group
 			return true, clientconfig.Needs("READ", e.Err)
 		default:
 			return true, fmt.Errorf("fetch %s:%d: %w", e.Topic, e.Partition, clientconfig.Needs("READ", e.Err))
@@ -254,7 +253,7 @@ func (p *printer) all(fetches kgo.Fetches) (done bool, err error) {
 	return false, nil
 }
 
-// commit commits what was printed, also after an interruption.
+// commit commits the offsets of the printed records, even after an interrupt.
 func (p *printer) commit(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package records has the commands that write and read records: produce, from
-// lines or JSON, and consume, in a format that the user gives.
+// Package records implements the commands that write and read records: produce, which reads lines or JSON, and consume,
+// which prints in a user-defined format.
 package records

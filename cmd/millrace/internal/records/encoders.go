@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 )
 
-// schemaFlags say which schemas "produce" writes.
+// schemaFlags select the schemas that "produce" encodes with.
 type schemaFlags struct {
 	registry                cli.Registry
 	parts, subject, message string
@@ -36,7 +36,7 @@ func (s *schemaFlags) add(cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("schema", cobra.FixedCompletions(schemaParts, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// encoders returns nil for a part without a schema.
+// encoders returns the encoders for keys and values. An encoder is nil if its part has no schema.
 func (s *schemaFlags) encoders(cmd *cobra.Command, topic string) (key, value byteType, _ error) {
 	switch ofValues := s.parts == "value" || s.parts == "both"; {
 	case s.parts != "" && !slices.Contains(schemaParts, s.parts):

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// A format prints records as a string says, in the manner of kcat's -f.
+// A format prints records according to a format string, like kcat's -f.
 type format struct {
 	parts []func(dst []byte, r *kgo.Record) []byte
 	null  string // for keys and values that are null
@@ -66,7 +66,7 @@ func parseFormat(s, null string) (*format, error) {
 	return f, nil
 }
 
-// unescape reads what follows a backslash: a character, and how long it was.
+// unescape parses the escape that follows a backslash. It returns the byte, and how many bytes of s it consumed.
 func unescape(s string) (c byte, n int, err error) {
 	if i := strings.IndexByte("nrt0\\", s[0]); i >= 0 {
 		return "\n\r\t\x00\\"[i], 1, nil
@@ -79,7 +79,7 @@ func unescape(s string) (c byte, n int, err error) {
 	return 0, 0, cli.Usagef(`\%c: want \n, \r, \t, \0, \\ or \xHH`, s[0])
 }
 
-// unescapeAll is a string with such escapes read.
+// unescapeAll resolves all backslash escapes in s.
 func unescapeAll(s string) (string, error) {
 	var b []byte
 	for i := 0; i < len(s); i++ {
@@ -97,7 +97,7 @@ func unescapeAll(s string) (string, error) {
 	return string(b), nil
 }
 
-// field is what a letter stands for, nil for nothing.
+// field returns the function that appends the field for a format letter, or nil if the letter is unknown.
 func (f *format) field(letter byte) func([]byte, *kgo.Record) []byte {
 	number := func(of func(*kgo.Record) int64) func([]byte, *kgo.Record) []byte {
 		return func(dst []byte, r *kgo.Record) []byte { return strconv.AppendInt(dst, of(r), 10) }
@@ -150,7 +150,7 @@ func length(b []byte) int64 {
 	return int64(len(b))
 }
 
-// appendTo appends r as the format has it.
+// appendTo appends the formatted record to dst.
 func (f *format) appendTo(dst []byte, r *kgo.Record) []byte {
 	for _, part := range f.parts {
 		dst = part(dst, r)

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 )
 
-// An input says how records are read.
+// An input holds the flags that control how lines become records.
 type input struct {
 	keySeparator string
 	headers      []string
@@ -35,7 +35,7 @@ type input struct {
 	encodeKey, encodeValue byteType // nil without a schema
 }
 
-// maxLine is the longest line that is read: longer than any broker takes.
+// maxLine is the maximum line length. It is larger than any record that a broker accepts.
 const maxLine = 128 << 20
 
 func (in *input) add(cmd *cobra.Command) {
@@ -77,11 +77,11 @@ func (in *input) check() error {
 	return nil
 }
 
-// manual tells whether records may say their partition.
+// manual reports whether records may specify their own partition.
 func (in *input) manual() bool { return in.partition >= 0 || in.kind == "json" }
 
-// checkFile reads a regular file ahead, so that a line that is no record is found before
-// anything is sent. Of a pipe or a terminal the lines go out as they come.
+// checkFile validates all lines of a regular file in advance, so that an invalid line is found before anything is sent.
+// Lines from a pipe or a terminal are sent as they arrive.
 func (in *input) checkFile(ctx context.Context, r io.Reader) error {
 	f, ok := r.(*os.File)
 	if !ok || in.kind != "json" && len(in.separator) == 0 && in.encodeValue == nil {
@@ -89,7 +89,7 @@ func (in *input) checkFile(ctx context.Context, r io.Reader) error {
 	}
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() {
-		return nil //nolint:nilerr // the reading itself tells what is wrong
+		return nil //nolint:nilerr // the actual read reports the error
 	}
 	at, err := f.Seek(0, io.SeekCurrent)
 	if err != nil {
@@ -106,12 +106,11 @@ func (in *input) checkFile(ctx context.Context, r io.Reader) error {
 	return fmt.Errorf("nothing was sent: %w", err)
 }
 
-// A reader reads lines and makes records of them. A goroutine of its own reads
-// ahead by one line: what waits for a terminal can't be woken up. It ends with
-// close, with the input, or else with the process.
+// A reader turns lines into records. Its own goroutine reads one line ahead, because a blocked read from a terminal
+// can't be interrupted. The goroutine ends on close, at the end of the input, or else with the process.
 type reader struct {
 	in   *input
-	read chan line // no capacity: one line ahead
+	read chan line // unbuffered: one line ahead
 	over chan struct{}
 	n    int
 }
@@ -150,8 +149,8 @@ func (rd *reader) run(r io.Reader) {
 	}
 }
 
-// textLines splits text into lines. They end as [bufio.ScanLines] has it or, in a text without any line
-// feed, with a carriage return, as old Mac programs write them.
+// textLines splits text into lines like [bufio.ScanLines]. In a text without any line feed, carriage returns end the
+// lines, as on classic Mac OS.
 type textLines struct{ lf, cr bool }
 
 func (t *textLines) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
@@ -178,8 +177,7 @@ func (rd *reader) give(l line) bool {
 	}
 }
 
-// skips reports whether a line is blank where that can't be a record: among JSON, and
-// where a separator is behind the key.
+// skips reports whether a line is blank and can't be a record: the input is JSON, or the line lacks the key separator.
 func (in *input) skips(line []byte) bool {
 	if len(bytes.TrimSpace(line)) > 0 {
 		return false
@@ -215,7 +213,7 @@ func (rd *reader) next(ctx context.Context) (*kgo.Record, error) {
 
 var errNoSeparator = errors.New("the line has no key separator")
 
-// record makes a record of a line, which it keeps.
+// record builds a record from line. The record keeps a reference to line.
 func (in *input) record(line []byte) (*kgo.Record, error) {
 	r := &kgo.Record{Value: line}
 	if in.kind == "json" {
@@ -241,7 +239,7 @@ func (in *input) record(line []byte) (*kgo.Record, error) {
 	return r, nil
 }
 
-// encode writes a record's key and value in their schemas. A header that names an earlier schema is removed.
+// encode encodes a record's key and value with their schemas. It removes any header that names an earlier schema.
 func (in *input) encode(r *kgo.Record) (err error) {
 	for _, part := range []struct {
 		name, header string
@@ -266,8 +264,8 @@ func (in *input) orNull(b []byte) []byte {
 	return b
 }
 
-// mixedPartitioner takes a record's own partition, or where there is none the
-// one that Kafka's producer would choose.
+// mixedPartitioner uses a record's own partition if it has one, and otherwise the partition that Kafka's producer would
+// choose.
 func mixedPartitioner() kgo.Partitioner {
 	return kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
 		byKey := kgo.StickyKeyPartitioner(nil).ForTopic(topic)

@@ -16,9 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A jsonRecord is a record as consume --json prints it, one a line; see
-// jsonInput for how one is read. What is no UTF-8 is in the fields that end
-// with Base64.
+// A jsonRecord is one line of "consume --json"; jsonInput is the form that is read. Data that is not valid UTF-8 goes
+// into the Base64 fields.
 type jsonRecord struct {
 	Topic       string       `json:"topic,omitempty"`
 	Partition   *int32       `json:"partition,omitempty"`
@@ -37,7 +36,7 @@ type jsonHeader struct {
 	ValueBase64 []byte  `json:"value_base64,omitempty"`
 }
 
-// split says how bytes are shown: as text, as base64, or not at all.
+// split returns b as text if it is valid UTF-8, and otherwise as raw bytes for base64. Both are nil if b is nil.
 func split(b []byte) (text *string, raw []byte) {
 	switch {
 	case b == nil:
@@ -62,14 +61,14 @@ func appendJSON(dst []byte, r *kgo.Record) []byte {
 		j.Headers = append(j.Headers, jh)
 	}
 	line, err := json.Marshal(&j)
-	if err != nil { // it has strings, numbers and bytes
+	if err != nil { // impossible for strings, numbers and bytes
 		panic(err)
 	}
 	return append(append(dst, line...), '\n')
 }
 
-// jsonInput is a jsonRecord as it is read: a key or value that is no string, an object
-// say, is taken as its text.
+// jsonInput is a jsonRecord as it is read. A key or value that is not a string, such as an object, is taken as its JSON
+// text.
 type jsonInput struct {
 	Topic       any             `json:"topic"`
 	Partition   *int32          `json:"partition"`
@@ -89,8 +88,7 @@ type jsonInput struct {
 // inputFields are the names of jsonInput's fields.
 var inputFields = []string{"key", "value", "headers", "partition", "timestamp", "key_base64", "value_base64", "topic", "offset"}
 
-// parseJSON reads a line. The offset in it, if any, and the topic don't matter:
-// the record goes to a new place.
+// parseJSON parses a line. It ignores the topic and the offset, because the record is written to a new location.
 func parseJSON(line []byte) (*kgo.Record, error) {
 	if !utf8.Valid(line) {
 		return nil, errors.New("not a record: it is not in UTF-8")
@@ -100,7 +98,7 @@ func parseJSON(line []byte) (*kgo.Record, error) {
 	}
 	var j jsonInput
 	dec := json.NewDecoder(bytes.NewReader(line))
-	dec.DisallowUnknownFields() // those of headers
+	dec.DisallowUnknownFields() // catches unknown fields in headers
 	if err := dec.Decode(&j); err != nil {
 		return nil, fmt.Errorf("not a record: %w", err)
 	}
@@ -128,8 +126,7 @@ func parseJSON(line []byte) (*kgo.Record, error) {
 	return r, nil
 }
 
-// checkFields refuses a line that is an object of another kind, which would become a
-// record without key and value: a tombstone.
+// checkFields rejects a JSON object that is not a record. It would otherwise become a tombstone, without key and value.
 func checkFields(line []byte) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
@@ -158,7 +155,8 @@ func checkFields(line []byte) error {
 	return nil
 }
 
-// bytesOf returns the bytes of a field: those of a string, the text of other JSON, nil for null.
+// bytesOf returns the bytes of a field: the contents of a string, the text of other JSON, or raw if the field is null
+// or absent.
 func bytesOf(name string, text json.RawMessage, raw []byte) ([]byte, error) {
 	switch {
 	case text == nil || string(text) == "null":

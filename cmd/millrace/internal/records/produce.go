@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// NewProduce is "millrace produce".
+// NewProduce returns the command "millrace produce".
 func NewProduce(f *cli.Flags) *cobra.Command {
 	var in input
 	var how cli.Producing
@@ -74,7 +74,7 @@ subject: Avro, Protobuf or JSON Schema.`,
 	return cmd
 }
 
-// sendLines writes the lines of standard input, whose flags are checked, and prints the report.
+// sendLines produces the lines of standard input and prints the report. in must have been checked.
 func sendLines(cmd *cobra.Command, f *cli.Flags, topic string, in *input, how *cli.Producing, rate float64) error {
 	opts, err := how.Options()
 	if err != nil {
@@ -105,12 +105,13 @@ func sendLines(cmd *cobra.Command, f *cli.Flags, topic string, in *input, how *c
 	return p.report(f, cmd.OutOrStdout(), topic, err)
 }
 
-// topicLimit returns a topic's max.message.bytes, as far as a request can hold it, or 0 if the cluster does not tell.
+// topicLimit returns a topic's max.message.bytes, capped at the size that fits into a request, or 0 if the cluster does
+// not report it.
 func topicLimit(ctx context.Context, cl *kgo.Client, topic string, timeout time.Duration) int32 {
 	const mostBytes = 96 << 20 // below the 100 MiB that clients and brokers allow a request by default
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	described, _ := kadm.NewClient(cl).DescribeTopicConfigs(ctx, topic) // a user may have the permission to write only
+	described, _ := kadm.NewClient(cl).DescribeTopicConfigs(ctx, topic) // the user may have only write permission
 	for _, t := range described {
 		for _, c := range t.Configs {
 			if n, err := strconv.ParseInt(c.MaybeValue(), 10, 32); err == nil && c.Key == "max.message.bytes" {
@@ -121,7 +122,7 @@ func topicLimit(ctx context.Context, cl *kgo.Client, topic string, timeout time.
 	return 0
 }
 
-// A producer sends records and counts what becomes of them.
+// A producer sends records and tracks their acknowledgements.
 type producer struct {
 	cl         *kgo.Client
 	batchBytes int
@@ -132,12 +133,11 @@ type producer struct {
 	mu    sync.Mutex
 	acked int64
 	bytes int64           // keys and values acknowledged
-	last  map[int32]int64 // offsets, by partition
-	err   error           // the first
+	last  map[int32]int64 // last acknowledged offset, by partition
+	err   error           // the first error
 }
 
-// run sends all that next returns, until that says io.EOF, and waits for the
-// acknowledgements.
+// run sends the records that next returns until io.EOF, and waits for the acknowledgements.
 func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Record, error)) error {
 	failed, stop := context.WithCancel(ctx)
 	defer stop()
@@ -163,7 +163,7 @@ func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Rec
 		})
 		p.progress.Show("%d records sent", sent)
 	}
-	// What was read is to arrive even if the user has had enough.
+	// Records that were already read must be delivered, even after an interrupt.
 	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
 	if err := p.cl.Flush(flushing); err != nil {
@@ -175,16 +175,16 @@ func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Rec
 	switch {
 	case p.err != nil:
 		return fmt.Errorf("produce: %w", clientconfig.Needs("WRITE", p.err))
-	case ended == io.EOF: //nolint:errorlint // next's own word, never wrapped
+	case ended == io.EOF: //nolint:errorlint // next never wraps io.EOF
 		return nil
 	default:
 		return ended
 	}
 }
 
-// delivery bounds how long a record may take. The user's interruption is no part
-// of it: what was read is to arrive. kgo's own timeout counts from the record's
-// timestamp, which serves only as long as that is now.
+// delivery returns the context that limits a record's delivery time. It ignores interrupts, because a record that was
+// read must be delivered. kgo's own timeout counts from the record's timestamp, so it works only for records that are
+// stamped with the current time.
 func (p *producer) delivery(ctx context.Context, r *kgo.Record) (context.Context, context.CancelFunc) {
 	ctx = context.WithoutCancel(ctx)
 	if r.Timestamp.IsZero() {
@@ -193,11 +193,10 @@ func (p *producer) delivery(ctx context.Context, r *kgo.Record) (context.Context
 	return context.WithTimeout(ctx, p.timeout)
 }
 
-// flushTimeout bounds the wait for acknowledgements at the end; records have
-// their own, --timeout, which is usually shorter.
+// flushTimeout bounds the final wait for acknowledgements. Each record also has --timeout, which is usually shorter.
 const flushTimeout = 5 * time.Minute
 
-// done counts one answer. It reports whether it was a failure.
+// done records the result of one record. It reports whether the record failed.
 func (p *producer) done(r *kgo.Record, size int, err error) (failed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -233,13 +232,13 @@ func batchSize(r *kgo.Record) int {
 	return size
 }
 
-// report tells what was acknowledged, also if err has ended it.
+// report prints the acknowledged totals, even if the run ended with err.
 func (p *producer) report(f *cli.Flags, w io.Writer, topic string, err error) error {
 	v := struct {
 		Topic   string `json:"topic"`
 		Records int64  `json:"records"`
 		Bytes   int64  `json:"bytes"` // of keys and values
-		// Last are the last records of the partitions, as queries take them with "after".
+		// Last names the last record of each partition, in the format of a query's "after" parameter.
 		Last  []string `json:"last,omitempty"`
 		Error string   `json:"error,omitempty"`
 	}{Topic: topic, Records: p.acked, Bytes: p.bytes}

@@ -33,19 +33,19 @@ func newSchemaReader(url string, rawBytes bool) (*schemaReader, error) {
 	}
 	return &schemaReader{schemaclient.NewLibrary(client, func(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 		if doc.Type == sr.TypeProtobuf && derived.Parse(doc) == nil {
-			return protobuf.JSON(doc) // Protobuf's own form, with integers of 64 bits as strings
+			return protobuf.JSON(doc) // Protobuf's own JSON mapping, with 64-bit integers as strings
 		}
 		return jsonform.Reader(doc)
 	}), rawBytes}, nil
 }
 
-// types returns the types of a record's key and value. Those that the user has named stay.
+// types returns the decoders for a record's key and value. Types that the user has named take precedence.
 func (s *schemaReader) types(r *kgo.Record, key, value byteType) (_, _ byteType) {
 	if s != nil && key == nil {
 		key = func(b []byte) ([]byte, error) {
 			text, err := s.read(r, schemabinding.KeyHeader, b)
 			if err != nil && !errors.Is(err, schemabinding.ErrUnavailable) {
-				return b, nil // a number, or a key with a window, only begins like a key with a schema
+				return b, nil // a number or a windowed key can begin with the same bytes as a key with a schema
 			}
 			return text, err
 		}
@@ -81,7 +81,8 @@ func (s *schemaReader) read(r *kgo.Record, header string, b []byte) ([]byte, err
 	return line.Bytes(), nil
 }
 
-// namesSchema reports whether a value looks as if it had a schema. Small integers begin with the id 0, which none has.
+// namesSchema reports whether a value appears to have a schema. Small integers look like the schema id 0, which no
+// schema has.
 func namesSchema(r *kgo.Record) bool {
 	return len(r.Value) > 5 && r.Value[0] == 0 && schemaclient.Framed(r.Value) && !bytes.HasPrefix(r.Value, make([]byte, 5)) ||
 		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == schemabinding.ValueHeader })

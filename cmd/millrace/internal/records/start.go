@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A start says where a consumer begins.
+// A start is the position at which a consumer begins.
 type start struct {
 	kind startKind
 	n    int64 // an offset, or records before the end
@@ -59,7 +59,7 @@ func parseStart(s string, now time.Time) (start, error) {
 	}
 }
 
-// reset is the start as a group has it for partitions without a committed offset.
+// reset returns the start as a group's reset offset, for partitions without a committed offset.
 func (s start) reset() kgo.Offset {
 	switch s.kind {
 	case fromEnd:
@@ -75,7 +75,7 @@ func (s start) reset() kgo.Offset {
 	}
 }
 
-// A span is what of a partition is to be read: from is in it, to is not.
+// A span is the half-open range of offsets to read from a partition: [from, to).
 type span struct{ from, to int64 }
 
 type topicPartition struct {
@@ -83,9 +83,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// spans finds where the partitions of topics begin, by s, and where they end now.
-// Offsets are kept within what the log has. Partitions, if any are named, are
-// those read of each topic.
+// spans returns each partition's range from the start s to its current end, clamped to the log. If partitions is not
+// empty, only those partitions of each topic are read.
 func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, partitions []int32, committed bool) (map[topicPartition]span, error) {
 	for giveUp := time.Now().Add(newLeaderTime); ; {
 		all, err := s.listSpans(ctx, adm, topics, partitions, committed)
@@ -98,7 +97,7 @@ func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, par
 	}
 }
 
-// newLeaderTime bounds the wait for a new leader, which tells no end offset until its followers have fetched.
+// newLeaderTime bounds the wait for a new leader, which reports no end offset until its followers have fetched.
 const newLeaderTime = 15 * time.Second
 
 func (s start) listSpans(ctx context.Context, adm *kadm.Client, topics []string, partitions []int32, committed bool) (map[topicPartition]span, error) {
@@ -160,8 +159,8 @@ func (s start) listSpans(ctx context.Context, adm *kadm.Client, topics []string,
 	return all, nil
 }
 
-// resolve is where a log of [first, end) is begun. after is the first offset of
-// the time asked for, -1 if there is none.
+// resolve returns the starting offset in a log with the range [first, end). after is the first offset at or after the
+// requested time, or -1 if there is none.
 func (s start) resolve(first, end, after int64) int64 {
 	at := first
 	switch s.kind {

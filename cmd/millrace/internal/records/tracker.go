@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A tracker knows how far a consumer is and how far it has to go.
+// A tracker tracks which partitions a consumer has not yet read to their end.
 type tracker struct {
 	mu       sync.Mutex
-	left     map[topicPartition]span // where from is below to
+	left     map[topicPartition]span // the unfinished partitions
 	ends     map[topicPartition]int64
-	assigned bool // once: until then nothing is done
+	assigned bool // partitions have been assigned; done is false until then
 }
 
-// trackAll follows what was asked for partition by partition.
+// trackAll returns a tracker for a consumer without a group, which reads all of spans.
 func trackAll(spans map[topicPartition]span) *tracker {
 	t := newTracker(spans)
 	t.assigned = true
@@ -42,8 +42,8 @@ func (t *tracker) add(tp topicPartition, s span) {
 	}
 }
 
-// seen notes one record, control records included, and tells whether it was
-// there when the tracker was made.
+// seen records that r, which may be a control record, was consumed. It reports whether r already existed when the
+// tracker was created.
 func (t *tracker) seen(r *kgo.Record) (before bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,20 +54,19 @@ func (t *tracker) seen(r *kgo.Record) (before bool) {
 	return r.Offset < t.ends[tp]
 }
 
-// done tells whether all was seen.
+// done reports whether all assigned partitions have been read to their end.
 func (t *tracker) done() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.assigned && len(t.left) == 0
 }
 
-// groupOptions have a member of a group follow what it is assigned: from what
-// is committed, or from where spans begin, to where they end.
+// groupOptions returns client options that track a group member's assigned partitions, each from its committed offset,
+// or else the start of its span, to the end of its span.
 func (t *tracker) groupOptions(group string, spans map[topicPartition]span) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, assigned map[string][]int32) {
-			// Where this fails, the consumer goes on without an end that it knows of
-			// and is ended by its user.
+			// If this fails, the consumer has no known end and runs until the user stops it.
 			committed, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
 			t.mu.Lock()
 			defer t.mu.Unlock()

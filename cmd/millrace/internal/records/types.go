@@ -16,10 +16,10 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A byteType makes text of keys or values that are none. nil leaves them as they are.
+// A byteType converts a key or value between its binary encoding and text. A nil byteType leaves the data unchanged.
 type byteType func(b []byte) ([]byte, error)
 
-// typeNames are the types that records can be said to have, in the order of the help.
+// typeNames are the valid values of --keys and --values, in the order of the help.
 var typeNames = []string{"text", "int32", "int64", "float32", "float64", "uuid", "time", "msgpack"}
 
 // parseType finds a type by its name.
@@ -64,7 +64,7 @@ func fromMsgpack(b []byte) ([]byte, error) {
 	return json.Marshal(v)
 }
 
-// readTypes makes text of a record's key and value.
+// readTypes converts a record's key and value to text, in place.
 func readTypes(r *kgo.Record, key, value byteType) error {
 	for _, part := range []struct {
 		name string

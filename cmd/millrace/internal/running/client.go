@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package running has the commands that ask a running application, over its HTTP API.
+// Package running implements the commands that query a running application over its HTTP API.
 package running
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Commands are those below "millrace app" that ask a running application.
+// Commands returns the subcommands of "millrace app" that query a running application.
 func Commands(f *cli.Flags) []*cobra.Command {
 	c := New(f)
 	all := []*cobra.Command{newStatus(c), newTopology(c), newStores(c), newQuery(c), newSnapshot(c)}
@@ -33,14 +33,14 @@ func Commands(f *cli.Flags) []*cobra.Command {
 	return all
 }
 
-// A Client asks an instance of an application.
+// A Client sends requests to an instance of an application.
 type Client struct {
 	flags       *cli.Flags
 	addr, token string
 	tls         clientconfig.TLS
 }
 
-// New makes a client that asks where the flags of Add say.
+// New returns a client. The flags that [Client.Add] registers configure it.
 func New(f *cli.Flags) *Client { return &Client{flags: f, tls: clientconfig.TLS{Of: "http-"}} }
 
 const (
@@ -49,7 +49,7 @@ const (
 	usualHTTP = "127.0.0.1:8092"
 )
 
-// Add gives cmd the flags that say where the application is.
+// Add registers the flags for the instance's address, token and TLS on cmd.
 func (c *Client) Add(cmd *cobra.Command) {
 	p := cmd.Flags()
 	p.StringVar(&c.addr, "http", cmp.Or(os.Getenv(envHTTP), usualHTTP), "`host:port` of any instance, prefixed with https:// for TLS; $"+envHTTP)
@@ -57,7 +57,7 @@ func (c *Client) Add(cmd *cobra.Command) {
 	c.AddAccess(cmd)
 }
 
-// AddAccess gives cmd the flags of the token and of TLS.
+// AddAccess registers only the token and TLS flags on cmd.
 func (c *Client) AddAccess(cmd *cobra.Command) {
 	p := cmd.Flags()
 	p.StringVar(&c.token, "http-token", "", "the application's token, if it has one; prefer $"+envToken)
@@ -76,7 +76,7 @@ func (c *Client) base() string {
 	return at
 }
 
-// client makes connections as the flags say. It keeps none open if it is for a single request.
+// client returns an HTTP client with the TLS flags applied. If single is set, it keeps no connections open.
 func (c *Client) client(single bool) (*http.Client, error) {
 	encryption, err := c.tls.Config()
 	if err != nil {
@@ -85,7 +85,7 @@ func (c *Client) client(single bool) (*http.Client, error) {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: encryption, DisableKeepAlives: single}}, nil
 }
 
-// open asks for a path. The caller closes the answer.
+// open sends a GET request for path. The caller closes the response body.
 func (c *Client) open(ctx context.Context, path string, values url.Values) (io.ReadCloser, error) {
 	if len(values) > 0 {
 		path += "?" + values.Encode()
@@ -94,22 +94,22 @@ func (c *Client) open(ctx context.Context, path string, values url.Values) (io.R
 	if err != nil {
 		return nil, err
 	}
-	return c.ask(ctx, client, c.base(), path)
+	return c.request(ctx, client, c.base(), path)
 }
 
-// OpenAt asks the instance at addr for a path. The caller closes the answer.
+// OpenAt sends a GET request for path to the instance at addr. The caller closes the response body.
 func (c *Client) OpenAt(ctx context.Context, addr, path string) (io.ReadCloser, error) {
 	at := *c
 	at.addr = addr
 	body, err := at.open(ctx, path, nil)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = &silentError{addr, err}
+		err = &unreachableError{addr, err}
 	}
 	return body, err
 }
 
-// ask asks the instance at an address for a path. The caller closes the answer.
-func (c *Client) ask(ctx context.Context, client *http.Client, at, path string) (io.ReadCloser, error) {
+// request sends a GET request for at+path. The caller closes the response body.
+func (c *Client) request(ctx context.Context, client *http.Client, at, path string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at+path, nil)
 	if err != nil {
 		return nil, cli.Usagef("--http %s: %v", c.addr, err)
@@ -122,31 +122,31 @@ func (c *Client) ask(ctx context.Context, client *http.Client, at, path string) 
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		return nil, &silentError{strings.TrimPrefix(at, "http://"), err}
+		return nil, &unreachableError{strings.TrimPrefix(at, "http://"), err}
 	}
 	if resp.StatusCode != http.StatusOK {
 		text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
-		return nil, errors.Join(refusal(resp, text), err, resp.Body.Close())
+		return nil, errors.Join(responseError(resp, text), err, resp.Body.Close())
 	}
 	return resp.Body, nil
 }
 
-// A silentError says that no application answers.
-type silentError struct {
+// An unreachableError means that no application responds at addr.
+type unreachableError struct {
 	addr string
 	err  error
 }
 
-func (e *silentError) Error() string {
+func (e *unreachableError) Error() string {
 	return fmt.Sprintf("no application answers at %s: is it running, and is --http right? (%v)", e.addr, e.err)
 }
 
-func (e *silentError) Unwrap() error { return e.err }
+func (e *unreachableError) Unwrap() error { return e.err }
 
-// Is has the command end with the exit code of a cluster that does not answer.
-func (e *silentError) Is(target error) bool { return target == cli.ErrUnreachable }
+// Is matches cli.ErrUnreachable, so that the command exits with the same code as for an unreachable cluster.
+func (e *unreachableError) Is(target error) bool { return target == cli.ErrUnreachable }
 
-// A problem is an answer that is none.
+// A problem is an error response of the HTTP API.
 type problem struct {
 	Type      string `json:"type"`
 	Detail    string `json:"detail"`
@@ -155,7 +155,7 @@ type problem struct {
 
 func (p *problem) Error() string { return p.Detail }
 
-func refusal(resp *http.Response, text []byte) error {
+func responseError(resp *http.Response, text []byte) error {
 	var p problem
 	if json.Unmarshal(text, &p) == nil && p.Detail != "" {
 		return &p
@@ -163,7 +163,7 @@ func refusal(resp *http.Response, text []byte) error {
 	return fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(text))
 }
 
-// Get reads an answer whole.
+// Get requests path and decodes the JSON response into into.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.flags.Timeout)
 	defer cancel()
@@ -174,7 +174,7 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return errors.Join(json.UnmarshalRead(body, into), body.Close())
 }
 
-// lines calls each with the lines of an answer.
+// lines calls each for every line of a response body.
 func lines(body io.Reader, each func(line []byte) error) error {
 	in := bufio.NewReader(body)
 	for {

@@ -25,10 +25,10 @@ import (
 
 const (
 	snapshotPath = "/api/instance/snapshot"
-	// roundEvery is the wait before the instances are asked again for tasks that none of them had.
+	// roundEvery is the wait before the instances are polled again for tasks that none of them had.
 	roundEvery = 300 * time.Millisecond
-	// silentWait is how long an instance that does not answer may take to give its tasks to others.
-	silentWait = 5 * time.Second
+	// unreachableWait is how long to wait for the tasks of an unreachable instance to move to other instances.
+	unreachableWait = 5 * time.Second
 )
 
 func newSnapshot(c *Client) *cobra.Command {
@@ -75,18 +75,18 @@ type snapshot struct {
 	c        *Client
 	app      string
 	client   *http.Client
-	folder   *snapshotFolder
+	dir      *snapshotDir
 	progress *cli.Progress
 
-	all    []string          // the tasks that have stores
-	done   map[string]copied // by task
-	failed map[string]error  // why the last try of a task has failed
-	fixed  bool              // a failure that no other try mends
-	busy   error             // why no instance has begun a snapshot yet
-	last   Overview
+	all       []string          // the tasks that have stores
+	done      map[string]copied // by task
+	failed    map[string]error  // the last error, by task
+	permanent bool              // a failure occurred that no retry can fix
+	busy      error             // why no instance has begun a snapshot yet
+	last      Overview
 }
 
-// A snapshotReport is what "app snapshot --json" prints.
+// A snapshotReport is the output of "app snapshot --json".
 type snapshotReport struct {
 	Application string   `json:"application"`
 	Folder      string   `json:"folder"`
@@ -111,12 +111,12 @@ func (r *snapshotReport) write(w io.Writer) error {
 	return err
 }
 
-// run copies all tasks. Without a report nothing was copied.
+// run copies all tasks. A nil report means that nothing was copied.
 func (s *snapshot) run(ctx context.Context, dir string) (report *snapshotReport, err error) {
-	if s.folder, err = openSnapshotFolder(dir, s.app); err != nil {
+	if s.dir, err = openSnapshotDir(dir, s.app); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, s.folder.close()) }()
+	defer func() { err = errors.Join(err, s.dir.close()) }()
 	if s.client, err = s.c.client(false); err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (s *snapshot) run(ctx context.Context, dir string) (report *snapshotReport,
 	if len(s.done) == 0 {
 		return nil, errors.Join(s.busy, failures.Err())
 	}
-	if err := s.folder.finish(report.Missing); err != nil {
+	if err := s.dir.finish(report.Missing); err != nil {
 		return nil, err
 	}
 	for _, task := range s.all {
@@ -143,7 +143,7 @@ func (s *snapshot) run(ctx context.Context, dir string) (report *snapshotReport,
 	return report, failures.Err()
 }
 
-// missing are the tasks that are not copied.
+// missing returns the tasks that have not been copied.
 func (s *snapshot) missing() []string {
 	missing := []string{}
 	for _, task := range s.all {
@@ -154,8 +154,8 @@ func (s *snapshot) missing() []string {
 	return missing
 }
 
-// copyAll asks all instances for the tasks that they have, and again as long as tasks move or are restored. The error is
-// one that ends the command.
+// copyAll copies the tasks of all instances, and retries while tasks are moving or restoring. An error ends the
+// command.
 func (s *snapshot) copyAll(ctx context.Context) error {
 	since, before := time.Now(), 0
 	for {
@@ -167,9 +167,9 @@ func (s *snapshot) copyAll(ctx context.Context) error {
 		}
 		wait := s.c.flags.Timeout
 		if len(s.last.Silent) > 0 {
-			wait = min(wait, silentWait)
+			wait = min(wait, unreachableWait)
 		}
-		if len(s.all) > 0 && len(s.missing()) == 0 || s.fixed || time.Since(since) >= wait {
+		if len(s.all) > 0 && len(s.missing()) == 0 || s.permanent || time.Since(since) >= wait {
 			return nil
 		}
 		s.progress.Show("%d of %d tasks; the others are moving or restoring", len(s.done), len(s.all))
@@ -179,7 +179,7 @@ func (s *snapshot) copyAll(ctx context.Context) error {
 	}
 }
 
-// round asks each instance once.
+// round contacts each instance once.
 func (s *snapshot) round(ctx context.Context) error {
 	var o Overview
 	var own Instance
@@ -187,7 +187,7 @@ func (s *snapshot) round(ctx context.Context) error {
 	if err == nil {
 		err = s.c.Get(ctx, "/api/instance", &own)
 	}
-	if silent, ok := errors.AsType[*silentError](err); ok && len(s.done) > 0 { // it has ended meanwhile
+	if silent, ok := errors.AsType[*unreachableError](err); ok && len(s.done) > 0 { // the instance has stopped since the last round
 		s.last = Overview{Silent: []Silent{{Address: s.c.addr, Error: silent.err.Error()}}}
 		return nil
 	}
@@ -199,13 +199,13 @@ func (s *snapshot) round(ctx context.Context) error {
 	}
 	s.last = o
 	for _, i := range o.Instances {
-		at := s.c.base() // which may be another address than the one that the instance knows
+		at := s.c.base() // may differ from the address that the instance advertises
 		if i.Address != own.Address {
 			scheme, _, _ := strings.Cut(at, "://")
 			at = scheme + "://" + i.Address
 		}
 		err := s.instance(ctx, at)
-		if silent, ok := errors.AsType[*silentError](err); ok {
+		if silent, ok := errors.AsType[*unreachableError](err); ok {
 			s.last.Silent = append(s.last.Silent, Silent{Instance: i.Instance, Address: i.Address, Error: silent.err.Error()})
 			continue
 		}
@@ -219,24 +219,24 @@ func (s *snapshot) round(ctx context.Context) error {
 	return nil
 }
 
-// errStalled says that an instance sends nothing any more.
+// errStalled means that an instance has sent nothing for --timeout.
 var errStalled = errors.New("the instance has stopped sending")
 
-// instance copies the tasks that an instance has. An error ends the command, but for a [*silentError].
+// instance copies the tasks that an instance has. Any error except an [*unreachableError] ends the command.
 func (s *snapshot) instance(ctx context.Context, at string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watch := time.AfterFunc(s.c.flags.Timeout, func() { cancel(errStalled) })
 	defer watch.Stop()
-	body, err := s.c.ask(ctx, s.client, at, snapshotPath)
+	body, err := s.c.request(ctx, s.client, at, snapshotPath)
 	if p, ok := errors.AsType[*problem](err); ok && p.Retryable {
-		s.busy = err // it starts, or has many snapshots open
+		s.busy = err // the instance is starting, or has too many snapshots open
 		return nil
 	}
 	if err != nil {
-		return s.silent(ctx, at, err)
+		return s.connectionError(ctx, at, err)
 	}
-	defer func() { _ = body.Close() }() // ends the snapshot there
+	defer func() { _ = body.Close() }() // ends the snapshot on the instance
 	events := bufio.NewReader(body)
 	var begin struct {
 		Snapshot string   `json:"snapshot"`
@@ -244,12 +244,12 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 		Here     []string `json:"here"`
 	}
 	if err := firstEvent(events, &begin); err != nil {
-		return s.silent(ctx, at, err)
+		return s.connectionError(ctx, at, err)
 	}
 	watch.Stop()
 	s.busy = nil
 	go func() {
-		_, _ = io.Copy(io.Discard, events) // comments, until it ends
+		_, _ = io.Copy(io.Discard, events) // only comments follow, until the snapshot ends
 		cancel(errors.New("the instance has ended the snapshot"))
 	}()
 	if s.all = begin.Tasks; len(s.all) == 0 {
@@ -267,16 +267,17 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 			continue
 		}
 		if p, ok := errors.AsType[*problem](err); ok {
-			s.fixed = s.fixed || !p.Retryable && p.Type != "urn:millrace:no-such-snapshot" // which has ended with the instance
+			s.permanent = s.permanent || !p.Retryable && p.Type != "urn:millrace:no-such-snapshot" // that snapshot ended with its instance
 			continue
 		}
-		return s.silent(ctx, at, err)
+		return s.connectionError(ctx, at, err)
 	}
 	return nil
 }
 
-// silent is the error of a connection that has failed. That of a user who interrupts the command stays.
-func (s *snapshot) silent(ctx context.Context, at string, err error) error {
+// connectionError wraps the error of a failed connection in an unreachableError. Interrupts and error responses are not
+// wrapped.
+func (s *snapshot) connectionError(ctx context.Context, at string, err error) error {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, context.Canceled) && errors.Is(err, context.Canceled) {
 		return cause
@@ -284,13 +285,13 @@ func (s *snapshot) silent(ctx context.Context, at string, err error) error {
 	if _, ok := errors.AsType[*problem](err); ok {
 		return err
 	}
-	if known, ok := errors.AsType[*silentError](err); ok {
+	if known, ok := errors.AsType[*unreachableError](err); ok {
 		return known
 	}
-	return &silentError{at, cmp.Or(cause, err)}
+	return &unreachableError{at, cmp.Or(cause, err)}
 }
 
-// firstEvent reads the first of server-sent events.
+// firstEvent decodes the first server-sent event.
 func firstEvent(events *bufio.Reader, into any) error {
 	for {
 		line, err := events.ReadBytes('\n')
@@ -313,7 +314,7 @@ func (s *snapshot) task(ctx context.Context, at, task string) error {
 	if err := json.Unmarshal(text.Bytes(), &files); err != nil {
 		return err
 	}
-	c, err := s.folder.save(task, &files, time.Now(), func(f stateFile, w io.Writer) error {
+	c, err := s.dir.save(task, &files, time.Now(), func(f stateFile, w io.Writer) error {
 		s.progress.Show("%d of %d tasks; %s: %s, %s", len(s.done), len(s.all), cli.Clean(task), cli.Clean(f.Name), cli.Bytes(float64(f.Size)))
 		sized := &sizedWriter{w: w}
 		if err := s.fetch(ctx, at+"/files/"+url.PathEscape(f.Name), sized); err != nil {
@@ -342,13 +343,13 @@ func (w *sizedWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// fetch copies an answer. It gives up when nothing comes for the time of --timeout.
+// fetch copies a response body to to. It gives up if no data arrives for --timeout.
 func (s *snapshot) fetch(ctx context.Context, at string, to io.Writer) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watch := time.AfterFunc(s.c.flags.Timeout, func() { cancel(errStalled) })
 	defer watch.Stop()
-	body, err := s.c.ask(ctx, s.client, at, "")
+	body, err := s.c.request(ctx, s.client, at, "")
 	if err == nil {
 		defer body.Close()
 		_, err = io.Copy(to, &watchedReader{body, watch, s.c.flags.Timeout})
@@ -359,7 +360,7 @@ func (s *snapshot) fetch(ctx context.Context, at string, to io.Writer) (err erro
 	return err
 }
 
-// A watchedReader puts a timer off with all that comes.
+// A watchedReader resets a timer after every read.
 type watchedReader struct {
 	r     io.Reader
 	watch *time.Timer
@@ -372,7 +373,7 @@ func (r *watchedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// why says why a task is not copied.
+// why returns the reason why a task was not copied.
 func (s *snapshot) why(task string) error {
 	if err := s.failed[task]; err != nil {
 		return err

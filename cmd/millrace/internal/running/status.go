@@ -18,20 +18,20 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// An Overview is what an application says of its instances.
+// An Overview is an application's report on its instances.
 type Overview struct {
 	Instances []Instance `json:"instances"`
 	Silent    []Silent   `json:"silent"`
 }
 
-// A Silent is an instance that does not answer.
+// A Silent is an instance that does not respond.
 type Silent struct {
 	Instance string `json:"instance"`
 	Address  string `json:"address"`
 	Error    string `json:"error"`
 }
 
-// An Instance is how one instance of an application is.
+// An Instance is the status of one instance of an application.
 type Instance struct {
 	Application string      `json:"application"`
 	Instance    string      `json:"instance"`
@@ -113,7 +113,7 @@ func newStatus(c *Client) *cobra.Command {
 	}
 }
 
-// rawJSON is JSON that was read, for package encoding/json.
+// rawJSON is already encoded JSON that package encoding/json passes through.
 type rawJSON []byte
 
 // MarshalJSON implements json.Marshaler.

@@ -54,7 +54,7 @@ func (c *Client) stores(ctx context.Context) ([]store, error) {
 	return all, err
 }
 
-// A lookup is what "app query" is asked for.
+// A lookup holds the flags of "app query".
 type lookup struct {
 	from, to, prefix, since, until string
 	after                          []string
@@ -150,7 +150,7 @@ func (q *lookup) values(key []string, now time.Time) (url.Values, error) {
 	return v, nil
 }
 
-// A row is a row of a store, or the last line of an answer.
+// A row is a row of a store, or the last line of a response.
 type row struct {
 	Key    jsontext.Value `json:"key"`
 	Window *struct {
@@ -162,7 +162,7 @@ type row struct {
 	Detail string         `json:"detail"`
 }
 
-// query prints rows as they come.
+// query prints rows as they arrive.
 func (c *Client) query(ctx context.Context, path string, values url.Values, watch bool, w io.Writer) (err error) {
 	what := "/rows"
 	if watch {
@@ -176,7 +176,7 @@ func (c *Client) query(ctx context.Context, path string, values url.Values, watc
 	if watch {
 		err = c.printEvents(body, w)
 		if ctx.Err() != nil {
-			return nil // how an endless command ends
+			return nil // an interrupt is the normal way to end --watch
 		}
 		return err
 	}
@@ -254,7 +254,7 @@ func (c *Client) print(w io.Writer, line []byte, r *row, deleted bool) error {
 
 func at(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.999Z") }
 
-// plain is a value without the quotes of a string.
+// plain formats a JSON value, without the quotes if it is a string.
 func plain(v jsontext.Value) string {
 	var s string
 	if json.Unmarshal(v, &s) == nil && v.Kind() == '"' {

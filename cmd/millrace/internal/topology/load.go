@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/processor/topodiff"
 )
 
-// A loader gets the description that an argument stands for.
+// A loader loads a topology description from a file, a program or a running instance.
 type loader struct {
 	flags  *cli.Flags
 	client *running.Client
@@ -30,7 +30,8 @@ type loader struct {
 
 var address = regexp.MustCompile(`^https?://|^[^/\\]*:\d+/?$`)
 
-// load returns no error with the exit code 1, which says that something would be lost.
+// load loads the description that arg names. Its errors never map to exit code 1, which means that something would be
+// lost.
 func (l loader) load(ctx context.Context, arg string) (d *processor.Description, err error) {
 	bounded, cancel := context.WithTimeout(ctx, l.flags.Timeout)
 	defer cancel()
@@ -60,7 +61,7 @@ func (l loader) fromInstance(ctx context.Context, addr string) (*processor.Descr
 	return topodiff.Read(body)
 }
 
-// binaries are the beginnings of executables: ELF, Windows, Mach-O and its universal form.
+// binaries are the magic numbers of executables: ELF, Windows, Mach-O and universal Mach-O.
 var binaries = []string{"\x7fELF", "MZ", "\xcf\xfa\xed\xfe", "\xca\xfe\xba\xbe"}
 
 func fromFile(ctx context.Context, path string) (*processor.Description, error) {
@@ -70,7 +71,7 @@ func fromFile(ctx context.Context, path string) (*processor.Description, error) 
 	}
 	defer f.Close()
 	in := bufio.NewReaderSize(f, 1<<20)
-	head, _ := in.Peek(4) // reading tells the error again
+	head, _ := in.Peek(4) // a later read reports the error again
 	begins := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
 	switch {
 	case begins("#!"):
@@ -82,24 +83,25 @@ func fromFile(ctx context.Context, path string) (*processor.Description, error) 
 	return fromProgram(ctx, path)
 }
 
-// callsMain reports whether an executable has the function that knows --describe. Stripped ones have its name too.
+// callsMain reports whether an executable contains millrace.Main, which implements --describe. Stripped executables
+// still contain the name.
 func callsMain(in *bufio.Reader) bool {
-	name := fmt.Appendf(nil, "millrace/millrace.%s", "Main") // also MainWith; in two parts, or this command would have it
+	name := fmt.Appendf(nil, "millrace/millrace.%s", "Main") // also matches MainWith; split so that this binary does not match
 	for {
 		part, err := in.Peek(in.Size())
 		if found := bytes.Contains(part, name); found || err != nil {
 			return found
 		}
-		_, _ = in.Discard(len(part) - len(name)) // it is buffered
+		_, _ = in.Discard(len(part) - len(name)) // cannot fail: the bytes are buffered
 	}
 }
 
 func fromProgram(ctx context.Context, path string) (*processor.Description, error) {
-	path, err := filepath.Abs(path) // not one of that name in $PATH
+	path, err := filepath.Abs(path) // avoids a lookup in $PATH
 	if err != nil {
 		return nil, err
 	}
-	out, said := &head{room: 65 << 20}, &head{room: 4 << 10}
+	out, said := &head{limit: 65 << 20}, &head{limit: 4 << 10}
 	cmd := exec.CommandContext(ctx, path, "--describe=json")
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = out, said, time.Second
 	switch err := cmd.Run(); {
@@ -111,13 +113,13 @@ func fromProgram(ctx context.Context, path string) (*processor.Description, erro
 	return topodiff.Read(bytes.NewReader(out.kept))
 }
 
-// A head keeps the beginning of what is written to it.
+// A head is a writer that keeps only the first limit bytes.
 type head struct {
-	room int
-	kept []byte
+	limit int
+	kept  []byte
 }
 
 func (h *head) Write(p []byte) (int, error) {
-	h.kept = append(h.kept, p[:min(len(p), h.room-len(h.kept))]...)
+	h.kept = append(h.kept, p[:min(len(p), h.limit-len(h.kept))]...)
 	return len(p), nil
 }

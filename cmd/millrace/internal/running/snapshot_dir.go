@@ -16,24 +16,24 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A snapshotFolder is where a snapshot is kept, in the layout of a program's data folder:
+// A snapshotDir is the directory that holds a snapshot, in the layout of a program's data directory:
 //
-//	state/LOCK                                 held while the folder is written, as by a program that uses it
+//	state/LOCK                                 held during writes, as by a program that uses the directory
 //	state/<cluster id>/<app>/<task>/           the files of a task's stores
-//	state/<cluster id>/<app>/<task>/SNAPSHOT   what they are: a savedTask
+//	state/<cluster id>/<app>/<task>/SNAPSHOT   the list of those files: a savedTask
 //	state/<cluster id>/<app>~new/              a snapshot that is being written
 //
-// A new snapshot is written whole, with links to the tables that are there already. Then it takes the place of the one
-// before in one step. No name of an application has a "~".
-type snapshotFolder struct {
+// A new snapshot is written in full, with hard links to the table files that the previous snapshot already has. It then
+// replaces the previous snapshot atomically. Application names never contain "~".
+type snapshotDir struct {
 	dir, app string
-	fresh    bool // there was nothing in dir
+	fresh    bool // dir was empty
 	lock     io.Closer
-	cluster  string // the folder of the cluster, once a task has named it
+	cluster  string // the cluster's subdirectory, once a task has named it
 	saved    map[string]bool
 }
 
-// taskFiles and stateFile are what an instance says of the files of a task.
+// taskFiles is an instance's listing of the files of a task.
 type taskFiles struct {
 	Folder string      `json:"folder"`
 	Files  []stateFile `json:"files"`
@@ -42,10 +42,10 @@ type taskFiles struct {
 type stateFile struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	ID   string `json:"id,omitzero"` // of the content; "" if the file may change
+	ID   string `json:"id,omitzero"` // identifies the content; "" if the file may change
 }
 
-// A savedTask says which files lie in the folder of a task.
+// A savedTask lists the files in a task's directory.
 type savedTask struct {
 	Time  time.Time   `json:"time"`
 	Files []stateFile `json:"files"`
@@ -57,7 +57,7 @@ const (
 	beforeMark = "~before"
 )
 
-// A diskError is a failure of the folder of a snapshot, which ends the command.
+// A diskError is an I/O error in the snapshot directory. It ends the command.
 type diskError struct {
 	dir string
 	err error
@@ -72,12 +72,12 @@ func (e *diskError) Error() string {
 
 func (e *diskError) Unwrap() error { return e.err }
 
-// openSnapshotFolder makes the folder, or takes one that has earlier snapshots and nothing else.
-func openSnapshotFolder(dir, app string) (*snapshotFolder, error) {
+// openSnapshotDir creates the directory, or opens one that contains only earlier snapshots.
+func openSnapshotDir(dir, app string) (*snapshotDir, error) {
 	if app == "" || !filepath.IsLocal(app) || strings.ContainsAny(app, `/\~`) {
 		return nil, fmt.Errorf("%q is not the name of an application", app)
 	}
-	f := &snapshotFolder{dir: dir, app: app, fresh: true, saved: map[string]bool{}}
+	f := &snapshotDir{dir: dir, app: app, fresh: true, saved: map[string]bool{}}
 	if err := f.check(); err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func openSnapshotFolder(dir, app string) (*snapshotFolder, error) {
 	return f, nil
 }
 
-// check refuses a folder that has something else.
-func (f *snapshotFolder) check() error {
+// check rejects a directory that contains anything but snapshots.
+func (f *snapshotDir) check() error {
 	for _, at := range []string{f.dir, filepath.Join(f.dir, "state")} {
 		entries, err := os.ReadDir(at)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -123,8 +123,8 @@ func (f *snapshotFolder) check() error {
 	return nil
 }
 
-// recover puts things right after a command that was killed.
-func (f *snapshotFolder) recover() error {
+// recover cleans up after a command that was killed.
+func (f *snapshotDir) recover() error {
 	clusters, err := os.ReadDir(filepath.Join(f.dir, "state"))
 	if err != nil {
 		return err
@@ -143,12 +143,12 @@ func (f *snapshotFolder) recover() error {
 	return nil
 }
 
-// path is the folder of the application's snapshot, or with a mark one beside it.
-func (f *snapshotFolder) path(mark string) string {
+// path returns the directory of the application's snapshot or, with a mark as a suffix, of a sibling.
+func (f *snapshotDir) path(mark string) string {
 	return filepath.Join(f.dir, "state", f.cluster, f.app+mark)
 }
 
-// A copied says what a task has taken.
+// A copied holds the file and byte counts of one copied task.
 type copied struct {
 	Task         string `json:"task"`
 	Files        int    `json:"files"`
@@ -157,14 +157,15 @@ type copied struct {
 	FetchedBytes int64  `json:"fetchedBytes"`
 }
 
-// save writes the files of a task into the new snapshot. It links those that the one before has, and fetches the others.
-func (f *snapshotFolder) save(task string, t *taskFiles, now time.Time, fetch func(stateFile, io.Writer) error) (copied, error) {
+// save writes the files of a task into the new snapshot. It links the files that the previous snapshot has, and fetches
+// the others.
+func (f *snapshotDir) save(task string, t *taskFiles, now time.Time, fetch func(stateFile, io.Writer) error) (copied, error) {
 	c := copied{Task: task}
 	if err := f.place(task, t); err != nil {
 		return c, err
 	}
 	old, to := filepath.Join(f.path(""), task), filepath.Join(f.path(newMark), task)
-	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, vfs.PrivateDir)); err != nil { // after a try that failed
+	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, vfs.PrivateDir)); err != nil { // removes the remains of a failed attempt
 		return c, &diskError{f.dir, err}
 	}
 	have := map[stateFile]bool{}
@@ -197,8 +198,9 @@ func (f *snapshotFolder) save(task string, t *taskFiles, now time.Time, fetch fu
 	return c, nil
 }
 
-// place checks where an instance wants files to be: no name leads out of the folder.
-func (f *snapshotFolder) place(task string, t *taskFiles) error {
+// place validates the file names that an instance has sent, so that none escapes the directory, and records the
+// cluster.
+func (f *snapshotDir) place(task string, t *taskFiles) error {
 	parts := strings.Split(t.Folder, "/")
 	plain := len(parts) == 3 && parts[1] == f.app && parts[2] == task
 	for _, s := range t.Files {
@@ -226,8 +228,8 @@ func readSaved(folder string) (s savedTask) {
 	return s
 }
 
-// link gives a file of the snapshot before a second name.
-func (f *snapshotFolder) link(from, to string, size int64) error {
+// link hard-links a file of the previous snapshot, or copies it if that fails.
+func (f *snapshotDir) link(from, to string, size int64) error {
 	info, err := os.Lstat(from)
 	if err != nil {
 		return err
@@ -238,7 +240,7 @@ func (f *snapshotFolder) link(from, to string, size int64) error {
 	if err := os.Link(from, to); err == nil {
 		return nil
 	}
-	src, err := os.Open(from) // the file system has no links
+	src, err := os.Open(from) // the file system does not support hard links
 	if err != nil {
 		return err
 	}
@@ -249,7 +251,7 @@ func (f *snapshotFolder) link(from, to string, size int64) error {
 	})
 }
 
-// diskWriter marks the errors of the disk, so that they are not taken for those of the network.
+// diskWriter wraps write errors in a diskError, so that they are not mistaken for network errors.
 type diskWriter struct {
 	dir string
 	f   *os.File
@@ -263,8 +265,8 @@ func (w diskWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// write makes a durable file.
-func (f *snapshotFolder) write(name string, fill func(io.Writer) error) error {
+// write creates a file, fills it and syncs it.
+func (f *snapshotDir) write(name string, fill func(io.Writer) error) error {
 	file, err := os.Create(name)
 	if err != nil {
 		return &diskError{f.dir, err}
@@ -283,8 +285,8 @@ func writeAll(w io.Writer, b []byte) error {
 	return err
 }
 
-// finish puts the new snapshot in the place of the one before. Tasks that could not be copied stay as they were.
-func (f *snapshotFolder) finish(missing []string) error {
+// finish replaces the previous snapshot with the new one. Tasks that could not be copied keep their previous files.
+func (f *snapshotDir) finish(missing []string) error {
 	if len(f.saved) == 0 {
 		return nil
 	}
@@ -299,10 +301,10 @@ func (f *snapshotFolder) finish(missing []string) error {
 	return nil
 }
 
-// keep takes a task over from the snapshot before.
-func (f *snapshotFolder) keep(task string) error {
+// keep carries a task over from the previous snapshot.
+func (f *snapshotDir) keep(task string) error {
 	old, to := filepath.Join(f.path(""), task), filepath.Join(f.path(newMark), task)
-	if err := os.RemoveAll(to); err != nil { // what was written of it
+	if err := os.RemoveAll(to); err != nil { // a partial copy
 		return err
 	}
 	entries, err := os.ReadDir(old)
@@ -325,7 +327,7 @@ func (f *snapshotFolder) keep(task string) error {
 	return vfs.OS{}.SyncDir(to)
 }
 
-func (f *snapshotFolder) replace() error {
+func (f *snapshotDir) replace() error {
 	disk := vfs.OS{}
 	next, now := f.path(newMark), f.path("")
 	if err := disk.SyncDir(next); err != nil {
@@ -338,7 +340,7 @@ func (f *snapshotFolder) replace() error {
 		gone, err = "", disk.Rename(next, now)
 	case err == nil:
 		if err = vfs.Exchange(next, now); errors.Is(err, errors.ErrUnsupported) {
-			// A program that starts between these two builds its state anew.
+			// A program that starts between these two renames rebuilds its state.
 			gone = f.path(beforeMark)
 			if err = disk.Rename(now, gone); err == nil {
 				err = disk.Rename(next, now)
@@ -359,13 +361,13 @@ func (f *snapshotFolder) replace() error {
 	return os.RemoveAll(gone)
 }
 
-// close removes what is not finished, and gives the folder back.
-func (f *snapshotFolder) close() error {
+// close removes an unfinished snapshot, and unlocks the directory.
+func (f *snapshotDir) close() error {
 	var err error
 	switch {
 	case f.cluster != "":
 		err = os.RemoveAll(f.path(newMark))
-	case f.fresh: // nothing came of it
+	case f.fresh: // nothing was copied
 		for _, name := range []string{"state/LOCK", "state", "."} {
 			_ = os.Remove(filepath.Join(f.dir, name)) // only if it is empty
 		}

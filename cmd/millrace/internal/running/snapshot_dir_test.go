@@ -17,7 +17,7 @@ import (
 )
 
 // saveTask writes a task whose files hold their names and ids.
-func saveTask(t *testing.T, f *snapshotFolder, task string, files ...stateFile) (fetched []string) {
+func saveTask(t *testing.T, f *snapshotDir, task string, files ...stateFile) (fetched []string) {
 	t.Helper()
 	for i := range files {
 		files[i].Size = int64(len(files[i].Name + files[i].ID))
@@ -33,9 +33,9 @@ func saveTask(t *testing.T, f *snapshotFolder, task string, files ...stateFile) 
 	return fetched
 }
 
-func openFolder(t *testing.T, dir string) *snapshotFolder {
+func openFolder(t *testing.T, dir string) *snapshotDir {
 	t.Helper()
-	f, err := openSnapshotFolder(dir, "shop")
+	f, err := openSnapshotDir(dir, "shop")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestFoldersWithSomethingElseAreRefused(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o644)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := openSnapshotFolder(dir, "shop"); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := openSnapshotDir(dir, "shop"); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("with %s: %v, want %q", c.file, err, c.want)
 		}
 	}
@@ -156,7 +156,7 @@ func TestFoldersWithSomethingElseAreRefused(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if _, err := openSnapshotFolder(dir, "shop"); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := openSnapshotDir(dir, "shop"); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("a second command: %v", err)
 	}
 }
