@@ -21,10 +21,10 @@ import (
 
 const envClusterSecret = "MILLRACE_CLUSTER_SECRET"
 
-// onClusterHost stands for the default of --listen in a cluster, until this broker's host is known.
+// onClusterHost is a placeholder for the default of --listen in a cluster, until this broker's host is known.
 const onClusterHost = "cluster-host.invalid:9092"
 
-// clusterFlags make a broker one of several.
+// clusterFlags are the flags that make a broker join a cluster.
 type clusterFlags struct {
 	peers      string
 	secretFile string
@@ -38,7 +38,7 @@ func (c *clusterFlags) register(f *pflag.FlagSet, cfg *broker.Cluster) {
 	f.StringVar(&cfg.Rack, "rack", "", "`name` of this broker's rack or zone in a cluster")
 }
 
-// begin sets the peers and the secret. It comes before the configs, of which some depend on them.
+// begin sets the peers and the secret. It runs before the configs are applied, because some configs depend on them.
 func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 	if !f.Changed("cluster") {
 		for _, name := range []string{"cluster-secret-file", "cluster-addr", "cluster-listen", "rack"} {
@@ -71,8 +71,8 @@ func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 	return nil
 }
 
-// settleCluster comes after the configs. It has clients come to the host at which other brokers do, unless a flag or a
-// config names an address.
+// settleCluster runs after the configs are applied. Unless a flag or a config sets the address for clients, it uses the
+// same host as the listener for other brokers.
 func settleCluster(ctx context.Context, cfg *broker.Config) error {
 	if len(cfg.Cluster.Peers) > 0 && cfg.Dir == "" {
 		return cli.Usagef("--cluster needs --data: without it this broker would replace the one that ran here before, and lose all data on exit")
@@ -92,8 +92,8 @@ func settleCluster(ctx context.Context, cfg *broker.Config) error {
 	return nil
 }
 
-// openRegistry opens the broker's schema registry. In a cluster it waits for a leader of the registry's topic: the
-// broker must go on, since it may be needed to elect one.
+// openRegistry opens the broker's schema registry. In a cluster it retries until the registry's topic has a leader: the
+// broker must keep running, since the election may need it.
 func (flags *brokerFlags) openRegistry(ctx context.Context, b *broker.Broker, cfg broker.Config) (*registry.Registry, error) {
 	for {
 		r, err := flags.registry.openOn(ctx, b, cfg)

@@ -17,13 +17,13 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Secrets come from the environment or from files: a list of processes shows flags.
+// Secrets come from the environment or from files, because flags are visible in the process list.
 const (
 	envAdminPassword = "MILLRACE_ADMIN_PASSWORD"
 	envHTTPToken     = "MILLRACE_HTTP_TOKEN"
 )
 
-// securityFlags secure the address of --listen.
+// securityFlags configure TLS and SASL for the --listen address.
 type securityFlags struct {
 	tls                 broker.TLS
 	sasl                string
@@ -40,7 +40,7 @@ func (s *securityFlags) register(f *pflag.FlagSet) {
 }
 
 func (s *securityFlags) apply(cfg *broker.Config, f *pflag.FlagSet) error {
-	for _, name := range []string{"tls-cert", "tls-client-ca", "sasl"} { // an unset variable of a script must not open the broker
+	for _, name := range []string{"tls-cert", "tls-client-ca", "sasl"} { // an unset variable in a script must not turn security off
 		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
 			return cli.Usagef("--%s is empty", name)
 		}
@@ -95,8 +95,8 @@ func (s *securityFlags) adminPassword() (string, error) {
 	return cli.ReadPassword(f, os.Stderr)
 }
 
-// guardHTTP keeps the registry and the metrics from being a way around the listeners. It returns who may
-// read the metrics at metricsAddr, nil for everybody.
+// guardHTTP checks that the registry and the metrics do not bypass the listeners' authentication. It returns the
+// function that authorizes requests to metricsAddr, or nil if anyone may read the metrics.
 func (flags *brokerFlags) guardHTTP(listeners []broker.Endpoint, metricsAddr string) (func(*http.Request) bool, error) {
 	if !slices.ContainsFunc(listeners, func(e broker.Endpoint) bool { return e.Authenticates }) {
 		if flags.security.admin != "" {

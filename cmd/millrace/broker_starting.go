@@ -12,8 +12,9 @@ import (
 
 var errStarting = errors.New("the broker is starting: it is recovering its logs, or waiting for the other brokers of its cluster")
 
-// openMonitored opens a broker, which may wait for its cluster for long. Meanwhile it answers probes at addr, unless
-// that is empty, and serves the metrics of the process, which name no topic or user. It returns the address that it had, with its real port.
+// openMonitored opens a broker, which may wait a long time for its cluster. Meanwhile it serves health probes and
+// process metrics, which name no topic or user, at addr, unless addr is empty. bound is the address that it listened
+// on, with the actual port.
 func openMonitored(ctx context.Context, cfg broker.Config, addr string) (b *broker.Broker, bound string, err error) {
 	m, err := monitor.Listen(addr, monitor.NewRegistry(), cfg.Logger)
 	if err != nil {

@@ -57,7 +57,7 @@ type connectFlags struct {
 	level           slog.LevelVar
 }
 
-// newConnect is "millrace connect".
+// newConnect returns the command "millrace connect".
 func newConnect(f *cli.Flags) *cobra.Command {
 	flags := &connectFlags{worker: connect.Config{Plugins: bundledPlugins()}}
 	cmd := &cobra.Command{
@@ -79,7 +79,7 @@ The commands below run one connector or one pipeline, without the API.`,
 			if err = cmp.Or(err, flags.http.complete()); err != nil {
 				return err
 			}
-			cl, err := f.Client(cmd.Context()) // which tells at once what is wrong
+			cl, err := f.Client(cmd.Context()) // fails fast on a wrong address or login
 			if err != nil {
 				return err
 			}
@@ -119,7 +119,7 @@ func (flags *connectFlags) run(ctx context.Context, timeout time.Duration, out i
 		return err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	host, _ := os.Hostname() // the port alone tells the workers of a machine apart
+	host, _ := os.Hostname() // the port distinguishes workers on the same machine
 	cfg.ID = cmp.Or(cfg.ID, fmt.Sprintf("%s:%d", host, l.Addr().(*net.TCPAddr).Port))
 	cfg.Metrics, cfg.AtLeastOnce = collectors, flags.guarantee == "at-least-once"
 	starting, cancel := context.WithTimeout(ctx, max(timeout, 30*time.Second))
@@ -157,7 +157,7 @@ func (flags *connectFlags) serve(ctx context.Context, w *connect.Worker, l net.L
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
-	_ = server.Shutdown(last) // Close ends the requests that are left
+	_ = server.Shutdown(last) // Close ends the remaining requests
 	closed := server.Close()
 	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
 		return errors.Join(err, closed)

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/app/monitor"
 )
 
-// newConsole is "millrace console".
+// newConsole returns the command "millrace console".
 func newConsole(f *cli.Flags) *cobra.Command {
 	var listen, token string
 	cmd := &cobra.Command{
@@ -30,7 +30,7 @@ shows its topology and state.`,
 			if err != nil {
 				return err
 			}
-			cl, err := f.Client(cmd.Context()) // which tells at once what is wrong
+			cl, err := f.Client(cmd.Context()) // fails fast on a wrong address or login
 			if err != nil {
 				return err
 			}

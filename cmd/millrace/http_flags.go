@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// httpFlags say whom an HTTP API answers, and how it is encrypted.
+// httpFlags configure authentication and TLS for an HTTP API.
 type httpFlags struct {
 	user, password string
 	tls            clientconfig.TLS

@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// configure fills cfg: from the file first, then from the flags that were given,
-// then from what is set by --set, so that the more particular wins.
+// configure fills cfg from the file, then from the given flags, then from --set, so that the more specific source wins.
 func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *pflag.FlagSet) error {
 	if err := flags.cluster.begin(cfg, f); err != nil {
 		return err
@@ -37,7 +36,7 @@ func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *
 	for i, s := range flags.set {
 		name, value, ok := cli.CutProperty(s)
 		if !ok {
-			return fmt.Errorf("--set number %d: want name=value", i+1) // its text may be a secret
+			return fmt.Errorf("--set number %d: want name=value", i+1) // the argument may be a secret, so it is not quoted
 		}
 		if err := cfg.Set(name, value); err != nil {
 			return fmt.Errorf("--set: %w", err)
@@ -49,8 +48,8 @@ func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *
 	return flags.security.apply(cfg, f)
 }
 
-// readProperties sets what a file in the shape of Kafka's server.properties says,
-// and reports all lines that make no sense. ignored are the configs without a meaning here.
+// readProperties applies a file in the format of Kafka's server.properties to cfg, and reports all invalid lines.
+// ignored lists the configs that have no effect on this broker.
 func readProperties(cfg *broker.Config, file string) (ignored []string, err error) {
 	err = cli.ReadProperties(file, func(name, value string) error {
 		err := setProperty(cfg, name, value)
@@ -62,14 +61,14 @@ func readProperties(cfg *broker.Config, file string) (ignored []string, err erro
 	return ignored, err
 }
 
-// setProperty sets a value as a file has it.
+// setProperty unescapes a value from a properties file and sets it.
 func setProperty(cfg *broker.Config, name, value string) error {
-	if !strings.HasPrefix(name, "log.dir") { // a path of Windows may stand there as it is
+	if !strings.HasPrefix(name, "log.dir") { // allows unescaped Windows paths
 		value = cli.Unescape(value)
 	}
 	err := cfg.Set(name, value)
 	if errors.Is(err, broker.ErrUnknownProperty) && !strings.Contains(name, ".") && name != strings.ToLower(name) {
-		return errors.New("want name=value, or a backslash at the end of the line before") // it may be a line of a key
+		return errors.New("want name=value, or a backslash at the end of the line before") // the line may be part of a private key, so it is not quoted
 	}
 	return err
 }

@@ -28,7 +28,7 @@ type registryFlags struct {
 	http httpFlags
 }
 
-// inBroker begins the names of the registry's flags in "millrace broker".
+// inBroker is the prefix of the registry's flags in "millrace broker".
 const inBroker = "registry-"
 
 // register adds the flags to f, with a prefix before each name.
@@ -50,7 +50,7 @@ func (flags *registryFlags) complete() error {
 	return err
 }
 
-// completeInBroker is complete if the registry is switched on. If not, it refuses the registry's flags.
+// completeInBroker calls complete if the registry is enabled. Otherwise it rejects the registry's flags.
 func (flags *registryFlags) completeInBroker(on bool, f *pflag.FlagSet) (err error) {
 	if on {
 		return flags.complete()
@@ -70,7 +70,7 @@ func (flags *registryFlags) openOn(ctx context.Context, b *broker.Broker, of bro
 	return registry.Open(ctx, c)
 }
 
-// newRegistry is "millrace registry".
+// newRegistry returns the command "millrace registry".
 func newRegistry(f *cli.Flags) *cobra.Command {
 	var flags registryFlags
 	var metrics string
@@ -90,7 +90,7 @@ API; the other TLS and SASL flags configure the connection to the brokers.`,
 			if err = cmp.Or(err, flags.complete()); err != nil {
 				return err
 			}
-			cl, err := f.Client(cmd.Context()) // which tells at once what is wrong
+			cl, err := f.Client(cmd.Context()) // fails fast on a wrong address or login
 			if err != nil {
 				return err
 			}

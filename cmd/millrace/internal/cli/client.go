@@ -21,9 +21,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// Client returns a client of the cluster that the flags name, after one of its
-// brokers has answered. The caller closes it. Errors: UsageError,
-// ErrUnreachable, a refused login.
+// Client returns a client for the cluster that the flags name, once one of its brokers has responded. The caller closes
+// it. The error is a UsageError, ErrUnreachable or a rejected login.
 func (f *Flags) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	cl, err := f.open(opts...)
 	if err != nil {
@@ -59,11 +58,11 @@ func (f *Flags) open(opts ...kgo.Opt) (*kgo.Client, error) {
 	return cl, nil
 }
 
-// ping closes a client that reaches no broker, and returns the cause.
+// ping checks that cl reaches a broker. If not, it closes cl and returns the cause.
 func (f *Flags) ping(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	// A ping tells at once what is wrong; requests would try again and again.
+	// A ping fails fast, whereas ordinary requests would keep retrying.
 	if err := cl.Ping(ctx); err != nil {
 		cl.Close()
 		if errors.Is(err, kerr.UnsupportedSaslMechanism) {
@@ -80,7 +79,7 @@ func (f *Flags) ping(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// Admin runs fn with an administrator of the cluster, within the timeout.
+// Admin runs fn with an admin client for the cluster, within --timeout.
 func (f *Flags) Admin(ctx context.Context, fn func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
@@ -101,11 +100,10 @@ func (f *Flags) Admin(ctx context.Context, fn func(ctx context.Context, adm *kad
 	return err
 }
 
-// tooOld is in kgo's error for a request that a broker does not announce; it has
-// no name.
+// tooOld is part of kgo's error text for a request that the broker does not support. kgo does not export the error.
 const tooOld = "broker is too old"
 
-// Options are the flags as the client's.
+// Options converts the flags to kgo client options.
 func (f *Flags) Options() ([]kgo.Opt, error) {
 	seeds := clientconfig.Addresses(f.Brokers)
 	if len(seeds) == 0 {
@@ -114,7 +112,7 @@ func (f *Flags) Options() ([]kgo.Opt, error) {
 	if f.Timeout <= 0 {
 		return nil, Usagef("--timeout %v: must be above 0", f.Timeout)
 	}
-	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(seeds...), decompress.Limit(), kgo.AlwaysRetryEOF()} // a broker that is cut off hangs up; Client finds wrong logins
+	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(seeds...), decompress.Limit(), kgo.AlwaysRetryEOF()} // an isolated broker closes connections; Client detects wrong logins
 	security, err := f.TLSConfig()
 	switch {
 	case err != nil:
@@ -134,7 +132,7 @@ func (f *Flags) Options() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-// TLSConfig is how connections are encrypted, nil without the flags of TLS.
+// TLSConfig returns the TLS configuration, or nil if no TLS flag is set.
 func (f *Flags) TLSConfig() (*tls.Config, error) {
 	cfg, err := clientconfig.TLS{On: f.TLS, Insecure: f.Insecure, CA: f.CA, Cert: f.Cert, Key: f.Key}.Config()
 	if err != nil {
@@ -143,7 +141,7 @@ func (f *Flags) TLSConfig() (*tls.Config, error) {
 	return cfg, nil
 }
 
-// credentials are those of the flags. What no flag says is in the environment.
+// credentials returns the SASL credentials from the flags, with the environment as the fallback.
 func (f *Flags) credentials() (clientconfig.SASL, error) {
 	return f.Tokens.Complete(clientconfig.SASL{
 		Mechanism: cmp.Or(f.Mechanism, os.Getenv(envMechanism)),
@@ -151,7 +149,7 @@ func (f *Flags) credentials() (clientconfig.SASL, error) {
 	}, f.CA)
 }
 
-// sasl is nil without a mechanism and a user.
+// sasl returns the SASL mechanism, or nil if neither a mechanism nor a user is set.
 func (f *Flags) sasl() (sasl.Mechanism, error) {
 	s, err := f.credentials()
 	switch {

@@ -15,7 +15,7 @@ import (
 // completionTimeout is how long a user's TAB waits for the cluster.
 const completionTimeout = 2 * time.Second
 
-// A Completion is the shape of cobra's ValidArgsFunction.
+// A Completion has the signature of cobra's ValidArgsFunction.
 type Completion = func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective)
 
 // Topics completes names of topics that are not among the arguments yet.
@@ -52,8 +52,8 @@ func First(c Completion) Completion {
 	}
 }
 
-// complete asks the cluster for names. Without an answer there is nothing to
-// complete: a shell is no place for errors.
+// complete returns a Completion that fetches names from the cluster. On an error it offers nothing, because an error
+// message would disturb the shell's prompt.
 func (f *Flags) complete(names func(context.Context, *kadm.Client) ([]string, error)) Completion {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if cmd.Flags().Lookup("context") != nil && applyContext(cmd.Flags(), cmd.Flags()) != nil { // cobra runs no hooks here

@@ -25,10 +25,10 @@ const (
 	noContext      = "none"
 )
 
-// A setting is a value that a context can have, under the name of its flag.
+// A setting is a value that a context can store. It has the name of its flag.
 type setting struct {
 	name, env string
-	file      bool // it is a path
+	file      bool // the value is a file path
 }
 
 // clusterSettings are flags of all commands.
@@ -65,7 +65,7 @@ type contexts struct {
 	Current string                       `json:"current,omitempty"`
 	Named   map[string]map[string]string `json:"contexts"`
 
-	path string // "" if the user has no directory for it
+	path string // "" if the user has no config directory
 }
 
 func loadContexts() (*contexts, error) {
@@ -123,9 +123,9 @@ func (c *contexts) find(name string) (map[string]string, error) {
 	return values, nil
 }
 
-// applyContext fills in what neither a flag nor a variable says. shared has the flags of all commands, own those of the
-// command that runs. The current context applies only to its own brokers and registry, so that its credentials go to no
-// other address unless the user names it.
+// applyContext sets from the context every setting that no flag or environment variable gives. shared holds the flags
+// of all commands, and own the flags of the running command. The current context applies only to its own brokers and
+// registry, so its credentials are never sent to another address unless the user names the context explicitly.
 func applyContext(shared, own *pflag.FlagSet) error {
 	given := func(flags *pflag.FlagSet, s setting) bool { return flags.Changed(s.name) || os.Getenv(s.env) != "" }
 	name := shared.Lookup("context").Value.String()

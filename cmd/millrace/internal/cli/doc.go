@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cli is what the commands of millrace that talk to a Kafka cluster have
-// in common: the flags that say which and how, the client made of them, tables
-// and JSON, errors with exit codes, completion of names, and progress.
+// Package cli holds the code shared by the millrace commands that talk to a Kafka cluster: connection flags, the client
+// built from them, table and JSON output, errors with exit codes, shell completion, and progress lines.
 package cli

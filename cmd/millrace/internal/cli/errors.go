@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ErrUnreachable says that no broker answered.
+// ErrUnreachable means that no broker responded.
 var ErrUnreachable = errors.New("no broker answers")
 
 // A UsageError is a mistake in the command line.
@@ -28,13 +28,13 @@ func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(f
 
 // Exit codes.
 const (
-	ExitFailed      = 1   // the cluster said no, to all or to part of what was asked
-	ExitUsage       = 2   // the command line makes no sense
-	ExitUnreachable = 3   // no broker answered in time
-	ExitInterrupted = 130 // SIGINT or SIGTERM, before it was done
+	ExitFailed      = 1   // the cluster rejected all or part of the request
+	ExitUsage       = 2   // the command line is invalid
+	ExitUnreachable = 3   // no broker responded in time
+	ExitInterrupted = 130 // SIGINT or SIGTERM arrived before the command finished
 )
 
-// ExitCode is what a process ends with after err.
+// ExitCode returns the process exit code for err.
 func ExitCode(err error) int {
 	_, usage := errors.AsType[*UsageError](err)
 	switch {
@@ -51,7 +51,7 @@ func ExitCode(err error) int {
 	}
 }
 
-// Args makes what a cobra check says a UsageError.
+// Args wraps a cobra argument check so that it fails with a UsageError.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
@@ -61,7 +61,7 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// Explain is an error of the cluster with the text that came along with it.
+// Explain adds the error message from a broker's response to err.
 func Explain(err error, text string) error {
 	if err == nil || text == "" || strings.Contains(err.Error(), text) {
 		return err
@@ -72,7 +72,7 @@ func Explain(err error, text string) error {
 	return fmt.Errorf("%w (%s)", err, Clean(text))
 }
 
-// OffsetsErr is what went wrong with a listing of offsets, or nil. It names the topic.
+// OffsetsErr returns err if it is not nil, and otherwise an error from the offset listing, with the topic's name.
 func OffsetsErr(offsets kadm.ListedOffsets, err error) error {
 	offsets.Each(func(o kadm.ListedOffset) {
 		switch {
@@ -86,17 +86,17 @@ func OffsetsErr(offsets kadm.ListedOffsets, err error) error {
 	return err
 }
 
-// Failures collects the errors of a command that goes on after one.
+// Failures collects the errors of a command that continues after an error.
 type Failures struct{ all []error }
 
-// Add notes err, if there is one, of a thing.
+// Add records err, prefixed with thing. It ignores a nil error.
 func (f *Failures) Add(thing string, err error) {
 	if err != nil {
 		f.all = append(f.all, fmt.Errorf("%s: %w", thing, err))
 	}
 }
 
-// Err is all of them in the order of their texts, a line each, or nil.
+// Err returns all errors joined, one per line and sorted by text, or nil.
 func (f *Failures) Err() error {
 	slices.SortFunc(f.all, func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })
 	return errors.Join(f.all...)

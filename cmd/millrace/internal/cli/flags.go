@@ -15,8 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Flags are the flags that all commands share. The zero value, registered, is
-// what a user gets who says nothing.
+// Flags are the flags that all commands share. [Flags.Add] sets their defaults.
 type Flags struct {
 	Brokers string // host:port, separated by commas
 	Timeout time.Duration
@@ -28,12 +27,12 @@ type Flags struct {
 	Mechanism, User, Password string // SASL
 	Tokens                    clientconfig.Tokens
 
-	// Dial connects to a broker in the tests' process; nil: TCP.
+	// Dial connects to an in-process broker in tests. Default: TCP.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// Variables of the environment that flags have their defaults from: what a shell
-// session says once, and what should not be in a list of processes.
+// Environment variables that provide flag defaults. They suit values that are set once per shell, and secrets that must
+// not appear in the process list.
 const (
 	envBrokers    = "MILLRACE_BROKERS"
 	envTLS        = "MILLRACE_TLS"
@@ -49,7 +48,7 @@ const (
 	envExtensions = "MILLRACE_TOKEN_EXTENSIONS"
 )
 
-// Add gives cmd and the commands below it the flags.
+// Add registers the flags on cmd and its subcommands.
 func (f *Flags) Add(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
 	p.StringVarP(&f.Brokers, "brokers", "b", fromEnv(envBrokers, "127.0.0.1:9092"), "bootstrap brokers, as `host:port,...`; $"+envBrokers)
@@ -86,8 +85,8 @@ func fromEnv(name, otherwise string) string {
 	return otherwise
 }
 
-// Group is a command that only has commands below it. Without one of them it
-// prints its help; with another it fails.
+// Group returns a command that only groups subcommands. It prints its help if no subcommand is given, and fails on an
+// unknown one.
 func Group(use, short string, subs ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: noCommand, SuggestionsMinimumDistance: 2,
@@ -97,7 +96,7 @@ func Group(use, short string, subs ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// noCommand rejects an argument that stands in the place of a command.
+// noCommand rejects an argument where a subcommand is expected.
 func noCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -109,7 +108,8 @@ func noCommand(cmd *cobra.Command, args []string) error {
 	return Usagef("unknown command %q%s: see %s --help", args[0], hint, cmd.CommandPath())
 }
 
-// FlagError is the error for a wrong flag. Behind an unknown command, that command is the mistake.
+// FlagError returns the error for an invalid flag. If the flag follows an unknown subcommand, it reports that
+// subcommand instead.
 func FlagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		return noCommand(cmd, args)

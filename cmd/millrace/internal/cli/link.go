@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Link returns the flags as the engine's way to the cluster, for a group.
+// Link converts the flags to the engine's Kafka connection config for a group.
 func (f *Flags) Link(group string) (kafkaio.Config, error) {
 	cfg := kafkaio.Config{Brokers: clientconfig.Addresses(f.Brokers), Group: group, ClientID: "millrace", Dialer: f.Dial}
 	var err error
@@ -23,7 +23,8 @@ func (f *Flags) Link(group string) (kafkaio.Config, error) {
 	return cfg, err
 }
 
-// GiveUpWhenAway returns an OnAway for such a link, which ends a long command when no broker has answered for --timeout.
+// GiveUpWhenAway returns a callback for kafkaio.Config.OnAway. It calls stop once the cluster has been unreachable for
+// --timeout, which ends a long-running command.
 func (f *Flags) GiveUpWhenAway(stop context.CancelCauseFunc) func(cause error) {
 	var away atomic.Pointer[time.Timer]
 	return func(cause error) {

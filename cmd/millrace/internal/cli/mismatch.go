@@ -16,12 +16,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// probeTime bounds each question of mismatch.
+// probeTime is the timeout of each probe that mismatch sends.
 const probeTime = 3 * time.Second
 
-// mismatch finds out why a broker that listens has not answered: it hangs up on who speaks
-// TLS, or wants to log in, where it doesn't expect that, and on who doesn't where it does. No
-// user is told to it. The answer is empty if it is something else.
+// mismatch diagnoses why a listening broker has not responded. A broker just closes the connection if the client's use
+// of TLS or SASL does not match the listener, so mismatch probes the alternatives. The probes send no SASL credentials.
+// It returns advice for the user, or "" if the cause is something else.
 func (f *Flags) mismatch(ctx context.Context, failure error) string {
 	if errors.Is(failure, syscall.ECONNREFUSED) || ctx.Err() != nil {
 		return ""
@@ -54,7 +54,7 @@ func (f *Flags) mismatch(ctx context.Context, failure error) string {
 func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
 	var asked atomic.Bool
 	answered := speaks(&tls.Config{
-		MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, // nothing is told to it
+		MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, // the probe sends no secrets
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			asked.Store(true)
 			return new(tls.Certificate), nil
@@ -69,9 +69,10 @@ func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
 	return ""
 }
 
-// probe reports whether a broker tells its versions to a client that does not log in, and whether its metadata too.
+// probe connects without logging in. It reports whether the broker responds to ApiVersions (understood), and whether it
+// also responds to Metadata (open).
 func (f *Flags) probe(ctx context.Context, security *tls.Config) (understood, open bool) {
-	var heard anyAnswer
+	var heard anyResponse
 	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(clientconfig.Addresses(f.Brokers)...), kgo.RequestRetries(0), kgo.WithHooks(&heard)}
 	switch {
 	case f.Dial != nil:
@@ -92,11 +93,12 @@ func (f *Flags) probe(ctx context.Context, security *tls.Config) (understood, op
 	return heard.Load(), err == nil
 }
 
-// anyAnswer notes that the client's own ApiVersions was answered. Apache Kafka takes no second one before a login.
-type anyAnswer struct{ atomic.Bool }
+// anyResponse records that the client's own ApiVersions request got a response. Apache Kafka accepts no second one
+// before a login.
+type anyResponse struct{ atomic.Bool }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
-func (a *anyAnswer) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
+func (a *anyResponse) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
 	if err == nil {
 		a.Store(true)
 	}

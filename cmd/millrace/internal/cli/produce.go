@@ -21,7 +21,7 @@ type Producing struct {
 
 var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// Add gives cmd the flags. linger is the default of one of them.
+// Add registers the flags on cmd. linger is the default of --linger.
 func (p *Producing) Add(cmd *cobra.Command, linger time.Duration) {
 	f := cmd.Flags()
 	f.StringVarP(&p.Codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
@@ -32,8 +32,7 @@ func (p *Producing) Add(cmd *cobra.Command, linger time.Duration) {
 	_ = cmd.RegisterFlagCompletionFunc("acks", cobra.FixedCompletions([]string{"all", "1", "0"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// Options are the flags as the client's. Producers are idempotent if all replicas
-// acknowledge.
+// Options converts the flags to kgo client options. The producer is idempotent if acks is all.
 func (p *Producing) Options() ([]kgo.Opt, error) {
 	codec, ok := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
@@ -57,17 +56,16 @@ func (p *Producing) Options() ([]kgo.Opt, error) {
 	return nil, Usagef("--acks %q: want all, 1 or 0", p.Acks)
 }
 
-// A Pace says when the nth thing of a steady rate is due, whether or not those
-// before it were late: an open loop.
+// A Pace schedules events at a steady rate. It is an open loop: late events do not delay the ones after them.
 type Pace struct {
 	start time.Time
 	rate  float64
 }
 
-// NewPace begins now. A rate of 0 means that all is due at once.
+// NewPace returns a Pace of rate events per second that starts now. With a rate of 0, every event is due immediately.
 func NewPace(rate float64) *Pace { return &Pace{start: time.Now(), rate: rate} }
 
-// Due is when thing n, counted from 0, is to happen.
+// Due returns the scheduled time of event n, counted from 0.
 func (p *Pace) Due(n int64) time.Time {
 	if p.rate <= 0 {
 		return time.Now()
@@ -75,7 +73,7 @@ func (p *Pace) Due(n int64) time.Time {
 	return p.start.Add(time.Duration(float64(n) / p.rate * float64(time.Second)))
 }
 
-// Wait waits until thing n is due, or ctx ends.
+// Wait waits until event n is due, or ctx ends.
 func (p *Pace) Wait(ctx context.Context, n int64) error {
 	if err := ctx.Err(); err != nil || p.rate <= 0 {
 		return err

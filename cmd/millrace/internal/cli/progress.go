@@ -11,17 +11,16 @@ import (
 	"golang.org/x/term"
 )
 
-// A Progress is one line on a terminal that tells how far a long command is. It
-// is for one goroutine.
+// A Progress is one terminal line that shows the progress of a long command. It is not safe for concurrent use.
 type Progress struct {
-	w     io.Writer // nil: nobody looks
+	w     io.Writer // nil: not a terminal
 	next  time.Time
 	shown bool
 }
 
 const progressEvery = 250 * time.Millisecond
 
-// NewProgress returns a line on w; if that is no terminal, none.
+// NewProgress returns a progress line on w. It prints nothing if w is not a terminal.
 func NewProgress(w io.Writer) *Progress {
 	p := &Progress{next: time.Now().Add(progressEvery)}
 	if IsTerminal(w) {

@@ -14,8 +14,8 @@ import (
 
 var endsOfLines = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// ReadProperties calls set for each property of a file in Java's format, and reports all lines that make no sense.
-// Values still have their escapes: see [Unescape].
+// ReadProperties calls set for each property of a Java properties file, and reports all invalid lines. Values still
+// have their escapes: see [Unescape].
 func ReadProperties(file string, set func(name, value string) error) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -54,11 +54,12 @@ func ReadProperties(file string, set func(name, value string) error) error {
 // Unescape resolves the escapes in the value of a property.
 func Unescape(value string) string { return escapes.ReplaceAllStringFunc(value, unescape) }
 
-// escapes are those of Java's properties. A character may take two of the first kind.
+// escapes matches the escapes of Java properties. It matches a run of \uXXXX as a whole, because a surrogate pair takes
+// two.
 var escapes = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
 
 func unescape(escape string) (text string) {
-	if escape == `\b` || json.Unmarshal([]byte(`"`+escape+`"`), &text) != nil { // JSON has the same, and \b
+	if escape == `\b` || json.Unmarshal([]byte(`"`+escape+`"`), &text) != nil { // JSON has the same escapes, plus \b
 		return escape[1:]
 	}
 	return text

@@ -20,8 +20,7 @@ type Table struct {
 	rows  [][]string
 }
 
-// NewTable returns a table. A heading that begins with "#" is one of numbers,
-// which are set to the right.
+// NewTable returns a table. A heading that begins with "#" marks a numeric column, which is right-aligned.
 func NewTable(head ...string) *Table {
 	t := &Table{right: make([]bool, len(head))}
 	for i, h := range head {
@@ -31,9 +30,8 @@ func NewTable(head ...string) *Table {
 	return t
 }
 
-// Row adds a row of as many cells as there are columns. An empty one shows as
-// "-". Control characters, which the cluster's other users may have put into
-// names, are shown escaped.
+// Row adds a row with one cell per column. An empty cell is shown as "-". Control characters, which other users of the
+// cluster may have put into names, are escaped.
 func (t *Table) Row(cells ...any) {
 	row := make([]string, len(t.head))
 	for i, c := range cells {
@@ -44,7 +42,7 @@ func (t *Table) Row(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Clean is s with what is not to be printed escaped as in Go.
+// Clean returns s with unprintable characters escaped as in a Go string literal.
 func Clean(s string) string {
 	if strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }) < 0 {
 		return s
@@ -78,7 +76,7 @@ func (t *Table) Write(w io.Writer) error {
 	return err
 }
 
-// Print writes v as JSON if that is asked for, else what text writes.
+// Print writes v as JSON if --json is set, and otherwise calls text.
 func (f *Flags) Print(w io.Writer, v any, text func(w io.Writer) error) error {
 	if !f.JSON {
 		return text(w)
@@ -89,7 +87,7 @@ func (f *Flags) Print(w io.Writer, v any, text func(w io.Writer) error) error {
 	return e.Encode(v)
 }
 
-// Bytes is n in a unit that a reader grasps: "1.5 MiB".
+// Bytes formats a size in a readable unit: "1.5 MiB".
 func Bytes(n float64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	i := 0
@@ -102,7 +100,7 @@ func Bytes(n float64) string {
 	return fmt.Sprintf("%.1f %s", n, units[i])
 }
 
-// Count is a number with what it counts: "1 record", "3 records".
+// Count formats a number with its noun: "1 record", "3 records".
 func Count[N int | int64](n N, one string) string {
 	if n == 1 {
 		return "1 " + one

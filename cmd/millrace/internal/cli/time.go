@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// ParseTime reads a moment: ms since the Unix epoch, RFC 3339, the same without
-// a zone (local time) or without a time of day, or a negative duration before
-// now ("-90m").
+// ParseTime parses a point in time: ms since the Unix epoch, RFC 3339, RFC 3339 without a zone (local time), a date
+// alone, or a negative duration relative to now ("-90m").
 func ParseTime(s string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil && ms >= 0 {
 		return time.UnixMilli(ms), nil

@@ -13,9 +13,8 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// Broker starts a broker in memory that lives as long as the test, and returns
-// flags that lead to it. Commands add their own defaults to them: a test uses the
-// flags with one command after the other, not at once.
+// Broker starts an in-memory broker that runs until the test ends, and returns flags that connect to it. Commands write
+// their own defaults to the flags, so a test must not use them for two commands concurrently.
 func Broker(t testing.TB) *cli.Flags {
 	t.Helper()
 	b, err := broker.Open(context.Background(), broker.Config{Logger: slog.New(slog.DiscardHandler)})

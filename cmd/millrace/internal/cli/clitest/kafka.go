@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// Both runs a test on this broker and on Apache Kafka, without topics and without
-// groups that have no members.
+// Both runs a test against Millrace's broker and against Apache Kafka. Each starts without topics and without empty
+// groups.
 func Both(t *testing.T, test func(t *testing.T, f *cli.Flags)) {
 	t.Run("on this broker", func(t *testing.T) { test(t, Broker(t)) })
 	t.Run("on Apache Kafka", func(t *testing.T) {
@@ -29,8 +29,8 @@ func Both(t *testing.T, test func(t *testing.T, f *cli.Flags)) {
 	})
 }
 
-// empty deletes what other tests have left, and waits until groups are served: Apache
-// Kafka makes the topic of offsets when somebody asks for a group first.
+// empty deletes the topics and groups that other tests have left. It first waits until groups can be served, because
+// Apache Kafka creates the offsets topic on the first group request.
 func empty(t *testing.T, f *cli.Flags) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -61,8 +61,8 @@ func empty(t *testing.T, f *cli.Flags) {
 	Await(t, f, func(topics kadm.TopicDetails) bool { return len(topics) == 0 })
 }
 
-// Await waits until the cluster tells of topics what ok wants: a broker of Apache
-// Kafka does so some time after its controller has made a change.
+// Await waits until ok accepts the cluster's topic list. An Apache Kafka broker shows a change some time after its
+// controller has made it.
 func Await(t testing.TB, f *cli.Flags, ok func(topics kadm.TopicDetails) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -80,7 +80,7 @@ func Await(t testing.TB, f *cli.Flags, ok func(topics kadm.TopicDetails) bool) {
 	}
 }
 
-// AwaitTopics waits until the cluster tells of topics that were created.
+// AwaitTopics waits until the cluster lists the newly created topics.
 func AwaitTopics(t testing.TB, f *cli.Flags, names ...string) {
 	t.Helper()
 	Await(t, f, func(topics kadm.TopicDetails) bool {
