@@ -13,16 +13,16 @@ import (
 	"strings"
 )
 
-// A host is the machine that builds and runs; cgo here never crosses.
+// A host is the machine that builds and runs the program. Cross-compiling is not supported.
 type host struct {
 	os, arch string // as GOOS and GOARCH
 	musl     bool   // its C library is musl, not glibc
 	debian   bool   // it has apt-get
 	root     bool   // we may install packages
-	cc       string // C compiler, "" if there is none or cgo is switched off
+	cc       string // C compiler; "" if there is none or cgo is disabled
 }
 
-// name says host in a folder's name.
+// name returns the host's part of a cache directory's name.
 func (h host) name() string {
 	n := h.os + "-" + h.arch
 	if h.musl {
@@ -31,12 +31,10 @@ func (h host) name() string {
 	return n
 }
 
-// A runner runs a program in dir ("" is the current one) with stdin, and
-// returns what it printed on both streams.
+// A runner runs a program in dir ("" is the current directory) with stdin, and returns its output.
 type runner func(ctx context.Context, dir, stdin, name string, args ...string) ([]byte, error)
 
-// execCommand is the runner on the real machine. Standard error comes with the
-// output only if the program fails.
+// execCommand is the runner for the real machine. The output includes standard error only if the program fails.
 func execCommand(ctx context.Context, dir, stdin, name string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
@@ -50,7 +48,7 @@ func execCommand(ctx context.Context, dir, stdin, name string, args ...string) (
 	return out.Bytes(), nil
 }
 
-// lookPath tells whether a program is installed.
+// lookPath reports whether a program is installed.
 func lookPath(name string) bool {
 	_, err := exec.LookPath(name)
 	return err == nil
@@ -80,8 +78,7 @@ func thisHost(ctx context.Context, run runner) host {
 	return h
 }
 
-// member is the file of the jar that is h's library, and the name that the
-// linker wants it under.
+// member returns the name of h's library in the jar, and the file name that the linker expects.
 func (h host) member() (member, library string, err error) {
 	if h.os == "darwin" {
 		arch := map[string]string{"amd64": "x86_64", "arm64": "arm64"}[h.arch]
@@ -103,8 +100,8 @@ func (h host) member() (member, library string, err error) {
 	return "librocksdbjni-" + arch + ".so", "librocksdb.so", nil
 }
 
-// cause adds to err the line of a program's output that says what went wrong:
-// the first that looks like an error to Maven, apt-get, gcc or ld, else the last.
+// cause adds the most relevant line of a program's output to err: the first line that looks like an error from Maven,
+// apt-get, gcc or ld, or else the last line.
 func cause(out []byte, err error) error {
 	var last string
 	for line := range strings.Lines(string(out)) {

@@ -12,8 +12,7 @@ import (
 	"os"
 )
 
-// maxLibrary bounds what one member may unpack to, in bytes; the largest of
-// the release is 18 MB.
+// maxLibrary limits the unpacked size of one jar member, in bytes. The largest in the release is 18 MB.
 const maxLibrary = 64 << 20
 
 // verify compares the SHA-256 of the file path with want, in hex.

@@ -55,34 +55,33 @@ func run(ctx context.Context, stdout, stderr io.Writer) error {
 		prefixes: systemPrefixes,
 		run:      execCommand,
 		look:     lookPath,
-		say:      func(line string) { _, _ = fmt.Fprintln(stderr, "rocksdb:", line) },
+		announce: func(line string) { _, _ = fmt.Fprintln(stderr, "rocksdb:", line) },
 	}
 	f, err := s.get(ctx)
 	if err != nil {
 		if os.Getenv("CI") == "true" {
 			return fmt.Errorf("needed under CI=true: %w", err)
 		}
-		s.say("building without it, stores will use Pebble: " + err.Error())
+		s.announce("building without it, stores will use Pebble: " + err.Error())
 		f = flags{}
 	}
 	_, err = io.WriteString(stdout, f.shell(os.Getenv))
 	return err
 }
 
-// flags is what a build needs to find one RocksDB. The zero value is a build
-// without it.
+// flags holds the paths that a build needs to find RocksDB. The zero value means a build without RocksDB.
 type flags struct {
-	include string // folder that holds rocksdb/c.h; "" if the compiler finds it by itself
-	lib     string // folder of the shared library; "" if the linker finds it by itself
-	library string // the file
+	include string // directory that holds rocksdb/c.h; "" if the compiler finds it by itself
+	lib     string // directory of the shared library; "" if the linker finds it by itself
+	library string // path of the shared library
 	ok      bool   // false: no RocksDB
 }
 
-// pureZstd has Pebble use zstd in Go.
+// pureZstd is the build tag that makes Pebble use the Go implementation of zstd.
 const pureZstd = "pebblegozstd"
 
-// shell is f as export lines. Flags that the user has in the environment stay,
-// behind ours, so that our header is found before another version's.
+// shell returns f as shell export lines. The user's flags from the environment are kept, after ours, so that our header
+// is found before another version's.
 func (f flags) shell(getenv func(string) string) string {
 	if !f.ok {
 		return exports("TAGS", pureZstd, "GOFLAGS", withTags(getenv("GOFLAGS"), pureZstd))
@@ -95,13 +94,13 @@ func (f flags) shell(getenv func(string) string) string {
 		cflags = before(word("-I"+f.include), cflags)
 	}
 	if f.lib != "" {
-		ldflags = before(word("-L"+f.lib)+" "+beside()+" "+word("-Wl,-rpath,"+f.lib), ldflags)
+		ldflags = before(word("-L"+f.lib)+" "+originRpath()+" "+word("-Wl,-rpath,"+f.lib), ldflags)
 	}
 	return exports("CGO_ENABLED", "1", "CGO_CFLAGS", cflags, "CGO_LDFLAGS", ldflags,
 		"TAGS", tags, "GOFLAGS", withTags(getenv("GOFLAGS"), tags), "ROCKSDB_LIBRARY", f.library)
 }
 
-// exports gives names and values as lines of a shell.
+// exports formats pairs of names and values as shell export lines.
 func exports(pairs ...string) string {
 	var lines strings.Builder
 	for i := 0; i < len(pairs); i += 2 {
@@ -110,8 +109,8 @@ func exports(pairs ...string) string {
 	return lines.String()
 }
 
-// withTags is GOFLAGS with tags beside those that it has. A -tags of the command line
-// replaces them all.
+// withTags returns goflags with tags added to its existing tags. A -tags flag on the go command line overrides them
+// all.
 func withTags(goflags, tags string) string {
 	all, kept := strings.Split(tags, ","), []string{}
 	for f := range strings.FieldsSeq(goflags) {
@@ -129,16 +128,15 @@ func withTags(goflags, tags string) string {
 	return strings.Join(append(kept, "-tags="+strings.Join(all, ",")), " ")
 }
 
-// beside has a program look for libraries in its own folder.
-func beside() string {
+// originRpath returns the linker flag that makes a program look for libraries in its own directory.
+func originRpath() string {
 	if runtime.GOOS == "darwin" {
 		return "-Wl,-rpath,@loader_path"
 	}
 	return "-Wl,-rpath,$ORIGIN"
 }
 
-// before puts ours in front of flags, if it is not there already from an
-// earlier run: other flags would mean another build.
+// before prepends ours to flags, unless an earlier run has done so: different flags would trigger a rebuild.
 func before(ours, flags string) string {
 	if strings.HasPrefix(flags, ours) {
 		return flags
@@ -146,7 +144,7 @@ func before(ours, flags string) string {
 	return strings.TrimSpace(ours + " " + flags)
 }
 
-// word makes one field of a list as package cmd/internal/quoted splits it.
+// word quotes s as one field of a list, as package cmd/internal/quoted splits it.
 func word(s string) string {
 	if strings.ContainsAny(s, " \t\n") {
 		return `"` + s + `"`
@@ -154,12 +152,12 @@ func word(s string) string {
 	return s
 }
 
-// quote makes one word of a POSIX shell.
+// quote quotes s as one word for a POSIX shell.
 func quote(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// cacheRoot is $MILLRACE_CACHE, or millrace in the user's cache folder.
+// cacheRoot returns $MILLRACE_CACHE, or millrace in the user's cache directory.
 func cacheRoot(getenv func(string) string, home func() (string, error)) (string, error) {
 	dir := getenv("MILLRACE_CACHE")
 	if dir == "" && getenv("XDG_CACHE_HOME") != "" {

@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// pins says which files a set-up takes, exactly.
+// pins holds the exact versions of the files that the setup downloads.
 type pins struct {
 	version  string // of RocksDB and of the artifact
 	artifact string // Maven coordinates
@@ -32,23 +32,22 @@ var released = pins{
 	header:   "github.com/linxGnu/grocksdb@v1.11.1",
 }
 
-// setup finds or makes a RocksDB for one host.
+// setup finds or installs RocksDB for one host.
 type setup struct {
-	cache    string // folder of all that Millrace keeps between builds
+	cache    string // directory for everything that Millrace keeps between builds
 	host     host
 	pins     pins
 	prefixes []string
 	run      runner
 	look     func(program string) bool
-	say      func(line string) // one line before something slow
+	announce func(line string) // announces a slow operation in one line
 }
 
-// stampName is the last file written into a finished folder; it holds the pins
-// that the folder was made from.
+// stampName is the last file written into a finished directory. It holds the pins that the directory was built from.
 const stampName = "stamp.json"
 
-// get returns the flags of a RocksDB, making the cache folder if need be. With
-// the folder there it starts no program and touches no network.
+// get returns the flags for RocksDB, and builds the cache directory if necessary. If the directory exists, get starts
+// no program and does not use the network.
 func (s *setup) get(ctx context.Context) (flags, error) {
 	if s.host.cc == "" {
 		return flags{}, errors.New("no C compiler (install gcc), or CGO_ENABLED=0")
@@ -77,7 +76,7 @@ func flagsOf(dir, library string) flags {
 	return flags{include: filepath.Join(dir, "include"), lib: lib, library: filepath.Join(lib, library), ok: true}
 }
 
-// stamp is what a finished folder was made from, in bytes.
+// stamp returns the contents of the stamp file for the current pins.
 func (s *setup) stamp() []byte {
 	return fmt.Appendf(nil, "{%q: %q, %q: %q}\n", s.pins.artifact, s.pins.sha256, "header", strings.Replace(s.pins.header, "@", " ", 1))
 }
@@ -87,8 +86,8 @@ func (s *setup) ready(dir string) bool {
 	return err == nil && bytes.Equal(got, s.stamp())
 }
 
-// build makes dir: in a folder beside it, renamed when all is there and was
-// seen to link and run. Of two builds at once the second to end is dropped.
+// build creates dir. It works in a sibling directory, and renames that once a test program has linked and run.
+// Concurrent builds are safe: only one result is kept.
 func (s *setup) build(ctx context.Context, dir, member, library string) error {
 	if err := os.MkdirAll(s.cache, 0o755); err != nil {
 		return fmt.Errorf("create the cache directory: %w", err)
@@ -130,7 +129,7 @@ func (s *setup) build(ctx context.Context, dir, member, library string) error {
 	return s.place(made, dir, filepath.Join(tmp, "old"))
 }
 
-// place renames made to dir; what stood there with other pins goes to old.
+// place renames made to dir. An existing dir, built from other pins, is moved to old.
 func (s *setup) place(made, dir, old string) error {
 	if err := os.Rename(dir, old); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("replace %s: %w", dir, err)
@@ -146,20 +145,20 @@ func (s *setup) fetch(ctx context.Context, tmp string) (string, error) {
 	if err := s.needMaven(ctx); err != nil {
 		return "", err
 	}
-	s.say("fetching " + s.pins.artifact + " (87 MB) with Maven, once, into " + s.cache)
+	s.announce("fetching " + s.pins.artifact + " (87 MB) with Maven, once, into " + s.cache)
 	out, err := s.run(ctx, tmp, "", "mvn", "-B", "-q", "-Dstyle.color=never", s.pins.plugin,
 		"-Dartifact="+s.pins.artifact, "-DoutputDirectory="+tmp)
 	if err != nil {
 		return "", fmt.Errorf("fetch %s: %w", s.pins.artifact, cause(out, err))
 	}
-	jars, _ := fs.Glob(os.DirFS(tmp), "*.jar") // the folder's name is no pattern
+	jars, _ := fs.Glob(os.DirFS(tmp), "*.jar") // DirFS keeps the directory's name out of the pattern
 	if len(jars) != 1 {
 		return "", fmt.Errorf("fetch %s: Maven left %d jars", s.pins.artifact, len(jars))
 	}
 	return filepath.Join(tmp, jars[0]), nil
 }
 
-// needMaven installs the Maven client where that is ours to do.
+// needMaven installs the Maven client if it is missing and the process is root on a Debian system.
 func (s *setup) needMaven(ctx context.Context) error {
 	if s.look("mvn") {
 		return nil
@@ -167,7 +166,7 @@ func (s *setup) needMaven(ctx context.Context) error {
 	if !s.host.debian || !s.host.root {
 		return errors.New("the Maven client is missing (apt-get install maven)")
 	}
-	s.say("installing the Maven client: apt-get install -y maven")
+	s.announce("installing the Maven client: apt-get install -y maven")
 	install := []string{"DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "-y", "-q", "maven"}
 	out, err := s.run(ctx, "", "", "env", install...)
 	if err != nil { // package lists missing or out of date
@@ -201,12 +200,12 @@ func (s *setup) header(ctx context.Context, dst string) error {
 	return nil
 }
 
-// adapt makes file, built to be loaded by a JVM, good to link with.
+// adapt makes the library, which was built to be loaded by a JVM, suitable for linking.
 func (s *setup) adapt(ctx context.Context, file string) error {
 	switch s.host.os {
 	case "darwin":
-		// A program looks for the name that the library calls itself by, here one of
-		// its build machine; changing it breaks the signature, so it is signed again.
+		// A program loads the library by its install name, which here is a path on the library's build machine.
+		// Changing the name breaks the signature, so the library is signed again.
 		for _, c := range [][]string{
 			{"install_name_tool", "-id", "@rpath/" + filepath.Base(file), file},
 			{"codesign", "--force", "--sign", "-", file},
@@ -216,8 +215,8 @@ func (s *setup) adapt(ctx context.Context, file string) error {
 			}
 		}
 	case "linux":
-		// libstdc++.so belongs to g++; with gcc alone only libstdc++.so.6 is there,
-		// which serves as well: a linker script leads to it.
+		// libstdc++.so comes with g++. With only gcc installed there is just libstdc++.so.6, which works as well, so a
+		// linker script points to it.
 		out, err := s.run(ctx, "", "", s.host.cc, "-print-file-name=libstdc++.so")
 		if err == nil && filepath.IsAbs(strings.TrimSpace(string(out))) {
 			return nil
@@ -230,7 +229,7 @@ func (s *setup) adapt(ctx context.Context, file string) error {
 	return nil
 }
 
-// probeSource is a program that needs header, library and its dependencies.
+// probeSource is a program that needs the header, the library and the library's dependencies.
 const probeSource = `#include <rocksdb/c.h>
 int main(void) { rocksdb_options_destroy(rocksdb_options_create()); return 0; }
 `

@@ -81,7 +81,7 @@ func fixture(t *testing.T) (*machine, *setup, *[]string) {
 		cache: filepath.Join(t.TempDir(), "cache"), pins: p,
 		host: host{os: "linux", arch: "amd64", cc: "gcc"},
 		run:  m.run, look: m.look,
-		say: func(line string) { said = append(said, line) },
+		announce: func(line string) { said = append(said, line) },
 	}, &said
 }
 
@@ -259,7 +259,7 @@ func TestShellLines(t *testing.T) {
 	first := f.shell(getenv)
 	for _, want := range []string{
 		`export CGO_CFLAGS='"-I/c/a b/include" -O2 -g'` + "\n",
-		"export CGO_LDFLAGS='-L/c/lib " + beside() + " -Wl,-rpath,/c/lib'\n",
+		"export CGO_LDFLAGS='-L/c/lib " + originRpath() + " -Wl,-rpath,/c/lib'\n",
 		"export TAGS='rocksdb,grocksdb_clean_link,pebblegozstd'\n",
 		"export GOFLAGS='-buildvcs=false -tags=rocksdb,grocksdb_clean_link,pebblegozstd,mine'\n",
 		"export ROCKSDB_LIBRARY='/c/lib/librocksdb.so'\n",
@@ -268,7 +268,7 @@ func TestShellLines(t *testing.T) {
 			t.Errorf("lines are %q, want %q in them", first, want)
 		}
 	}
-	env["CGO_CFLAGS"], env["CGO_LDFLAGS"] = `"-I/c/a b/include" -O2 -g`, "-L/c/lib "+beside()+" -Wl,-rpath,/c/lib"
+	env["CGO_CFLAGS"], env["CGO_LDFLAGS"] = `"-I/c/a b/include" -O2 -g`, "-L/c/lib "+originRpath()+" -Wl,-rpath,/c/lib"
 	env["GOFLAGS"] = "-buildvcs=false -tags=rocksdb,grocksdb_clean_link,pebblegozstd,mine"
 	if again := f.shell(getenv); again != first {
 		t.Errorf("within an environment of its own the lines are %q, want %q", again, first)

@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// systemPrefixes is where packages and "make install" put a library.
+// systemPrefixes are the prefixes under which packages and "make install" put a library.
 var systemPrefixes = []string{"/usr", "/usr/local", "/opt/homebrew", "/opt/homebrew/opt/rocksdb"}
 
 var versionLine = regexp.MustCompile(`(?m)^#define\s+ROCKSDB_(MAJOR|MINOR)\s+(\d+)`)
 
-// findSystem looks for header and library of RocksDB version ("10.1") below
-// prefix. Both must be of that version: grocksdb calls functions that others lack.
+// findSystem looks under prefix for the header and the library of a RocksDB version such as "10.1". Both must have that
+// version, because grocksdb calls functions that other versions lack.
 func findSystem(prefix, version string) (flags, bool) {
 	header, err := os.ReadFile(filepath.Join(prefix, "include", "rocksdb", "version.h"))
 	if err != nil {
@@ -39,7 +39,7 @@ func findSystem(prefix, version string) (flags, bool) {
 				continue
 			}
 			f := flags{ok: true, library: library}
-			if prefix != "/usr" { // where compilers look by themselves
+			if prefix != "/usr" { // compilers search /usr by default
 				f.include, f.lib = filepath.Join(prefix, "include"), dir
 			}
 			return f, true
@@ -48,8 +48,8 @@ func findSystem(prefix, version string) (flags, bool) {
 	return flags{}, false
 }
 
-// holds returns the librocksdb of version in dir, if there is one: the linker's name is a
-// link to a file such as librocksdb.so.10.1.3 or librocksdb.10.1.3.dylib.
+// holds returns the path of librocksdb in dir if it has the given version, or else "". The linker's name is a symlink
+// to a file such as librocksdb.so.10.1.3 or librocksdb.10.1.3.dylib.
 func holds(dir, version string) string {
 	for _, name := range []string{"librocksdb.so", "librocksdb.dylib"} {
 		real, err := filepath.EvalSymlinks(filepath.Join(dir, name))
