@@ -32,6 +32,7 @@ package agg
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/dsl/deepcopy"
 )
 
@@ -68,6 +69,11 @@ func Of[V, A any](init func() A, add func(a A, v V) A, options ...Option[A]) Agg
 	}
 	if detach := deepcopy.Of[A](nil); detach != nil && g.clone == nil { // init may return the same map each time
 		g.init = func() A { return detach(init()) }
+	}
+	traits := aggtraits.Of[V, A](g)
+	traits.InPlace, traits.Share = g.clone != nil, g.share
+	if _, ok := any((*A)(nil)).(summarized); ok {
+		traits.JSONErr = errSummary
 	}
 	return Aggregator[V, A]{g}
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
@@ -19,7 +20,7 @@ func Average[V any, N Number](f func(V) N) Full[V, Mean] {
 		checked("Average", f != nil, nil).
 		Merge(func(a, b Mean) Mean { return a.plus(b) }).
 		Remove(func(m Mean, v V) Mean { return m.add(-float64(f(v)), -1) })
-	g.exact = func(m Mean, sum *exactsum.Sum, out, in opt.V[V]) Mean {
+	aggtraits.Of[V, Mean](g.adder).Exact = func(m Mean, sum *exactsum.Sum, out, in opt.V[V]) Mean {
 		sum.Resume(m.Sum)
 		if out.OK {
 			m = m.addExactly(sum, -float64(f(out.Value)), -1)

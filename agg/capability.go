@@ -3,8 +3,7 @@
 package agg
 
 import (
-	"github.com/millrace/millrace/internal/dsl/exactsum"
-	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 )
 
 // Any is every aggregator: what an operation takes that only adds. Its methods
@@ -24,20 +23,8 @@ type Any[V, A any] interface {
 	// Own returns an aggregate equal to a that the caller owns: a copy for an
 	// aggregator that changes in place, a itself for one that never does.
 	Own(a A) A
-	// Changes reports whether the Owned forms may change the aggregate that they are
-	// given. If share is not nil, no AddOwned of a shows in share(a): others may hold that
-	// while a grows.
-	Changes() (changes bool, share func(A) A)
-	// Check returns what is wrong with the aggregator, if its aggregates are stored in the
-	// encoding of that name.
-	Check(encoding string) error
-	// Exact returns a function that takes out from a and adds in without an error of rounding, given the exact sum behind
-	// a. It returns nil if the other methods are good enough for an aggregation that removes values, or that does not.
-	Exact(removes bool) func(a A, sum *exactsum.Sum, out, in opt.V[V]) A
-	// IgnoresOrder reports whether the aggregate is the same in whatever order the values are added.
-	IgnoresOrder() bool
 
-	sealed()
+	sealed[V, A]
 }
 
 // WithMerge is an aggregator that can merge, as sessions need it. Most of the ready ones
@@ -68,35 +55,23 @@ type WithRemove[V, A any] interface {
 
 // adder holds what every aggregator has.
 type adder[V, A any] struct {
+	holder[V, A]
 	init  func() A
 	add   func(a A, v V) A
 	clone func(A) A // nil if nothing is changed in place
-	share func(A) A // as Changes returns it; nil: a change shows
-	err   error     // in the arguments that it was made of
-
-	anyOrder bool
-
-	exact  func(a A, sum *exactsum.Sum, out, in opt.V[V]) A // nil: nothing is rounded
-	drifts bool                                             // errors of rounding matter even if no value is removed
+	share func(A) A // see [aggtraits.Traits.Share]
 }
 
-// Exact returns the function that changes an aggregate without an error of rounding, if that is needed.
-func (g *adder[V, A]) Exact(removes bool) func(a A, sum *exactsum.Sum, out, in opt.V[V]) A {
-	if removes || g.drifts {
-		return g.exact
-	}
-	return nil
-}
-
-// IgnoresOrder reports whether the aggregate is the same in whatever order the values are added.
-func (g *adder[V, A]) IgnoresOrder() bool { return g.anyOrder }
+// These aliases keep the names of the embedded types unexported.
+type (
+	holder[V, A any] = aggtraits.Holder[V, A]
+	sealed[V, A any] = aggtraits.Aggregator[V, A]
+)
 
 func (g Aggregator[V, A]) inAnyOrder() Aggregator[V, A] {
-	g.anyOrder = true
+	aggtraits.Of[V, A](g.adder).IgnoresOrder = true
 	return g
 }
-
-func (g *adder[V, A]) sealed() {}
 
 // Init returns a new aggregate of no values.
 func (g *adder[V, A]) Init() A { return g.init() }
@@ -148,10 +123,6 @@ func (g *remover[V, A]) Subtract(a A, v V) A { return g.remove(own(g.cloneFrom, 
 
 // SubtractOwned is Subtract for an a that the caller owns.
 func (g *remover[V, A]) SubtractOwned(a A, v V) A { return g.remove(a, v) }
-
-// Changes reports whether the Owned forms may change their argument, and how others may
-// hold it all the same.
-func (g *adder[V, A]) Changes() (changes bool, share func(A) A) { return g.clone != nil, g.share }
 
 func own[A any](clone func(A) A, a A) A {
 	if clone == nil {

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/testkit/property"
 )
 
@@ -152,12 +153,12 @@ func TestUnusualValues(t *testing.T) {
 
 func TestWrongAggregatorsSayWhy(t *testing.T) {
 	for want, err := range map[string]error{
-		"agg.Top: n is 0":                  agg.Top(0, self).Check(""),
-		"agg.TopRows: n is -1":             agg.TopRows(-1, self).Check(""),
-		"agg.Average: the function is nil": agg.Average[int64, int64](nil).Check(""),
-		"quantile 99 is not between":       agg.Quantiles(self, 99).Check(""),
-		"a float is not canonical":         agg.DistinctCount(same[float64]).Check(""),
-		"holds its result only":            agg.ApproxDistinctCount(self).Check("json(agg.Estimate)"),
+		"agg.Top: n is 0":                  check(agg.Top(0, self), ""),
+		"agg.TopRows: n is -1":             check(agg.TopRows(-1, self), ""),
+		"agg.Average: the function is nil": check(agg.Average[int64, int64](nil), ""),
+		"quantile 99 is not between":       check(agg.Quantiles(self, 99), ""),
+		"a float is not canonical":         check(agg.DistinctCount(same[float64]), ""),
+		"holds its result only":            check(agg.ApproxDistinctCount(self), "json(agg.Estimate)"),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
@@ -189,4 +190,8 @@ func TestARecordDoesNotCopyTheWholeAggregate(t *testing.T) {
 			t.Errorf("%s allocates %d bytes per record", name, n)
 		}
 	}
+}
+
+func check[V, A any](g agg.Any[V, A], encoding string) error {
+	return aggtraits.Of[V, A](g).Check(encoding)
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"reflect"
 
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
@@ -60,8 +61,9 @@ func floatSum[V any, N Number](f func(V) N, bits int) Full[V, N] {
 	g := Of(zero[N], func(sum N, v V) N { return add(sum, f(v)) }).
 		Merge(add).
 		Remove(func(sum N, v V) N { return add(sum, -f(v)) })
-	g.drifts = bits == 32
-	g.exact = func(a N, sum *exactsum.Sum, out, in opt.V[V]) N {
+	traits := aggtraits.Of[V, N](g.adder)
+	traits.Drifts = bits == 32
+	traits.Exact = func(a N, sum *exactsum.Sum, out, in opt.V[V]) N {
 		sum.Resume(float64(a))
 		if out.OK {
 			sum.Remove(float64(f(out.Value)))

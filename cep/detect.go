@@ -69,7 +69,7 @@ func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(
 
 // detect adds the step that finds matches.
 func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], options []Option) *kstream.KStream[K, found[V]] {
-	in := s.Flow()
+	in := *(*flow.Handle)(s).Stream()
 	what := fmt.Sprintf("pattern %q", name)
 	o := settingsOf(options)
 	machines, begin, err := compileAll(all, &o)
@@ -80,7 +80,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	var aside func(flow.Stream)
 	if o.late != nil {
 		if use, ok := o.late.(func(*kstream.KStream[K, V])); ok {
-			aside = func(s flow.Stream) { use(kstream.At[K, V](s)) }
+			aside = func(s flow.Stream) { use((*kstream.KStream[K, V])(flow.NewHandle(&s))) }
 		} else {
 			plan.GraphOf(in.T).Fail(plan.Site(), "%s: Late has a stream of other types than the pattern", what)
 		}
@@ -99,7 +99,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	if in.Values.Valid() {
 		asItCame = serde.Restore[V](in.Values)
 	}
-	out := in.StepAside("detect", name, "late", in.With(state.TypeOf[found[V]]()), aside, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+	out := in.ThenWithLate("detect", name, "late", in.With(state.TypeOf[found[V]]()), aside, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		d := &detection[K, V]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, look: &look[V]{}, present: newPresent(keys), origins: origins{env: env, hashes: map[string]origin{}},
 			store: state.Typed[*state.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Send[K, found[V]](flow.Guard(env, n, next)), late: flow.Send[K, V](late), ends: env.Ends(n),
@@ -132,7 +132,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	for _, m := range machines {
 		out.Node.DelayMs = max(out.Node.DelayMs, o.lateness+m.within+1) // a match may wait for a preferred one
 	}
-	return kstream.At[K, found[V]](out)
+	return (*kstream.KStream[K, found[V]])(flow.NewHandle(&out))
 }
 
 // compileAll compiles the patterns in the order of their names, and behind them those that only go on:

@@ -36,9 +36,9 @@ const (
 // f must not change what key and value refer to.
 func (s *KStream[K, V]) MapValuesAsync[V2 any](limit int, f func(ctx context.Context, key K, value V) (V2, error), options ...AsyncOption) *KStream[K, V2] {
 	calls, err := asyncCalls(limit, options)
-	flow.Check(s.end.T, err)
-	flow.Check(s.end.T, checkConcurrent("MapValuesAsync", limit, f == nil))
-	return At[K, V2](flow.Concurrent(*s.end, "map-values-async", calls, f))
+	flow.Check(s.end().T, err)
+	flow.Check(s.end().T, checkConcurrent("MapValuesAsync", limit, f == nil))
+	return streamAt[K, V2](flow.Concurrent(*s.end(), "map-values-async", calls, f))
 }
 
 // An AsyncOption is an option of [KStream.MapValuesAsync].

@@ -8,6 +8,8 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/deepcopy"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -38,12 +40,12 @@ type part[A any] struct {
 //
 // The functions may change the aggregate that they are given, as those of [agg.Of] may.
 func (g *Grouped[K, V]) Cogroup[A any](add func(A, V) A, options ...agg.Option[A]) *Cogrouped[K, A] {
-	return &Cogrouped[K, A]{ends: []flow.Stream{partsOf[K](g.stream, add)}, options: options}
+	return &Cogrouped[K, A]{ends: []flow.Stream{partsOf[K](*g.end(), add)}, options: options}
 }
 
 // And adds a stream. The topics of all streams must have the same number of partitions, and be partitioned alike.
 func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrouped[K, A] {
-	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf[K](g.stream, add)), options: c.options}
+	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf[K](*g.end(), add)), options: c.options}
 }
 
 // partsOf makes parts of the values of a stream. There is one function for each task: an aggregation calls it before it
@@ -83,19 +85,19 @@ func (c *Cogrouped[K, A]) aggregator(init func() A) agg.Aggregator[part[A], A] {
 // init returns. Records with a null key or value are dropped and counted. With [ktable.DeleteIf] a row goes when its result
 // is empty.
 func (c *Cogrouped[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[K, A] {
-	return ktable.Typed[K, A](ktable.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), options...))
+	return (*ktable.KTable[K, A])(table.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), tableOptions(window.OnUpdate, options)))
 }
 
 // A CogroupedWindows is several grouped streams that are cut into the same time windows. See [TimeWindowed].
 type CogroupedWindows[K, A any] struct {
 	from *Cogrouped[K, A]
-	spec window.TimeSpec
+	spec windowspec.Time
 	emit window.EmitMode
 }
 
 // Windowed cuts the streams into time windows. (W is window.TimeSpec; see [Grouped.Windowed].)
 func (c *Cogrouped[K, A]) Windowed[W interface{ window.TimeSpec }](w W) *CogroupedWindows[K, A] {
-	spec := window.TimeSpec(w)
+	spec := windowspec.Time(window.TimeSpec(w))
 	flow.Check(c.ends[0].T, spec.Check())
 	return &CogroupedWindows[K, A]{from: c, spec: spec}
 }
@@ -107,20 +109,20 @@ func (w *CogroupedWindows[K, A]) Emit(mode window.EmitMode) *CogroupedWindows[K,
 
 // Aggregate folds the values of each key and window from what init returns.
 func (w *CogroupedWindows[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return ktable.AggregateTime[K, A](w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), tableOptions(w.emit, options)))
 }
 
 // A CogroupedSessions is several grouped streams that are cut into the same sessions. See [SessionWindowed].
 type CogroupedSessions[K, A any] struct {
 	from *Cogrouped[K, A]
-	spec window.SessionSpec
+	spec windowspec.Session
 	emit window.EmitMode
 }
 
 // Sessions cuts the streams into sessions: a record of any stream keeps one open. (W is window.SessionSpec; see
 // [Grouped.Windowed].)
 func (c *Cogrouped[K, A]) Sessions[W interface{ window.SessionSpec }](w W) *CogroupedSessions[K, A] {
-	spec := window.SessionSpec(w)
+	spec := windowspec.Session(window.SessionSpec(w))
 	flow.Check(c.ends[0].T, spec.Check())
 	return &CogroupedSessions[K, A]{from: c, spec: spec}
 }
@@ -135,20 +137,20 @@ func (w *CogroupedSessions[K, A]) Emit(mode window.EmitMode) *CogroupedSessions[
 func (w *CogroupedSessions[K, A]) Aggregate(name string, init func() A, merge func(A, A) A, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
 	a := w.from.aggregator(init).Merge(merge)
 	first := func() opt.V[A] { return opt.Some(a.Init()) }
-	return ktable.AggregateSession[K, A](w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, tableOptions(w.emit, options)))
 }
 
 // A CogroupedCounts is several grouped streams that are cut into the same windows of records. See [CountWindowed].
 type CogroupedCounts[K, A any] struct {
 	from *Cogrouped[K, A]
-	spec window.CountSpec
+	spec windowspec.Count
 	emit window.EmitMode
 }
 
 // CountWindows cuts the streams into windows of a number of records of each key, from all streams together. (W is
 // window.CountSpec; see [Grouped.Windowed].)
 func (c *Cogrouped[K, A]) CountWindows[W interface{ window.CountSpec }](w W) *CogroupedCounts[K, A] {
-	spec := window.CountSpec(w)
+	spec := windowspec.Count(window.CountSpec(w))
 	flow.Check(c.ends[0].T, spec.Check())
 	return &CogroupedCounts[K, A]{from: c, spec: spec, emit: window.OnClose}
 }
@@ -160,5 +162,5 @@ func (w *CogroupedCounts[K, A]) Emit(mode window.EmitMode) *CogroupedCounts[K, A
 
 // Aggregate folds the values of each window from what init returns.
 func (w *CogroupedCounts[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return ktable.AggregateCount[K, A](w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), ktable.Merging[A]{}, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), table.Merging[A]{}, tableOptions(w.emit, options)))
 }

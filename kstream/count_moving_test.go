@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
@@ -50,7 +51,7 @@ func TestMovingCountWindowsAreThoseOfTheModel(t *testing.T) {
 			input = append(input, plan.Raw{Key: []byte{byte('x' + rnd.IntN(2))}, Value: []byte{byte('a' + rnd.IntN(26))}, Timestamp: at})
 		}
 		builds := []func(letterWindows) letterTable{concatenations["merging aggregate"], concatenations["reduce"]}
-		if spec.Size() <= shortTextBytes {
+		if windowspec.Count(spec).Size() <= shortTextBytes {
 			builds = append(builds, shortTexts)
 		}
 		for _, build := range builds {

@@ -5,6 +5,8 @@ package kstream
 import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/window"
@@ -14,7 +16,7 @@ import (
 // and window. Records with a null key or value are dropped and counted, and are in no window.
 type CountWindowed[K, V any] struct {
 	stream flow.Stream
-	spec   window.CountSpec
+	spec   windowspec.Count
 	emit   window.EmitMode
 }
 
@@ -26,9 +28,9 @@ type CountWindowed[K, V any] struct {
 //
 // (W is window.CountSpec; see [Grouped.Windowed].)
 func (g *Grouped[K, V]) CountWindows[W interface{ window.CountSpec }](w W) *CountWindowed[K, V] {
-	spec := window.CountSpec(w)
-	flow.Check(g.stream.T, spec.Check())
-	return &CountWindowed[K, V]{stream: g.stream, spec: spec, emit: window.OnClose}
+	spec := windowspec.Count(window.CountSpec(w))
+	flow.Check(g.end().T, spec.Check())
+	return &CountWindowed[K, V]{stream: *g.end(), spec: spec, emit: window.OnClose}
 }
 
 // Emit sets when results are sent on. OnClose, the default, sends a window when it is complete.
@@ -42,7 +44,7 @@ func (w *CountWindowed[K, V]) Emit(mode window.EmitMode) *CountWindowed[K, V] {
 
 // Count counts the records of each window. It is less than the size if time has completed the window.
 func (w *CountWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.CountKey[K], int64] {
-	return ktable.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.CountKey[K], int64])(table.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), tableOptions(w.emit, options)))
 }
 
 // Reduce combines the values of each window. The first value is the first result; then f gets the
@@ -57,8 +59,8 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 		return result
 	}
 	// With panes of one record, a function that is not associative works too, and programs may rely on that.
-	merge := ktable.Merging[V]{Join: join, Nests: w.spec.Pane() > 1}
-	return ktable.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, inherit(w.stream, withEmit(w.emit, options))...)
+	merge := table.Merging[V]{Join: join, Nests: w.spec.Pane() > 1}
+	return (*ktable.KTable[window.CountKey[K], V])(table.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate folds the values of each window with an aggregator of package agg, starting from its Init.
@@ -66,23 +68,23 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 // merges a few: about 20 for a size/step of 1,000. Otherwise each record changes the aggregates of all
 // size/step windows that it is in.
 func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	var join ktable.Merging[A]
+	var join table.Merging[A]
 	if m, ok := a.(agg.WithMerge[V, A]); ok {
 		join = panes(m)
 	}
-	return ktable.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, tableOptions(w.emit, options)))
 }
 
 // Fold is an aggregation that may also have no result: see [Grouped.Fold]. A complete window without a
 // result is not sent on.
 func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return ktable.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), ktable.Merging[A]{}, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), table.Merging[A]{}, tableOptions(w.emit, options)))
 }
 
 // panes merges the aggregates of a window's panes, one or more, into a new one that shares no memory
 // with them.
-func panes[V, A any](a agg.WithMerge[V, A]) ktable.Merging[A] {
-	return ktable.Merging[A]{Nests: true, Join: func(pieces []A) A {
+func panes[V, A any](a agg.WithMerge[V, A]) table.Merging[A] {
+	return table.Merging[A]{Nests: true, Join: func(pieces []A) A {
 		result := a.Own(pieces[0])
 		for _, p := range pieces[1:] {
 			result = a.CombineOwned(result, p)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
@@ -175,7 +176,7 @@ func countRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build
 func compareCounts(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build func(letterWindows) letterTable, spec window.CountSpec, emit window.EmitMode, input []plan.Raw) {
 	t.Helper()
 	model := countModel{
-		size: spec.Size(), every: spec.Step(), orAfter: spec.OrAfterMs(), emit: emit,
+		size: windowspec.Count(spec).Size(), every: windowspec.Count(spec).Step(), orAfter: windowspec.Count(spec).OrAfterMs(), emit: emit,
 		keys: map[string]*modelKey{}, out: map[string][]string{},
 	}
 	for i, r := range input {
@@ -351,7 +352,7 @@ func TestCountWindowsOfAnotherRuleAreRefused(t *testing.T) {
 	at := func(string) state.Backend { return state.Memory() }
 	l := newLives(t, testkit.Rand(t), at, letterTopology(window.Count(4), window.OnClose, concatenations["reduce"]), input)
 	run(l)
-	p, err := plan.GraphOf(letterTopology(window.Count(3), window.OnClose, concatenations["reduce"])).Build()
+	p, err := letterTopology(window.Count(3), window.OnClose, concatenations["reduce"]).Graph().Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,14 +70,14 @@ func (o endOptions) end(s *plan.Graph, n *plan.Node) {
 // hash of the key, or any for a null key; or see [PartitionBy]. Timestamps and headers
 // go along.
 func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOption) {
-	to(s.end, topic.Erase(out), gatherEnd(options))
+	to(s.end(), topic.Erase(out), gatherEnd(options))
 }
 
 // ToChosen writes each record to the topic that choose names, with the encodings of
 // the stream: see Keys and Values. The topics must exist when the first record comes;
 // a name that no topic can have is a failure of the record.
 func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, options ...EndOption) {
-	toChosen(s.end, func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))
+	toChosen(s.end(), func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))
 }
 
 func to(s *flow.Stream, out *topic.Untyped, o endOptions) {

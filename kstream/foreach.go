@@ -11,7 +11,7 @@ import (
 // Foreach calls do for each record and ends the chain: for an effect outside.
 // After a crash a record may be done again.
 func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
-	foreach(s.end, func(r flow.Record) { do(flow.Typed[K, V](r)) })
+	foreach(s.end(), func(r flow.Record) { do(flow.Typed[K, V](r)) })
 }
 
 func foreach(s *flow.Stream, do func(flow.Record)) {

@@ -4,6 +4,7 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -14,7 +15,7 @@ import (
 // record with the row's new value, none where the row was deleted. (It is
 // KTable.toStream of Kafka Streams.)
 func FromTable[K, V any](t *ktable.KTable[K, V]) *KStream[K, opt.V[V]] {
-	changes := ktable.Erase(t).Changes()
+	changes := (*table.Table)(t).Changes()
 	out := changes.Then(plan.TableChanges, "", changes.With(state.TypeOf[opt.V[V]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		row := new(opt.V[V])
 		return func(r flow.Record) error {
@@ -24,5 +25,5 @@ func FromTable[K, V any](t *ktable.KTable[K, V]) *KStream[K, opt.V[V]] {
 		}
 	})
 	out.Keys, out.Node.Use = changes.Keys, plan.Use{PassesValues: true, BorrowsKeys: true, BorrowsHeaders: true}
-	return At[K, opt.V[V]](out)
+	return streamAt[K, opt.V[V]](out)
 }

@@ -8,21 +8,20 @@ import (
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
 )
 
 // A Grouped is a stream whose records of equal keys meet in one task: what
 // aggregations start from. Several aggregations may follow one grouping.
-type Grouped[K, V any] struct {
-	stream flow.Stream
-}
+type Grouped[K, V any] flow.Handle
 
-// Flow is what the stream ends with, for packages of this module that add operators.
-func (g *Grouped[K, V]) Flow() flow.Stream { return g.stream }
+func (g *Grouped[K, V]) end() *flow.Stream { return (*flow.Handle)(g).Stream() }
 
 // An Option is an option of an operator that may have to repartition its stream.
 type Option interface{ applyStream(*streamOptions) }
@@ -50,14 +49,15 @@ func Named(name string) Option { return streamName(name) }
 // Calls on one stream with the same name and the same f share the topic. f is the same if it is
 // one declared function without type parameters, or the value of one variable.
 func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K2, V] {
-	return &Grouped[K2, V]{s.end.RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end, f) })}
+	out := s.end().RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end(), f) })
+	return (*Grouped[K2, V])(flow.NewHandle(&out))
 }
 
 // GroupByKey groups the records by the key that they have. Where the key was
 // changed since the records were last read from a topic, they go through a
 // repartition topic, which [Named] must then name.
 func (s *KStream[K, V]) GroupByKey(options ...Option) *Grouped[K, V] {
-	return &Grouped[K, V]{*groupByKey(s.end, options)}
+	return (*Grouped[K, V])(flow.NewHandle(groupByKey(s.end(), options)))
 }
 
 func groupByKey(s *flow.Stream, options []Option) *flow.Stream {
@@ -99,40 +99,36 @@ func gather(options []Option) streamOptions {
 // Count counts the records of each key in the store of that name. Records with
 // a null key or value are dropped and not counted.
 func (g *Grouped[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[K, int64] {
-	return ktable.Typed[K, int64](count(&g.stream, name, options))
+	return (*ktable.KTable[K, int64])(count(g.end(), name, tableOptions(window.OnUpdate, options)))
 }
 
 // Reduce combines the values of each key: the first is the result as it is, then
 // f gets the result so far and the next value, in the order of the partition.
 func (g *Grouped[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[K, V] {
-	return ktable.Typed[K, V](reduceBy(&g.stream, name, reducing(f), options))
+	return (*ktable.KTable[K, V])(reduceBy(g.end(), name, reducing(f), tableOptions(window.OnUpdate, options)))
 }
 
 // Aggregate folds the values of each key with an aggregator of package agg, from
 // what its Init gives.
 func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[K, A] {
-	return ktable.Typed[K, A](ktable.Aggregate(g.stream, "aggregate", name, aggregate(a), options...))
+	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, aggregate(a), tableOptions(window.OnUpdate, options)))
 }
 
 // Fold is the aggregation that may also remove a row: none in is the first value
 // of a key, none out deletes the row, and the next value starts afresh.
 func (g *Grouped[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[K, A] {
-	return ktable.Typed[K, A](ktable.Aggregate(g.stream, "aggregate", name, fold(f), options...))
+	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, fold(f), tableOptions(window.OnUpdate, options)))
 }
 
-// inherit gives a table the encoding of the values of its stream, unless the
-// options say another.
-func inherit(s flow.Stream, options []ktable.Option) []ktable.Option {
-	if !s.Values.Valid() {
-		return options
-	}
-	return append([]ktable.Option{ktable.UntypedValues(s.Values)}, options...)
+// tableOptions collects the options of a table. emit applies unless one of them is [ktable.Emit].
+func tableOptions(emit window.EmitMode, options []ktable.Option) *table.Options {
+	return table.Apply(&table.Options{Emit: emit}, options)
 }
 
-func count(s *flow.Stream, name string, options []ktable.Option) *ktable.Untyped {
-	return ktable.Aggregate(*s, "count", name, counting, options...)
+func count(s *flow.Stream, name string, options *table.Options) *table.Table {
+	return table.Aggregate(*s, "count", name, counting, options)
 }
 
-func reduceBy(s *flow.Stream, name string, step ktable.Step, options []ktable.Option) *ktable.Untyped {
-	return ktable.Aggregate(*s, "reduce", name, ktable.Steps{Result: s.Value, Next: step}, inherit(*s, options)...)
+func reduceBy(s *flow.Stream, name string, step table.UpdateFunc, options *table.Options) *table.Table {
+	return table.Aggregate(*s, "reduce", name, table.Updater{Result: s.Value, Next: step}, options.DefaultValues(s.Values))
 }

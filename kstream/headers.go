@@ -19,33 +19,33 @@ import (
 //		return h.With("region", []byte(o.Region)).Without("token")
 //	})
 func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor.Headers) H) *KStream[K, V] {
-	needFunction(s.end.T, "MapHeaders", f != nil)
-	out := s.end.Then("map-headers", "", s.end.Types, func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	needFunction(s.end().T, "MapHeaders", f != nil)
+	out := s.end().Then("map-headers", "", s.end().Types, func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		return func(r flow.Record) error {
 			r.Headers = f(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers))
 			return next(r)
 		}
 	})
 	out.Node.Use = plan.Use{Forgets: true}
-	return At[K, V](out.Like(*s.end))
+	return streamAt[K, V](out.Like(*s.end()))
 }
 
 // MapValuesWithHeaders is [KStream.MapValuesWithKey] for a function that reads the headers as well.
 func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Headers) V2) *KStream[K, V2] {
-	needFunction(s.end.T, "MapValuesWithHeaders", f != nil)
-	out := mapped(*s.end, "map-values", nil, state.TypeOf[V2](), func(r flow.Record, _, value any) {
+	needFunction(s.end().T, "MapValuesWithHeaders", f != nil)
+	out := mapped(*s.end(), "map-values", nil, state.TypeOf[V2](), func(r flow.Record, _, value any) {
 		*value.(*V2) = f(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers))
 	})
 	out.Node.Use = plan.Use{Forgets: true, TakesHeaders: true}
-	return At[K, V2](out)
+	return streamAt[K, V2](out)
 }
 
 // FilterWithHeaders is [KStream.Filter] for a function that reads the headers as well.
 func (s *KStream[K, V]) FilterWithHeaders(keep func(K, V, processor.Headers) bool) *KStream[K, V] {
-	needFunction(s.end.T, "FilterWithHeaders", keep != nil)
-	out := filtered(s.end, "filter", func(r flow.Record) bool { return keep(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers)) })
+	needFunction(s.end().T, "FilterWithHeaders", keep != nil)
+	out := filtered(s.end(), "filter", func(r flow.Record) bool { return keep(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers)) })
 	out.Node.Use = plan.Use{Forgets: true}
-	return &KStream[K, V]{out}
+	return (*KStream[K, V])(flow.NewHandle(out))
 }
 
 // needFunction notes an error if an operator was given no function.

@@ -4,10 +4,12 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 )
 
 // JoinGlobal joins each record with the row that a global table holds for the key
@@ -34,10 +36,11 @@ func (s *KStream[K, V]) LeftJoinGlobal[GK, GV, R any](g *ktable.GlobalTable[GK, 
 
 // joinGlobal follows KStreamGlobalKTableJoin of Kafka Streams.
 func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK, GV], op string, keyOf func(K, V) GK, join func(V, opt.V[GV]) (R, bool), left bool) *KStream[K, R] {
-	lookup, keys := g.Lookup()
-	nullValue := flow.NullValue[V](*s.end)
-	out := flow.Then(*s.end, op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
-		rows := lookup(env)
+	global := (*table.Global)(g)
+	keys := serde.Restore[GK](global.Keys())
+	nullValue := flow.NullValue[V](*s.end())
+	out := flow.Then(*s.end(), op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
+		rows := table.GlobalRows[GK, GV](global, env)
 		return func(r processor.Record[K, V]) error {
 			if nullValue != nil && nullValue(r.Value) {
 				env.Drop(n, "null value")
@@ -62,7 +65,7 @@ func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK,
 			return next(processor.Record[K, R]{Key: r.Key, Value: result, Timestamp: r.Timestamp, Headers: r.Headers})
 		}
 	})
-	out.Keys, out.Node.Use = s.end.Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
-	out.Node.GlobalRows = g.OwnStore()
-	return At[K, R](out)
+	out.Keys, out.Node.Use = s.end().Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
+	out.Node.GlobalRows = global.OwnStore()
+	return streamAt[K, R](out)
 }

@@ -54,21 +54,21 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
 		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenKeyValue(store, places, rowcodec.Records(keys, values), base, opt))
+			return state.CoreOf(state.OpenKeyValue(store, waitPositions, rowcodec.Records(keys, values), base, opt))
 		},
 		Prefetchers: plan.NoPrefetchers,
 	})
 	nullValue := flow.NullValue[V](in)
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
-		o := &ordering[K, V]{
+		o := &graceBuffer[K, V]{
 			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
-			store: state.Typed[*state.KeyValueStore[place, processor.Record[K, V]]](env.Store(store)),
+			store: state.Typed[*state.KeyValueStore[waitPosition, processor.Record[K, V]]](env.Store(store)),
 		}
 		o.core = state.KeyValueCoreOf(env.Store(store))
 		o.core.ExpectChurn()
 		env.AtTime(n, o.nextDue, o.release)
-		o.portions.Rest = func() error { return o.release(*o.observed) }
-		env.InPortions(n, &o.portions)
+		o.chunks.Rest = func() error { return o.release(*o.observed) }
+		env.InPortions(n, &o.chunks)
 		return func(r processor.Record[K, V]) error {
 			if keys.IsNull != nil && keys.IsNull(r.Key) || nullValue != nil && nullValue(r.Value) {
 				return o.pass(r)
@@ -80,14 +80,14 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 	return out.Like(in)
 }
 
-// An ordering is an inOrder in one task.
-type ordering[K, V any] struct {
+// An graceBuffer is an inOrder in one task.
+type graceBuffer[K, V any] struct {
 	wait      int64
 	keys      serde.Serde[K]
 	observed  *int64 // the operator's time
 	watermark plan.Watermark
 	core      *state.KeyValueCore
-	store     *state.KeyValueStore[place, processor.Record[K, V]]
+	store     *state.KeyValueStore[waitPosition, processor.Record[K, V]]
 	next      flow.Next[K, V]
 
 	queue *timers.Queue[uint64] // of the numbers of the records that wait; nil until the first use
@@ -95,17 +95,17 @@ type ordering[K, V any] struct {
 	due   []dueRecord[K, V]     // reused
 	buf   []byte                // their keys
 
-	portions plan.Portions
+	chunks plan.Portions
 }
 
-func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
+func (o *graceBuffer[K, V]) process(r processor.Record[K, V]) error {
 	if err := o.release(o.watermark.With(r.Timestamp)); err != nil {
 		return err
 	}
 	if r.Timestamp <= *o.observed-o.wait {
 		return o.pass(r)
 	}
-	c, err := o.store.NewCell(place{r.Timestamp, o.seq})
+	c, err := o.store.NewCell(waitPosition{r.Timestamp, o.seq})
 	if err != nil {
 		return err
 	}
@@ -117,8 +117,8 @@ func (o *ordering[K, V]) process(r processor.Record[K, V]) error {
 }
 
 // pass sends on a record that does not wait, after the due ones that a portion has left.
-func (o *ordering[K, V]) pass(r processor.Record[K, V]) error {
-	if o.portions.Stopped {
+func (o *graceBuffer[K, V]) pass(r processor.Record[K, V]) error {
+	if o.chunks.Stopped {
 		if err := o.sendDue(nil); err != nil {
 			return err
 		}
@@ -127,12 +127,12 @@ func (o *ordering[K, V]) pass(r processor.Record[K, V]) error {
 }
 
 // scan is the [timers.Scan] of the records that wait.
-func (o *ordering[K, V]) scan(from int64, first *uint64, fn func(at, number int64, seq uint64) bool) error {
-	begin := place{at: from}
+func (o *graceBuffer[K, V]) scan(from int64, first *uint64, fn func(at, number int64, seq uint64) bool) error {
+	begin := waitPosition{at: from}
 	if first != nil {
 		begin.seq = *first
 	}
-	sc := o.store.Range(opt.Some(begin), opt.None[place](), state.Forward)
+	sc := o.store.Range(opt.Some(begin), opt.None[waitPosition](), state.Forward)
 	defer sc.Close()
 	for sc.Next() && fn(sc.Key().at, int64(sc.Key().seq), sc.Key().seq) {
 	}
@@ -140,7 +140,7 @@ func (o *ordering[K, V]) scan(from int64, first *uint64, fn func(at, number int6
 }
 
 // nextDue returns a time before which no record has waited long enough.
-func (o *ordering[K, V]) nextDue() int64 {
+func (o *graceBuffer[K, V]) nextDue() int64 {
 	if o.queue == nil {
 		return 0
 	}
@@ -148,21 +148,23 @@ func (o *ordering[K, V]) nextDue() int64 {
 }
 
 // release sends on the records that have waited long enough.
-func (o *ordering[K, V]) release(now int64) error {
-	if *o.observed = max(*o.observed, now); o.portions.Stopped && o.queue != nil {
+func (o *graceBuffer[K, V]) release(now int64) error {
+	if *o.observed = max(*o.observed, now); o.chunks.Stopped && o.queue != nil {
 		return nil
 	}
-	return o.sendDue(&o.portions)
+	return o.sendDue(&o.chunks)
 }
 
 // sendDue sends on a portion of the due records, or all if p is nil.
-func (o *ordering[K, V]) sendDue(p *plan.Portions) error {
+func (o *graceBuffer[K, V]) sendDue(p *plan.Portions) error {
 	if o.queue == nil {
 		if err := o.scan(math.MinInt64, nil, func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
 			return err
 		}
 		o.queue = timers.NewQueue(o.scan, nil)
-		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) { return places.Append(dst, place{at, seq}) }, o.core.PrefetcherOf(nil, nil))
+		o.queue.Announce(func(dst []byte, at int64, seq uint64) ([]byte, error) {
+			return waitPositions.Append(dst, waitPosition{at, seq})
+		}, o.core.PrefetcherOf(nil, nil))
 	}
 	for {
 		if err := o.takeFirst(); err != nil || len(o.due) == 0 {
@@ -185,7 +187,7 @@ const mostSorted, mostSortedBytes = 1 << 14, 16 << 20
 
 // takeFirst moves the first records of the earliest timestamp to o.due, if they have waited long enough. They are in the order
 // of their keys, as in Kafka Streams.
-func (o *ordering[K, V]) takeFirst() error {
+func (o *graceBuffer[K, V]) takeFirst() error {
 	clear(o.due)
 	o.due, o.buf = o.due[:0], o.buf[:0]
 	for until, size := *o.observed-o.wait, 0; len(o.due) < mostSorted && size < mostSortedBytes; {
@@ -196,7 +198,7 @@ func (o *ordering[K, V]) takeFirst() error {
 		if !ok {
 			break
 		}
-		c, err := o.store.Cell(place{next.At, next.Row})
+		c, err := o.store.Cell(waitPosition{next.At, next.Row})
 		if err != nil {
 			return err
 		}
@@ -218,24 +220,24 @@ type dueRecord[K, V any] struct {
 	key []byte // encoded
 }
 
-// A place is where a record waits: its timestamp, and its number among those with the same one.
-type place struct {
+// A waitPosition is where a record waits: its timestamp, and its number among those with the same one.
+type waitPosition struct {
 	at  int64
 	seq uint64
 }
 
-var errPlace = fmt.Errorf("place of a waiting record: %w", state.ErrDamaged)
+var errWaitPosition = fmt.Errorf("place of a waiting record: %w", state.ErrDamaged)
 
-// places is the encoding of place, in the order of its fields, 8 bytes each.
-var places = serde.Serde[place]{
+// waitPositions is the encoding of place, in the order of its fields, 8 bytes each.
+var waitPositions = serde.Serde[waitPosition]{
 	Name: "place",
-	Append: func(dst []byte, p place) ([]byte, error) {
+	Append: func(dst []byte, p waitPosition) ([]byte, error) {
 		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(p.at)^1<<63), p.seq), nil
 	},
-	Decode: func(b []byte) (place, error) {
+	Decode: func(b []byte) (waitPosition, error) {
 		if len(b) != 16 {
-			return place{}, errPlace
+			return waitPosition{}, errWaitPosition
 		}
-		return place{int64(binary.BigEndian.Uint64(b) ^ 1<<63), binary.BigEndian.Uint64(b[8:])}, nil
+		return waitPosition{int64(binary.BigEndian.Uint64(b) ^ 1<<63), binary.BigEndian.Uint64(b[8:])}, nil
 	},
 }

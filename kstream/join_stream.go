@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -28,7 +29,7 @@ import (
 // It follows KStreamKStreamJoin of Kafka Streams: even a late record is joined with all records that
 // the store of the other stream still has.
 func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) R) *KStream[K, R] {
-	return joinStreams(s, other, innerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+	return joinStreams(s, other, innerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right.Value), nil
 	})
 }
@@ -37,7 +38,7 @@ func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], with
 // time has passed the span and the grace period, so that no match can follow. A record with a null key
 // makes its result at once. Unmatched records are kept in the store <name>-left-shared-join-store.
 func (s *KStream[K, V]) LeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) R) *KStream[K, R] {
-	return joinStreams(s, other, leftJoin, name, within, func(p *pair[V, V2]) (R, error) {
+	return joinStreams(s, other, leftJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right), nil
 	})
 }
@@ -45,7 +46,7 @@ func (s *KStream[K, V]) LeftJoin[V2, R any](name string, other *KStream[K, V2], 
 // OuterJoin is LeftJoin for the records of both streams: f gets one of the values, or both. Unmatched
 // records are kept in the store <name>-outer-shared-join-store.
 func (s *KStream[K, V]) OuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) R) *KStream[K, R] {
-	return joinStreams(s, other, outerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+	return joinStreams(s, other, outerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left, p.right), nil
 	})
 }
@@ -53,21 +54,21 @@ func (s *KStream[K, V]) OuterJoin[V2, R any](name string, other *KStream[K, V2],
 // TryJoin is [KStream.Join] for a function that may fail: see [KStream.OnError]. A failure loses one
 // result.
 func (s *KStream[K, V]) TryJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, innerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+	return joinStreams(s, other, innerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right.Value)
 	})
 }
 
 // TryLeftJoin is [KStream.LeftJoin] for a function that may fail, like TryJoin.
 func (s *KStream[K, V]) TryLeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, leftJoin, name, within, func(p *pair[V, V2]) (R, error) {
+	return joinStreams(s, other, leftJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right)
 	})
 }
 
 // TryOuterJoin is [KStream.OuterJoin] for a function that may fail, like TryJoin.
 func (s *KStream[K, V]) TryOuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) (R, error)) *KStream[K, R] {
-	return joinStreams(s, other, outerJoin, name, within, func(p *pair[V, V2]) (R, error) {
+	return joinStreams(s, other, outerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left, p.right)
 	})
 }
@@ -97,13 +98,13 @@ func (k joinKind) stores(name string) (this, other, shared string) {
 
 // joinStreams adds a join. A step behind each stream marks its records with their side, and a step
 // behind both joins them.
-func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within window.JoinSpec, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
-	flow.Check(left.end.T, within.Check())
+func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within windowspec.Join, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
+	flow.Check(left.end().T, within.Check())
 	if kind == innerJoin {
-		needKeys(*left.end)
+		needKeys(*left.end())
 	}
-	l := joinInput(*left.end, name+"-left", kind != innerJoin)
-	r := joinInput(*right.end, name+"-right", kind == outerJoin)
+	l := joinInput(*left.end(), name+"-left", kind != innerJoin)
+	r := joinInput(*right.end(), name+"-right", kind == outerJoin)
 	flow.CheckWindowSizes(l.T, l.Keys.Name, r.Keys.Name)
 	if !l.Keys.Valid() {
 		l.Keys = r.Keys
@@ -112,15 +113,15 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 	keys := flow.KeySerde[K](l, fmt.Sprintf("store %q", this))
 	lefts := flow.ValueSerde[L](l, fmt.Sprintf("store %q", this))
 	rights := flow.ValueSerde[R](r, fmt.Sprintf("store %q", other))
-	stores := []*plan.Store{joinBuffer(left.end.T, this, keys, lefts, within), joinBuffer(left.end.T, other, keys, rights, within)}
+	stores := []*plan.Store{joinBuffer(left.end().T, this, keys, lefts, within), joinBuffer(left.end().T, other, keys, rights, within)}
 	if kind != innerJoin {
-		stores = append(stores, unmatchedStore(left.end.T, shared, keys, lefts, rights))
+		stores = append(stores, unmatchedStore(left.end().T, shared, keys, lefts, rights))
 	}
 	both := flow.Merge(
 		side(l, "join-left", func(p *pair[L, R]) *opt.V[L] { return &p.left }),
 		side(r, "join-right", func(p *pair[L, R]) *opt.V[R] { return &p.right }),
 	)
-	out := both.Step(kind.String(), name, flow.TypesOf[K, Out](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := both.ThenDirect(kind.String(), name, flow.TypesOf[K, Out](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		j := &streamJoin[K, L, R, Out]{
 			here: flow.PlaceOf(env, n), env: env, node: n, kind: kind, nullKey: keys.IsNull, f: f, next: flow.Send[K, Out](next),
 			observed: env.Observed(n), watermark: env.Watermark(n), grace: within.GraceMs(),
@@ -136,8 +137,8 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		if kind != innerJoin {
 			j.unmatched = newUnmatched[K, L, R](env, n, shared, kind, within)
 			env.AtTime(n, j.unmatched.nextDue, j.atTime)
-			j.portions.Rest = func() error { return j.emitRest(&j.portions) }
-			env.InPortions(n, &j.portions)
+			j.chunks.Rest = func() error { return j.emitRest(&j.chunks) }
+			env.InPortions(n, &j.chunks)
 		}
 		return flow.Take(j.process)
 	}, stores...)
@@ -146,7 +147,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		out.Node.DelayMs = max(within.BeforeMs(), within.AfterMs()) + within.GraceMs() + 1
 	}
 	out.Rekeyed, out.Node.Use = false, plan.Use{BorrowsKeys: out.Keys.Traits().AppendsVerbatim, BorrowsHeaders: true}
-	return At[K, Out](out)
+	return streamAt[K, Out](out)
 }
 
 // joinInput returns the stream with each record in the partition of its key. nulls keeps records with a
@@ -177,7 +178,7 @@ type sided[L, R any] struct {
 
 // side adds the step that puts each value of s into a part of a sided.
 func side[V, L, R any](s flow.Stream, op string, part func(*pair[L, R]) *opt.V[V]) flow.Stream {
-	out := s.Step(op, "", s.With(state.TypeOf[*sided[L, R]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	out := s.ThenDirect(op, "", s.With(state.TypeOf[*sided[L, R]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		spares, v := new(plan.Spares[sided[L, R]]), (*sided[L, R])(nil)
 		return func(r flow.Record) error {
 			v = spares.Get()
@@ -192,7 +193,7 @@ func side[V, L, R any](s flow.Stream, op string, part func(*pair[L, R]) *opt.V[V
 }
 
 // joinBuffer registers the store that keeps the records of one stream.
-func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[V], within window.JoinSpec) *plan.Store {
+func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[V], within windowspec.Join) *plan.Store {
 	o := state.WindowOptions{
 		Size: max(0, within.BeforeMs()+within.AfterMs()), Retention: max(1, within.KeepMs()-within.DefaultGraceMs()), Duplicates: true,
 	}
@@ -225,7 +226,7 @@ type streamJoin[K, L, R, Out any] struct {
 	right     joinSide[K, R]
 
 	unmatched *unmatched[K, L, R] // nil in an inner join
-	portions  plan.Portions
+	chunks    plan.Portions
 	headers   []processor.Header // of the record whose look has stopped; a restart loses them
 }
 
@@ -237,20 +238,20 @@ type joinSide[K, V any] struct {
 	before, after int64        // ms
 	outer         bool         // its records make a result without a match
 
-	met    []state.Row[V] // matches of a record of the other stream; reused
-	metTo  int64          // met has those up to this time
-	lastAt int64          // the latest time that a match can have
+	matches   []state.Row[V] // matches of a record of the other stream; reused
+	matchedTo int64          // met has those up to this time
+	lastAt    int64          // the latest time that a match can have
 }
 
-// meet finds the first matches from a time on. A key can have more than memory holds.
-func (s *joinSide[K, V]) meet(key K, from int64) (err error) {
-	s.met, s.metTo, err = s.store.AppendFirstRows(s.met[:0], key, from, s.lastAt)
+// findMatches finds the first matches from a time on. A key can have more than memory holds.
+func (s *joinSide[K, V]) findMatches(key K, from int64) (err error) {
+	s.matches, s.matchedTo, err = s.store.AppendFirstRows(s.matches[:0], key, from, s.lastAt)
 	return err
 }
 
 func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) (err error) {
 	j.here.Enter()
-	if j.portions.Stopped {
+	if j.chunks.Stopped {
 		if err := j.emitRest(nil); err != nil {
 			return err
 		}
@@ -283,15 +284,15 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	}
 	// The matches are read first, so that their values are on the way to the processor's cache during the Put.
 	other.lastAt = max(0, r.Timestamp+own.after)
-	if err := other.meet(r.Key, max(0, r.Timestamp-own.before)); err != nil {
+	if err := other.findMatches(r.Key, max(0, r.Timestamp-own.before)); err != nil {
 		return err
 	}
 	if _, err := own.store.Put(r.Key, r.Timestamp, *v, r.Timestamp); err != nil {
 		return err
 	}
 	if r.Timestamp == *j.observed && j.unmatched != nil {
-		p := &j.portions
-		if len(other.met) > 0 || own.after+j.grace < 0 { // the record's own results must not overtake
+		p := &j.chunks
+		if len(other.matches) > 0 || own.after+j.grace < 0 { // the record's own results must not overtake
 			p = nil
 		}
 		if err := j.emitDue(own.after, r.Headers, p); err != nil {
@@ -299,7 +300,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 		}
 	}
 	switch {
-	case len(other.met) > 0 || !own.outer:
+	case len(other.matches) > 0 || !own.outer:
 		return joinMatches(j, r, other, partner)
 	case other.lastAt+j.grace < *j.observed: // no match can follow
 		return j.emit(r.Key, &r.Value.pair, r.Timestamp, r.Headers)
@@ -312,8 +313,8 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], other *joinSide[K, O], partner *opt.V[O]) error {
 	isRight := r.Value.right.OK
 	for {
-		for i := range other.met {
-			row := &other.met[i]
+		for i := range other.matches {
+			row := &other.matches[i]
 			if other.outer {
 				if err := j.unmatched.remove(r.Key, row.Start, isRight); err != nil {
 					return err
@@ -324,10 +325,10 @@ func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.
 				return err
 			}
 		}
-		if other.metTo == other.lastAt {
+		if other.matchedTo == other.lastAt {
 			return nil
 		}
-		if err := other.meet(r.Key, other.metTo+1); err != nil {
+		if err := other.findMatches(r.Key, other.matchedTo+1); err != nil {
 			return err
 		}
 	}
@@ -356,7 +357,7 @@ func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, h
 // atTime sends on the unmatched records that are due without a record.
 func (j *streamJoin[K, L, R, Out]) atTime(now int64) error {
 	*j.observed, j.headers = max(*j.observed, now), nil
-	return j.emitRest(&j.portions)
+	return j.emitRest(&j.chunks)
 }
 
 // emitDue sends on unmatched records that no match can follow any more. after is the bound by which
@@ -365,7 +366,7 @@ func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Head
 	err := j.unmatched.due(*j.observed, after, portions, func(key K, p *pair[L, R], timestamp int64) error {
 		return j.emit(key, p, timestamp, headers)
 	})
-	if j.portions.Stopped {
+	if j.chunks.Stopped {
 		if j.headers = nil; len(headers) > 0 {
 			j.headers = plan.CloneHeaders(headers)
 		}
@@ -375,7 +376,7 @@ func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Head
 
 // emitRest goes on with a look that has stopped.
 func (j *streamJoin[K, L, R, Out]) emitRest(portions *plan.Portions) error {
-	j.portions.Stopped = false
+	j.chunks.Stopped = false
 	_, err := j.unmatched.sendClosed(*j.observed, portions, func(key K, p *pair[L, R], timestamp int64) error {
 		return j.emit(key, p, timestamp, j.headers)
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -22,7 +23,7 @@ import (
 // A change of the table alone makes no result. If the table has versions, the record
 // meets the row as it was at the record's time: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
-	return At[K, R](joinTable(*s.end, ktable.Erase(t), "join", state.TypeOf[R](), func(result, value, row any) {
+	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "join", state.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), *row.(*V2))
 	}, false, gather(options), inOrder[K, V]))
 }
@@ -30,13 +31,13 @@ func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, 
 // LeftJoinTable is JoinTable, but a record without a row, or with a null key, makes
 // a result, too.
 func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KStream[K, R] {
-	return At[K, R](joinTable(*s.end, ktable.Erase(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
+	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), flow.Row[V2](row))
 	}, true, gather(options), inOrder[K, V]))
 }
 
 // joinTable follows KStreamKTableJoin of Kafka Streams.
-func joinTable(in flow.Stream, t *ktable.Untyped, op string, result *state.Type, join func(result, value, row any), left bool, o streamOptions,
+func joinTable(in flow.Stream, t *table.Table, op string, result *state.Type, join func(result, value, row any), left bool, o streamOptions,
 	wait func(in flow.Stream, name string, grace time.Duration) flow.Stream,
 ) flow.Stream {
 	if !left {
@@ -49,7 +50,7 @@ func joinTable(in flow.Stream, t *ktable.Untyped, op string, result *state.Type,
 		in = partitioned(in, []Option{Named(o.name)})
 	}
 	flow.CheckWindowSizes(in.T, in.Keys.Name, t.Changes().Keys.Name)
-	earlier := ktable.EarlierRowsOf(t, "")
+	earlier := table.EarlierRowsOf(t, "")
 	stores := t.Stores()
 	timed, history := t.History()
 	if o.grace != 0 {
@@ -58,7 +59,7 @@ func joinTable(in flow.Stream, t *ktable.Untyped, op string, result *state.Type,
 		in.Node.LooksUp = t.Changes().Node
 	}
 	nullKey, nullValue := flow.NullTest(in.KeySerde(op)), flow.NullTest(in.Nulls())
-	out := in.Step(op, "", in.With(result), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := in.ThenDirect(op, "", in.With(result), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		here, find, place := flow.PlaceOf(env, n), earlier.AsOf(env, n), result.New()
 		return func(r flow.Record) (err error) {
 			here.Enter()

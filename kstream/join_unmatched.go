@@ -6,41 +6,41 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/window"
 )
 
 // An unmatched is what of a left or outer join has met nothing yet, in one task. It
 // follows KStreamKStreamJoin.emitNonJoinedOuterRecords of Kafka Streams, with its
 // order and with its rule of when to look.
 type unmatched[K, L, R any] struct {
-	env    plan.Env
-	within window.JoinSpec
-	store  *state.KeyValueStore[waitKey[K], waiting[L, R]]
-	lines  []line[K, L, R] // one in a left join, else the right and the left one
+	env     plan.Env
+	within  windowspec.Join
+	store   *state.KeyValueStore[waitKey[K], waiting[L, R]]
+	cursors []unmatchedCursor[K, L, R] // one in a left join, else the right and the left one
 	// oldest is the time of the oldest record that waits, as far as the last look went,
 	// or NoTime. It is committed: the next look depends on it.
 	oldest *int64
 	// No record that waits is later than newest. If isNewest, one has that time.
 	newest   int64
 	isNewest bool
-	// nextLook is the wall time before which there is none.
-	nextLook int64
+	// nextScan is the wall time before which there is none.
+	nextScan int64
 	alone    pair[L, R] // the last that was due
 }
 
-func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within window.JoinSpec) *unmatched[K, L, R] {
+func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within windowspec.Join) *unmatched[K, L, R] {
 	u := &unmatched[K, L, R]{
 		env: env, within: within, store: state.Typed[*state.KeyValueStore[waitKey[K], waiting[L, R]]](env.Store(store)), newest: math.MaxInt64,
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
 	}
 	u.store.ExpectChurn()
 	start := waitKey[K]{bare: true}
-	u.lines = []line[K, L, R]{{store: u.store, from: start}}
+	u.cursors = []unmatchedCursor[K, L, R]{{store: u.store, from: start}}
 	if kind != leftJoin {
-		u.lines = []line[K, L, R]{{store: u.store, from: start, left: opt.Some(false)}, {store: u.store, from: start, left: opt.Some(true)}}
+		u.cursors = []unmatchedCursor[K, L, R]{{store: u.store, from: start, left: opt.Some(false)}, {store: u.store, from: start, left: opt.Some(true)}}
 	}
 	return u
 }
@@ -58,8 +58,8 @@ func (u *unmatched[K, L, R]) add(key K, at int64, v *pair[L, R]) error {
 		w.right = append(slices.Clip(w.right), v.right.Value)
 	}
 	u.store.Set(c, w, at)
-	for i := range u.lines {
-		u.lines[i].added(at, v.left.OK)
+	for i := range u.cursors {
+		u.cursors[i].added(at, v.left.OK)
 	}
 	if at >= u.newest {
 		u.newest, u.isNewest = at, true
@@ -72,15 +72,15 @@ func (u *unmatched[K, L, R]) add(key K, at int64, v *pair[L, R]) error {
 
 // remove drops the values of one side under a key and time: they have met something.
 func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
-	own := &u.lines[0]
+	own := &u.cursors[0]
 	if left {
-		own = &u.lines[len(u.lines)-1]
+		own = &u.cursors[len(u.cursors)-1]
 	}
 	if at < own.begin() {
 		return nil
 	}
-	for i := range u.lines {
-		u.lines[i].removed(at)
+	for i := range u.cursors {
+		u.cursors[i].removed(at)
 	}
 	u.isNewest = u.isNewest && at != u.newest
 	return u.store.DeleteIfAny(waitKey[K]{at: at, left: left, key: key}, at)
@@ -90,7 +90,7 @@ func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 // time, right before left, and key. It looks only if the oldest record is out of
 // bounds for one that has come with the bound after.
 func (u *unmatched[K, L, R]) due(observed, after int64, p *plan.Portions, emit emitter[K, L, R]) error {
-	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayLook() {
+	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayScan() {
 		return nil
 	}
 	last, err := u.sendClosed(observed, p, emit)
@@ -98,16 +98,16 @@ func (u *unmatched[K, L, R]) due(observed, after int64, p *plan.Portions, emit e
 	case err != nil:
 		return err
 	case p != nil && p.Stopped:
-		return u.endLookEarly(observed, last)
+		return u.endScanEarly(observed, last)
 	}
-	return u.endLook(u.lines, last)
+	return u.endScan(u.cursors, last)
 }
 
 // nextDue returns a time before which no row is due.
 func (u *unmatched[K, L, R]) nextDue() int64 {
 	next := int64(math.MaxInt64)
-	for i := range u.lines {
-		l := &u.lines[i]
+	for i := range u.cursors {
+		l := &u.cursors[i]
 		next = min(next, plan.After(l.begin(), u.waitOf(l.takes(true))+1))
 	}
 	return next
@@ -146,13 +146,13 @@ func (u *unmatched[K, L, R]) sendClosed(observed int64, p *plan.Portions, emit e
 	}
 }
 
-// endLookEarly is endLook for a look that has left due rows to later portions. By then the record in hand waits too, which
+// endScanEarly is endLook for a look that has left due rows to later portions. By then the record in hand waits too, which
 // must not count.
-func (u *unmatched[K, L, R]) endLookEarly(observed, last int64) error {
-	open := make([]line[K, L, R], len(u.lines))
+func (u *unmatched[K, L, R]) endScanEarly(observed, last int64) error {
+	open := make([]unmatchedCursor[K, L, R], len(u.cursors))
 	for i := range open {
-		l := &u.lines[i]
-		open[i] = line[K, L, R]{store: u.store, left: l.left, from: waitKey[K]{at: max(0, observed-u.waitOf(l.takes(true))), bare: true}}
+		l := &u.cursors[i]
+		open[i] = unmatchedCursor[K, L, R]{store: u.store, left: l.left, from: waitKey[K]{at: max(0, observed-u.waitOf(l.takes(true))), bare: true}}
 		if err := open[i].seek(); err != nil {
 			return err
 		}
@@ -163,13 +163,13 @@ func (u *unmatched[K, L, R]) endLookEarly(observed, last int64) error {
 	if u.isNewest {
 		last = max(last, u.newest)
 	}
-	return u.endLook(open, last)
+	return u.endScan(open, last)
 }
 
 // firstClosed moves each line to its first row, and returns the one whose row is due first, or nil.
-func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *line[K, L, R], _ error) {
-	for i := range u.lines {
-		l := &u.lines[i]
+func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *unmatchedCursor[K, L, R], _ error) {
+	for i := range u.cursors {
+		l := &u.cursors[i]
 		if err := l.seek(); err != nil {
 			return nil, err
 		}
@@ -180,10 +180,10 @@ func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *line[K, L, R], 
 	return first, nil
 }
 
-// endLook sets oldest to where a look of Kafka Streams ends: at the value after the first open ones of both sides, or
+// endScan sets oldest to where a look of Kafka Streams ends: at the value after the first open ones of both sides, or
 // else at the last one. last is the time of the last row that this look has sent on.
-func (u *unmatched[K, L, R]) endLook(lines []line[K, L, R], last int64) error {
-	var later *line[K, L, R]
+func (u *unmatched[K, L, R]) endScan(lines []unmatchedCursor[K, L, R], last int64) error {
+	var later *unmatchedCursor[K, L, R]
 	open := 0
 	for i := range lines {
 		if l := &lines[i]; len(l.rows) > 0 {
@@ -233,16 +233,16 @@ func (u *unmatched[K, L, R]) waitOf(left bool) int64 {
 	return u.within.BeforeMs() + u.within.GraceMs()
 }
 
-// mayLook holds the interval between looks, by the time of day.
-func (u *unmatched[K, L, R]) mayLook() bool {
+// mayScan holds the interval between looks, by the time of day.
+func (u *unmatched[K, L, R]) mayScan() bool {
 	interval := u.env.EmitInterval()
 	if interval == 0 {
 		return true
 	}
 	now := u.env.WallTime()
-	if now < u.nextLook {
+	if now < u.nextScan {
 		return false
 	}
-	u.nextLook = now + interval
+	u.nextScan = now + interval
 	return true
 }

@@ -7,11 +7,11 @@ import "github.com/millrace/millrace/internal/dsl/flow"
 // Merge joins the records of s and of others into one stream. The order within
 // each is kept, that between them is not defined.
 func (s *KStream[K, V]) Merge(others ...*KStream[K, V]) *KStream[K, V] {
-	ends := []*flow.Stream{s.end}
+	ends := []*flow.Stream{s.end()}
 	for _, o := range others {
-		ends = append(ends, o.end)
+		ends = append(ends, o.end())
 	}
-	return &KStream[K, V]{merge(ends)}
+	return (*KStream[K, V])(flow.NewHandle(merge(ends)))
 }
 
 func merge(streams []*flow.Stream) *flow.Stream {

@@ -18,8 +18,8 @@ import (
 // ctx has no deadline, and ends when the task is dropped. Errors and panics meet the step's policy.
 // f must not change what key and value refer to.
 func (s *KStream[K, V]) MapValuesParallel[V2 any](goroutines int, f func(ctx context.Context, key K, value V) (V2, error)) *KStream[K, V2] {
-	flow.Check(s.end.T, checkConcurrent("MapValuesParallel", goroutines, f == nil))
-	return At[K, V2](flow.Concurrent(*s.end, "map-values-parallel", parallelCalls(goroutines), f))
+	flow.Check(s.end().T, checkConcurrent("MapValuesParallel", goroutines, f == nil))
+	return streamAt[K, V2](flow.Concurrent(*s.end(), "map-values-parallel", parallelCalls(goroutines), f))
 }
 
 // ProcessParallel is [KStream.MapValuesParallel] with state: f also gets the row of its key in the store
@@ -29,8 +29,8 @@ func (s *KStream[K, V]) MapValuesParallel[V2 any](goroutines int, f func(ctx con
 // The store belongs to this step alone. It is an ordinary key-value store, so the number of goroutines
 // may differ from run to run. Records with a null key are dropped and counted.
 func (g *Grouped[K, V]) ProcessParallel[S, V2 any](rows state.KV[K, S], goroutines int, f func(ctx context.Context, key K, value V, row *opt.V[S]) (V2, error)) *KStream[K, V2] {
-	flow.Check(g.stream.T, checkConcurrent("ProcessParallel", goroutines, f == nil))
-	return At[K, V2](flow.ConcurrentRows(g.stream, "process-parallel", parallelCalls(goroutines), rows, f))
+	flow.Check(g.end().T, checkConcurrent("ProcessParallel", goroutines, f == nil))
+	return streamAt[K, V2](flow.ConcurrentRows(*g.end(), "process-parallel", parallelCalls(goroutines), rows, f))
 }
 
 func parallelCalls(goroutines int) plan.Calls {

@@ -32,7 +32,7 @@ func (s *KStream[K, V]) Process[K2, V2 any](name string, f func(pc *processor.Co
 func (s *KStream[K, V]) ProcessWith[K2, V2 any](name string, open func(pc *processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), stores ...processor.StoreRef) *KStream[K2, V2] {
 	out := process(s, "process", name, open, false, stores)
 	out.Rekeyed = true
-	return At[K2, V2](out)
+	return streamAt[K2, V2](out)
 }
 
 // ProcessValues is Process for a step that keeps the key: what it forwards while it
@@ -48,16 +48,16 @@ func (s *KStream[K, V]) ProcessValues[V2 any](name string, f func(pc *processor.
 // ProcessValuesWith is ProcessWith for a step that keeps the key, as ProcessValues.
 func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *processor.Context[K, V2]) (func(processor.Record[K, V]) error, error), stores ...processor.StoreRef) *KStream[K, V2] {
 	out := process(s, "process-values", name, open, true, stores)
-	out.Keys = s.end.Keys
-	return At[K, V2](out)
+	out.Keys = s.end().Keys
+	return streamAt[K, V2](out)
 }
 
 // process adds a step of the program's own. With keepsKey, K2 is K. Each closure on a record's way copies it, so there
 // is one in front of the program's function and one behind it.
 func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream {
-	out := s.end.InOrder().StepTry(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (flow.Entry, error) {
+	out := s.end().InOrder().TryThenDirect(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (flow.Entry, error) {
 		var key K // of the record in hand
-		way, here := &wayOn[K2]{timestamp: plan.NoTime}, flow.PlaceOf(env, n)
+		way, here := &forwardState[K2]{timestamp: plan.NoTime}, flow.PlaceOf(env, n)
 		if keepsKey {
 			way.key = any(&key).(*K2)
 		}
@@ -73,20 +73,20 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 			}
 			err := f(r)
 			if err != nil {
-				err = triedAgain(env, n, f, r, err)
+				err = retry(env, n, f, r, err)
 			}
 			way.timestamp = plan.NoTime
 			return err
 		}, err
 	}, definitions(stores)...)
 	out.Node.OwnState, out.Node.UsesStreamTime, out.Node.MayRetime, out.Node.Use.TakesHeaders = true, true, true, true
-	out.Node.Strewn = s.end.Rekeyed && needKeysTogether(stores)
-	retryqueue.Allow(*s.end, out.Node)
+	out.Node.Strewn = s.end().Rekeyed && needKeysTogether(stores)
+	retryqueue.Allow(*s.end(), out.Node)
 	return out
 }
 
-// A wayOn has the key that replaces those of forwarded records, while a step that keeps keys has a record in hand.
-type wayOn[K any] struct {
+// A forwardState has the key that replaces those of forwarded records, while a step that keeps keys has a record in hand.
+type forwardState[K any] struct {
 	key       *K
 	inHand    bool
 	timestamp int64 // of the record in hand, NoTime without one
@@ -94,7 +94,7 @@ type wayOn[K any] struct {
 
 // forwarding sends records on as [flow.Guard] does, but for those whose time no step behind can reckon with: they
 // meet the step's policy.
-func forwarding[K, V any](env plan.Env, n *plan.Node, way *wayOn[K], next flow.Next[K, V]) flow.Next[K, V] {
+func forwarding[K, V any](env plan.Env, n *plan.Node, way *forwardState[K], next flow.Next[K, V]) flow.Next[K, V] {
 	here, instant := flow.PlaceOf(env, n), env.Watermark(n).At
 	return func(r processor.Record[K, V]) (err error) {
 		if err := plan.CheckTime(r.Timestamp); err != nil {
@@ -117,8 +117,8 @@ func forwarding[K, V any](env plan.Env, n *plan.Node, way *wayOn[K], next flow.N
 	}
 }
 
-// triedAgain gives the first error of f to the node's policy, and calls f again as long as that says so.
-func triedAgain[R any](env plan.Env, n *plan.Node, f func(R) error, r R, err error) error {
+// retry gives the first error of f to the node's policy, and calls f again as long as that says so.
+func retry[R any](env plan.Env, n *plan.Node, f func(R) error, r R, err error) error {
 	for try := 1; err != nil; try++ {
 		if again, err := env.Failed(n, plan.Processing, try, err); !again {
 			return err

@@ -31,7 +31,7 @@ func Partitions(n int32) RepartitionOption { return repartitionPartitions(n) }
 // id>-<name>-repartition, partitioned by the present key, so that what follows
 // runs in other tasks. Records with a null key go to any partition.
 func (s *KStream[K, V]) Repartition(name string, options ...RepartitionOption) *KStream[K, V] {
-	return &KStream[K, V]{repartition(s.end, name, options)}
+	return (*KStream[K, V])(flow.NewHandle(repartition(s.end(), name, options)))
 }
 
 func repartition(s *flow.Stream, name string, options []RepartitionOption) *flow.Stream {

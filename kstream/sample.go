@@ -17,7 +17,7 @@ import (
 // and value, so a record has the same fate after a crash, on every instance and in every run. A smaller sample is a part of a
 // larger one.
 func (s *KStream[K, V]) Sample(share float64) *KStream[K, V] {
-	return &KStream[K, V]{sample(s.end, share)}
+	return (*KStream[K, V])(flow.NewHandle(sample(s.end(), share)))
 }
 
 func sample(s *flow.Stream, share float64) *flow.Stream {
@@ -36,9 +36,9 @@ func sample(s *flow.Stream, share float64) *flow.Stream {
 //
 //	clicks.SampleBy(0.01, func(_ string, c Click) string { return c.Session })
 func (s *KStream[K, V]) SampleBy[ID any](share float64, id func(K, V) ID) *KStream[K, V] {
-	needFunction(s.end.T, "SampleBy", id != nil)
-	ids := idSerde[ID](s.end.T, "SampleBy")
-	return At[K, V](sampled(*s.end, "SampleBy", share, func(b []byte, r flow.Record) ([]byte, error) {
+	needFunction(s.end().T, "SampleBy", id != nil)
+	ids := idSerde[ID](s.end().T, "SampleBy")
+	return streamAt[K, V](sampled(*s.end(), "SampleBy", share, func(b []byte, r flow.Record) ([]byte, error) {
 		x := id(*r.Key.(*K), *r.Value.(*V))
 		if ids.IsNull != nil && ids.IsNull(x) {
 			return b, nil

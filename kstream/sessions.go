@@ -5,6 +5,8 @@ package kstream
 import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/window"
@@ -15,16 +17,16 @@ import (
 // Records with a null key are dropped and counted; a null value is aggregated like any other.
 type SessionWindowed[K, V any] struct {
 	stream flow.Stream
-	spec   window.SessionSpec
+	spec   windowspec.Session
 	emit   window.EmitMode
 	late   func(*KStream[K, V])
 }
 
 // Sessions cuts the stream into sessions. (W is window.SessionSpec; see [Grouped.Windowed].)
 func (g *Grouped[K, V]) Sessions[W interface{ window.SessionSpec }](w W) *SessionWindowed[K, V] {
-	spec := window.SessionSpec(w)
-	flow.Check(g.stream.T, spec.Check())
-	return &SessionWindowed[K, V]{stream: g.stream, spec: spec}
+	spec := windowspec.Session(window.SessionSpec(w))
+	flow.Check(g.end().T, spec.Check())
+	return &SessionWindowed[K, V]{stream: *g.end(), spec: spec}
 }
 
 // Emit sets when results are sent on: OnUpdate, the default, OnCommit or OnClose.
@@ -45,17 +47,17 @@ func (w *SessionWindowed[K, V]) Late(use func(late *KStream[K, V])) *SessionWind
 // Count counts the records of each session.
 func (w *SessionWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], int64] {
 	merge := func(a, b int64) int64 { return a + b }
-	return ktable.AggregateSession[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), opt.None[int64], counting, merge, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.SessionKey[K], int64])(table.AggregateSession[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), opt.None[int64], counting, merge, tableOptions(w.emit, options)))
 }
 
 // Reduce combines the values of each session. The first value is the first result; then f gets the
 // result so far and the next value, or the results of two sessions that are joined, the earlier first.
 func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], V] {
-	return ktable.AggregateSession[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, inherit(w.stream, withEmit(w.emit, options))...)
+	return (*ktable.KTable[window.SessionKey[K], V])(table.AggregateSession[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate folds the values of each session with an aggregator that can merge.
 func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
 	init := func() opt.V[A] { return opt.Some(a.Init()) }
-	return ktable.AggregateSession[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, tableOptions(w.emit, options)))
 }

@@ -117,7 +117,7 @@ func reset(r plan.Reset) SourceOption {
 // operator that would get it drops it. For records without keys use [topic.Unkeyed].
 func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
 	flow.CheckTopic(t, topic.Erase(in))
-	return At[K, V](from(t, topic.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), options))
+	return streamAt[K, V](from(t, topic.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), options))
 }
 
 // from adds a source; what is its topic or pattern in messages.
@@ -183,8 +183,8 @@ func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], option
 	if err := in.Err(); err != nil {
 		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, in.Site())
 	}
-	s := At[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), options))
-	s.end.Node.Pattern = &plan.Pattern{Expr: in.String(), Matches: in.Matches}
+	s := streamAt[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), options))
+	s.end().Node.Pattern = &plan.Pattern{Expr: in.String(), Matches: in.Matches}
 	return s
 }
 
@@ -196,7 +196,7 @@ func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], option
 func FromAll[K, V any](t *processor.Topology, topics []topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
 	if len(topics) == 0 {
 		plan.GraphOf(t).Fail(plan.Site(), "FromAll needs a topic")
-		return At[K, V](flow.Stream{T: t, Types: flow.TypesOf[K, V](), Node: plan.GraphOf(t).Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})
+		return streamAt[K, V](flow.Stream{T: t, Types: flow.TypesOf[K, V](), Node: plan.GraphOf(t).Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})
 	}
 	var streams []*KStream[K, V]
 	for i, in := range topics {

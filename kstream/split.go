@@ -24,8 +24,8 @@ func (s *KStream[K, V]) Split(cases ...func(K, V) bool) []*KStream[K, V] {
 		return len(cases)
 	}
 	var branches []*KStream[K, V]
-	for _, b := range s.end.Split(len(cases)+1, choose) {
-		branches = append(branches, &KStream[K, V]{b})
+	for _, b := range s.end().Split(len(cases)+1, choose) {
+		branches = append(branches, (*KStream[K, V])(flow.NewHandle(b)))
 	}
 	return branches
 }

@@ -15,22 +15,23 @@ import (
 // A KStream is a stream of events with keys of type K and values of type V, at
 // one point of a topology. It is a value to chain on: several steps may follow
 // the same stream, and each gets every record.
-type KStream[K, V any] struct {
-	end *flow.Stream // a pointer keeps the methods small
-}
+type KStream[K, V any] flow.Handle
 
-// At is the stream that ends with s. It is for packages of this module that add operators.
-func At[K, V any](s flow.Stream) *KStream[K, V] { return &KStream[K, V]{&s} }
+// end returns the point of the topology that the next operator is added to.
+func (s *KStream[K, V]) end() *flow.Stream { return (*flow.Handle)(s).Stream() }
+
+// streamAt returns the KStream that ends with s.
+func streamAt[K, V any](s flow.Stream) *KStream[K, V] { return (*KStream[K, V])(flow.NewHandle(&s)) }
 
 // Keys says how the stream's keys are encoded, where they leave the task: in a
 // repartition topic, a store, a changelog. Without it the encoding is found by type.
 func (s *KStream[K, V]) Keys(keys serde.Serde[K]) *KStream[K, V] {
-	return &KStream[K, V]{withKeys(s.end, serde.Erase(keys))}
+	return (*KStream[K, V])(flow.NewHandle(withKeys(s.end(), serde.Erase(keys))))
 }
 
 // Values says how the stream's values are encoded, as Keys does.
 func (s *KStream[K, V]) Values(values serde.Serde[V]) *KStream[K, V] {
-	return &KStream[K, V]{withValues(s.end, serde.Erase(values))}
+	return (*KStream[K, V])(flow.NewHandle(withValues(s.end(), serde.Erase(values))))
 }
 
 func withKeys(s *flow.Stream, keys serde.Untyped) *flow.Stream {
@@ -53,7 +54,7 @@ func withValues(s *flow.Stream, values serde.Untyped) *flow.Stream {
 
 // filtered adds an operator that passes on the records for which keep is true.
 func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stream {
-	out := s.Step(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := s.ThenDirect(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		here := flow.PlaceOf(env, n)
 		return func(r flow.Record) error {
 			if here.Enter(); !keep(r) {
@@ -70,7 +71,7 @@ func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stre
 // f sets those parts at the places that it gets.
 func mapped(s flow.Stream, op string, key, value *state.Type, f func(r flow.Record, key, value any)) flow.Stream {
 	types := flow.Types{Key: cmp.Or(key, s.Key), Value: cmp.Or(value, s.Value)}
-	out := s.Step(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := s.ThenDirect(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		here, newKey, newValue := flow.PlaceOf(env, n), types.Key.New(), types.Value.New()
 		return func(r flow.Record) error {
 			here.Enter()

@@ -4,7 +4,9 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/window"
 )
 
 // ToTable makes a table of the stream, with a store of that name: each record sets
@@ -16,10 +18,10 @@ import (
 // if they keep the key and the order of records. If one does not, as SelectKey, the tombstone meets the source's policy
 // for records that cannot be decoded.
 func (s *KStream[K, V]) ToTable(name string, options ...ktable.Option) *ktable.KTable[K, V] {
-	return ktable.Typed[K, V](toTable(s.end, name, options))
+	return (*ktable.KTable[K, V])(toTable(s.end(), name, tableOptions(window.OnUpdate, options)))
 }
 
-func toTable(s *flow.Stream, name string, options []ktable.Option) *ktable.Untyped {
+func toTable(s *flow.Stream, name string, options *table.Options) *table.Table {
 	needKeys(*s)
-	return ktable.FromStream(partitioned(*s, []Option{Named(name)}), name, options...)
+	return table.FromStream(partitioned(*s, []Option{Named(name)}), name, options)
 }

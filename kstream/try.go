@@ -17,7 +17,7 @@ import (
 //	s.TryMapValues(parse).OnError(processor.DeadLetter("unparsed"))
 func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
 	policy := plan.PolicyOf(&p)
-	retryqueue.SetPolicy(plan.GraphOf(s.end.T), s.end.Node, &policy)
+	retryqueue.SetPolicy(plan.GraphOf(s.end().T), s.end().Node, &policy)
 	return s
 }
 
@@ -47,7 +47,7 @@ func tried(s flow.Stream, op string, out flow.Types, build func(next flow.Entry)
 
 // TryMap is [KStream.Map] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryMap[K2, V2 any](f func(K, V) (K2, V2, error)) *KStream[K2, V2] {
-	out := tried(*s.end, "map", flow.TypesOf[K2, V2](), func(next flow.Entry) attempt {
+	out := tried(*s.end(), "map", flow.TypesOf[K2, V2](), func(next flow.Entry) attempt {
 		key, value := new(K2), new(V2)
 		return attempt{func(r flow.Record) (err error) {
 			*key, *value, err = f(*r.Key.(*K), *r.Value.(*V))
@@ -58,12 +58,12 @@ func (s *KStream[K, V]) TryMap[K2, V2 any](f func(K, V) (K2, V2, error)) *KStrea
 		}}
 	})
 	out.Rekeyed = true
-	return At[K2, V2](out)
+	return streamAt[K2, V2](out)
 }
 
 // TryMapValues is [KStream.MapValues] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, V2] {
-	out := tried(*s.end, "map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
+	out := tried(*s.end(), "map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
 		value := new(V2)
 		return attempt{func(r flow.Record) (err error) {
 			*value, err = f(*r.Value.(*V))
@@ -73,19 +73,19 @@ func (s *KStream[K, V]) TryMapValues[V2 any](f func(V) (V2, error)) *KStream[K, 
 			return next(r)
 		}}
 	})
-	out.Keys, out.Node.Use.DigestsValues = s.end.Keys, pointers.None(out.Value.Reflect())
-	return At[K, V2](out)
+	out.Keys, out.Node.Use.DigestsValues = s.end().Keys, pointers.None(out.Value.Reflect())
+	return streamAt[K, V2](out)
 }
 
 // TryFilter is [KStream.Filter] for a function that may fail: see [KStream.OnError].
 func (s *KStream[K, V]) TryFilter(keep func(K, V) (bool, error)) *KStream[K, V] {
-	return &KStream[K, V]{tryFilter(s.end, func(r flow.Record) (bool, error) { return keep(*r.Key.(*K), *r.Value.(*V)) })}
+	return (*KStream[K, V])(flow.NewHandle(tryFilter(s.end(), func(r flow.Record) (bool, error) { return keep(*r.Key.(*K), *r.Value.(*V)) })))
 }
 
 // TryFlatMapValues is [KStream.FlatMapValues] for a function that may fail: see
 // [KStream.OnError].
 func (s *KStream[K, V]) TryFlatMapValues[V2 any](f func(V) ([]V2, error)) *KStream[K, V2] {
-	out := tried(*s.end, "flat-map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
+	out := tried(*s.end(), "flat-map-values", flow.TypesOf[K, V2](), func(next flow.Entry) attempt {
 		var values []V2
 		return attempt{func(r flow.Record) (err error) {
 			values, err = f(*r.Value.(*V))
@@ -100,14 +100,14 @@ func (s *KStream[K, V]) TryFlatMapValues[V2 any](f func(V) ([]V2, error)) *KStre
 			return err
 		}}
 	})
-	out.Keys = s.end.Keys
-	return At[K, V2](out)
+	out.Keys = s.end().Keys
+	return streamAt[K, V2](out)
 }
 
 // TryForeach is [KStream.Foreach] for a function that may fail. The options say what
 // becomes of its record then: see [OnError].
 func (s *KStream[K, V]) TryForeach(do func(processor.Record[K, V]) error, options ...EndOption) {
-	tryForeach(s.end, func(r flow.Record) error { return do(flow.Typed[K, V](r)) }, gatherEnd(options))
+	tryForeach(s.end(), func(r flow.Record) error { return do(flow.Typed[K, V](r)) }, gatherEnd(options))
 }
 
 func tryFilter(s *flow.Stream, keep func(flow.Record) (bool, error)) *flow.Stream {
@@ -127,7 +127,7 @@ func tryFilter(s *flow.Stream, keep func(flow.Record) (bool, error)) *flow.Strea
 
 func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 	out := s.Then("foreach", "", s.Types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
-		return func(r flow.Record) error { return triedAgain(env, n, do, r, do(r)) }
+		return func(r flow.Record) error { return retry(env, n, do, r, do(r)) }
 	})
 	out.Node.Use.TakesHeaders = true
 	retryqueue.Allow(*s, out.Node)

@@ -5,6 +5,8 @@ package kstream
 import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/window"
@@ -14,7 +16,7 @@ import (
 // window. Records with a null key are dropped and counted; a null value is aggregated like any other.
 type TimeWindowed[K, V any] struct {
 	stream flow.Stream
-	spec   window.TimeSpec
+	spec   windowspec.Time
 	emit   window.EmitMode
 	late   func(*KStream[K, V])
 }
@@ -23,9 +25,9 @@ type TimeWindowed[K, V any] struct {
 // generic type, except those with type parameters of their own. So only programs that call Windowed
 // compile the code of time windows.)
 func (g *Grouped[K, V]) Windowed[W interface{ window.TimeSpec }](w W) *TimeWindowed[K, V] {
-	spec := window.TimeSpec(w)
-	flow.Check(g.stream.T, spec.Check())
-	return &TimeWindowed[K, V]{stream: g.stream, spec: spec}
+	spec := windowspec.Time(window.TimeSpec(w))
+	flow.Check(g.end().T, spec.Check())
+	return &TimeWindowed[K, V]{stream: *g.end(), spec: spec}
 }
 
 // Emit sets when results are sent on: OnUpdate, the default, OnCommit or OnClose.
@@ -51,25 +53,25 @@ func (w *TimeWindowed[K, V]) Late(use func(late *KStream[K, V])) *TimeWindowed[K
 // Count counts the records of each key and window. Windows stay for their size and grace; a [ktable.Retention] keeps
 // them for queries.
 func (w *TimeWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.Key[K], int64] {
-	return ktable.AggregateTime[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), counting, withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.Key[K], int64])(table.AggregateTime[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), counting, tableOptions(w.emit, options)))
 }
 
 // Reduce combines the values of each key and window. The first value is the first result; then f gets
 // the result so far and the next value.
 func (w *TimeWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.Key[K], V] {
-	return ktable.AggregateTime[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), reduce(f), inherit(w.stream, withEmit(w.emit, options))...)
+	return (*ktable.KTable[window.Key[K], V])(table.AggregateTime[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), reduce(f), tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate folds the values of each key and window with an aggregator of package agg, starting from
 // its Init. In sliding windows each record copies the aggregates that it is added to, if they have slices,
 // maps or pointers.
 func (w *TimeWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return ktable.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), tableOptions(w.emit, options)))
 }
 
 // Fold is an aggregation that may also remove a row; see [Grouped.Fold].
 func (w *TimeWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return ktable.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), fold(f), withEmit(w.emit, options)...)
+	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), fold(f), tableOptions(w.emit, options)))
 }
 
 // lateStream returns late in the form that package ktable takes.
@@ -77,10 +79,5 @@ func lateStream[K, V any](late func(*KStream[K, V])) func(flow.Stream) {
 	if late == nil {
 		return nil
 	}
-	return func(s flow.Stream) { late(At[K, V](s)) }
-}
-
-// withEmit puts mode before the options of an aggregation, which may replace it.
-func withEmit(mode window.EmitMode, options []ktable.Option) []ktable.Option {
-	return append([]ktable.Option{ktable.Emit(mode)}, options...)
+	return func(s flow.Stream) { late(streamAt[K, V](s)) }
 }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ktable is the DSL of tables: a [KTable] holds the latest value of each
-// key, kept in a named store with a changelog topic, and sends its changes on.
-// Here are also the operators that make tables of grouped streams; programs
-// reach them through the methods of package kstream.
+// Package ktable is the DSL for tables. A [KTable] holds the latest value of each key, usually in a named store with a
+// changelog topic, and emits a change whenever a row is set or deleted.
 //
-// The semantics are those of the operations of the same name in Kafka Streams.
+// Tables come from topics ([From], [Global]), from other tables, and from the aggregations of package kstream. The
+// operations have the semantics of the Kafka Streams operations of the same name.
 package ktable

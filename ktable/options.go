@@ -5,135 +5,92 @@ package ktable
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/dsl/flow"
-	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
 
-// An Option is an option of an operator that makes a table with a store.
-type Option interface {
-	GlobalOption
-	applyTable(*tableOptions)
+// An Option is an option of an operator that returns a table. An option that does not apply to the operator is an error of
+// the topology.
+type Option table.Option
+
+func gather[O table.GlobalOption](options []O) *table.Options {
+	return table.Apply(new(table.Options), options)
 }
 
-type tableOptions struct {
-	emit    window.EmitMode
-	values  *serde.Untyped // of the table's value type
-	retain  time.Duration
-	store   string
-	empty   *emptiness
-	history opt.V[time.Duration] // of Versioned
-	life    opt.V[time.Duration] // of Expire
-	forever bool                 // NoExpiry
-
-	partitioner topic.Partitioner
-}
-
-type optionFunc func(*tableOptions)
-
-func (f optionFunc) applyTable(o *tableOptions)   { f(o) }
-func (f optionFunc) applyGlobal(o *globalOptions) { f(&o.tableOptions) }
-
-// Emit says when the table sends its changes on. The default is OnUpdate.
+// Emit sets when an aggregation emits its results. Default: [window.OnUpdate], or the mode that was set on the windows.
 func Emit(mode window.EmitMode) Option {
-	return optionFunc(func(o *tableOptions) { o.emit = mode })
+	return table.OptionFunc(func(o *table.Options) { o.Emit = mode })
 }
 
-// Values says how the table's values are encoded in its store and changelog.
-// Without it the encoding is found by type. A must be the type of the values.
+// Values sets the serde of the table's values in its store and changelog. A must be the table's value type.
+// Default: the serde of the input's values if the operator keeps their type, and otherwise [serde.For].
 func Values[A any](s serde.Serde[A]) Option {
-	return UntypedValues(serde.Erase(s))
+	values := serde.Erase(s)
+	return table.OptionFunc(func(o *table.Options) { o.Values = new(values) })
 }
 
-// UntypedValues is [Values] without a type parameter. It is for the packages of this module.
-func UntypedValues(s serde.Untyped) Option {
-	return optionFunc(func(o *tableOptions) { o.values = &s })
-}
-
-// DeleteIf deletes a row of an aggregation when its result is empty, as the function tells; the next value starts
-// from the beginning. A must be the type of the values.
+// DeleteIf deletes a row of an aggregation when empty returns true for its result. The next value of that key starts a new
+// aggregate. A must be the table's value type. Default: rows are not deleted.
 //
 //	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
 func DeleteIf[A any](empty func(A) bool) Option {
-	e := &emptiness{serde.TypeOf[A](), func(p any) bool { return empty(*p.(*A)) }}
-	return optionFunc(func(o *tableOptions) { o.empty = e })
+	test := &table.EmptyTest{Type: serde.TypeOf[A](), IsEmpty: func(p any) bool { return empty(*p.(*A)) }}
+	return table.OptionFunc(func(o *table.Options) { o.DeleteIf = test })
 }
 
-// An emptiness is the function of DeleteIf.
-type emptiness struct {
-	of serde.Type
-	is func(p any) bool
-}
-
-// Store gives a table that needs none a store of that name, with a changelog: for
-// queries, and for joins that look rows up. A table of windows also needs [Expire] or [NoExpiry].
+// Store materializes the result of a filter, map or join in a store of that name, with a changelog, so that queries and
+// joins can look its rows up. A windowed table also needs [Expire] or [NoExpiry]. Default: the result has no store.
 func Store(name string) Option {
-	return optionFunc(func(o *tableOptions) { o.store = name })
+	return table.OptionFunc(func(o *table.Options) { o.Store = name })
 }
 
-// Retention says how long a window's row is kept after the window's start, by
-// stream time: at least the window's size and grace, which is the default. For
-// sessions: after their end. With window.OnClose a row stays in any case until its
-// result was sent on. It need not allow for the default grace period.
+// Retention sets how long the row of a window stays in the store, in stream time from the window's start, or from a session's
+// end. Default, and minimum: the window's size or the session's gap, plus the grace period. The minimum does not include
+// [window.DefaultGrace]. With [window.OnClose] a row always stays until its result has been emitted.
 func Retention(d time.Duration) Option {
-	return optionFunc(func(o *tableOptions) { o.retain = d })
+	return table.OptionFunc(func(o *table.Options) { o.Retention = d })
 }
 
-// PartitionedBy declares how the producers of the topic of [FromWith] choose the partition of a key. The application checks
-// that each record is in the partition of its key, and infers the partitioner if none is declared. A topic with a partitioner
-// of your own needs [topic.Custom], which turns the check off.
+// PartitionedBy declares the partitioner that the producers of the table's topic use. The application checks that each record
+// is in the partition of its key. For a partitioner of your own, pass [topic.Custom], which turns the check off.
+// Default: the partitioner is inferred from the records.
 func PartitionedBy(p topic.Partitioner) Option {
-	return optionFunc(func(o *tableOptions) { o.partitioner = p })
+	return table.OptionFunc(func(o *table.Options) { o.Partitioner = p })
 }
 
-// valuesOf is the encoding of a table's values: what Values was given, else that
-// found by type.
-func valuesOf(t *processor.Topology, o tableOptions, of *state.Type, what string) serde.Untyped {
-	var given serde.Untyped
-	switch {
-	case o.values == nil:
-	case o.values.Type == nil || o.values.Type == of.Type:
-		given = *o.values
-	default:
-		plan.GraphOf(t).Fail(plan.Site(), "%s: Values was given serde.Serde[%v], the table's values are of another type", what, o.values.Type.Reflect())
-	}
-	return flow.Values(t, given, of, what)
+// Expire sets a time to live: a row is deleted when stream time is life past the highest timestamp of its updates. The
+// deletion is emitted like any other change, with the expiry time as its timestamp, and the changelog gets a tombstone. An
+// aggregation starts again with the next value. Default: rows do not expire.
+//
+//	logins.GroupByKey().Count("attempts", ktable.Expire(time.Hour))
+//
+// The timers are in the store <name>-expiry. A new version of the program may add the option to an existing table, or
+// change life.
+func Expire(life time.Duration) Option {
+	return table.OptionFunc(func(o *table.Options) { o.Expire = opt.Some(life) })
 }
 
-// retention is how long rows are kept, in ms, of windows that are done with after least.
-func retention(t *processor.Topology, o tableOptions, least int64, what string) int64 {
-	o.refuse(t, "windows, whose rows go by ktable.Retention", "Versioned", "Expire")
-	if o.retain == 0 {
-		return max(least, 1) // 0 would be for ever
-	}
-	if o.retain.Milliseconds() < least {
-		plan.GraphOf(t).Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.retain, least)
-	}
-	return o.retain.Milliseconds()
+// NoExpiry confirms that rows stay until they are deleted. No deletion is emitted when a window ends, so a store without a
+// retention that is filled from windows grows without limit. These tables therefore need NoExpiry or [Expire]: a windowed
+// table with [Store], an aggregation of its groups, and any table or global table with windowed keys. Default: such a table
+// is an error of the topology.
+func NoExpiry() Option {
+	return table.OptionFunc(func(o *table.Options) { o.NoExpiry = true })
 }
 
-// refuse notes an error if one of the named options is set. where names the operation that can't take it.
-func (o tableOptions) refuse(t *processor.Topology, where string, names ...string) {
-	set := map[string]bool{
-		"Versioned": o.history.OK, "Expire": o.life.OK, "DeleteIf": o.empty != nil, "Emit": o.emit != window.OnUpdate, "Retention": o.retain != 0,
-		"PartitionedBy": o.partitioner != "", "Values": o.values != nil, "Store": o.store != "",
-	}
-	for _, name := range names {
-		if set[name] {
-			plan.GraphOf(t).Fail(plan.Site(), "the option ktable.%s is not for %s", name, where)
-		}
-	}
-}
-
-func gather(options []Option) tableOptions {
-	var o tableOptions
-	for _, opt := range options {
-		opt.applyTable(&o)
-	}
-	return o
+// Versioned keeps the earlier values of each row for the duration history, in the store <name>-history. A stream record that
+// joins the table then sees the row as of its own timestamp, in whatever order the two arrived. Default: only the latest
+// value is kept.
+//
+//	prices := ktable.From(t, "prices", PriceChanges, ktable.Versioned(24*time.Hour))
+//	orders.JoinTable(prices, price)
+//
+// An out-of-order change, one that is older than the latest change of its row, goes into the history and into the topics and
+// streams that follow the table. Table joins, GroupBy, Suppress and further stores drop and count it. A change that is
+// older than the history is dropped and counted at once.
+func Versioned(history time.Duration) Option {
+	return table.OptionFunc(func(o *table.Options) { o.History = opt.Some(history) })
 }

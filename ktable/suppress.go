@@ -3,349 +3,77 @@
 package ktable
 
 import (
-	"errors"
-	"fmt"
-	"math"
-	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/dsl/flow"
-	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/dsl/table"
 )
 
-// ErrBufferFull says that the buffer of [KTable.Suppress] is full, and that no change may be sent on
+// ErrBufferFull is wrapped by the error that stops processing when the buffer of [KTable.Suppress] is full and may not emit
 // early.
-var ErrBufferFull = errors.New("the buffer of Suppress is full")
+var ErrBufferFull = table.ErrBufferFull
 
-// A Suppression says how long [KTable.Suppress] holds changes back. It follows Suppressed of Kafka
-// Streams (KIP-328).
-type Suppression struct {
-	untilClose bool
-	limit      time.Duration
-	records    int
-	bytes      int64
-	fail       bool
+// A Suppression defines how long [KTable.Suppress] holds changes back. It matches Suppressed of Kafka Streams (KIP-328).
+type Suppression struct{ rule table.Suppression }
+
+// UntilWindowCloses emits only the final result of each window: when stream time passes the window's end by the grace period,
+// or a session's end by the gap plus the grace period. The table must have time windows or sessions. A full buffer stops
+// processing with [ErrBufferFull], because a result that is emitted early might not be final.
+func UntilWindowCloses() Suppression {
+	return Suppression{table.Suppression{UntilClose: true, Fail: true}}
 }
 
-// UntilWindowCloses holds the results of a window back until stream time passes its end by the grace
-// period, for a session by its gap as well. Only the last result of each window is sent on. The table
-// must have time windows or sessions. A full buffer ends the processing with [ErrBufferFull], since a
-// result sent on early would not be the last.
-func UntilWindowCloses() Suppression { return Suppression{untilClose: true, fail: true} }
+// UntilTimeLimit holds the changes of a row back until stream time is limit past the first of them, and then emits the
+// latest. A limit of 0 holds nothing back.
+func UntilTimeLimit(limit time.Duration) Suppression {
+	return Suppression{table.Suppression{Limit: limit}}
+}
 
-// UntilTimeLimit holds the changes of a row back until stream time is limit past the first of them, and
-// then sends the latest on. A limit of 0 holds nothing back.
-func UntilTimeLimit(limit time.Duration) Suppression { return Suppression{limit: limit} }
-
-// MaxRecords limits the buffer to so many rows. If it has more, the oldest are sent on early. 0, the
-// default, is no limit.
+// MaxRecords limits the number of rows in the buffer. Beyond the limit, the oldest rows are emitted early. Default: 0, no
+// limit.
 func (s Suppression) MaxRecords(rows int) Suppression {
-	s.records = rows
+	s.rule.Records = rows
 	return s
 }
 
-// MaxBytes limits the buffer to so many bytes of encoded keys and values, with the same effect as
-// MaxRecords.
+// MaxBytes limits the size of the encoded keys and values in the buffer. Beyond the limit, the oldest rows are emitted early.
+// Default: 0, no limit.
 func (s Suppression) MaxBytes(bytes int64) Suppression {
-	s.bytes = bytes
+	s.rule.Bytes = bytes
 	return s
 }
 
-// FailWhenFull makes a full buffer end the processing with [ErrBufferFull].
+// FailWhenFull makes a full buffer stop processing with [ErrBufferFull]. Default: [UntilTimeLimit] emits early, and
+// [UntilWindowCloses] always fails.
 func (s Suppression) FailWhenFull() Suppression {
-	s.fail = true
+	s.rule.Fail = true
 	return s
 }
 
-func (s Suppression) check(windowed bool) error {
-	switch {
-	case s.untilClose && !windowed:
-		return errors.New("suppress until windows close: the table has no windows that close")
-	case s.limit < 0 || s.limit%time.Millisecond != 0:
-		return fmt.Errorf("suppress: the limit %s is not a whole number of milliseconds", s.limit)
-	case s.records < 0 || s.bytes < 0:
-		return errors.New("suppress: a bound of the buffer is below 0")
-	}
-	return nil
-}
-
-// closes says when the windows of a table close.
-type closes struct {
-	end    func(key any) int64
-	grace  int64 // ms from end until the window closes, one more where end is part of the window
-	length int64 // ms by which the timestamp of a result may lie before end
-	merge  bool  // windows replace each other, as sessions do
-
-	store *plan.Store // of the aggregation
-	life  int64       // ms; store no longer has a window once it takes a record that is so much later than one of the window
-}
-
-// Suppress returns a table whose changes are held back and then sent on, of each row only the latest.
-// They are kept in a store of that name, with a changelog. A row that is sent on has the timestamp and
-// the headers of its last change. Its old value is the one that was sent on before. (Kafka Streams
-// sends the one before the last change.)
+// Suppress returns a table that holds changes back and then emits only the latest change of each row. They wait in a store
+// of that name, with a changelog. An emitted row has the timestamp and the headers of its last change. Its old value is the
+// value that was emitted before; Kafka Streams uses the value before the last change instead.
 //
-// Deletions are sent on as well, except with [UntilWindowCloses]: there no earlier result was sent on.
+// Deletions are emitted too, except with [UntilWindowCloses], where there is no earlier result to delete.
 //
-// (S is Suppression. As a type parameter it keeps this code out of programs that do not use it.)
+// S is always Suppression. It is a type parameter so that only programs that call Suppress compile it.
 func (t *KTable[K, V]) Suppress[S interface{ Suppression }](name string, until S) *KTable[K, V] {
-	return Typed[K, V](suppress[K, V](t.table, name, Suppression(until)))
+	return (*KTable[K, V])(table.Suppress[K, V]((*table.Table)(t), name, Suppression(until).rule))
 }
 
-func suppress[K, V any](t *Untyped, name string, rule Suppression) *Untyped {
-	flow.Check(t.changes.T, rule.check(t.closes != nil))
-	var windows []*plan.Node
-	out := buffered(latest(t), "suppress", name, func(env plan.Env, _ *plan.Node, s *suppressing[K, V]) {
-		s.until, s.wait = rule, rule.limit.Milliseconds()
-		if rule.untilClose {
-			s.windowEnd, s.wait = t.closes.end, t.closes.grace
-		}
-		for _, n := range windows {
-			s.closes = append(s.closes, env.Observed(n))
-		}
-	})
-	if out.changes.Node.DelayMs = rule.limit.Milliseconds(); rule.untilClose && t.closes != nil {
-		out.changes.Node.DelayMs = t.closes.length + t.closes.grace
-		windows = closeWindows(out.changes.Node, t.stores)
-	}
-	return out
-}
-
-// closeWindows returns the operators that send the updates of the windows in stores, and notes that by closes those.
-func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
-	for _, n := range by.Upstream() {
-		if n.UsesWatermark && n.DelayMs == 0 && slices.Contains(stores, n.Stores[0]) {
-			n.ClosedBy, windows = by, append(windows, n)
-		}
-	}
-	return windows
-}
-
-// buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
-func buffered[K, V any](t *Untyped, op, name string, setUp func(plan.Env, *plan.Node, *suppressing[K, V])) *Untyped {
-	what := fmt.Sprintf("store %q", name)
-	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
-	places, rows := heldPlaces(serde.Restore[K](keys)), heldRows(serde.Restore[V](values))
-	def := keyValue(t.changes.T, name, state.CodecOf(places), state.CodecOf(rows))
-	def.Drains, def.Rows = true, plan.Rows{Format: plan.HeldRows, Suffix: keys.Suffix}
-	def.Java = plan.Java{}
-	def.Open = func(base state.Base, opt state.Options) state.Core {
-		return &heldStore{KeyValueCore: state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt), suffix: keys.Suffix}
-	}
-	need := &oldNeed{of: []*oldNeed{t.old}}
-	if t.rows != nil {
-		need.require() // rows are looked up by the values that were sent on
-	}
-	out := t.changes.Then(op, name, t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
-		core := env.Store(name).(*heldStore)
-		s := &suppressing[K, V]{
-			null: serde.Restore[V](values).IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[K, V](flow.Guard(env, n, next)),
-			buffer: buffer[K, V]{places: places, rows: rows, core: core, store: state.Typed[*state.KeyValueStore[heldPlace[K], held[V]]](core)},
-		}
-		core.ExpectChurn()
-		setUp(env, n, s)
-		s.buffer.weighs, core.of = s.until.bytes > 0, &s.buffer.bufferState
-		env.AtTime(n, s.nextDue, s.atTime)
-		s.portions.Rest = s.rest
-		env.InPortions(n, &s.portions)
-		return flow.TakeChanges(s.process)
-	}, def)
-	out.Keys, out.Node.Use.TakesHeaders = keys, true
-	return &Untyped{
-		changes: out, values: values, old: need, closes: t.closes, lags: t.lags, vague: t.vague, endless: t.endless,
-		rows: heldBack[K, V](t.rows, name), stores: append([]*plan.Store{def}, t.stores...),
-	}
-}
-
-// heldBack returns a lookup of the values that were sent on.
-func heldBack[K, V any](rows func(plan.Env) Lookup, name string) func(plan.Env) Lookup {
-	if rows == nil {
-		return nil
-	}
-	return func(env plan.Env) Lookup {
-		up, store := typedRows[K, V](rows(env)), state.Typed[*state.KeyValueStore[heldPlace[K], held[V]]](env.Store(name))
-		return untypedRows(func(key K) (opt.V[V], int64, error) {
-			h, _, ok, err := store.Get(heldPlace[K]{key: key})
-			if err != nil || !ok {
-				return up(key)
-			}
-			return h.old, h.timestamp, nil
-		})
-	}
-}
-
-// forever is the wait of rows that stream time does not send on.
-const forever = math.MaxInt64
-
-// A suppressing is a Suppress or an EmitEvery in one task.
-type suppressing[K, V any] struct {
-	until     Suppression
-	key       K                   // on its way to windowEnd
-	windowEnd func(key any) int64 // nil: the time of a row is that of its first change
-	wait      int64               // ms from the time of a row in the buffer until it is sent on
-	forgets   bool                // a row that is deleted before it was ever sent on leaves the buffer
-	lend      Rows[K, V]          // if set, it is called before a row is sent on; see onlyBuffered
-	null      func(V) bool        // nil where V has no null
-	observed  *int64              // the operator's time
-	watermark plan.Watermark
-	closes    []*int64 // the times of the operators whose windows it closes
-	next      flow.Next[K, flow.Change[V]]
-	buffer    buffer[K, V]
-	portions  plan.Portions
-	emptied   func() // if set, all rows are being sent on, and it is called at the end
-}
-
-func (s *suppressing[K, V]) process(r processor.Record[K, flow.Change[V]]) error {
-	if s.portions.Stopped {
-		if err := s.keepOrder(r.Key, r.Timestamp); err != nil {
-			return err
-		}
-	}
-	*s.observed = max(*s.observed, s.watermark.With(r.Timestamp))
-	if err := s.buffer.load(); err != nil {
-		return err
-	}
-	if err := s.hold(r); err != nil {
-		return err
-	}
-	return s.release()
-}
-
-// keepOrder sends on all due rows that a portion has left, if a change would replace or overtake one of them.
-func (s *suppressing[K, V]) keepOrder(key K, at int64) error {
-	if err := s.buffer.load(); err != nil {
-		return err
-	}
-	c, err := s.buffer.cell(key)
-	if err != nil {
-		return err
-	}
-	if s.windowEnd != nil {
-		at = s.endOf(key)
-	}
-	if c.OK {
-		at = min(at, c.Value.at)
-	}
-	if at > *s.observed-s.wait {
-		return nil
-	}
-	return s.sendDue(nil)
-}
-
-// rest sends on the next portion.
-func (s *suppressing[K, V]) rest() error {
-	if !s.buffer.loaded { // a spilled buffer stays so: an index would have all its time rows deleted at once
-		if err := s.buffer.read(true); err != nil {
-			return err
-		}
-	}
-	if s.emptied != nil {
-		return s.sendAll()
-	}
-	return s.release()
-}
-
-// nextDue returns a time before which no row is due.
-func (s *suppressing[K, V]) nextDue() int64 {
-	switch {
-	case s.wait == forever:
-		return forever
-	case !s.buffer.loaded:
-		return 0
-	}
-	return plan.After(s.buffer.first, s.wait)
-}
-
-// atTime sends on what is due without a record. Windows that it sends on take no more records.
-func (s *suppressing[K, V]) atTime(now int64) error {
-	*s.observed = max(*s.observed, now)
-	for _, observed := range s.closes {
-		*observed = max(*observed, now)
-	}
-	if err := s.buffer.load(); err != nil {
-		return err
-	}
-	return s.release()
-}
-
-// hold puts a change into the buffer. It replaces an earlier change of the same row.
-func (s *suppressing[K, V]) hold(r processor.Record[K, flow.Change[V]]) error {
-	c, err := s.buffer.cell(r.Key)
-	if err != nil {
-		return err
-	}
-	now := held[V]{at: r.Timestamp, timestamp: r.Timestamp, headers: r.Headers, old: r.Value.Old, now: r.Value.New}
-	if c.OK {
-		now.at, now.old = c.Value.at, c.Value.old
-	} else if s.windowEnd != nil {
-		now.at = s.endOf(r.Key)
-	}
-	if s.forgets && !now.old.OK && !now.now.OK {
-		return s.buffer.remove(c, r.Timestamp)
-	}
-	return s.buffer.set(c, now)
-}
-
-// endOf returns the end of the window of a key.
-func (s *suppressing[K, V]) endOf(key K) int64 {
-	s.key = key
-	return s.windowEnd(&s.key)
-}
-
-func (s *suppressing[K, V]) full() bool {
-	return s.until.records > 0 && s.buffer.count > s.until.records || s.until.bytes > 0 && s.buffer.bytes > s.until.bytes
-}
-
-// release sends on the rows that are due, and then the oldest while the buffer is too full.
-func (s *suppressing[K, V]) release() error {
-	if s.hasDue() && !s.portions.Stopped {
-		if err := s.sendDue(&s.portions); err != nil {
-			return err
-		}
-	}
-	if s.portions.Stopped && s.full() { // due rows do not count
-		if err := s.sendDue(nil); err != nil {
-			return err
-		}
-	}
-	for s.full() {
-		if s.until.fail {
-			return fmt.Errorf("%d rows of %d bytes: %w", s.buffer.count, s.buffer.bytes, ErrBufferFull)
-		}
-		if err := s.buffer.takeOldest(max(*s.observed, 0), s.send); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *suppressing[K, V]) hasDue() bool {
-	return s.wait != forever && s.buffer.first <= *s.observed-s.wait
-}
-
-// sendDue sends on a portion of the due rows, or all if p is nil.
-func (s *suppressing[K, V]) sendDue(p *plan.Portions) error {
-	if !s.hasDue() {
-		return nil
-	}
-	return s.buffer.takeUpTo(*s.observed-s.wait, max(*s.observed, 0), p, s.send)
-}
-
-// send sends a row on that has left the buffer.
-func (s *suppressing[K, V]) send(key K, h held[V]) error {
-	if s.until.untilClose && (!h.now.OK || s.null != nil && s.null(h.now.Value)) {
-		return nil
-	}
-	if s.lend != nil {
-		if _, _, err := s.lend(key); err != nil {
-			return err
-		}
-	}
-	return s.next(processor.Record[K, flow.Change[V]]{
-		Key: key, Value: flow.Change[V]{Old: h.old, New: h.now}, Timestamp: h.timestamp, Headers: h.headers,
-	})
+// EmitEvery returns a table that emits the latest value of each changed row once per interval. Use it to show the results of
+// open windows without emitting one for each record.
+//
+//	sales.GroupByKey().Windowed(window.Days(berlin)).Count("per-day").
+//		EmitEvery("per-day-unsent", 10*time.Second).To(Today)
+//
+// The interval must be a whole number of milliseconds. It is wall-clock time, aligned to the Unix epoch, so the last change is
+// emitted even if no record follows. A time window emits its pending result as soon as it closes. A session waits for the
+// interval, so that it is emitted together with the deletions of the sessions that it replaces.
+//
+// Pending changes wait in a store of that name, with a changelog. The old value of a change is the value that was emitted
+// before. Joins see the emitted rows; queries see the rows of t.
+//
+// D is always time.Duration. It is a type parameter so that only programs that call EmitEvery compile it.
+func (t *KTable[K, V]) EmitEvery[D interface{ time.Duration }](name string, interval D) *KTable[K, V] {
+	return (*KTable[K, V])(table.EmitEvery[K, V]((*table.Table)(t), name, time.Duration(interval)))
 }

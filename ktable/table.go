@@ -4,116 +4,58 @@ package ktable
 
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
-	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
-// A KTable is a table with keys of type K and values of type V, at one point of
-// a topology. It is a value to chain on: several steps may follow the same
-// table, and each gets every change.
-type KTable[K, V any] struct {
-	table *Untyped
+// A KTable is a table with keys of type K and values of type V, at one point of a topology. Several operators may follow the
+// same table, and each receives every change.
+type KTable[K, V any] table.Table
+
+// From reads a topic as a table, into a store of that name. Each record sets the row of its key, and a null value deletes
+// the row. Records with a null key are dropped and counted. The topic must exist when the application starts. Rows have the
+// event time that the topic declares: see [topic.Topic.Time].
+//
+// The options are [Versioned], [Expire], [NoExpiry], [Values] and [PartitionedBy].
+func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *KTable[K, V] {
+	return FromWith(t, name, in)
 }
 
-// OwnStore is the store that has the table's rows, nil if they are made of another table's, for package query.
-func (t *KTable[K, V]) OwnStore() *plan.Store { return t.table.own }
-
-// To writes each change of the table to a topic, which must exist when the
-// application starts: a record with the row's key, its new value and the
-// update's timestamp; a null value (a tombstone) where the row was deleted. A
-// topic that is compacted keeps the table.
-func (t *KTable[K, V]) To(out topic.Topic[K, V]) { t.table.changes.TableSink(topic.Erase(out)) }
-
-// Erase returns t without its type parameters. It is for the packages of this module.
-func Erase[K, V any](t *KTable[K, V]) *Untyped { return t.table }
-
-// Typed undoes [Erase]. It is for the packages of this module.
-func Typed[K, V any](t *Untyped) *KTable[K, V] { return &KTable[K, V]{t} }
-
-// An Untyped is a [KTable] without its type parameters, so that programs do not compile the operators of tables for each of
-// their types. Keys and values are pointers, as in a [flow.Record]. It is for the packages of this module.
-type Untyped struct {
-	changes flow.Stream
-	values  serde.Untyped // zero: to be found by type when needed
-	old     *oldNeed
-	rows    func(env plan.Env) Lookup // how a task looks rows up
-	parts   rowsFor                   // the earlier rows of a table whose changes do not tell them; nil: they do, or nothing does
-	stores  []*plan.Store             // that rows needs
-	own     *plan.Store               // that has the rows; nil: they are made of another table's
-	closes  *closes                   // nil: it is not one of windows that close
-	lags    bool                      // its rows change before the changes are sent on
-	inPlace bool                      // its aggregation changes a row in place until the row is looked up
-	asOf    func(env plan.Env) AsOf   // nil: a row is the same at all times
-	life    *life                     // nil: its rows do not expire
-	history *history                  // nil: it has no versions
-	vague   bool                      // the old value of a change may not be the one that was sent on before
-	endless bool                      // its rows are windows, which end without a deletion
+// FromWith is the same as [From].
+func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
+	return (*KTable[K, V])(table.FromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), gather(options)))
 }
 
-// A Lookup looks rows of a table up in one task: the value of a key, or nil, and its timestamp. The value is valid until the
-// next call.
-type Lookup = func(key any) (row any, timestamp int64, err error)
+// To writes each change of the table to a topic, which must exist when the application starts. A record has the row's key,
+// its new value and the timestamp of the update. A deletion is written as a tombstone (a null value), so a compacted topic
+// holds a copy of the table.
+func (t *KTable[K, V]) To(out topic.Topic[K, V]) { (*table.Table)(t).To(topic.Erase(out)) }
 
-// storeRows looks rows of a type up in a store.
-func storeRows(name string, value *state.Type) func(plan.Env) Lookup {
-	return func(env plan.Env) Lookup {
-		store, place := storeOf(env, name), value.New()
-		return func(key any) (any, int64, error) {
-			row, timestamp, err := store.Get(key)
-			return flow.Keep(value, place, row), timestamp, err
+// Filter returns the table of the rows for which keep returns true. A row that stops matching is deleted from the result.
+// With [Store] the result has a store of its own.
+func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...Option) *KTable[K, V] {
+	untyped := func(key, value any) bool { return keep(*key.(*K), *value.(*V)) }
+	return (*KTable[K, V])(table.Filter((*table.Table)(t), untyped, gather(options)))
+}
+
+// MapValues returns the table with f applied to each value. With [Store] the result has a store of its own.
+func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...Option) *KTable[K, V2] {
+	return (*KTable[K, V2])(table.Map((*table.Table)(t), state.TypeOf[V2](), false, func(place, _, value any) any {
+		*place.(*V2) = f(*value.(*V))
+		return place
+	}, gather(options)))
+}
+
+// MapRows is like [KTable.MapValues], but f also receives the key, and may return none to leave the row out.
+func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...Option) *KTable[K, V2] {
+	return (*KTable[K, V2])(table.Map((*table.Table)(t), state.TypeOf[V2](), true, func(place, key, value any) any {
+		row := f(*key.(*K), *value.(*V))
+		if *place.(*V2) = row.Value; !row.OK {
+			return nil
 		}
-	}
-}
-
-// storeOf returns a key-value store of a task.
-func storeOf(env plan.Env, name string) *state.KeyValueCore {
-	return state.KeyValueCoreOf(env.Store(name))
-}
-
-// keyValue registers a key-value store.
-func keyValue(t *processor.Topology, name string, keys, values state.Codec) *plan.Store {
-	return plan.GraphOf(t).AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix()}, Java: plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.NewKeyValueCore(name, keys, values, base, opt)
-		},
-	})
-}
-
-// Stores returns the stores that a task needs to look the table's rows up. A table whose rows can't be looked up is an
-// error of the topology.
-func (t *Untyped) Stores() []*plan.Store {
-	if t.rows == nil {
-		plan.GraphOf(t.changes.T).Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
-	}
-	return t.stores
-}
-
-// Changes is the table's stream of changes.
-func (t *Untyped) Changes() flow.Stream { return t.changes }
-
-// Rows is a [Lookup] with types.
-type Rows[K, V any] = func(key K) (row opt.V[V], timestamp int64, err error)
-
-// typedRows returns a Lookup with its types.
-func typedRows[K, V any](find Lookup) Rows[K, V] {
-	place := new(K)
-	return func(key K) (opt.V[V], int64, error) {
-		*place = key
-		row, timestamp, err := find(place)
-		return flow.Row[V](row), timestamp, err
-	}
-}
-
-// untypedRows undoes typedRows.
-func untypedRows[K, V any](find Rows[K, V]) Lookup {
-	place := new(opt.V[V])
-	return func(key any) (_ any, timestamp int64, err error) {
-		*place, timestamp, err = find(*key.(*K))
-		return flow.Pointer(place), timestamp, err
-	}
+		return place
+	}, gather(options)))
 }

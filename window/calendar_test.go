@@ -8,6 +8,7 @@ import (
 	"time"
 	_ "time/tzdata"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
@@ -74,7 +75,7 @@ func FuzzCalendarWindowsFollowEachOtherAndSurviveAsKeys(f *testing.F) {
 		for _, spec := range specs {
 			start, end := spec.Bounds(at)
 			if next, _ := spec.Bounds(end); at < start || at >= end || next != end {
-				t.Fatalf("%s: Bounds(%d) = %d, %d, and the next window starts at %d", spec.CalendarName(), at, start, end, next)
+				t.Fatalf("%s: Bounds(%d) = %d, %d, and the next window starts at %d", windowspec.Time(spec).CalendarName(), at, start, end, next)
 			}
 			keys, want := window.Keys(serde.String, spec), window.Key[string]{Key: "k", Start: start, End: end}
 			b, _ := keys.Encode(want)

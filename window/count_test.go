@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
@@ -39,7 +40,7 @@ func TestCountSpecs(t *testing.T) {
 		if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 			t.Errorf("%s: Check = %v, want %q", tt.text, err, tt.err)
 		}
-		if got := tt.spec.Pane(); err == nil && got != tt.pane {
+		if got := windowspec.Count(tt.spec).Pane(); err == nil && got != tt.pane {
 			t.Errorf("%s: Pane = %d, want %d", tt.text, got, tt.pane)
 		}
 	}

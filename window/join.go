@@ -3,70 +3,31 @@
 package window
 
 import (
-	"errors"
 	"time"
+
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// A JoinSpec is a rule of which records of two streams meet: those of the other
-// stream that are at most Before earlier than a record and at most After later. It
-// follows JoinWindows of Kafka Streams.
-type JoinSpec struct {
-	before, after, grace time.Duration
-	graceGiven           bool
-}
+// A JoinSpec defines the window of a stream-stream join: a record matches the records of the other stream that are at most
+// Before earlier and at most After later. It matches JoinWindows of Kafka Streams.
+type JoinSpec windowspec.Join
 
-// Within is a rule of records that are at most d apart, whole milliseconds.
-func Within(d time.Duration) JoinSpec { return JoinSpec{before: d, after: d, grace: DefaultGrace} }
+// Within matches records that are at most d apart. d must be a whole number of milliseconds.
+func Within(d time.Duration) JoinSpec { return JoinSpec(windowspec.Within(d)) }
 
-// Before is s with another bound for earlier records of the other stream. One below
-// zero says how much later they must be at least.
-func (s JoinSpec) Before(d time.Duration) JoinSpec {
-	s.before = d
-	return s
-}
+// Before returns s with a limit on how much earlier a record of the other stream may be. With a negative d, that record
+// must be at least -d later. Default: the argument of [Within].
+func (s JoinSpec) Before(d time.Duration) JoinSpec { return JoinSpec(windowspec.Join(s).Before(d)) }
 
-// After is s with another bound for later records of the other stream. One below zero
-// says how much earlier they must be at least.
-func (s JoinSpec) After(d time.Duration) JoinSpec {
-	s.after = d
-	return s
-}
+// After returns s with a limit on how much later a record of the other stream may be. With a negative d, that record must
+// be at least -d earlier. Default: the argument of [Within].
+func (s JoinSpec) After(d time.Duration) JoinSpec { return JoinSpec(windowspec.Join(s).After(d)) }
 
-// Grace is s with a grace period: records are kept that much longer for those that
-// come late, and a record without a match is waited for as much longer. The default
-// is [DefaultGrace].
+// Grace returns s with a grace period. The join keeps records that much longer for out-of-order matches, and a left or
+// outer join waits that much longer before it emits an unmatched record. Default: [DefaultGrace].
 func (s JoinSpec) Grace(grace time.Duration) JoinSpec {
-	s.grace, s.graceGiven = grace, true
-	return s
+	return JoinSpec(windowspec.Join(s).Grace(grace))
 }
 
-// BeforeMs is the bound for earlier records in ms.
-func (s JoinSpec) BeforeMs() int64 { return s.before.Milliseconds() }
-
-// AfterMs is the bound for later records in ms.
-func (s JoinSpec) AfterMs() int64 { return s.after.Milliseconds() }
-
-// GraceMs is the grace period in ms.
-func (s JoinSpec) GraceMs() int64 { return s.grace.Milliseconds() }
-
-// KeepMs is how long records of a stream are kept for the other's, in ms, by the
-// highest timestamp of those that are kept: at least one, so that records of the same
-// millisecond meet. Kafka Streams 4.3 keeps none for a rule of 0 ms with a grace of 0, and no
-// records meet by it.
-func (s JoinSpec) KeepMs() int64 { return max(1, s.BeforeMs()+s.AfterMs()+s.GraceMs()) }
-
-// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
-func (s JoinSpec) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
-
-// Check returns what is wrong with the rule.
-func (s JoinSpec) Check() error {
-	return errors.Join(
-		wholeMs("join bound before", s.before, minMs),
-		wholeMs("join bound after", s.after, minMs),
-		wholeMs("grace period", s.grace, 0),
-		when(s.before+s.after < 0, "join bounds: %s before and %s after leave no time between them", s.before, s.after),
-	)
-}
-
-// minMs is a bound that no duration is below.
-const minMs = -1 << 62
+// Check returns an error if s is invalid. A topology that uses s reports the same error.
+func (s JoinSpec) Check() error { return windowspec.Join(s).Check() }

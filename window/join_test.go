@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/window"
 )
 
@@ -26,7 +27,8 @@ func TestJoinSpec(t *testing.T) {
 		"a grace period in the past ": {window.Within(s).Grace(-s), 1000, 1000, -1000, 1000, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := [4]int64{c.spec.BeforeMs(), c.spec.AfterMs(), c.spec.GraceMs(), c.spec.KeepMs()}
+			s := windowspec.Join(c.spec)
+			got := [4]int64{s.BeforeMs(), s.AfterMs(), s.GraceMs(), s.KeepMs()}
 			if want := [4]int64{c.before, c.after, c.grace, c.keep}; got != want {
 				t.Errorf("before, after, grace and keep are %d, want %d", got, want)
 			}

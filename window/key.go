@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -66,10 +67,10 @@ func timeKey[K any](inner serde.Serde[K], size time.Duration) serde.Serde[Key[K]
 
 // Keys is [TimeKey] for the windows of a rule. Calendar windows need it, because their sizes differ.
 func Keys[K any](inner serde.Serde[K], spec TimeSpec) serde.Serde[Key[K]] {
-	return serde.Wrap(inner, func(inner serde.Serde[K]) serde.Serde[Key[K]] { return specKeys(inner, spec) })
+	return serde.Wrap(inner, func(inner serde.Serde[K]) serde.Serde[Key[K]] { return specKeys(inner, windowspec.Time(spec)) })
 }
 
-func specKeys[K any](inner serde.Serde[K], spec TimeSpec) serde.Serde[Key[K]] {
+func specKeys[K any](inner serde.Serde[K], spec windowspec.Time) serde.Serde[Key[K]] {
 	s := timeKey(inner, spec.Size())
 	if s.Err = errors.Join(s.Err, spec.Check()); s.Err != nil || !spec.IsCalendar() {
 		return s
@@ -142,4 +143,42 @@ func split(src []byte, n int) (key, bounds []byte, err error) {
 	}
 	at := len(src) - n
 	return src[:at:at], src[at:], nil
+}
+
+// A CountKey is a key in a count window.
+type CountKey[K any] struct {
+	Key K
+	// Start is the stream time when the first record of the window came, ms since the
+	// Unix epoch.
+	Start int64
+	// Index is the number of the key's windows before this one, since the key was new
+	// or forgotten. Together with Start it tells all windows of a key apart.
+	Index int64
+}
+
+// CountKeys is the encoding of keys in count windows: the key, then the start and the
+// index, 8 bytes each, big endian. (Kafka Streams has no such windows.)
+func CountKeys[K any](inner serde.Serde[K]) serde.Serde[CountKey[K]] {
+	return serde.Wrap(inner, countKeys[K])
+}
+
+func countKeys[K any](inner serde.Serde[K]) serde.Serde[CountKey[K]] {
+	return serde.Serde[CountKey[K]]{
+		Name:   fmt.Sprintf("count(%s)", inner.Name),
+		Suffix: inner.Suffix + 16,
+		Err:    inner.Err,
+		Append: func(dst []byte, k CountKey[K]) ([]byte, error) {
+			return appendPair(dst, inner, k.Key, k.Start, k.Index)
+		},
+		Decode: func(src []byte) (CountKey[K], error) {
+			k, start, index, err := decodePair(src, inner)
+			if err != nil {
+				return CountKey[K]{}, err
+			}
+			if start < 0 || index < 0 {
+				return CountKey[K]{}, fmt.Errorf("count window %d from %d is out of range", index, start)
+			}
+			return CountKey[K]{k, start, index}, nil
+		},
+	}
 }

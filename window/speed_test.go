@@ -6,14 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
 
 func TestAssigningWindowsAllocatesNothing(t *testing.T) {
-	specs := map[string]window.TimeSpec{
-		"tumbling": window.Tumbling(time.Minute),
-		"hopping":  window.Hopping(time.Minute, 10*time.Second),
+	specs := map[string]windowspec.Time{
+		"tumbling": windowspec.Time(window.Tumbling(time.Minute)),
+		"hopping":  windowspec.Time(window.Hopping(time.Minute, 10*time.Second)),
 	}
 	keys := window.TimeKey(serde.Int64, time.Minute)
 	buf := make([]byte, 0, 64)

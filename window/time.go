@@ -3,138 +3,51 @@
 package window
 
 import (
-	"errors"
-	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// DefaultGrace is the grace period of time windows, sessions and joins of two streams that are given none. It covers
-// the disorder that batching, retries and the clocks of ordinary producers cause.
-const DefaultGrace = 2 * time.Second
+// DefaultGrace is the grace period of time windows, sessions and stream-stream joins that do not set one: 2 s. It covers the
+// out-of-order records that batching, retries and the clocks of ordinary producers cause.
+const DefaultGrace = windowspec.DefaultGrace
 
-// A TimeSpec is a rule of windows of time: aligned to the epoch, as TimeWindows of
-// Kafka Streams are, to the records, as its SlidingWindows are, or to a calendar.
-type TimeSpec struct {
-	size, advance, grace time.Duration
-	sliding, graceGiven  bool
-	calendar             calendar
-}
+// A TimeSpec defines time windows. They are aligned to the Unix epoch ([Tumbling], [Hopping]), to the records ([Sliding]),
+// or to a calendar ([Days], [Weeks], [Months]).
+type TimeSpec windowspec.Time
 
-// Tumbling is a rule of windows that follow each other without a gap: a record is
-// in one. The size is whole milliseconds, at least one.
+// Tumbling defines windows of a fixed size without gaps or overlaps: each record is in one window. The size must be a whole
+// number of milliseconds, at least 1.
 func Tumbling(size time.Duration) TimeSpec { return Hopping(size, size) }
 
-// Hopping is a rule of windows of the given size that begin every advance, which
-// is at most size: a record is in size/advance of them.
+// Hopping defines windows of a fixed size, of which one starts every advance. Each record is in size/advance windows.
+// advance must not exceed size. It matches TimeWindows of Kafka Streams.
 func Hopping(size, advance time.Duration) TimeSpec {
-	return TimeSpec{size: size, advance: advance, grace: DefaultGrace}
+	return TimeSpec(windowspec.Hopping(size, advance))
 }
 
-// Sliding is a rule of windows that begin and end with records: each holds the
-// records of a key that are at most difference apart, so that there is one for every
-// set of such records. Both its bounds, which difference lies between, are in a
-// window; it closes when stream time has passed its end plus grace. The difference is
-// whole milliseconds, and may be none. Records with a null value are dropped. It
-// follows SlidingWindows of Kafka Streams (KIP-450).
-func Sliding(difference time.Duration) TimeSpec {
-	return TimeSpec{size: difference, advance: time.Millisecond, grace: DefaultGrace, sliding: true}
-}
+// Sliding defines windows whose bounds depend on the records: there is one window for each distinct set of records of a
+// key that are at most difference apart. difference must be a whole number of milliseconds, and may be 0.
+//
+// A sliding window includes both its start and its end, and closes when stream time has passed its end plus the grace
+// period. Records with a null value are dropped. It matches SlidingWindows of Kafka Streams (KIP-450).
+func Sliding(difference time.Duration) TimeSpec { return TimeSpec(windowspec.Sliding(difference)) }
 
-// Grace is s with a grace period: a window closes when stream time reaches its end
-// plus grace, and takes late records until then. The default is [DefaultGrace];
-// with 0 a window closes at its end.
+// Grace returns s with a grace period. A window accepts out-of-order records until stream time reaches its end plus grace,
+// and then closes. With 0 it closes at its end. Default: [DefaultGrace].
 func (s TimeSpec) Grace(grace time.Duration) TimeSpec {
-	s.grace, s.graceGiven = grace, true
-	return s
+	return TimeSpec(windowspec.Time(s).Grace(grace))
 }
 
-// IsSliding tells whether windows begin and end with records.
-func (s TimeSpec) IsSliding() bool { return s.sliding }
+// Size returns the time from the start of a window to its end. For sliding windows that is the difference. For calendar
+// windows it is 1, 7 or 31 times 24 hours; [TimeSpec.Bounds] returns the real end.
+func (s TimeSpec) Size() time.Duration { return windowspec.Time(s).Size() }
 
-// Size is the size of the windows: what their ends are after their starts. Of sliding
-// windows it is the difference. Of calendar windows it is 1, 7 or 31 times 24 hours, and
-// [TimeSpec.Bounds] tells where one ends.
-func (s TimeSpec) Size() time.Duration { return s.size }
-
-// SizeMs is the size in ms.
-func (s TimeSpec) SizeMs() int64 { return s.size.Milliseconds() }
-
-// LengthMs is how many ms a window holds: SizeMs, and one more for a sliding one,
-// whose end is in it.
-func (s TimeSpec) LengthMs() int64 {
-	if s.sliding {
-		return s.SizeMs() + 1
-	}
-	return s.SizeMs()
-}
-
-// RetentionMs is how long after its start a window's row is looked at, by stream time.
-func (s TimeSpec) RetentionMs() int64 {
-	if s.sliding {
-		return 2*s.SizeMs() + s.GraceMs()
-	}
-	return s.SizeMs() + s.GraceMs()
-}
-
-// AdvanceMs is the distance of the windows' starts in ms.
-func (s TimeSpec) AdvanceMs() int64 { return s.advance.Milliseconds() }
-
-// GraceMs is the grace period in ms.
-func (s TimeSpec) GraceMs() int64 { return s.grace.Milliseconds() }
-
-// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
-func (s TimeSpec) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
-
-func defaultMs(given bool) int64 {
-	if given {
-		return 0
-	}
-	return DefaultGrace.Milliseconds()
-}
-
-// Check returns what is wrong with the rule.
-func (s TimeSpec) Check() error {
-	if s.sliding {
-		return errors.Join(wholeMs("time difference", s.size, 0), wholeMs("grace period", s.grace, 0))
-	}
-	return errors.Join(
-		s.calendar.check(),
-		wholeMs("window size", s.size, 1),
-		wholeMs("window advance", s.advance, 1),
-		wholeMs("grace period", s.grace, 0),
-		when(s.advance > s.size, "window advance %s is longer than the size %s: records would fall between windows", s.advance, s.size),
-	)
-}
-
-// Starts gives, for tumbling and hopping windows, the start of the first window that
-// holds timestamp, which is not negative, and that of the last; between them there is one every AdvanceMs.
-// A window never starts before the epoch.
-func (s TimeSpec) Starts(timestamp int64) (first, last int64) {
-	advance := s.AdvanceMs()
-	first = max(0, timestamp-s.SizeMs()+advance) / advance * advance
-	return first, timestamp / advance * advance
-}
-
-// Bounds returns the start and the end of the last window that holds timestamp, which is not
-// negative. A window never starts before the epoch.
+// Bounds returns the start and the end of the last window that contains timestamp. All three are milliseconds since the
+// Unix epoch. timestamp must not be negative, and no window starts before the epoch.
 func (s TimeSpec) Bounds(timestamp int64) (start, end int64) {
-	if s.IsCalendar() {
-		return s.calendar.bounds(timestamp)
-	}
-	_, start = s.Starts(timestamp)
-	return start, start + s.SizeMs()
+	return windowspec.Time(s).Bounds(timestamp)
 }
 
-func wholeMs(what string, d time.Duration, least int64) error {
-	return errors.Join(
-		when(d%time.Millisecond != 0, "%s %s is not a whole number of milliseconds", what, d),
-		when(d.Milliseconds() < least, "%s %s is less than %d ms", what, d, least),
-	)
-}
-
-func when(wrong bool, format string, args ...any) error {
-	if !wrong {
-		return nil
-	}
-	return fmt.Errorf(format, args...)
-}
+// Check returns an error if s is invalid. A topology that uses s reports the same error.
+func (s TimeSpec) Check() error { return windowspec.Time(s).Check() }

@@ -29,8 +29,8 @@ func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(cont
 					return err
 				}
 			}
-			c := step.spare.Get()
-			c.step, c.in = step, Typed[K, V](r)
+			c := step.pool.Get()
+			c.caller, c.in = step, Typed[K, V](r)
 			return add(c, key)
 		}
 	})
@@ -40,27 +40,27 @@ func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(cont
 
 // A caller is a step of Concurrent in one task.
 type caller[K, V, V2 any] struct {
-	f     func(context.Context, K, V) (V2, error)
-	next  Next[K, V2]
-	spare plan.Spares[call[K, V, V2]]
+	f    func(context.Context, K, V) (V2, error)
+	next Next[K, V2]
+	pool plan.Spares[call[K, V, V2]]
 }
 
 // A call is a [plan.Call].
 type call[K, V, V2 any] struct {
-	step *caller[K, V, V2]
-	in   processor.Record[K, V]
-	out  V2
+	caller *caller[K, V, V2]
+	in     processor.Record[K, V]
+	out    V2
 }
 
 func (c *call[K, V, V2]) Run(ctx context.Context) (err error) {
-	c.out, err = c.step.f(ctx, c.in.Key, c.in.Value)
+	c.out, err = c.caller.f(ctx, c.in.Key, c.in.Value)
 	return err
 }
 
 func (c *call[K, V, V2]) Forward() error {
-	step, r := c.step, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
+	step, r := c.caller, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
 	*c = call[K, V, V2]{}
-	step.spare.Put(c)
+	step.pool.Put(c)
 	return step.next(r)
 }
 
@@ -82,8 +82,8 @@ func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows
 				env.Drop(n, "null key")
 				return nil
 			}
-			c := step.spare.Get()
-			c.step, c.in = step, Typed[K, V](r)
+			c := step.pool.Get()
+			c.caller, c.in = step, Typed[K, V](r)
 			return add(c, key)
 		}
 	}, def)
@@ -97,17 +97,17 @@ type rowCaller[K, V, S, V2 any] struct {
 	next   Next[K, V2]
 	isNull func(S) bool // nil where S has no null
 	store  *state.KeyValueStore[K, S]
-	spare  plan.Spares[rowCall[K, V, S, V2]]
+	pool   plan.Spares[rowCall[K, V, S, V2]]
 }
 
 // A rowCall is a [plan.RowCall].
 type rowCall[K, V, S, V2 any] struct {
-	step  *rowCaller[K, V, S, V2]
-	in    processor.Record[K, V]
-	out   V2
-	draft opt.V[S] // the function's copy of the row, which a failure discards
-	row   *row[S]  // own, or that of the first call
-	own   row[S]
+	caller *rowCaller[K, V, S, V2]
+	in     processor.Record[K, V]
+	out    V2
+	draft  opt.V[S] // the function's copy of the row, which a failure discards
+	row    *row[S]  // own, or that of the first call
+	own    row[S]
 }
 
 type row[S any] struct {
@@ -117,7 +117,7 @@ type row[S any] struct {
 }
 
 func (c *rowCall[K, V, S, V2]) Load() error {
-	v, timestamp, ok, err := c.step.store.Get(c.in.Key)
+	v, timestamp, ok, err := c.caller.store.Get(c.in.Key)
 	if c.row = &c.own; ok {
 		c.own = row[S]{value: opt.Some(v), timestamp: timestamp, stored: true}
 	}
@@ -129,14 +129,14 @@ func (c *rowCall[K, V, S, V2]) Share(first plan.RowCall) { c.row = first.(*rowCa
 func (c *rowCall[K, V, S, V2]) Run(ctx context.Context) (err error) {
 	r := c.row
 	c.draft = r.value
-	if c.out, err = c.step.f(ctx, c.in.Key, c.in.Value, &c.draft); err != nil {
+	if c.out, err = c.caller.f(ctx, c.in.Key, c.in.Value, &c.draft); err != nil {
 		return err
 	}
 	if !r.value.OK {
 		r.timestamp = 0
 	}
 	// The next call sees what it would read from the store, wherever a batch ends.
-	if isNull := c.step.isNull; !c.draft.OK || isNull != nil && isNull(c.draft.Value) {
+	if isNull := c.caller.isNull; !c.draft.OK || isNull != nil && isNull(c.draft.Value) {
 		c.draft = opt.V[S]{}
 	}
 	r.value, r.timestamp, r.changed = c.draft, max(r.timestamp, c.in.Timestamp), true
@@ -146,16 +146,16 @@ func (c *rowCall[K, V, S, V2]) Run(ctx context.Context) (err error) {
 func (c *rowCall[K, V, S, V2]) Save() error {
 	switch r := &c.own; {
 	case r.changed && r.value.OK:
-		return c.step.store.Put(c.in.Key, r.value.Value, r.timestamp)
+		return c.caller.store.Put(c.in.Key, r.value.Value, r.timestamp)
 	case r.changed && r.stored:
-		return c.step.store.Delete(c.in.Key, r.timestamp)
+		return c.caller.store.Delete(c.in.Key, r.timestamp)
 	}
 	return nil
 }
 
 func (c *rowCall[K, V, S, V2]) Forward() error {
-	step, r := c.step, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
+	step, r := c.caller, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
 	*c = rowCall[K, V, S, V2]{}
-	step.spare.Put(c)
+	step.pool.Put(c)
 	return step.next(r)
 }

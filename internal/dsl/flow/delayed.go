@@ -15,9 +15,9 @@ func entryOf(out any, types Types) Entry {
 	}
 	edge := &delayedEdge{next: d.Entry.(Entry), types: types}
 	return func(r Record) error {
-		h := edge.spare.Get()
+		h := edge.pool.Get()
 		if h.edge == nil {
-			*h = held{edge: edge, key: types.Key.New(), value: types.Value.New(), old: types.Value.New()}
+			*h = delayedRecord{edge: edge, key: types.Key.New(), value: types.Value.New(), old: types.Value.New()}
 		}
 		h.record = r
 		h.record.Key, h.record.Value, h.record.Old = Keep(types.Key, h.key, r.Key), Keep(types.Value, h.value, r.Value), Keep(types.Value, h.old, r.Old)
@@ -38,27 +38,27 @@ func Keep(t *state.Type, place, p any) any {
 type delayedEdge struct {
 	next  Entry
 	types Types
-	spare plan.Spares[held]
+	pool  plan.Spares[delayedRecord]
 }
 
-// A held is a record that waits on such an edge, with the places of its copies.
-type held struct {
+// A delayedRecord is a record that waits on such an edge, with the places of its copies.
+type delayedRecord struct {
 	edge            *delayedEdge
 	record          Record
 	key, value, old any
 }
 
 // Forward implements [plan.Held].
-func (h *held) Forward() error {
+func (h *delayedRecord) Forward() error {
 	defer h.free()
 	return h.edge.next(h.record)
 }
 
-func (h *held) free() {
+func (h *delayedRecord) free() {
 	types := h.edge.types
 	types.Key.Clear(h.key)
 	types.Value.Clear(h.value)
 	types.Value.Clear(h.old)
 	h.record = Record{}
-	h.edge.spare.Put(h)
+	h.edge.pool.Put(h)
 }

@@ -106,7 +106,7 @@ type Build = func(env plan.Env, n *plan.Node, next Entry) Entry
 // the stack to the next Guard or Fan above, so an operator that does not end with a
 // call of next gives [Guard] the way on.
 func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
-	return s.Step(op, name, out, func(env plan.Env, n *plan.Node, next Entry) Entry {
+	return s.ThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) Entry {
 		here, entry := PlaceOf(env, n), build(env, n, next)
 		return func(r Record) error {
 			here.Enter()
@@ -115,24 +115,24 @@ func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.St
 	}, stores...)
 }
 
-// Step is Then for an operator that notes by itself, at each record, that it is the
+// ThenDirect is Then for an operator that notes by itself, at each record, that it is the
 // one that runs, as [plan.Env.At] says: it saves a call.
-func (s Stream) Step(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
-	return s.StepTry(op, name, out, func(env plan.Env, n *plan.Node, next Entry) (Entry, error) { return build(env, n, next), nil }, stores...)
+func (s Stream) ThenDirect(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
+	return s.TryThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) (Entry, error) { return build(env, n, next), nil }, stores...)
 }
 
-// StepTry is Step for an operator whose building may fail.
-func (s Stream) StepTry(op, name string, out Types, build func(env plan.Env, n *plan.Node, next Entry) (Entry, error), stores ...*plan.Store) Stream {
+// TryThenDirect is Step for an operator whose building may fail.
+func (s Stream) TryThenDirect(op, name string, out Types, build func(env plan.Env, n *plan.Node, next Entry) (Entry, error), stores ...*plan.Store) Stream {
 	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed, Detour: s.Detour}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan(env, n, out, outs)) }
 	return Stream{T: s.T, Node: plan.GraphOf(s.T).Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
 }
 
-// StepAside is Step for an operator that has a second way on: for records of its input
+// ThenWithLate is Step for an operator that has a second way on: for records of its input
 // that come too late for it. They are counted. use gets that stream when the operator is defined; without use
 // build gets a nil way.
-func (s Stream) StepAside(op, name, aside string, types Types, use func(Stream), build func(env plan.Env, n *plan.Node, next, aside Entry) Entry, stores ...*plan.Store) Stream {
-	out := s.Step(op, name, types, func(env plan.Env, n *plan.Node, next Entry) Entry { return build(env, n, next, nil) }, stores...)
+func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Stream), build func(env plan.Env, n *plan.Node, next, aside Entry) Entry, stores ...*plan.Store) Stream {
+	out := s.ThenDirect(op, name, types, func(env plan.Env, n *plan.Node, next Entry) Entry { return build(env, n, next, nil) }, stores...)
 	if use == nil {
 		return out
 	}

@@ -31,27 +31,27 @@ func readSchemaHeaders(n *plan.Node) {
 	build := n.Input
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		in, err := build(env, outs)
-		j, decode, take := &joiner{node: n}, in.Decode, in.Take
-		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.join(r), before) }
+		j, decode, take := &schemaPrefixer{node: n}, in.Decode, in.Take
+		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.prefix(r), before) }
 		// The source would copy the headers of the joined record, but processors also see those of the fetched one.
 		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
 		if take != nil {
 			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-				return take(j.join(r), partitionTime, streamTime)
+				return take(j.prefix(r), partitionTime, streamTime)
 			}
 		}
 		return in, err
 	}
 }
 
-// A joiner has the buffers for one record whose schemas are named in headers.
-type joiner struct {
+// A schemaPrefixer has the buffers for one record whose schemas are named in headers.
+type schemaPrefixer struct {
 	node       *plan.Node
 	raw        plan.Raw
 	key, value []byte
 }
 
-func (j *joiner) join(r *plan.Raw) *plan.Raw {
+func (j *schemaPrefixer) prefix(r *plan.Raw) *plan.Raw {
 	if len(r.Headers) == 0 {
 		return r
 	}

@@ -18,7 +18,7 @@ import (
 // without one becomes an error of the topology.
 func (s Stream) KeySerde(what string) serde.Untyped {
 	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
-	return kept(s.T, find(s.T, s.Keys, s.Key, true, what), true)
+	return forInternalUse(s.T, find(s.T, s.Keys, s.Key, true, what), true)
 }
 
 // ValueSerde is the encoding of s's values, as KeySerde.
@@ -38,7 +38,7 @@ func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what str
 
 // HashedValues is [Values] for bytes that are never decoded, and so need not have all of a value.
 func HashedValues(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
-	return kept(t, find(t, known, of, false, what).Stored(), false)
+	return forInternalUse(t, find(t, known, of, false, what).Stored(), false)
 }
 
 // TopicSerdes is KeySerde and ValueSerde for records that leave the application.
@@ -66,8 +66,8 @@ func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, 
 	return s
 }
 
-// kept returns s for stores and internal topics.
-func kept(t *processor.Topology, s serde.Untyped, key bool) serde.Untyped {
+// forInternalUse returns s for stores and internal topics.
+func forInternalUse(t *processor.Topology, s serde.Untyped, key bool) serde.Untyped {
 	if s.Err == nil {
 		s = s.Kept(plan.GraphOf(t).Schemas, key)
 		Check(t, s.Err)

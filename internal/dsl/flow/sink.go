@@ -27,7 +27,7 @@ func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *p
 	n.Use = plan.Use{Forgets: true, BorrowsKeys: keys.Traits().AppendsVerbatim && !n.ByHome, BorrowsHeaders: true}
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		if n.ByHome {
-			return output(env, n, keys, values, nil, chosen(env, n, homes(s.Keys))), nil
+			return output(env, n, keys, values, nil, chosen(env, n, partitionByInnerKey(s.Keys))), nil
 		}
 		return output(env, n, keys, values, env.Output(n), nil), nil
 	}
@@ -41,8 +41,8 @@ func (s *Stream) TableSink(out *topic.Untyped) {
 	n.Table = !n.Keyless // a compacted topic rejects null keys
 }
 
-// homes chooses the partition of a windowed key without its window, for one task.
-func homes(keys serde.Untyped) PartitionOf {
+// partitionByInnerKey chooses the partition of a windowed key without its window, for one task.
+func partitionByInnerKey(keys serde.Untyped) PartitionOf {
 	enc := NewEncoder(keys, "key")
 	return func(r Record, n int32) int32 {
 		b, err := enc.Encode(r.Key)

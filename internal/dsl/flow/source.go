@@ -61,8 +61,8 @@ func Source(t *processor.Topology, in Reading) Stream {
 			next:  withoutSchemaHeaders(n, Fan(env, n, in.Types, outs)),
 			keeps: keeps, keyPointers: keyPointers, valuePointers: valuePointers,
 		}
-		s.spareCopies()
-		s.decoded, s.taken = s.newPlaces(), s.newPlaces()
+		s.planCopies()
+		s.decoded, s.taken = s.newDecodeBuffers(), s.newDecodeBuffers()
 		if !s.hasNullKey {
 			s.nullKey = plan.GraphOf(t).NullKeyError(n)
 		}
@@ -89,15 +89,15 @@ type source struct {
 	next   Entry
 	rows   bool // see [Reading.Rows]
 
-	hasNullKey, hasNullValue bool   // a null can be sent on
-	decoded, taken           places // of decode and of take
+	hasNullKey, hasNullValue bool          // a null can be sent on
+	decoded, taken           decodeBuffers // of decode and of take
 
 	nullKey    error // of a record whose key is null and must not be; nil: it is dropped
 	tombstones tombstones
 
 	plainKeys    bool // keys are their bytes, and short ones are copied into shortKeys
 	shortKeys    rawbytes.Block
-	lendsKeys    bool // and nobody keeps them, so take leaves them in the fetch
+	borrowsKeys  bool // and nobody keeps them, so take leaves them in the fetch
 	plainValues  bool // values are their bytes
 	viewsValues  bool // and nobody looks at them, so they stay in the fetch
 	sharesValues bool // or no step keeps them, so take copies them into slab
@@ -116,14 +116,14 @@ type source struct {
 	deletes  bool // it is a tombstone that goes to tables, or is an error
 }
 
-// places are where a source puts the key and the value of a record.
-type places struct {
+// decodeBuffers are where a source puts the key and the value of a record.
+type decodeBuffers struct {
 	key, value           any
 	keyBytes, valueBytes rawbytes.Target // the same, if they are their bytes
 }
 
-func (s *source) newPlaces() places {
-	p := places{key: s.keys.Type.New(), value: s.values.Type.New()}
+func (s *source) newDecodeBuffers() decodeBuffers {
+	p := decodeBuffers{key: s.keys.Type.New(), value: s.values.Type.New()}
 	if s.plainKeys {
 		p.keyBytes = rawbytes.TargetOf(p.key)
 	}
@@ -193,7 +193,7 @@ func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, er
 		return false, nil
 	}
 	to := &s.taken
-	if s.lendsKeys {
+	if s.borrowsKeys {
 		to.keyBytes.Set(r.Key)
 	} else if err := s.key(to, r.Key); err != nil {
 		return true, &plan.DecodeError{Err: err}
@@ -219,7 +219,7 @@ func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, er
 }
 
 // key decodes a key into its place.
-func (s *source) key(to *places, src []byte) error {
+func (s *source) key(to *decodeBuffers, src []byte) error {
 	if s.plainKeys {
 		if short := s.shortKeys.Copy(src); short != nil {
 			to.keyBytes.Set(short)
@@ -236,7 +236,7 @@ func (s *source) key(to *places, src []byte) error {
 }
 
 // value decodes a value into its place, and returns that. It returns nil for a row that is deleted.
-func (s *source) value(to *places, src []byte) (any, error) {
+func (s *source) value(to *decodeBuffers, src []byte) (any, error) {
 	if s.rows && src == nil {
 		return nil, nil
 	}

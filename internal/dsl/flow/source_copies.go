@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
 )
 
-// spareCopies decides which strings and bytes need no allocation of their own, by the [plan.Use] of the steps behind s.
-func (s *source) spareCopies() {
+// planCopies decides which strings and bytes need no allocation of their own, by the [plan.Use] of the steps behind s.
+func (s *source) planCopies() {
 	s.plainKeys, s.plainValues = s.keys.Traits().DecodesVerbatim, s.values.Traits().DecodesVerbatim
 	s.keepsHeaders = s.node.HeadersKept()
 	if s.node.Extracts { // the program sees each record
@@ -16,9 +16,9 @@ func (s *source) spareCopies() {
 	}
 	s.viewsValues = s.plainValues && !s.rows && s.node.ValuesUnread()
 	s.sharesValues = s.plainValues && s.node.ValuesForgotten()
-	s.lendsKeys = s.plainKeys && s.wanted == nil && !s.env.Concurrent() && s.node.KeysBorrowed()
-	if invariant.Enabled && s.lendsKeys {
-		s.next = spoilingKeys(s.keys.Type.New(), s.next)
+	s.borrowsKeys = s.plainKeys && s.wanted == nil && !s.env.Concurrent() && s.node.KeysBorrowed()
+	if invariant.Enabled && s.borrowsKeys {
+		s.next = wipingKeys(s.keys.Type.New(), s.next)
 	}
 }
 
@@ -27,8 +27,8 @@ func (s *source) borrowsHeaders() bool {
 	return !s.node.Extracts && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
 }
 
-// spoilingKeys wipes each key after its steps, so that tests show a step that keeps a key against its [plan.Use].
-func spoilingKeys(key any, next Entry) Entry {
+// wipingKeys wipes each key after its steps, so that tests show a step that keeps a key against its [plan.Use].
+func wipingKeys(key any, next Entry) Entry {
 	target := rawbytes.TargetOf(key)
 	return func(r Record) error {
 		lent := rawbytes.Clone(rawbytes.BytesAt(r.Key))

@@ -79,7 +79,7 @@ func SendChanges[K, V any](next Entry) Next[K, Change[V]] {
 
 // Then is [Stream.Then] for an operator with typed records.
 func Then[K, V, K2, V2 any](s Stream, op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V], stores ...*plan.Store) Stream {
-	return s.Step(op, name, TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
+	return s.ThenDirect(op, name, TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
 		here, entry := PlaceOf(env, n), build(env, n, Send[K2, V2](next))
 		return func(r Record) error {
 			here.Enter()

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/dsl/rowhistory"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// EarlierRows looks up the rows of a table as they were at the turn of the record in hand, also if the table runs ahead of
+// the operator. It is for the DSL packages of this module.
+type EarlierRows struct {
+	table *Table
+	name  string
+
+	// Once they are kept, by the table's parts:
+	joined func(plan.Env) Lookup
+	// Or else:
+	store  *plan.Store
+	keys   serde.Untyped
+	values serde.Untyped
+}
+
+// EarlierRowsOf returns those of a table for one operator. If they have to be kept, they are in the store <name>-earlier-rows.
+// The default name is that of the table's store.
+func EarlierRowsOf(t *Table, name string) *EarlierRows {
+	return &EarlierRows{table: t, name: name}
+}
+
+// reportsOldRows reports whether each change of the table comes at once, with the row that it has replaced.
+func (t *Table) reportsOldRows() bool { return t.rows != nil && !t.emitsLate && !t.oldUnreliable }
+
+// ReadBy names the operator.
+func (e *EarlierRows) ReadBy(n *plan.Node) {
+	t := e.table
+	switch n.LooksUp = t.changes.Node; {
+	case (t.oldUnreliable || t.emitsLate) && t.earlierRows != nil:
+		n.KeepEarlier = func() { e.joined = t.earlierRows(n) }
+	case t.reportsOldRows() && (t.history == nil || n.Lookup == nil):
+		n.KeepEarlier = func() { e.keep(n, false) }
+	}
+}
+
+// rowsFor has the earlier rows of a table kept for an operator, and returns their lookup.
+type rowsFor = func(reader *plan.Node) func(plan.Env) Lookup
+
+// earlierRowsFor is the rowsFor of any table. One that knows no earlier rows has only its present ones.
+func earlierRowsFor(t *Table, reader *plan.Node) func(plan.Env) Lookup {
+	if t.earlierRows != nil {
+		return t.earlierRows(reader)
+	}
+	e := EarlierRowsOf(t, "")
+	if t.reportsOldRows() {
+		e.keep(reader, false)
+	}
+	return e.Rows
+}
+
+// Kept reports whether the table runs ahead of the operator. It is known once the topology is built.
+func (e *EarlierRows) Kept() bool { return e.store != nil }
+
+// keep adds the store, and the step that gives it the rows which changes replace. With delayed they are those of a [delayed].
+func (e *EarlierRows) keep(reader *plan.Node, delayed bool) {
+	keeper := e.addStore(reader, delayed)
+	e.table.old.require()
+	out := e.table.changes.Then("keep-earlier", "", e.table.changes.Types, func(env plan.Env, _ *plan.Node, _ flow.Entry) flow.Entry {
+		return keeper(env)
+	}, e.store)
+	out.Node.Site, out.Node.IgnoresOrder = reader.Site, true
+}
+
+// addStore adds the store, and returns what takes the table's changes into it in a task.
+func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) flow.Entry {
+	t, g := e.table, plan.GraphOf(e.table.changes.T)
+	name := g.FreeName(cmp.Or(e.name, t.stores[0].Name) + "-earlier-rows")
+	what := fmt.Sprintf("store %q", name)
+	e.keys, e.values = t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
+	e.store = g.AddStore(rowhistory.Store(name, reader.Site, e.keys.Suffix))
+	reader.Stores = append(slices.Clip(reader.Stores), e.store)
+	if t.expiry != nil {
+		t.expiry.watched = true
+	}
+	return func(env plan.Env) flow.Entry {
+		rows, key := rowhistory.Open(env.Store(name)), []byte(nil)
+		add := rows.Append
+		if !delayed {
+			add = rows.Add
+			env.AfterTurns(reader, rows.Sweep)
+		}
+		var timestamp *int64
+		if t.expiry != nil {
+			timestamp = env.Observed(t.expiry.node)
+		}
+		return func(r flow.Record) (err error) {
+			change := env.AppendTurn(nil)
+			switch {
+			case change != nil:
+			case delayed:
+				change = make([]byte, plan.TurnBytes)
+			default:
+				return nil
+			}
+			if key, err = e.keys.Append(key[:0], r.Key); err != nil {
+				return err
+			}
+			if change, err = rowcodec.AppendAt(change, &e.values, r.Old); err != nil {
+				return err
+			}
+			if timestamp != nil && r.Old != nil {
+				change = binary.AppendVarint(change, *timestamp)
+			}
+			return add(key, change, r.Timestamp)
+		}
+	}
+}
+
+var errEarlierRow = fmt.Errorf("earlier row of a table: %w", state.ErrDamaged)
+
+// Rows returns the lookup of a task. If earlier rows are kept, it gives timestamps only for rows that expire.
+func (e *EarlierRows) Rows(env plan.Env) Lookup {
+	if e.joined != nil {
+		return e.joined(env)
+	}
+	return e.rowsAt(env, env.AppendTurn)
+}
+
+// AsOf is Rows for the operator n that joins a stream with the table. A record meets the version of its time, and no row
+// that has expired.
+func (e *EarlierRows) AsOf(env plan.Env, n *plan.Node) AsOf {
+	if e.table.asOf != nil && !e.Kept() && e.joined == nil {
+		return e.table.asOf(env)
+	}
+	rows, life, instant := e.Rows(env), e.table.expiry, env.Watermark(n).At
+	return func(key any, at int64) (any, error) {
+		row, timestamp, err := rows(key)
+		if life != nil && timestamp+life.ms <= max(instant.Time, at) { // stream time is ahead with the table
+			row = nil
+		}
+		return row, err
+	}
+}
+
+// presentRows is Rows for the present ones. After it, no lookup of that key finds an earlier one.
+func (e *EarlierRows) presentRows(env plan.Env) Lookup {
+	return e.rowsAt(env, func([]byte) []byte { return nil })
+}
+
+func (e *EarlierRows) rowsAt(env plan.Env, appendTurn func([]byte) []byte) Lookup {
+	var turn []byte
+	return e.rowsBy(env, func(rows *rowhistory.Rows, key []byte) ([]byte, error) {
+		turn = appendTurn(turn[:0])
+		return rows.At(key, turn, max(env.StreamTime(), 0))
+	})
+}
+
+// rowsBy returns the lookup of the earlier row that find chooses, or else of the present one.
+func (e *EarlierRows) rowsBy(env plan.Env, find func(rows *rowhistory.Rows, key []byte) ([]byte, error)) Lookup {
+	present := e.table.rows(env)
+	if !e.Kept() {
+		return present
+	}
+	rows, place := rowhistory.Open(env.Store(e.store.Name)), e.table.changes.Value.New()
+	var encoded []byte
+	return func(key any) (row any, timestamp int64, err error) {
+		if encoded, err = e.keys.Append(encoded[:0], key); err != nil {
+			return row, 0, err
+		}
+		was, err := find(rows, encoded)
+		switch {
+		case err != nil:
+			return row, 0, err
+		case was == nil:
+			if row, timestamp, err = present(key); e.table.expiry == nil {
+				timestamp = 0
+			}
+			return row, timestamp, err
+		}
+		in := rowcodec.Reader{Rest: was, Damaged: errEarlierRow}
+		value, ok := in.Encoded()
+		if err = in.Err; ok {
+			row, err = place, e.values.Decode(place, value)
+		}
+		timestamp, _ = binary.Varint(in.Rest)
+		return row, timestamp, err
+	}
+}

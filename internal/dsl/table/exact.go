@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"github.com/millrace/millrace/internal/dsl/exactsum"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// The result of a sum of floats is rounded. The store <name>-exact has the exact sum of each row whose result does not say
+// all, so the table's own rows stay plain numbers for queries and for earlier releases.
+
+// An ExactUpdateFunc is a [Step] that also changes the exact sum behind the result.
+type ExactUpdateFunc = func(now, old any, sum *exactsum.Sum, value any) bool
+
+// addExactSums returns the store of the exact sums of an aggregation, or none if it needs none.
+func addExactSums(t *processor.Topology, name string, suffix int, needed bool) []*plan.Store {
+	if !needed {
+		return nil
+	}
+	def := addKeyValueStore(t, name+"-exact", state.CodecOf(rawBytes), state.CodecOf(exactsum.Serde))
+	def.Rows.Suffix, def.Java = suffix, plan.Java{Optional: true}
+	return []*plan.Store{def}
+}
+
+// exactSums is that store in one task.
+type exactSums struct {
+	store *state.KeyValueStore[[]byte, exactsum.Sum]
+	keys  serde.Untyped
+	key   []byte       // encoded; reused
+	sum   exactsum.Sum // a copy for the step, which may panic
+}
+
+// openExactSums opens what addExactSums has returned. It returns nil for no store.
+func openExactSums(env plan.Env, keys serde.Untyped, stores []*plan.Store) *exactSums {
+	if stores == nil {
+		return nil
+	}
+	return &exactSums{keys: keys, store: state.Typed[*state.KeyValueStore[[]byte, exactsum.Sum]](env.Store(stores[0].Name))}
+}
+
+// update calls a step with the sum of the key of r, which is empty unless the row exists.
+func (e *exactSums) update(step ExactUpdateFunc, now, old any, r *flow.Record) (ok bool, err error) {
+	if e.key, err = e.keys.Append(e.key[:0], r.Key); err != nil {
+		return false, err
+	}
+	c, err := e.store.Cell(e.key)
+	if err != nil {
+		return false, err
+	}
+	if e.sum.Set(exactsum.Sum{}); old != nil {
+		e.sum.Set(c.Value)
+	}
+	switch ok = step(now, old, &e.sum, r.Value); {
+	case ok && !e.sum.Redundant():
+		c.Value.Set(e.sum)
+		e.store.Set(c, c.Value, r.Timestamp)
+	case c.OK:
+		e.store.Unset(c, r.Timestamp)
+	}
+	return ok, nil
+}
+
+// expireExactSums lets the exact sums go with the rows of t that expire.
+func expireExactSums(t *Table, keys serde.Untyped, stores []*plan.Store) {
+	t.changes.Then("expire-exact", "", t.changes.Types, func(env plan.Env, _ *plan.Node, _ flow.Entry) flow.Entry {
+		e := openExactSums(env, keys, stores)
+		return func(r flow.Record) (err error) {
+			if r.Value != nil {
+				return nil
+			}
+			if e.key, err = keys.Append(e.key[:0], r.Key); err != nil {
+				return err
+			}
+			return e.store.DeleteIfAny(e.key, r.Timestamp)
+		}
+	}, stores...)
+}

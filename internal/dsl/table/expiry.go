@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// requireExpiry notes an error unless the options say how long the rows that windows leave in a store last.
+func (o Options) requireExpiry(t *processor.Topology, what string) {
+	if o.Expire.OK == o.NoExpiry {
+		plan.GraphOf(t).Fail(plan.Site(), "%s: windows end without a deletion, so their rows would pile up. Give it exactly one of the options "+
+			"ktable.Expire, well beyond size and grace, and ktable.NoExpiry, which keeps them for good", what)
+	}
+}
+
+// A expiryRule says when the rows of a table expire.
+type expiryRule struct {
+	ms   int64
+	node *plan.Node
+	// watched says that the step notes the timestamp of each row that is about to change, as its observed time.
+	watched bool
+}
+
+// addExpiry adds the step that deletes the expired rows of a store, if they have a life. It is called before the step
+// that takes in into the store is added, so that it gets each record first. The step sends deletions on, or gives them to
+// later if that is not nil. The function that it returns adds them to the table.
+func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[time.Duration], later *pendingUpdates) func(*Table) *Table {
+	if !after.OK {
+		return func(t *Table) *Table { return t }
+	}
+	what, ms := fmt.Sprintf("store %q", rows.Name), after.Value.Milliseconds()
+	if ms < 1 {
+		plan.GraphOf(in.T).Fail(plan.Site(), "%s: rows can't expire after %s, which is less than a millisecond", what, after.Value)
+	}
+	keys := in.KeySerde(what)
+	alarms := addKeyTimers(in.T, rows.Name+"-expiry", keys.Suffix)
+	rows.Rules.RetentionMs = ms
+	rows.Drains = true // no record that is read again would send a lost deletion
+	life := &expiryRule{ms: ms}
+	deletions := in.Then("expire", alarms.Name, in.With(value), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		e := &expirer{life: ms, reached: plan.NoTime, keys: keys, rows: storeOf(env, rows.Name), value: value, expiredKey: in.Key.New(), expiredValue: value.New()}
+		e.timers = openKeyTimers(env.Store(alarms.Name), e.rows.PrefetcherOf(nil, nil))
+		if e.env, e.watermark = env, env.Watermark(n); life.watched {
+			e.replaced = env.Observed(n)
+		}
+		if later == nil {
+			e.rows.ExpectChurn()
+			e.next = flow.Guard(env, n, next)
+		} else { // the next commit finds each deletion in the store
+			e.next = later.keeper(env)
+		}
+		e.chunks.Rest, e.chunks.Expires = func() error { return e.expire(e.now()) }, true
+		e.chunks.Crowded = e.crowded
+		env.InPortions(n, &e.chunks)
+		env.AtTime(n, func() int64 { return plan.After(e.timers.next(), ms) }, e.advance)
+		e.node = n
+		e.punctuate()
+		e.endSweep = env.Schedule(n, plan.Schedule{Wall: true, Every: sweepEvery, Start: plan.NoTime}, func(int64) error { return e.sweep(e.now()) })
+		return func(r flow.Record) error { return e.beforeUpdate(r.Key, r.Timestamp) }
+	}, rows, alarms)
+	life.node, deletions.Node.UsesStreamTime, deletions.Node.Expires = deletions.Node, true, true
+	return func(t *Table) *Table {
+		t.changes = flow.Merge(t.changes, deletions)
+		t.asOf, t.expiry = unexpired(t.rows, ms), life
+		return t
+	}
+}
+
+// unexpired looks rows up for the records of a stream, whose own time may be the one that ends a row.
+func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
+	return func(env plan.Env) AsOf {
+		find := rows(env)
+		return func(key any, _ int64) (any, error) {
+			row, timestamp, err := find(key)
+			if timestamp+life <= env.StreamTime() {
+				row = nil
+			}
+			return row, err
+		}
+	}
+}
+
+// An expirer deletes the rows of one task. Each row has a timer that is not after its timestamp. The timer is moved when
+// it is due, not with each update.
+type expirer struct {
+	life   int64
+	keys   serde.Untyped
+	rows   *state.KeyValueCore
+	timers *keyTimers
+	next   flow.Entry // nil: nothing takes each deletion
+	key    []byte     // encoded; reused
+
+	value                    *state.Type
+	expiredKey, expiredValue any // places for a deletion
+
+	env       plan.Env
+	node      *plan.Node
+	cancel    func() // the punctuation
+	watermark plan.Watermark
+	reached   int64  // by the watermark
+	replaced  *int64 // see life.watched; nil: nobody watches
+
+	swept    []byte // where the sweep goes on
+	allTimed bool   // the sweep has ended
+	endSweep func()
+
+	chunks plan.Portions
+}
+
+// now returns the time by which rows expire. That is the step's own watermark if windows rely on the times of the deletions.
+func (e *expirer) now() int64 {
+	if e.watermark.Follows && !e.watermark.Lapsed() {
+		return e.reached
+	}
+	return e.env.StreamTime()
+}
+
+// punctuate has rows expire whenever stream time moves, and first after the record in hand.
+func (e *expirer) punctuate() {
+	e.cancel = e.env.Schedule(e.node, plan.Schedule{Every: 1, Start: plan.NoTime}, func(at int64) error { return e.expire(min(at, e.now())) })
+}
+
+// advance moves the watermark without a record.
+func (e *expirer) advance(to int64) error {
+	e.reached = max(e.reached, to)
+	return e.expire(to)
+}
+
+// beforeUpdate runs before a record changes the row of key.
+func (e *expirer) beforeUpdate(key any, timestamp int64) (err error) {
+	e.reached = max(e.reached, e.watermark.With(timestamp))
+	if err := e.expire(e.now()); err != nil || e.keys.IsNull(key) {
+		return err
+	}
+	if timestamp+e.life <= e.now() { // else the sweep might delete its row, at any time of day
+		e.cancel()
+		e.punctuate()
+	}
+	if e.allTimed || e.replaced != nil {
+		if e.hasRow(key) && e.allTimed {
+			return nil
+		}
+	}
+	if e.key, err = e.keys.Append(e.key[:0], key); err != nil {
+		return err
+	}
+	return e.timers.set(e.key, timestamp)
+}
+
+// hasRow reports whether key has a row, whose timestamp never goes back. It notes that for who watches, and leaves an
+// error to the next step, which reads the same row.
+func (e *expirer) hasRow(key any) bool {
+	c, err := e.rows.Entry(key)
+	if err == nil && e.replaced != nil {
+		*e.replaced = c.Timestamp
+	}
+	return err == nil && c.OK
+}
+
+// expire deletes the rows whose life is over.
+func (e *expirer) expire(now int64) error {
+	for now != plan.NoTime {
+		encoded, at, ok, err := e.timers.take(now - e.life)
+		if err == nil && ok {
+			err = e.check(encoded, at)
+		}
+		if err != nil || !ok || e.chunks.EndsAfter(1) {
+			return err
+		}
+	}
+	return nil
+}
+
+// crowded is the Crowded of the step's portions. If a new version has shortened the life, a record of any time finds them due.
+func (e *expirer) crowded(rows int) int64 {
+	if e.watermark.Follows { // its timer runs before the record anyway
+		return math.MaxInt64
+	}
+	if at := min(e.timers.crowded(rows), math.MaxInt64-e.life) + e.life; at > e.now() {
+		return at
+	}
+	return 0
+}
+
+// check deletes the row of a timer that is due, or moves the timer if the row is younger.
+func (e *expirer) check(encoded []byte, at int64) error {
+	if err := e.rows.DecodeKey(e.expiredKey, encoded); err != nil {
+		return fmt.Errorf("a row that expires: %w", err)
+	}
+	c, err := e.rows.EntryAt(encoded)
+	if err != nil {
+		return err
+	}
+	if c.OK && c.Timestamp > at {
+		return e.timers.move(encoded, at, c.Timestamp)
+	}
+	if err := e.timers.remove(encoded, at); err != nil || !c.OK {
+		return err
+	}
+	r := flow.Record{Key: e.expiredKey, Old: flow.Keep(e.value, e.expiredValue, e.rows.Value(c)), Timestamp: c.Timestamp + e.life}
+	if e.replaced != nil {
+		*e.replaced = c.Timestamp
+	}
+	if e.rows.Set(c, nil, r.Timestamp); e.next == nil {
+		return nil
+	}
+	return e.next(r)
+}
+
+// A sweep reads so many rows every so many ms, which leaves most of a worker to the records.
+const sweepRows, sweepEvery = 2048, 100
+
+// sweep gives timers to the next rows that have none. It passes the table once after each start: rows may be older than
+// the option, and under at-least-once a crash may have kept a row and lost its timer.
+func (e *expirer) sweep(now int64) (err error) {
+	sc, err := e.rows.Raw().Scan(state.Span{First: e.swept})
+	if err != nil {
+		return err
+	}
+	defer sc.Close()
+	for range sweepRows {
+		if !sc.Next() {
+			e.endSweep()
+			e.allTimed = sc.Err() == nil
+			break
+		}
+		e.swept = append(e.swept[:0], sc.Place()...)
+		if err := e.timers.repair(e.swept, sc.Timestamp()); err != nil {
+			return err
+		}
+	}
+	if sc.Err() != nil {
+		return sc.Err()
+	}
+	return e.expire(now)
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/dsl/timers"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// keyTimers has one timer for each encoded key. A timer is two rows of a store, whose values are its time:
+//
+//	0 | time, uint64 | key   finds the earliest timers
+//	1 | key                  finds the timer of a key; a row of the first kind with another time is void
+type keyTimers struct {
+	store *state.KeyValueStore[[]byte, int64]
+	queue *timers.Queue[[]byte]
+	row   []byte // a key of the store; reused
+}
+
+const (
+	timersByTime byte = iota
+	timersByKey
+	timerKeyAt = 1 + 8
+)
+
+// addKeyTimers registers their store. suffix is that of the keys' serde.
+func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
+	def := addKeyValueStore(t, name, state.CodecOf(rawBytes), state.CodecOf(serde.Int64))
+	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
+	def.Prefetchers = func(open state.Core) []state.Prefetcher {
+		return []state.Prefetcher{state.KeyValueCoreOf(open).PrefetcherOf([]byte{timersByKey}, nil)}
+	}
+	return def
+}
+
+// openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
+func openKeyTimers(open state.Core, rows state.Prefetcher) *keyTimers {
+	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
+	t.store.ExpectChurn()
+	t.queue = timers.NewKeyQueue(t.scan, nil, func(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)
+	return t
+}
+
+func (t *keyTimers) byTime(key []byte, at int64) []byte {
+	t.row = append(binary.BigEndian.AppendUint64(append(t.row[:0], timersByTime), uint64(at)), key...)
+	return t.row
+}
+
+func (t *keyTimers) byKey(key []byte) []byte {
+	t.row = append(append(t.row[:0], timersByKey), key...)
+	return t.row
+}
+
+// set sets the timer of key, unless it has one that is not later.
+func (t *keyTimers) set(key []byte, at int64) error {
+	c, err := t.store.Cell(t.byKey(key))
+	if err != nil || c.OK && c.Value <= at {
+		return err
+	}
+	t.store.Set(c, at, at)
+	return t.enqueue(key, at)
+}
+
+// repair is set for a timer of which one row may be lost.
+func (t *keyTimers) repair(key []byte, at int64) error {
+	was, _, ok, err := t.store.Get(t.byKey(key))
+	switch {
+	case err != nil:
+		return err
+	case ok && was <= at:
+		return t.enqueue(key, was)
+	}
+	return t.set(key, at)
+}
+
+func (t *keyTimers) enqueue(key []byte, at int64) error {
+	c, err := t.store.Cell(t.byTime(key, at))
+	if err != nil || c.OK {
+		return err
+	}
+	t.store.Set(c, at, at)
+	t.queue.Add(at, 0, append([]byte{}, key...))
+	return nil
+}
+
+// take takes the earliest timer out of the order of time, if it is not after now. It may be void. The caller moves or
+// removes it.
+func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
+	due, ok, err := t.queue.Take(now)
+	if err != nil || !ok {
+		return nil, 0, false, err
+	}
+	return due.Row, due.At, true, t.store.Delete(t.byTime(due.Row, due.At), due.At)
+}
+
+// move moves a timer that was taken to a later time, unless it is void.
+func (t *keyTimers) move(key []byte, at, to int64) error {
+	c, err := t.store.Cell(t.byKey(key))
+	if err != nil || !c.OK || c.Value != at {
+		return err
+	}
+	t.store.Set(c, to, to)
+	return t.enqueue(key, to)
+}
+
+// remove makes all timers of key void.
+func (t *keyTimers) remove(key []byte, at int64) error { return t.store.Delete(t.byKey(key), at) }
+
+func (t *keyTimers) next() int64 { return t.queue.Next() }
+
+func (t *keyTimers) crowded(rows int) int64 { return t.queue.Crowded(rows) }
+
+// scan is the [timers.Scan] of the timers in the store.
+func (t *keyTimers) scan(from int64, first *[]byte, fn func(at, number int64, key []byte) bool) error {
+	begin := slices.Clone(t.byTime(nil, max(from, 0)))
+	if first != nil {
+		begin = append(begin, *first...)
+	}
+	sc := t.store.Range(opt.Some(begin), opt.Some(t.byTime(nil, math.MaxInt64)), state.Forward)
+	defer sc.Close()
+	for sc.Next() {
+		if len(sc.Key()) < timerKeyAt {
+			return fmt.Errorf("timer of a row that expires: %w", state.ErrDamaged)
+		}
+		if !fn(sc.Value(), 0, slices.Clone(sc.Key()[timerKeyAt:])) {
+			break
+		}
+	}
+	return sc.Err()
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
+)
+
+// A Global is a global table: every instance holds all of its rows.
+type Global struct {
+	name string
+	keys serde.Untyped
+	own  *plan.Store
+}
+
+// NewGlobal adds a global table that is read from a topic, with a store of that name.
+func NewGlobal[K, V any](t *processor.Topology, name string, in *topic.Untyped, options *Options) *Global {
+	def, keys, values := addGlobal(t, name, in, flow.TypesOf[K, V](), *options)
+	def.Open = func(base state.Base, o state.Options) state.Core {
+		return openGlobal(name, serde.Restore[K](keys), serde.Restore[V](values), base, o)
+	}
+	return &Global{name: name, keys: keys, own: def}
+}
+
+// addGlobal adds the source and the store of a global table.
+func addGlobal(t *processor.Topology, name string, in *topic.Untyped, types flow.Types, o Options) (def *plan.Store, keys, values serde.Untyped) {
+	what := fmt.Sprintf("store %q", name)
+	o.reject(t, "a global table", "Versioned", "DeleteIf", "Emit", "Retention", "PartitionedBy", "Values", "Store")
+	if flow.Windowed(types.Key.Reflect()) {
+		o.requireExpiry(t, what+" (ktable.GlobalWith takes options)")
+	}
+	flow.CheckTopic(t, in)
+	if len(in.Values.Stored().Encoding()) > 1 {
+		plan.GraphOf(t).Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name)
+	}
+	rows := rowSource(t, in, types)
+	rows.Node.Global = true
+	rows.Node.Table = !rows.Node.Keyless && !o.AllowRetention
+	keys, values = rows.KeySerde(what), in.Values.Kept(plan.GraphOf(t).Schemas, false)
+	def = addKeyValueStore(t, name, types.Key.Codec(keys), types.Value.Codec(values))
+	addExpiry(rows, def, types.Value, o.Expire, nil)
+	expires, life := o.Expire.OK, o.Expire.Value.Milliseconds()
+	rows.Then("global-table", name, types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
+		store := storeOf(env, name)
+		return func(r flow.Record) error {
+			if keys.IsNull(r.Key) {
+				env.Drop(n, "null key")
+				return nil
+			}
+			if !expires {
+				return store.Put(r.Key, r.Value, r.Timestamp)
+			}
+			e, err := store.Entry(r.Key)
+			if err != nil {
+				return err
+			}
+			timestamp := laterTime(r.Timestamp, e.OK, e.Timestamp)
+			if timestamp <= env.StreamTime()-life { // it has expired already
+				r.Value = nil
+			}
+			store.Set(e, r.Value, timestamp)
+			return nil
+		}
+	}, def)
+	return def, keys, values
+}
+
+// OwnStore returns the store that holds the rows.
+func (g *Global) OwnStore() *plan.Store { return g.own }
+
+// Keys returns the serde of the table's keys.
+func (g *Global) Keys() serde.Untyped { return g.keys }
+
+// GlobalRows returns one task's lookup of the rows of g. K and V must be the types that g was created with.
+func GlobalRows[K, V any](g *Global, env plan.Env) Rows[K, V] {
+	return env.Global(g.name).(*globalStore[K, V]).rows()
+}

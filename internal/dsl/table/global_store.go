@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/millrace/millrace/internal/dsl/rowcache"
+	"github.com/millrace/millrace/internal/sys/pointers"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A globalStore has the rows of a global table. One goroutine writes it, and all tasks read what is committed. The cache of
+// the embedded store would serve only the writer, so its memory goes to one that the tasks share.
+type globalStore[K, V any] struct {
+	*state.KeyValueCore
+	raw     state.RawView
+	keys    serde.Serde[K]
+	values  serde.Serde[V]
+	cache   *rowcache.Cache[globalRow[V]]
+	decoded bool  // the cache has values, not their bytes: a joiner cannot change them
+	packing int64 // while PackView needs more calls: its limit
+}
+
+// A globalRow is a cached row, or the lack of one.
+type globalRow[V any] struct {
+	value     opt.V[V]
+	timestamp int64
+	encoded   []byte
+}
+
+func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base state.Base, o state.Options) *globalStore[K, V] {
+	store := state.NewKeyValueCore(name, state.CodecOf(keys), state.CodecOf(values), base, o)
+	s := &globalStore[K, V]{
+		KeyValueCore: store, raw: store.Raw(), keys: keys, values: values,
+		cache: rowcache.New[globalRow[V]](), decoded: pointers.Immutable(reflect.TypeFor[V]()),
+	}
+	if store.PackEarly() {
+		s.packing = math.MaxInt64
+	}
+	return s
+}
+
+// Commit implements [state.Core].
+func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
+	err := s.KeyValueCore.Commit(l, h) // even after an error, readers may see the layer
+	if l == nil {
+		return err
+	}
+	s.cache.Forget(func(yield func([]byte) bool) {
+		_ = l.Each(func(c state.Change) error { yield(c.Key); return nil }) // Forget takes all keys
+	})
+	s.Shrink(0)
+	return err
+}
+
+// packedPerCached bounds the packed rows by the cache that lookups have outgrown: few rows of a large table may be in use.
+const packedPerCached = 64
+
+// Trim fits the cache to the keys in use, and to the store's share of the memory. Packed rows are smaller and faster to find.
+// But they are decoded for each lookup, so values that the cache has decoded are packed only when it cannot grow.
+func (s *globalStore[K, V]) Trim() {
+	switch outgrown, enlarged := s.cache.Fit(s.Reserve); {
+	case outgrown > 0 && !enlarged:
+		s.packing = math.MaxInt64
+	case outgrown > 0 && !s.decoded:
+		s.packing = max(s.packing, packedPerCached*outgrown)
+	}
+	if s.packing > 0 && !s.PackView(s.packing) {
+		s.packing = 0
+	}
+	s.Bytes() // tells the budget
+}
+
+// rows returns the lookup of one task.
+func (s *globalStore[K, V]) rows() Rows[K, V] {
+	encoded, read := []byte{}, s.read
+	return func(key K) (none opt.V[V], _ int64, _ error) {
+		b, err := s.keys.Append(encoded[:0], key)
+		if err != nil {
+			return none, 0, fmt.Errorf("store %s: encode key: %w", s.Name(), err)
+		}
+		if encoded = b; !s.decoded {
+			if value, timestamp, ok, known := s.raw.Packed(encoded); known {
+				return s.decode(value, timestamp, ok)
+			}
+		}
+		row, err := s.cache.Get(encoded, read)
+		if err != nil {
+			return none, 0, err
+		}
+		if s.decoded {
+			return row.value, row.timestamp, nil
+		}
+		return s.decode(row.encoded, row.timestamp, row.value.OK)
+	}
+}
+
+// read returns a committed row as it is cached, and the memory that it points to.
+func (s *globalStore[K, V]) read(key []byte) (row globalRow[V], bytes int, err error) {
+	if !s.decoded {
+		row.encoded, row.timestamp, row.value.OK, err = s.raw.Get(key)
+		return row, cap(row.encoded), err
+	}
+	value, timestamp, ok, known := s.raw.Packed(key)
+	if !known {
+		value, timestamp, ok, err = s.raw.Get(key)
+	}
+	if err == nil {
+		row.value, row.timestamp, err = s.decode(value, timestamp, ok)
+	}
+	return row, len(value), err
+}
+
+func (s *globalStore[K, V]) decode(value []byte, timestamp int64, ok bool) (row opt.V[V], _ int64, err error) {
+	if !ok {
+		return row, 0, nil
+	}
+	v, err := s.values.Decode(value)
+	if err != nil {
+		return row, 0, fmt.Errorf("store %s: decode value: %w", s.Name(), err)
+	}
+	return opt.Some(v), timestamp, nil
+}

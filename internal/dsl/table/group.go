@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
+	"github.com/millrace/millrace/internal/dsl/exactsum"
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// A Grouped is a table whose rows are brought together by another key. Its aggregations are tables as well,
+// which follow each change of a row: the row's old value is taken out of its group, and the new one is added.
+type Grouped struct {
+	changes flow.Stream
+	values  serde.Untyped
+	windows bool // the rows are windows, which end without a deletion
+}
+
+// GroupBy groups the rows by another key, which f computes. A row whose group is null is in none.
+//
+//	orders.GroupBy("by-region", func(_ string, o Order) string { return o.Region }).
+//		Aggregate("revenue", agg.Sum(func(o Order) int64 { return o.Cents }))
+//
+// Changes go through the repartition topic <application id>-<name>-repartition. If the table can't tell
+// what it has sent on before, as a join by foreign key without [Store], its rows are kept in the store <name>-rows.
+// Aggregations of a table of windows need [Expire] or [NoExpiry], and such a table gets no <name>-rows: it needs a [Store].
+func GroupBy[K, V, K2 any](t *Table, name string, f func(K, V) K2, keys serde.Serde[K2]) *Grouped {
+	what := fmt.Sprintf("group %q", name)
+	values := flow.Values(t.changes.T, t.values, t.changes.Value, what)
+	from := materializeIf(t.oldUnreliable, t, name+"-rows")
+	from.old.require()
+	types := flow.TypesOf[K2, flow.Change[V]]() // from here on a change is the value of a record
+	keys = flow.KeySerde[K2](flow.Stream{T: from.changes.T, Types: types, Keys: serde.Erase(keys)}, what)
+	grouped := from.changes.Then("group-by", "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		g := &grouping[K, K2, V]{of: keyExtractor[K, V, K2]{f, keys}, next: flow.Send[K2, flow.Change[V]](flow.Guard(env, n, next))}
+		return flow.TakeChanges(g.process)
+	})
+	grouped.Node.Retracts = true
+	grouped.Keys, grouped.Values = serde.Erase(keys), serde.Erase(changeSerde(serde.Restore[V](values)))
+	return &Grouped{grouped.Repartition(name), values, t.closes != nil || t.windowRows}
+}
+
+// A grouping is a GroupBy in one task.
+type grouping[K, K2, V any] struct {
+	of       keyExtractor[K, V, K2]
+	next     flow.Next[K2, flow.Change[V]]
+	from, to []byte // encoded groups; reused
+}
+
+// process follows KTableRepartitionMap of Kafka Streams: a row that stays in its group is one change, one that
+// goes to another is taken out first.
+func (g *grouping[K, K2, V]) process(r processor.Record[K, flow.Change[V]]) error {
+	was, out, err := g.of.row(r.Key, r.Value.Old, &g.from)
+	if err != nil {
+		return err
+	}
+	now, in, err := g.of.row(r.Key, r.Value.New, &g.to)
+	if err != nil {
+		return err
+	}
+	send := func(group K2, c flow.Change[V]) error {
+		return g.next(processor.Record[K2, flow.Change[V]]{Key: group, Value: c, Timestamp: r.Timestamp, Headers: r.Headers})
+	}
+	if out && in && bytes.Equal(g.from, g.to) {
+		return send(now, r.Value)
+	}
+	if out {
+		if err := send(was, flow.Change[V]{Old: r.Value.Old}); err != nil {
+			return err
+		}
+	}
+	if in {
+		return send(now, flow.Change[V]{New: r.Value.New})
+	}
+	return nil
+}
+
+// Count counts the rows of each group in the store of that name. A group without rows stays, with 0; with
+// [DeleteIf] it goes.
+func CountGroups[V any](g *Grouped, name string, options *Options) *Table {
+	return g.aggregate("count", name, regroup(agg.Count[V]()), options)
+}
+
+// Reduce combines the values of each group. The first value is the first result; then add gets the result so far
+// and a value that has come, and remove the result so far and a value that has gone.
+func ReduceGroups[V any](g *Grouped, name string, add, remove func(V, V) V, options *Options) *Table {
+	next := func(a opt.V[V], c flow.Change[V]) opt.V[V] {
+		if c.Old.OK && a.OK {
+			a.Value = remove(a.Value, c.Old.Value)
+		}
+		switch {
+		case !c.New.OK:
+			return a
+		case !a.OK:
+			return c.New
+		}
+		return opt.Some(add(a.Value, c.New.Value))
+	}
+	options.DefaultValues(g.values)
+	return g.aggregate("reduce", name, Updater{Result: state.TypeOf[V](), Next: UpdateOf(next)}, options)
+}
+
+// Aggregate folds the values of each group with an aggregator of package agg that can take values out again.
+func AggregateGroups[V, A any](g *Grouped, name string, a agg.WithRemove[V, A], options *Options) *Table {
+	return g.aggregate("aggregate", name, regroup(a), options)
+}
+
+func (g *Grouped) aggregate(op, name string, updater Updater, options *Options) *Table {
+	o := *options
+	updater.IgnoresOrder = true // values are taken out in any order, and the changes of one row keep theirs
+	o.reject(g.changes.T, "groups of a table", "Retention")
+	if !g.windows {
+		o.reject(g.changes.T, "groups of a table without windows, which last as long as their rows", "Expire")
+		o.NoExpiry = true
+	} else {
+		o.requireExpiry(g.changes.T, fmt.Sprintf("%s %q of groups", op, name))
+	}
+	return Aggregate(g.changes, op, name, updater, &o)
+}
+
+// regroup returns the steps of a for changes of rows. Nothing is taken out of a group that has no result.
+func regroup[V, A any](a agg.WithRemove[V, A]) Updater {
+	next := func(old opt.V[A], c flow.Change[V]) opt.V[A] {
+		out, in := old.OK && c.Old.OK, c.New.OK
+		switch {
+		case !old.OK && !in:
+			return old
+		case !old.OK:
+			return opt.Some(a.AddOwned(a.Init(), c.New.Value))
+		case out && in:
+			return opt.Some(a.Replace(old.Value, c.Old.Value, c.New.Value))
+		case out:
+			return opt.Some(a.Subtract(old.Value, c.Old.Value))
+		case in:
+			return opt.Some(a.Add(old.Value, c.New.Value))
+		}
+		return old
+	}
+	traits := aggtraits.Of[V, A](a)
+	updater := Updater{Result: state.TypeOf[A](), Check: traits.Check, Next: UpdateOf(next)}
+	if change := traits.Exact; change != nil {
+		updater.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
+			switch c := value.(*flow.Change[V]); {
+			case old != nil:
+				*now.(*A) = change(*old.(*A), sum, c.Old, c.New)
+			case c.New.OK:
+				*now.(*A) = change(a.Init(), sum, opt.None[V](), c.New)
+			default:
+				return false
+			}
+			return true
+		}
+	}
+	if !traits.InPlace {
+		return updater
+	}
+	updater.Change = UpdateOf(func(old opt.V[A], c flow.Change[V]) opt.V[A] {
+		if !old.OK {
+			return next(old, c)
+		}
+		if c.Old.OK {
+			old.Value = a.SubtractOwned(old.Value, c.Old.Value)
+		}
+		if c.New.OK {
+			old.Value = a.AddOwned(old.Value, c.New.Value)
+		}
+		return old
+	})
+	return updater
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/state"
+)
+
+// A joiner returns the result of two rows, which it has put at place, or nil. Either row may be nil.
+type joiner = func(place, a, b any) any
+
+// Join follows KTableKTableInnerJoin and its neighbours of Kafka Streams: a step behind each table
+// joins its changes with the row that the other table has. aAlone and bAlone say whose rows make a result
+// without a match.
+func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type, f func(result, a, b any), options *Options) *Table {
+	flow.CheckWindowSizes(a.changes.T, a.changes.Keys.Name, b.changes.Keys.Name)
+	a, b = operand(a), operand(b)
+	aStores, bStores := a.Stores(), b.Stores()
+	lefts, rights := delayedOf(a), delayedOf(b)
+	as, bs := lefts.rows, rights.rows
+	join := func(place, l, r any) any {
+		if l == nil && (!bAlone || r == nil) || r == nil && !aAlone {
+			return nil
+		}
+		f(place, l, r)
+		return place
+	}
+	vague := a.oldUnreliable || b.oldUnreliable || a.emitsLate || b.emitsLate || writtenUpstream(a.changes.Node, bStores) || writtenUpstream(b.changes.Node, aStores)
+	need := &oldValueNeed{upstream: []*oldValueNeed{a.old, b.old}}
+	left := joinSide(a, op, aAlone, vague, bs, bStores, need, value, join)
+	right := joinSide(b, op, bAlone, vague, as, aStores, need, value, func(place, r, l any) any { return join(place, l, r) })
+	lefts.feed(left.Node, b.changes.Node)
+	rights.feed(right.Node, a.changes.Node)
+	out := flow.Merge(left, right)
+	if out.Keys = a.changes.Keys; !out.Keys.Valid() {
+		out.Keys = b.changes.Keys
+	}
+	return applyJoinOptions(op, *options, &Table{
+		changes: out, old: need, stores: slices.Concat(aStores, bStores), oldUnreliable: vague, emitsLate: a.emitsLate || b.emitsLate, closes: lastToClose(a.closes, b.closes),
+		windowRows: a.windowRows || b.windowRows,
+		rows:       joinedRows(as, bs, value, join),
+		earlierRows: func(reader *plan.Node) func(plan.Env) Lookup {
+			return joinedRows(earlierRowsFor(a, reader), earlierRowsFor(b, reader), value, join)
+		},
+	})
+}
+
+// joinedRows looks the rows of a join up in its two tables.
+func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value *state.Type, join joiner) func(plan.Env) Lookup {
+	return func(env plan.Env) Lookup {
+		as, bs, place := lefts(env), rights(env), value.New()
+		return func(key any) (any, int64, error) {
+			l, at, err := as(key)
+			if err != nil {
+				return nil, 0, err
+			}
+			r, rightAt, err := bs(key)
+			if l == nil {
+				at = rightAt
+			}
+			return join(place, l, r), laterTime(at, r != nil, rightAt), err
+		}
+	}
+}
+
+// writtenUpstream reports whether records that reach n may have changed one of the stores on their way. Then one record changes both
+// sides of a join, and each side sees the other's new row before that change has come.
+func writtenUpstream(n *plan.Node, stores []*plan.Store) bool {
+	return slices.ContainsFunc(n.Upstream(), func(up *plan.Node) bool {
+		return slices.ContainsFunc(stores, func(s *plan.Store) bool { return s.Name == up.Name }) // the step that writes it
+	})
+}
+
+// lastToClose returns when the windows of a join close, nil unless both tables have windows.
+func lastToClose(a, b *closeRule) *closeRule {
+	switch {
+	case a == nil || b == nil:
+		return nil
+	case a.grace < b.grace:
+		return b
+	}
+	return a
+}
+
+// joinSide joins the changes of t with the rows of the other table. alone says that a row of t makes a
+// result without a match. With vague a deletion is sent on even where there seems to be no result: the other row may
+// be gone by now, though its own change has not come.
+func joinSide(t *Table, op string, alone, vague bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldValueNeed, value *state.Type, join joiner) flow.Stream {
+	if t.emitsLate {
+		t.old.requireAll()
+	}
+	if alone {
+		t.old.requireOfDeletions()
+	}
+	return t.changes.Then(op, "", t.changes.With(value), func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		rows, old, now := other(env), value.New(), value.New()
+		return func(r flow.Record) error {
+			match, at, err := rows(r.Key)
+			if err != nil {
+				return err
+			}
+			unmatched := alone && (r.Old != nil || r.Value != nil) || vague && r.Value == nil
+			if match == nil && !unmatched {
+				return nil
+			}
+			c := flow.Record{Key: r.Key, Value: join(now, r.Value, match), Timestamp: laterTime(r.Timestamp, match != nil, at), Headers: r.Headers}
+			if need.on {
+				c.Old = join(old, r.Old, match)
+			}
+			return next(c)
+		}
+	}, stores...)
+}
+
+// laterTime returns the later of two times, of which the second is one only if ok is true.
+func laterTime(at int64, ok bool, other int64) int64 {
+	if ok {
+		return max(at, other)
+	}
+	return at
+}
+
+// applyJoinOptions applies the options of a join to its table.
+func applyJoinOptions(what string, o Options, t *Table) *Table {
+	o.reject(t.changes.T, "a join", "Emit", "Retention", "DeleteIf")
+	if o.Store != "" {
+		return materialize(t, o.Store, o)
+	}
+	o.reject(t.changes.T, "a join without ktable.Store", "Versioned", "Expire")
+	if o.Values != nil {
+		t.values = valuesOf(t.changes.T, o, t.changes.Value, what)
+	}
+	return t
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/serde"
+)
+
+// A keyExtractor computes another key from a row: that of its group, or the foreign key of a join.
+type keyExtractor[K, V, K2 any] struct {
+	of   func(K, V) K2
+	keys serde.Serde[K2]
+}
+
+// row returns the other key of a row, and puts its encoding into buf. ok is false if there is no row, or if
+// its other key is null.
+func (k *keyExtractor[K, V, K2]) row(key K, row opt.V[V], buf *[]byte) (other K2, ok bool, err error) {
+	if !row.OK {
+		return other, false, nil
+	}
+	other = k.of(key, row.Value)
+	if k.keys.IsNull != nil && k.keys.IsNull(other) {
+		return other, false, nil
+	}
+	*buf, err = k.keys.Append((*buf)[:0], other)
+	return other, err == nil, err
+}

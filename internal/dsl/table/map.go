@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/pointers"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// Filter implements ktable.KTable.Filter.
+func Filter(t *Table, keep func(key, value any) bool, options *Options) *Table {
+	return derive(t, "filter", t.changes.Value, t.values, true, keeping(keep), *options)
+}
+
+// Map returns the table of the rows that f makes of the rows of t. dropsRows says that f may return nil.
+func Map(t *Table, value *state.Type, dropsRows bool, f Mapper, options *Options) *Table {
+	return derive(t, "map-values", value, serde.Untyped{}, dropsRows, f, *options)
+}
+
+// A Mapper returns what becomes of a row: value itself, a new one that it has put at place, or nil.
+type Mapper func(place, key, value any) any
+
+// keeping returns the mapper that leaves rows out.
+func keeping(keep func(key, value any) bool) Mapper {
+	return func(_, key, value any) any {
+		if !keep(key, value) {
+			return nil
+		}
+		return value
+	}
+}
+
+// apply is f for a row that may not be there.
+func (f Mapper) apply(place, key, row any) any {
+	if row == nil {
+		return nil
+	}
+	return f(place, key, row)
+}
+
+// Derive is mapRows for the program. If f leaves rows out, the operator needs the old values to tell a row that was left out
+// before. A store of windows is a table of its own, so that it can expire.
+func derive(t *Table, op string, value *state.Type, known serde.Untyped, dropsRows bool, f Mapper, o Options) *Table {
+	own, storesWindows := o, o.Store != "" && t.windowRows
+	if storesWindows {
+		own = Options{Values: o.Values}
+	}
+	out := mapRows(t, op, value, known, f, own)
+	if dropsRows && t.rows != nil {
+		out.old.require()
+	}
+	if !storesWindows {
+		return out
+	}
+	o.Values = &out.values
+	return materialize(out, o.Store, o)
+}
+
+// mapRows follows KTableFilter and KTableMapValues of Kafka Streams, but for rows that are
+// left out before and after a change: a table behind a store knows both, and sends nothing.
+// Kafka Streams sends a deletion, unless the filter has a store of its own.
+func mapRows(t *Table, op string, value *state.Type, known serde.Untyped, f Mapper, o Options) *Table {
+	o.reject(t.changes.T, "a table that is filtered or mapped: give it to the table before", "Versioned", "Expire", "DeleteIf")
+	if o.Store != "" {
+		t = latestVersions(t)
+	}
+	if o.Values != nil || o.Store != "" {
+		o.Values = cmp.Or(o.Values, &known)
+		known = valuesOf(t.changes.T, o, value, fmt.Sprintf("store %q", o.Store))
+	}
+	need := &oldValueNeed{upstream: []*oldValueNeed{t.old}}
+	rows, asOf, life, defs := mapped(t.rows, value, f), mappedAsOf(t.asOf, value, f), t.expiry, t.stores
+	var own *plan.Store
+	var uses []*plan.Store
+	if o.Store != "" {
+		keys := t.changes.KeySerde(fmt.Sprintf("store %q", o.Store))
+		own = addKeyValueStore(t.changes.T, o.Store, t.changes.Key.Codec(keys), value.Codec(known))
+		uses = []*plan.Store{own}
+		rows, asOf, life, defs = storeRows(o.Store, value), nil, nil, uses
+	}
+	out := t.changes.Then(op, o.Store, t.changes.With(value), func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		var store *state.KeyValueCore
+		if o.Store != "" {
+			store = storeOf(env, o.Store)
+		}
+		old, now := value.New(), value.New()
+		return func(r flow.Record) error {
+			c := r
+			if c.Value, c.Old = f.apply(now, r.Key, r.Value), nil; need.on || need.deletions {
+				c.Old = f.apply(old, r.Key, r.Old)
+				if !t.oldUnreliable && !need.all && t.history == nil && c.Old == nil && c.Value == nil && (op == "filter" || r.Value != nil) {
+					return nil
+				}
+			}
+			if store != nil {
+				if err := store.Put(c.Key, c.Value, c.Timestamp); err != nil {
+					return err
+				}
+			}
+			return next(c)
+		}
+	}, uses...)
+	out.Keys, out.Node.Use = t.changes.Keys, plan.Use{PassesValues: own == nil, DigestsValues: pointers.None(value.Reflect()), BorrowsHeaders: true}
+	var parts rowsFor
+	if t.earlierRows != nil && own == nil {
+		parts = func(reader *plan.Node) func(plan.Env) Lookup { return mapped(t.earlierRows(reader), value, f) }
+	}
+	return &Table{changes: out, values: known, old: need, rows: rows, earlierRows: parts, asOf: asOf, expiry: life, history: t.history, stores: defs, own: own, closes: t.closes, emitsLate: t.emitsLate && own == nil, oldUnreliable: t.oldUnreliable, windowRows: t.windowRows}
+}
+
+// mapped looks rows up in the table that they are made of.
+func mapped(rows func(plan.Env) Lookup, value *state.Type, f Mapper) func(plan.Env) Lookup {
+	if rows == nil {
+		return nil
+	}
+	return func(env plan.Env) Lookup {
+		up, place := rows(env), value.New()
+		return func(key any) (any, int64, error) {
+			row, timestamp, err := up(key)
+			return f.apply(place, key, row), timestamp, err
+		}
+	}
+}
+
+// mappedAsOf is mapped for rows as they were at a time.
+func mappedAsOf(asOf func(plan.Env) AsOf, value *state.Type, f Mapper) func(plan.Env) AsOf {
+	if asOf == nil {
+		return nil
+	}
+	return func(env plan.Env) AsOf {
+		up, place := asOf(env), value.New()
+		return func(key any, at int64) (any, error) {
+			row, err := up(key, at)
+			return f.apply(place, key, row), err
+		}
+	}
+}

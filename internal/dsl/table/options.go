@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
+)
+
+// An Option sets one of the [Options] of a table.
+type Option interface {
+	GlobalOption
+	forAnyTable()
+}
+
+// A GlobalOption sets one of the [Options] of a global table.
+type GlobalOption interface{ apply(*Options) }
+
+// An OptionFunc is an [Option].
+type OptionFunc func(*Options)
+
+func (f OptionFunc) apply(o *Options) { f(o) }
+func (OptionFunc) forAnyTable()       {}
+
+// Apply applies options to o, and returns o.
+func Apply[O GlobalOption](o *Options, options []O) *Options {
+	for _, option := range options {
+		option.apply(o)
+	}
+	return o
+}
+
+// DefaultValues sets the serde of the table's values, unless an option has set one or values is not valid. It returns o.
+func (o *Options) DefaultValues(values serde.Untyped) *Options {
+	if o.Values == nil && values.Valid() {
+		o.Values = &values
+	}
+	return o
+}
+
+// Options holds the settings that the options of package ktable give a table.
+type Options struct {
+	Emit      window.EmitMode
+	Values    *serde.Untyped // of the table's value type
+	Retention time.Duration
+	Store     string
+	DeleteIf  *EmptyTest
+	History   opt.V[time.Duration] // of Versioned
+	Expire    opt.V[time.Duration] // of Expire
+	NoExpiry  bool                 // NoExpiry
+
+	Partitioner    topic.Partitioner
+	AllowRetention bool
+}
+
+// An EmptyTest is the function of DeleteIf.
+type EmptyTest struct {
+	Type    serde.Type
+	IsEmpty func(p any) bool
+}
+
+// valuesOf is the encoding of a table's values: what Values was given, else that
+// found by type.
+func valuesOf(t *processor.Topology, o Options, of *state.Type, what string) serde.Untyped {
+	var given serde.Untyped
+	switch {
+	case o.Values == nil:
+	case o.Values.Type == nil || o.Values.Type == of.Type:
+		given = *o.Values
+	default:
+		plan.GraphOf(t).Fail(plan.Site(), "%s: Values was given serde.Serde[%v], the table's values are of another type", what, o.Values.Type.Reflect())
+	}
+	return flow.Values(t, given, of, what)
+}
+
+// retention is how long rows are kept, in ms, of windows that are done with after least.
+func retention(t *processor.Topology, o Options, least int64, what string) int64 {
+	o.reject(t, "windows, whose rows go by ktable.Retention", "Versioned", "Expire")
+	if o.Retention == 0 {
+		return max(least, 1) // 0 would be for ever
+	}
+	if o.Retention.Milliseconds() < least {
+		plan.GraphOf(t).Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.Retention, least)
+	}
+	return o.Retention.Milliseconds()
+}
+
+// reject notes an error if one of the named options is set. where names the operation that can't take it.
+func (o Options) reject(t *processor.Topology, where string, names ...string) {
+	set := map[string]bool{
+		"Versioned": o.History.OK, "Expire": o.Expire.OK, "DeleteIf": o.DeleteIf != nil, "Emit": o.Emit != window.OnUpdate, "Retention": o.Retention != 0,
+		"PartitionedBy": o.Partitioner != "", "Values": o.Values != nil, "Store": o.Store != "",
+	}
+	for _, name := range names {
+		if set[name] {
+			plan.GraphOf(t).Fail(plan.Site(), "the option ktable.%s is not for %s", name, where)
+		}
+	}
+}

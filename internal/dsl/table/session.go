@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/window"
+)
+
+// AggregateSession adds an aggregation of a grouped stream over sessions, with a
+// store of that name. What init gives is joined by merge with the results of the
+// sessions that a record touches, the earlier first, and then stepped. Results with mutable memory leave init out.
+// It is what the methods of kstream.SessionWindowed stand on. late, if not nil, gets the
+// stream of the records that are too late for a session.
+//
+// It follows KStreamSessionWindowAggregate of Kafka Streams: a session takes
+// records until the operator's watermark passes its last
+// record by gap plus grace.
+func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec.Session, late func(flow.Stream), init func() opt.V[A], updater Updater, merge func(A, A) A, options *Options) *Table {
+	o := *options
+	what := fmt.Sprintf("store %q", name)
+	untypedKeys := in.KeySerde(what)
+	updater, results := updater.prepare(in, o, what)
+	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
+	if updater.Share != nil || updater.copyResult != nil { // merging with an empty aggregate would copy a session
+		init = opt.None[A]
+	}
+	least := spec.GapMs() + spec.GraceMs()
+	w := state.SessionOptions{
+		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record joins one that ended just as long before
+		Brief: o.Emit != window.OnCommit, UntilReleased: o.Emit == window.OnClose,
+	}
+	def := plan.GraphOf(in.T).AddStore(&plan.Store{
+		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, 1),
+		Rules: plan.Rules{Windows: fmt.Sprintf("sessions with a gap of %v", plan.Ms(spec.GapMs())), GraceMs: spec.GraceMs()},
+		Java:  plan.Java{Same: true},
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenSession(name, keys, values, w, base, opt))
+		},
+	})
+	need, later := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
+	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+		s := &sessionAggregation[K, A]{
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: merge, emit: o.Emit,
+			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
+		}
+		if s.updated = flow.SendChanges[window.SessionKey[K], A](later.keeper(env)); o.Emit == window.OnUpdate {
+			s.updated = s.next
+		}
+		s.updater.untyped = updater.forTask(env, n, later.kept() || o.Emit == window.OnUpdate && updater.exposes(n, need))
+		if o.Emit == window.OnClose {
+			s.closing = newCloseScanner(env, name, s.store.ObservedTime(), least)
+			s.store.Released(s.closing.before(1))
+			s.close = s.sendClosed
+			env.AtTime(n, func() int64 { return plan.After(s.store.NextRelease(), least+1) }, s.atTime)
+		}
+		if o.Emit == window.OnCommit {
+			env.AtCommit(n, func() error { return s.emitDirty(need) })
+		}
+		return func(r flow.Record) error { return s.process(&r) }
+	}, def)
+	out.Keys = serde.Erase(window.SessionKeys(keys))
+	if late == nil {
+		out.Node.Use = updater.use(untypedKeys, o.Emit)
+	}
+	if out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit; o.Emit == window.OnClose {
+		out.Node.DelayMs = least + 1
+	}
+	return later.watch(&Table{
+		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, emitsLate: o.Emit != window.OnUpdate, windowRows: true,
+		closes: &closeRule{
+			end: func(k any) int64 { return k.(*window.SessionKey[K]).End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
+		},
+		rows: func(env plan.Env) Lookup {
+			store, shared := state.Typed[*state.SessionStore[K, A]](env.Store(name)), &typedUpdater[A]{}
+			return untypedRows(func(k window.SessionKey[K]) (opt.V[A], int64, error) {
+				v, timestamp, ok, err := store.Get(k.Key, k.Start, k.End)
+				if ok {
+					v = shared.replaced(v, updater.Share)
+				}
+				return opt.V[A]{Value: v, OK: ok}, timestamp, err
+			})
+		},
+	}, out.Node)
+}
+
+// A sessionAggregation is an aggregation over sessions in one task.
+type sessionAggregation[K, A any] struct {
+	here      flow.Place
+	env       plan.Env
+	node      *plan.Node
+	nullKey   func(K) bool // nil where K has no null
+	spec      windowspec.Session
+	init      func() opt.V[A]
+	updater   typedUpdater[A]
+	merge     func(A, A) A
+	emit      window.EmitMode
+	store     *state.SessionStore[K, A]
+	observed  *int64 // the operator's time
+	watermark plan.Watermark
+	next      flow.Next[window.SessionKey[K], flow.Change[A]]
+	updated   flow.Next[window.SessionKey[K], flow.Change[A]] // nil: nothing takes each update
+	late      flow.Entry                                      // nil: late records are dropped
+	joined    []state.Row[A]                                  // that the record in hand touches
+	closing   closeScanner
+	headers   []processor.Header // of the record that closes sessions
+	close     func(key K, start, end int64, result A, timestamp int64) error
+}
+
+// A session is the time from its first record to its last.
+type session struct{ start, end int64 }
+
+func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
+	s.here.Enter()
+	if s.nullKey != nil && s.nullKey(*r.Key.(*K)) {
+		s.env.Drop(s.node, "null key")
+		return nil
+	}
+	open := s.observe(s.watermark.With(r.Timestamp))
+	if err := s.find(r, open); err != nil {
+		return err
+	}
+	now := session{r.Timestamp, r.Timestamp}
+	old := s.init()
+	for _, j := range s.joined {
+		now.start, now.end = min(now.start, j.Start), max(now.end, j.End)
+		if !old.OK {
+			old = opt.Some(j.Value)
+		} else {
+			old.Value = s.updater.merged(s.merge, old.Value, j.Value)
+		}
+	}
+	if err := s.take(r, now, old, open); err != nil {
+		return err
+	}
+	if s.emit != window.OnClose {
+		return nil
+	}
+	return s.emitClosed(r.Headers, open, true)
+}
+
+// observe moves the operator's time, and returns the time before which sessions end that are closed.
+func (s *sessionAggregation[K, A]) observe(now int64) (open int64) {
+	*s.observed = max(*s.observed, now)
+	return s.closing.upTo(*s.observed - s.spec.GraceMs() - s.spec.GapMs())
+}
+
+// atTime closes sessions without a record.
+func (s *sessionAggregation[K, A]) atTime(now int64) error {
+	return s.emitClosed(nil, s.observe(now), false)
+}
+
+// take puts the session of r in place, unless it has closed.
+func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A], open int64) error {
+	switch {
+	case now.end >= open:
+		return s.replace(r, now, old)
+	case s.late != nil:
+		return s.late(*r)
+	}
+	s.env.DropLate(s.node, open-now.end)
+	return nil
+}
+
+// find gathers the open sessions that r touches: one that ends before open takes nothing,
+// whether the store still has it or not.
+func (s *sessionAggregation[K, A]) find(r *flow.Record, open int64) error {
+	var err error
+	s.joined, err = s.store.AppendSessions(s.joined[:0], *r.Key.(*K), max(open, r.Timestamp-s.spec.GapMs()), r.Timestamp+s.spec.GapMs())
+	return err
+}
+
+// replace puts the session now, with r taken into it, in the place of those that
+// it joins. A session that r leaves as long as it was is updated in its place.
+func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.V[A]) error {
+	step := s.updater.untyped.updateFunc(false) // a merge has made a new result, and those with Share are safe from changes
+	if len(s.joined) == 1 && s.updater.untyped.Change != nil && s.updater.untyped.copyResult != nil {
+		c, err := s.store.Cell(*r.Key.(*K), s.joined[0].Start, s.joined[0].End)
+		if err != nil {
+			return err
+		}
+		step = s.updater.ofCell(c, &old)
+	}
+	grown := now.start != r.Timestamp || now.end != r.Timestamp
+	var before opt.V[A]
+	for _, j := range s.joined {
+		if !grown {
+			before = opt.Some(j.Value)
+			break
+		}
+		if _, err := s.store.Remove(*r.Key.(*K), j.Start, j.End, j.End); err != nil {
+			return err
+		}
+		if err := s.update(r, session{j.Start, j.End}, opt.Some(j.Value), opt.None[A]()); err != nil {
+			return err
+		}
+	}
+	if s.emit == window.OnClose && len(s.joined) == 0 {
+		if err := s.store.Await(*r.Key.(*K), r.Timestamp); err != nil {
+			return err
+		}
+	}
+	result := s.updater.apply(step, old, r.Value)
+	if result.OK {
+		if _, err := s.store.Put(*r.Key.(*K), now.start, now.end, result.Value, now.end); err != nil {
+			return err
+		}
+	} else if _, err := s.store.Remove(*r.Key.(*K), now.start, now.end, now.end); err != nil {
+		return err
+	}
+	return s.update(r, now, before, result)
+}
+
+// update sends a change of a session on, if that is what is asked for.
+func (s *sessionAggregation[K, A]) update(r *flow.Record, at session, old, now opt.V[A]) error {
+	if s.updated == nil {
+		return nil
+	}
+	return s.updated(processor.Record[window.SessionKey[K], flow.Change[A]]{
+		Key: window.SessionKey[K]{Key: *r.Key.(*K), Start: at.start, End: at.end}, Value: flow.Change[A]{Old: old, New: now},
+		Timestamp: at.end, Headers: r.Headers,
+	})
+}
+
+// emitClosed sends on the sessions that have closed: those that end before open, but
+// for those that were sent on before.
+func (s *sessionAggregation[K, A]) emitClosed(headers []processor.Header, open int64, afterRecord bool) error {
+	if !s.closing.beginScan(open, afterRecord) {
+		return nil
+	}
+	s.headers = headers
+	err := s.store.Release(open-1, s.close)
+	s.headers = nil // they may hold a fetch's memory
+	return err
+}
+
+func (s *sessionAggregation[K, A]) sendClosed(key K, start, end int64, result A, _ int64) error {
+	return s.next(processor.Record[window.SessionKey[K], flow.Change[A]]{
+		Key: window.SessionKey[K]{Key: key, Start: start, End: end}, Value: flow.Change[A]{New: opt.Some(result)},
+		Timestamp: end, Headers: s.headers,
+	})
+}
+
+// emitDirty sends on the latest result of each session that the open layer has changed.
+func (s *sessionAggregation[K, A]) emitDirty(need *oldValueNeed) error {
+	return s.store.EachDirty(func(key K, start, end int64, c *state.Cell[A]) error {
+		change, err := changeOf(c, need, s.store.OldOf)
+		if err != nil {
+			return err
+		}
+		return s.next(processor.Record[window.SessionKey[K], flow.Change[A]]{
+			Key: window.SessionKey[K]{Key: key, Start: start, End: end}, Value: change, Timestamp: end,
+		})
+	})
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/window"
+)
+
+// A slidingAggregation is an aggregation over sliding windows in one task. It follows
+// KStreamSlidingWindowAggregate of Kafka Streams (KIP-450): beside the windows that
+// exist and hold a record, the record begins at most three: the one that ends with it,
+// the one that begins just after it, if that holds anything, and the one that begins
+// just after the record before it. Windows that would begin before the epoch are the
+// one that begins there.
+type slidingAggregation[K, A any] struct {
+	*timeAggregation[K, A]
+	nullValue func(any) bool // nil where V has no null
+	found     []state.Row[A] // windows that exist; the timestamp is that of their last record
+	// latest is the window that the record in hand has set last. A window that begins just after the record before and
+	// ends with this one is begun twice, and the second change needs the first result as its old value.
+	latest opt.V[state.Row[A]]
+}
+
+// neededBySliding is how long after its start a window's row may be read, in ms, for
+// another one that begins. A record may be size + grace older than the newest. It begins
+// windows with what those hold that began up to size + 1 before it.
+func neededBySliding(spec windowspec.Time) int64 { return 2*spec.LengthMs() + spec.GraceMs() }
+
+func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
+	s.here.Enter()
+	switch {
+	case s.nullKey != nil && s.nullKey(*r.Key.(*K)):
+		s.env.Drop(s.node, "null key")
+		return nil
+	case s.nullValue != nil && s.nullValue(r.Value):
+		s.env.Drop(s.node, "null value")
+		return nil
+	}
+	closed := s.observe(s.watermark.With(r.Timestamp))
+	missesAll := r.Timestamp+s.length <= closed
+	if missesAll && s.late != nil {
+		return s.late(*r)
+	}
+	if firstEnd := max(r.Timestamp, s.size); firstEnd < closed { // the record counts once, however many windows it misses
+		s.env.DropLate(s.node, closed-firstEnd)
+	}
+	if missesAll {
+		return nil
+	}
+	if err := s.slide(r, closed); err != nil {
+		return err
+	}
+	if s.emit != window.OnClose {
+		return nil
+	}
+	return s.emitClosed(r.Headers, closed, true)
+}
+
+// slide takes r into the windows that exist and hold it, the latest first, and begins
+// those that it needs.
+func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
+	if err := s.find(*r.Key.(*K), max(0, r.Timestamp-2*s.size), r.Timestamp+1); err != nil {
+		return err
+	}
+	if r.Timestamp < s.size {
+		return s.early(r, closed)
+	}
+	var right, left opt.V[state.Row[A]]
+	for _, w := range slices.Backward(s.found) {
+		switch end := w.Start + s.size; {
+		case w.Start > r.Timestamp:
+		case end >= r.Timestamp:
+			if end > r.Timestamp && !right.OK {
+				right = s.laterThan(r, w)
+			}
+			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
+				return err
+			}
+		case !left.OK:
+			left = opt.Some(w)
+		}
+	}
+	before, ok := s.before(r.Timestamp)
+	if ok && before+1+s.size >= r.Timestamp {
+		if err := s.begin(r, before+1, opt.None[state.Row[A]](), closed); err != nil {
+			return err
+		}
+	}
+	if !ok || before < r.Timestamp-s.size {
+		left = opt.None[state.Row[A]]() // its last record is before the window that ends with r
+	}
+	if err := s.begin(r, r.Timestamp-s.size, left, closed); err != nil {
+		return err
+	}
+	return s.after(r, right)
+}
+
+// early is slide for a record so close to the epoch that the window which begins there
+// is the one that ends with it.
+func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
+	var right, first opt.V[state.Row[A]]
+	for _, w := range s.found {
+		switch {
+		case w.Start == 0:
+			first = opt.Some(w)
+		case w.Start <= r.Timestamp:
+			right = s.laterThan(r, w)
+			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
+				return err
+			}
+		}
+	}
+	if !right.OK && first.OK {
+		right = s.laterThan(r, first.Value)
+	}
+	if err := s.after(r, right); err != nil {
+		return err
+	}
+	if first.OK && first.Value.Timestamp < r.Timestamp {
+		if err := s.begin(r, first.Value.Timestamp+1, opt.None[state.Row[A]](), closed); err != nil {
+			return err
+		}
+	}
+	return s.put(r, 0, first, closed)
+}
+
+// find gathers the windows of key that begin from from to to, in order.
+func (s *slidingAggregation[K, A]) find(key K, from, to int64) (err error) {
+	s.latest.OK = false
+	s.found, err = s.store.AppendRows(s.found[:0], key, from, to)
+	return err
+}
+
+// before gives the time of the last record before t, as Kafka Streams finds it: that of
+// the latest window found which ended before t, else of the one that ends with it.
+func (s *slidingAggregation[K, A]) before(t int64) (last int64, ok bool) {
+	for _, w := range slices.Backward(s.found) {
+		switch end := w.Start + s.size; {
+		case end < t:
+			return w.Timestamp, true
+		case end == t && w.Timestamp < t:
+			last, ok = w.Timestamp, true
+		}
+	}
+	return last, ok
+}
+
+func (s *slidingAggregation[K, A]) exists(start int64) bool {
+	return slices.ContainsFunc(s.found, func(w state.Row[A]) bool { return w.Start == start })
+}
+
+// begin makes the window that begins at start, with what from holds and r, unless it
+// is there.
+func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
+	if s.exists(start) {
+		return nil
+	}
+	return s.put(r, start, from, closed)
+}
+
+// laterThan returns w for after, before r changes it. If it has records after r, a new window may begin with its result.
+func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w state.Row[A]) opt.V[state.Row[A]] {
+	if w.Timestamp > r.Timestamp {
+		w.Value = s.updater.detached(w.Value)
+	}
+	return opt.Some(w)
+}
+
+// after makes the window that begins just after r, unless it is there or holds
+// nothing: what of holds is all after r.
+func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[state.Row[A]]) error {
+	start := r.Timestamp + 1
+	if !of.OK || of.Value.Timestamp <= r.Timestamp || s.exists(start) {
+		return nil
+	}
+	return s.set(r, start, opt.None[A](), opt.Some(of.Value.Value), of.Value.Timestamp)
+}
+
+// put takes r into the window that begins at start and holds what from holds, unless it
+// has closed.
+func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
+	if start+s.length <= closed {
+		return nil
+	}
+	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp
+	step := s.updater.untyped.Next
+	if from.OK && from.Value.Start == start {
+		old, ts = was, max(ts, from.Value.Timestamp)
+		if s.updater.untyped.Change != nil {
+			c, err := s.store.Cell(*r.Key.(*K), start)
+			if err != nil {
+				return err
+			}
+			step = s.updater.ofCell(c, &was)
+		}
+	}
+	return s.set(r, start, old, s.updater.apply(step, was, r.Value), ts)
+}
+
+// set puts a result in place and sends it on, if that is what is asked for.
+func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt.V[A], ts int64) error {
+	s.store.Observe(start)
+	var err error
+	if s.emit == window.OnClose && !old.OK {
+		if err = s.store.Await(*r.Key.(*K), start); err != nil {
+			return err
+		}
+	}
+	if now.OK {
+		_, err = s.store.Put(*r.Key.(*K), start, now.Value, ts)
+	} else {
+		_, err = s.store.Delete(*r.Key.(*K), start, ts)
+	}
+	if err != nil || s.updated == nil {
+		return err
+	}
+	if s.latest.OK && s.latest.Value.Start == start {
+		old = opt.Some(s.latest.Value.Value)
+	}
+	s.latest = opt.V[state.Row[A]]{Value: state.Row[A]{Start: start, Value: now.Value, Timestamp: ts}, OK: now.OK}
+	return s.updated(processor.Record[window.Key[K], flow.Change[A]]{
+		Key: s.key(*r.Key.(*K), start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
+	})
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// ErrBufferFull says that the buffer of [KTable.Suppress] is full, and that no change may be sent on
+// early.
+var ErrBufferFull = errors.New("the buffer of Suppress is full")
+
+// A Suppression says how long [KTable.Suppress] holds changes back. It follows Suppressed of Kafka
+// Streams (KIP-328).
+type Suppression struct {
+	UntilClose bool
+	Limit      time.Duration
+	Records    int
+	Bytes      int64
+	Fail       bool
+}
+
+func (s Suppression) check(windowed bool) error {
+	switch {
+	case s.UntilClose && !windowed:
+		return errors.New("suppress until windows close: the table has no windows that close")
+	case s.Limit < 0 || s.Limit%time.Millisecond != 0:
+		return fmt.Errorf("suppress: the limit %s is not a whole number of milliseconds", s.Limit)
+	case s.Records < 0 || s.Bytes < 0:
+		return errors.New("suppress: a bound of the buffer is below 0")
+	}
+	return nil
+}
+
+// closeRule says when the windows of a table close.
+type closeRule struct {
+	end    func(key any) int64
+	grace  int64 // ms from end until the window closes, one more where end is part of the window
+	length int64 // ms by which the timestamp of a result may lie before end
+	merge  bool  // windows replace each other, as sessions do
+
+	store *plan.Store // of the aggregation
+	life  int64       // ms; store no longer has a window once it takes a record that is so much later than one of the window
+}
+
+// Suppress implements ktable.KTable.Suppress.
+func Suppress[K, V any](t *Table, name string, rule Suppression) *Table {
+	flow.Check(t.changes.T, rule.check(t.closes != nil))
+	var windows []*plan.Node
+	out := buffered(latestVersions(t), "suppress", name, func(env plan.Env, _ *plan.Node, s *suppressor[K, V]) {
+		s.until, s.wait = rule, rule.Limit.Milliseconds()
+		if rule.UntilClose {
+			s.windowEnd, s.wait = t.closes.end, t.closes.grace
+		}
+		for _, n := range windows {
+			s.closes = append(s.closes, env.Observed(n))
+		}
+	})
+	if out.changes.Node.DelayMs = rule.Limit.Milliseconds(); rule.UntilClose && t.closes != nil {
+		out.changes.Node.DelayMs = t.closes.length + t.closes.grace
+		windows = closeWindows(out.changes.Node, t.stores)
+	}
+	return out
+}
+
+// closeWindows returns the operators that send the updates of the windows in stores, and notes that by closes those.
+func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
+	for _, n := range by.Upstream() {
+		if n.UsesWatermark && n.DelayMs == 0 && slices.Contains(stores, n.Stores[0]) {
+			n.ClosedBy, windows = by, append(windows, n)
+		}
+	}
+	return windows
+}
+
+// buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
+func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.Node, *suppressor[K, V])) *Table {
+	what := fmt.Sprintf("store %q", name)
+	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
+	places, rows := bufferedKeySerde(serde.Restore[K](keys)), bufferedChangeSerde(serde.Restore[V](values))
+	def := addKeyValueStore(t.changes.T, name, state.CodecOf(places), state.CodecOf(rows))
+	def.Drains, def.Rows = true, plan.Rows{Format: plan.HeldRows, Suffix: keys.Suffix}
+	def.Java = plan.Java{}
+	def.Open = func(base state.Base, opt state.Options) state.Core {
+		return &bufferStore{KeyValueCore: state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt), suffix: keys.Suffix}
+	}
+	need := &oldValueNeed{upstream: []*oldValueNeed{t.old}}
+	if t.rows != nil {
+		need.require() // rows are looked up by the values that were sent on
+	}
+	out := t.changes.Then(op, name, t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		core := env.Store(name).(*bufferStore)
+		s := &suppressor[K, V]{
+			null: serde.Restore[V](values).IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[K, V](flow.Guard(env, n, next)),
+			buffer: buffer[K, V]{keys: places, rows: rows, core: core, store: state.Typed[*state.KeyValueStore[bufferedKey[K], bufferedChange[V]]](core)},
+		}
+		core.ExpectChurn()
+		setUp(env, n, s)
+		s.buffer.countsBytes, core.of = s.until.Bytes > 0, &s.buffer.bufferState
+		env.AtTime(n, s.nextDue, s.atTime)
+		s.chunks.Rest = s.rest
+		env.InPortions(n, &s.chunks)
+		return flow.TakeChanges(s.process)
+	}, def)
+	out.Keys, out.Node.Use.TakesHeaders = keys, true
+	return &Table{
+		changes: out, values: values, old: need, closes: t.closes, emitsLate: t.emitsLate, oldUnreliable: t.oldUnreliable, windowRows: t.windowRows,
+		rows: emittedRows[K, V](t.rows, name), stores: append([]*plan.Store{def}, t.stores...),
+	}
+}
+
+// emittedRows returns a lookup of the values that were sent on.
+func emittedRows[K, V any](rows func(plan.Env) Lookup, name string) func(plan.Env) Lookup {
+	if rows == nil {
+		return nil
+	}
+	return func(env plan.Env) Lookup {
+		up, store := typedRows[K, V](rows(env)), state.Typed[*state.KeyValueStore[bufferedKey[K], bufferedChange[V]]](env.Store(name))
+		return untypedRows(func(key K) (opt.V[V], int64, error) {
+			h, _, ok, err := store.Get(bufferedKey[K]{key: key})
+			if err != nil || !ok {
+				return up(key)
+			}
+			return h.old, h.timestamp, nil
+		})
+	}
+}
+
+// forever is the wait of rows that stream time does not send on.
+const forever = math.MaxInt64
+
+// A suppressor is a Suppress or an EmitEvery in one task.
+type suppressor[K, V any] struct {
+	until      Suppression
+	key        K                   // on its way to windowEnd
+	windowEnd  func(key any) int64 // nil: the time of a row is that of its first change
+	wait       int64               // ms from the time of a row in the buffer until it is sent on
+	forgets    bool                // a row that is deleted before it was ever sent on leaves the buffer
+	markShared Rows[K, V]          // if set, it is called before a row is sent on; see onlyBuffered
+	null       func(V) bool        // nil where V has no null
+	observed   *int64              // the operator's time
+	watermark  plan.Watermark
+	closes     []*int64 // the times of the operators whose windows it closes
+	next       flow.Next[K, flow.Change[V]]
+	buffer     buffer[K, V]
+	chunks     plan.Portions
+	emptied    func() // if set, all rows are being sent on, and it is called at the end
+}
+
+func (s *suppressor[K, V]) process(r processor.Record[K, flow.Change[V]]) error {
+	if s.chunks.Stopped {
+		if err := s.keepOrder(r.Key, r.Timestamp); err != nil {
+			return err
+		}
+	}
+	*s.observed = max(*s.observed, s.watermark.With(r.Timestamp))
+	if err := s.buffer.load(); err != nil {
+		return err
+	}
+	if err := s.hold(r); err != nil {
+		return err
+	}
+	return s.release()
+}
+
+// keepOrder sends on all due rows that a portion has left, if a change would replace or overtake one of them.
+func (s *suppressor[K, V]) keepOrder(key K, at int64) error {
+	if err := s.buffer.load(); err != nil {
+		return err
+	}
+	c, err := s.buffer.cell(key)
+	if err != nil {
+		return err
+	}
+	if s.windowEnd != nil {
+		at = s.endOf(key)
+	}
+	if c.OK {
+		at = min(at, c.Value.at)
+	}
+	if at > *s.observed-s.wait {
+		return nil
+	}
+	return s.sendDue(nil)
+}
+
+// rest sends on the next portion.
+func (s *suppressor[K, V]) rest() error {
+	if !s.buffer.loaded { // a spilled buffer stays so: an index would have all its time rows deleted at once
+		if err := s.buffer.read(true); err != nil {
+			return err
+		}
+	}
+	if s.emptied != nil {
+		return s.sendAll()
+	}
+	return s.release()
+}
+
+// nextDue returns a time before which no row is due.
+func (s *suppressor[K, V]) nextDue() int64 {
+	switch {
+	case s.wait == forever:
+		return forever
+	case !s.buffer.loaded:
+		return 0
+	}
+	return plan.After(s.buffer.first, s.wait)
+}
+
+// atTime sends on what is due without a record. Windows that it sends on take no more records.
+func (s *suppressor[K, V]) atTime(now int64) error {
+	*s.observed = max(*s.observed, now)
+	for _, observed := range s.closes {
+		*observed = max(*observed, now)
+	}
+	if err := s.buffer.load(); err != nil {
+		return err
+	}
+	return s.release()
+}
+
+// hold puts a change into the buffer. It replaces an earlier change of the same row.
+func (s *suppressor[K, V]) hold(r processor.Record[K, flow.Change[V]]) error {
+	c, err := s.buffer.cell(r.Key)
+	if err != nil {
+		return err
+	}
+	now := bufferedChange[V]{at: r.Timestamp, timestamp: r.Timestamp, headers: r.Headers, old: r.Value.Old, now: r.Value.New}
+	if c.OK {
+		now.at, now.old = c.Value.at, c.Value.old
+	} else if s.windowEnd != nil {
+		now.at = s.endOf(r.Key)
+	}
+	if s.forgets && !now.old.OK && !now.now.OK {
+		return s.buffer.remove(c, r.Timestamp)
+	}
+	return s.buffer.set(c, now)
+}
+
+// endOf returns the end of the window of a key.
+func (s *suppressor[K, V]) endOf(key K) int64 {
+	s.key = key
+	return s.windowEnd(&s.key)
+}
+
+func (s *suppressor[K, V]) full() bool {
+	return s.until.Records > 0 && s.buffer.count > s.until.Records || s.until.Bytes > 0 && s.buffer.bytes > s.until.Bytes
+}
+
+// release sends on the rows that are due, and then the oldest while the buffer is too full.
+func (s *suppressor[K, V]) release() error {
+	if s.hasDue() && !s.chunks.Stopped {
+		if err := s.sendDue(&s.chunks); err != nil {
+			return err
+		}
+	}
+	if s.chunks.Stopped && s.full() { // due rows do not count
+		if err := s.sendDue(nil); err != nil {
+			return err
+		}
+	}
+	for s.full() {
+		if s.until.Fail {
+			return fmt.Errorf("%d rows of %d bytes: %w", s.buffer.count, s.buffer.bytes, ErrBufferFull)
+		}
+		if err := s.buffer.takeOldest(max(*s.observed, 0), s.send); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *suppressor[K, V]) hasDue() bool {
+	return s.wait != forever && s.buffer.first <= *s.observed-s.wait
+}
+
+// sendDue sends on a portion of the due rows, or all if p is nil.
+func (s *suppressor[K, V]) sendDue(p *plan.Portions) error {
+	if !s.hasDue() {
+		return nil
+	}
+	return s.buffer.takeUpTo(*s.observed-s.wait, max(*s.observed, 0), p, s.send)
+}
+
+// send sends a row on that has left the buffer.
+func (s *suppressor[K, V]) send(key K, h bufferedChange[V]) error {
+	if s.until.UntilClose && (!h.now.OK || s.null != nil && s.null(h.now.Value)) {
+		return nil
+	}
+	if s.markShared != nil {
+		if _, _, err := s.markShared(key); err != nil {
+			return err
+		}
+	}
+	return s.next(processor.Record[K, flow.Change[V]]{
+		Key: key, Value: flow.Change[V]{Old: h.old, New: h.now}, Timestamp: h.timestamp, Headers: h.headers,
+	})
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+)
+
+// AsOf looks up the row of a key as it was at a time, in one task. It is like a [Lookup].
+type AsOf = func(key any, at int64) (row any, err error)
+
+// History reports whether the time makes a difference to a lookup. kept is how long earlier values are kept, 0 without
+// versions.
+func (t *Table) History() (timed bool, kept time.Duration) {
+	if t.history != nil {
+		kept = t.history.kept
+	}
+	return t.asOf != nil, kept
+}
+
+// A history is what a table knows of its versions, or of those of the table that it is made of.
+type history struct {
+	kept         time.Duration
+	changedAfter func(plan.Env) func(key any, at int64) (bool, error)
+}
+
+// latestVersions returns t without the changes that are older than the latest one of their row.
+func latestVersions(t *Table) *Table {
+	if t.history == nil {
+		return t
+	}
+	out := *t
+	out.history = nil
+	changes := t.changes.Then("latest", "", t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		changedAfter := t.history.changedAfter(env)
+		return func(r flow.Record) error {
+			outdated, err := changedAfter(r.Key, r.Timestamp)
+			if err != nil {
+				return err
+			}
+			if outdated {
+				env.Drop(n, "older than the latest version")
+				return nil
+			}
+			return next(r)
+		}
+	}, t.stores...)
+	out.changes = changes.Like(t.changes)
+	return &out
+}
+
+// versions are the stores of a versioned table.
+type versions struct {
+	types        flow.Types
+	keys, values serde.Untyped
+	kept         time.Duration
+	latest, past *plan.Store
+}
+
+func addVersions(in flow.Stream, name string, value *state.Type, values serde.Untyped, o Options) *versions {
+	o.reject(in.T, "a table with versions", "Expire", "Emit", "Retention")
+	v := &versions{types: in.With(value), keys: in.KeySerde(fmt.Sprintf("store %q", name)), values: values, kept: o.History.Value}
+	keyCodec, valueCodec := in.Key.Codec(v.keys), value.Codec(values)
+	v.latest = addKeyValueStore(in.T, name, keyCodec, valueCodec)
+	v.past = plan.GraphOf(in.T).AddPast(v.latest, state.PastOf(name, keyCodec, valueCodec, v.kept))
+	return v
+}
+
+// table returns the table of the changes that write sends on.
+func (v *versions) table(changes flow.Stream) *Table {
+	changes.Keys = v.keys
+	return &Table{
+		changes: changes, values: v.values, old: &oldValueNeed{}, rows: storeRows(v.latest.Name, v.types.Value),
+		stores: []*plan.Store{v.latest, v.past}, own: v.latest, asOf: v.asOf,
+		history: &history{v.kept, func(env plan.Env) func(any, int64) (bool, error) { return v.in(env, nil).ChangedAfter }},
+	}
+}
+
+// in returns the store of a task.
+func (v *versions) in(env plan.Env, refused func(by int64)) *state.VersionedCore {
+	return state.NewVersionedCore(env.Store(v.latest.Name), env.Store(v.past.Name), refused)
+}
+
+func (v *versions) asOf(env plan.Env) AsOf {
+	store, place := v.in(env, nil), v.types.Value.New()
+	return func(key any, at int64) (any, error) {
+		row, err := store.AsOf(key, at)
+		return flow.Keep(v.types.Value, place, row), err
+	}
+}
+
+// write puts a row, and sends it on.
+func (v *versions) write(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	store, old := v.in(env, func(by int64) { env.DropLate(n, by) }), v.types.Value.New()
+	return func(r flow.Record) error {
+		w, err := store.Write(r.Key, r.Value, r.Timestamp, old)
+		if err != nil || w.Refused {
+			return err
+		}
+		if r.Old = nil; w.Old {
+			r.Old = old
+		}
+		return next(r)
+	}
+}
+
+// versionedRows is rowsOf for a table with versions.
+func versionedRows(in flow.Stream, name string, values serde.Untyped, o Options) *Table {
+	v := addVersions(in, name, in.Value, values, o)
+	return v.table(in.Then("table", name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		write := v.write(env, n, next)
+		return func(r flow.Record) error {
+			if v.keys.IsNull(r.Key) {
+				env.Drop(n, "null key")
+				return nil
+			}
+			return write(r)
+		}
+	}, v.latest, v.past))
+}
+
+// aggregateVersions is Aggregate for a table with versions.
+func aggregateVersions(in flow.Stream, op, name string, updater Updater, values serde.Untyped, o Options) *Table {
+	v := addVersions(in, name, updater.Result, values, o)
+	sums := addExactSums(in.T, name, v.keys.Suffix, updater.Exact != nil)
+	return v.table(in.Then(op, name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		a, write, rows := newAggregation(env, n, in, v.keys, updater, sums), v.write(env, n, next), storeRows(name, updater.Result)(env)
+		return func(r flow.Record) error {
+			if a.drops(&r) {
+				return nil
+			}
+			old, at, err := rows(r.Key)
+			if err != nil {
+				return err
+			}
+			if r.Value, err = a.result(&r, old, true); err != nil {
+				return err
+			}
+			r.Timestamp = laterTime(r.Timestamp, old != nil, at)
+			return write(r)
+		}
+	}, append([]*plan.Store{v.latest, v.past}, sums...)...))
+}

@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/window"
+)
+
+// AggregateTime adds an aggregation of a grouped stream over time windows, with a
+// store of that name. It is what the methods of kstream.TimeWindowed stand on. late, if
+// not nil, gets the stream of the records that are too late for all their windows.
+//
+// It follows KStreamWindowAggregate of Kafka Streams: a window takes records until
+// the operator's watermark reaches its end plus grace; for
+// sliding windows, KStreamSlidingWindowAggregate: until that has passed it.
+func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Time, late func(flow.Stream), updater Updater, options *Options) *Table {
+	o := *options
+	what := fmt.Sprintf("store %q", name)
+	untypedKeys := in.KeySerde(what)
+	updater, results := updater.prepare(in, o, what)
+	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
+	def, life := windowStore(in.T, name, keys, values, spec, o)
+	need, later := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
+	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+		next = updater.sharing(next)
+		if o.Emit != window.OnUpdate || spec.AdvanceMs() < spec.SizeMs() { // a record has several results
+			next = flow.Guard(env, n, next)
+		}
+		t := &timeAggregation[K, A]{
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.Emit,
+			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: windowStarts{spec: spec},
+			store: state.Typed[*state.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.Key[K], A](next), late: late,
+		}
+		if spec.IsCalendar() {
+			t.calendar = &calendar{spec: spec}
+		}
+		aside := 0
+		if late != nil {
+			aside = 1
+		}
+		tells := emitsEachUpdate(o.Emit, n, aside)
+		if t.updated = flow.SendChanges[window.Key[K], A](later.keeper(env)); tells {
+			t.updated = t.next
+		}
+		t.updater.untyped = updater.forTask(env, n, later.kept() || tells && !onlyBuffered(n) && updater.exposes(n, need))
+		if o.Emit == window.OnClose {
+			t.closing = newCloseScanner(env, name, t.store.ObservedTime(), spec.GraceMs())
+			t.store.Released(t.lastEnded(t.closing.before(0)))
+			t.close = t.sendClosed
+			env.AtTime(n, t.nextClose, t.atTime)
+		}
+		if o.Emit == window.OnCommit {
+			env.AtCommit(n, func() error { return t.emitDirty(need) })
+		}
+		if spec.IsSliding() {
+			s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(in.Nulls())}
+			return func(r flow.Record) error { return s.process(&r) }
+		}
+		return func(r flow.Record) error { return t.process(&r) }
+	}, def)
+	out.Keys = serde.Erase(window.Keys(keys, window.TimeSpec(spec)))
+	if late == nil {
+		out.Node.Use = updater.use(untypedKeys, o.Emit)
+	}
+	out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit
+	length := spec.LengthMs()
+	if spec.IsCalendar() {
+		length += longestClockChange
+	}
+	if o.Emit == window.OnClose {
+		out.Node.DelayMs = length + spec.GraceMs()
+	}
+	return later.watch(&Table{
+		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, inPlace: updater.Change != nil, emitsLate: o.Emit != window.OnUpdate, windowRows: true,
+		closes: &closeRule{
+			end: func(k any) int64 { return k.(*window.Key[K]).End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
+			length: length,
+		},
+		rows: func(env plan.Env) Lookup {
+			store := state.Typed[*state.WindowStore[K, A]](env.Store(name))
+			return untypedRows(func(k window.Key[K]) (opt.V[A], int64, error) {
+				v, timestamp, ok, err := store.Get(k.Key, k.Start)
+				return opt.V[A]{Value: v, OK: ok}, timestamp, err
+			})
+		},
+	}, out.Node)
+}
+
+// windowStore registers the store of an aggregation over time windows. life is that of [closes].
+func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec windowspec.Time, o Options) (def *plan.Store, life int64) {
+	// The layout of a store depends on its retention, so the default grace period is only part of what is needed.
+	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs()-spec.DefaultGraceMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.Emit == window.OnClose}
+	doneAfter, advance := int64(0), int64(1)
+	switch {
+	case spec.IsCalendar():
+		w.Calendar, w.Needed = window.TimeSpec(spec), neededByCalendar(spec)
+	case spec.IsSliding():
+		w.Needed, w.Listed = neededBySliding(spec), true
+	default:
+		doneAfter, advance = spec.LengthMs(), spec.AdvanceMs()
+		if w.Advance = advance; w.Retention < spec.RetentionMs() {
+			w.Needed = spec.RetentionMs()
+		}
+	}
+	// The store's time is the start of the latest window. A calendar window may be longer than its size.
+	life = max(w.Retention, w.Needed) + 2*spec.LengthMs()
+	return plan.GraphOf(t).AddStore(&plan.Store{
+		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
+		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
+		Java:  plan.Java{Same: true, Advance: advance},
+		Open: func(base state.Base, opt state.Options) state.Core {
+			return state.CoreOf(state.OpenWindow(name, keys, values, w, base, opt))
+		},
+	}), life
+}
+
+// A timeAggregation is an aggregation over time windows in one task.
+type timeAggregation[K, A any] struct {
+	here           flow.Place
+	env            plan.Env
+	node           *plan.Node
+	nullKey        func(K) bool // nil where K has no null
+	starts         windowStarts
+	calendar       *calendar // nil if the windows have one size
+	grace, advance int64
+	size           int64
+	length         int64 // as windowspec.Time has it
+	updater        typedUpdater[A]
+	emit           window.EmitMode
+	updated        flow.Next[window.Key[K], flow.Change[A]] // nil: nothing takes each update
+	store          *state.WindowStore[K, A]
+	observed       *int64 // the operator's time
+	watermark      plan.Watermark
+	next           flow.Next[window.Key[K], flow.Change[A]]
+	late           flow.Entry // nil: late records are dropped
+	closing        closeScanner
+	headers        []processor.Header // of the record that closes windows
+	close          func(key K, start int64, result A, timestamp int64) error
+}
+
+func (t *timeAggregation[K, A]) process(r *flow.Record) error {
+	t.here.Enter()
+	if t.nullKey != nil && t.nullKey(*r.Key.(*K)) {
+		t.env.Drop(t.node, "null key")
+		return nil
+	}
+	closed := t.observe(t.watermark.With(r.Timestamp))
+	if err := t.take(r, closed); err != nil {
+		return err
+	}
+	if t.emit != window.OnClose {
+		return nil
+	}
+	return t.emitClosed(r.Headers, closed, true)
+}
+
+// observe moves the operator's time, and returns the time up to which windows end that are closed.
+func (t *timeAggregation[K, A]) observe(now int64) (closed int64) {
+	*t.observed = max(*t.observed, now)
+	return t.closing.upTo(*t.observed - t.grace)
+}
+
+// atTime closes windows without a record.
+func (t *timeAggregation[K, A]) atTime(now int64) error {
+	return t.emitClosed(nil, t.observe(now), false)
+}
+
+// nextClose returns a time before which no window closes that has a row.
+func (t *timeAggregation[K, A]) nextClose() int64 {
+	start := t.store.NextRelease()
+	if t.calendar == nil || start > plan.LastTime {
+		return plan.After(start, t.length+t.grace)
+	}
+	_, end := t.calendar.bounds(max(t.closing.upTo(start), 0))
+	return end + t.grace
+}
+
+// take takes r into its windows that are not closed.
+func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
+	var first, last, length int64
+	if t.calendar == nil {
+		first, last = t.starts.of(r.Timestamp)
+		length = t.length
+	} else {
+		start, end := t.calendar.bounds(r.Timestamp)
+		first, last, length = start, start, end-start
+	}
+	if t.late != nil && last+length <= closed {
+		return t.late(*r)
+	}
+	if first+length <= closed { // the record counts once, however many windows it misses
+		t.env.DropLate(t.node, closed-first-length+1)
+	}
+	for start := first; start <= last; start += t.advance {
+		if start+length <= closed {
+			continue
+		}
+		if err := t.update(r, start, start+length); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// update takes r into the window from start to end.
+func (t *timeAggregation[K, A]) update(r *flow.Record, start, end int64) error {
+	t.store.Observe(start)
+	c, err := t.store.Cell(*r.Key.(*K), start)
+	if err != nil {
+		return err
+	}
+	old, ts := opt.V[A]{Value: c.Value, OK: c.OK}, r.Timestamp
+	switch {
+	case old.OK:
+		ts = max(ts, c.Timestamp)
+	case t.emit == window.OnClose:
+		if err := t.store.Await(*r.Key.(*K), start); err != nil {
+			return err
+		}
+	}
+	now := t.updater.apply(t.updater.untyped.updateFunc(c.Lent()), old, r.Value)
+	if now.OK {
+		t.store.Set(c, now.Value, ts)
+	} else {
+		t.store.Unset(c, ts)
+	}
+	if t.updated == nil {
+		return nil
+	}
+	return t.updated(processor.Record[window.Key[K], flow.Change[A]]{
+		Key: window.Key[K]{Key: *r.Key.(*K), Start: start, End: end}, Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
+	})
+}
+
+func (t *timeAggregation[K, A]) key(k K, start int64) window.Key[K] {
+	end := start + t.size
+	if t.calendar != nil {
+		_, end = t.calendar.bounds(start)
+	}
+	return window.Key[K]{Key: k, Start: start, End: end}
+}
+
+// lastEnded returns the time up to which the windows start that have ended at closed.
+func (t *timeAggregation[K, A]) lastEnded(closed int64) int64 {
+	switch {
+	case closed == state.NoTime:
+		return closed
+	case t.calendar != nil:
+		return t.calendar.lastEnded(closed)
+	}
+	return closed - t.length
+}
+
+// emitClosed sends on the windows that have closed: those that end up to closed, but
+// for those that were sent on before.
+func (t *timeAggregation[K, A]) emitClosed(headers []processor.Header, closed int64, afterRecord bool) error {
+	if !t.closing.beginScan(closed, afterRecord) {
+		return nil
+	}
+	t.headers = headers
+	err := t.store.Release(t.lastEnded(closed), t.close)
+	t.headers = nil // they may hold a fetch's memory
+	return err
+}
+
+func (t *timeAggregation[K, A]) sendClosed(key K, start int64, result A, timestamp int64) error {
+	return t.next(processor.Record[window.Key[K], flow.Change[A]]{
+		Key: t.key(key, start), Value: flow.Change[A]{New: opt.Some(result)}, Timestamp: timestamp, Headers: t.headers,
+	})
+}
+
+// emitDirty sends on the latest result of each window that the open layer has changed.
+func (t *timeAggregation[K, A]) emitDirty(need *oldValueNeed) error {
+	return t.store.EachDirty(func(key K, start int64, c *state.Cell[A]) error {
+		timestamp := c.Timestamp
+		change, err := changeOf(c, need, t.store.OldOf)
+		if err != nil {
+			return err
+		}
+		return t.next(processor.Record[window.Key[K], flow.Change[A]]{Key: t.key(key, start), Value: change, Timestamp: timestamp})
+	})
+}
+
+// windowsOf names windows in the description of a store.
+func windowsOf(spec windowspec.Time) string {
+	switch {
+	case spec.IsCalendar():
+		return spec.CalendarName()
+	case spec.IsSliding():
+		return fmt.Sprintf("sliding by %v", spec.Size())
+	}
+	return fmt.Sprintf("%v every %v", spec.Size(), plan.Ms(spec.AdvanceMs()))
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package windowspec
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Days is a rule of windows from midnight to midnight in a time zone. If the clock is changed, a day is shorter or longer
+// than 24 hours. A day begins at the first moment that has its date: if midnight is skipped, with the change of the clock;
+// if midnight comes twice, at the first one.
+//
+// All instances must agree on the zone, so it must not be time.Local.
+func Days(zone *time.Location) Time { return calendar{unit: day, zone: zone}.spec() }
+
+// Weeks is a rule of windows of seven [Days], which begin on the weekday first.
+func Weeks(zone *time.Location, first time.Weekday) Time {
+	return calendar{unit: week, first: first, zone: zone}.spec()
+}
+
+// Months is a rule of windows of the [Days] of a month.
+func Months(zone *time.Location) Time { return calendar{unit: month, zone: zone}.spec() }
+
+// IsCalendar reports whether the windows are [Days], [Weeks] or [Months].
+func (s Time) IsCalendar() bool { return s.calendar.unit != 0 }
+
+// CalendarName names calendar windows, such as "days in Europe/Berlin". It is empty for other windows. It is part of a
+// store's fingerprint.
+func (s Time) CalendarName() string {
+	switch c := s.calendar; c.unit {
+	case day:
+		return fmt.Sprintf("days in %s", c.zone)
+	case week:
+		return fmt.Sprintf("weeks from %s in %s", c.first, c.zone)
+	case month:
+		return fmt.Sprintf("months in %s", c.zone)
+	}
+	return ""
+}
+
+// The units of a calendar, as the most days that they have.
+const (
+	day   = 1
+	week  = 7
+	month = 31
+)
+
+// A calendar cuts time at local midnights. The zero value is none.
+type calendar struct {
+	unit  int
+	first time.Weekday // of a week
+	zone  *time.Location
+}
+
+func (c calendar) spec() Time {
+	size := time.Duration(c.unit) * 24 * time.Hour
+	return Time{size: size, advance: size, grace: DefaultGrace, calendar: c}
+}
+
+func (c calendar) check() error {
+	if c.unit == 0 {
+		return nil
+	}
+	return errors.Join(
+		when(c.zone == nil, "the time zone of calendar windows is nil"),
+		when(c.zone == time.Local, "the time zone of calendar windows is time.Local, which may differ between instances: name one with time.LoadLocation"),
+		when(c.first < time.Sunday || c.first > time.Saturday, "the first day of a week is %d, which is no weekday", c.first),
+	)
+}
+
+// bounds returns the window that holds timestamp.
+func (c calendar) bounds(timestamp int64) (start, end int64) {
+	t := time.UnixMilli(timestamp).In(c.zone)
+	y, m, d := t.Date()
+	months, days := 0, c.unit
+	switch c.unit {
+	case week:
+		d -= int(t.Weekday()-c.first+7) % 7
+	case month:
+		d, months, days = 1, 1, 0
+	}
+	date := time.Date(y, m, d, 0, 0, 0, 0, time.UTC)
+	from, to := c.reaches(date), c.reaches(date.AddDate(0, months, days))
+	if !t.Before(to) { // the clock was set back over midnight, and the next window has begun
+		from, to = to, c.reaches(date.AddDate(0, 2*months, 2*days))
+	}
+	return max(from.UnixMilli(), 0), to.UnixMilli()
+}
+
+// reaches returns the first moment at which the zone's clock shows date, which is given in UTC, or a later time.
+// time.Date does not say which moment it takes for a time that is skipped or repeated.
+func (c calendar) reaches(date time.Time) time.Time {
+	for t := date.Add(-24 * time.Hour).In(c.zone); ; {
+		_, offset := t.Zone()
+		at := date.Add(-time.Duration(offset) * time.Second)
+		_, change := t.ZoneBounds()
+		switch {
+		case at.Before(t):
+			return t
+		case change.IsZero() || at.Before(change):
+			return at
+		case !change.After(t): // ZoneBounds ends a leap year a day early if it computes the changes by a rule
+			if change = t.Add(time.Hour); at.Before(change) {
+				return at
+			}
+		}
+		t = change
+	}
+}
