@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// Average computes the arithmetic mean of f of the values. NaNs and infinities are left out. The sum is a float64, which
-// rounds as [Sum] says, and is exact in the groups of a table.
+// Average computes the arithmetic mean of the numbers that f returns. NaNs and infinities are skipped. The sum is a
+// float64 that rounds as described for [Sum], so it is exact in the groups of a table.
 func Average[V any, N Number](f func(V) N) Full[V, Mean] {
 	g := Of(zero[Mean], func(m Mean, v V) Mean { return m.add(float64(f(v)), 1) }).
 		checked("Average", f != nil, nil).
@@ -33,13 +33,13 @@ func Average[V any, N Number](f func(V) N) Full[V, Mean] {
 	return g
 }
 
-// A Mean is the result of [Average].
+// A Mean is the result of [Average]: the sum of the numbers, and their count.
 type Mean struct {
 	Sum   float64 `json:"sum"`
 	Count int64   `json:"count"`
 }
 
-// Value returns the mean, 0 if there are no values.
+// Value returns the mean, or 0 if there are no values.
 func (m Mean) Value() float64 {
 	if m.Count == 0 {
 		return 0
@@ -62,7 +62,7 @@ func (m Mean) add(x float64, n int64) Mean {
 	case !finite(x):
 		return m
 	case m.Count+n <= 0:
-		return Mean{} // without the errors of rounding that are left in the sum
+		return Mean{} // discard the rounding errors that are left in the sum
 	}
 	return m.plus(Mean{x, n})
 }
@@ -72,7 +72,7 @@ func (m Mean) plus(other Mean) Mean {
 	return Mean{m.Sum + other.Sum, m.Count + other.Count}
 }
 
-// addExactly is add with the sum kept in sum.
+// addExactly is like add, but keeps the sum in the exact accumulator sum.
 func (m Mean) addExactly(sum *exactsum.Sum, x float64, n int64) Mean {
 	switch {
 	case !finite(x):

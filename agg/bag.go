@@ -14,7 +14,7 @@ import (
 type bag struct {
 	root   node
 	keys   int
-	frozen atomic.Bool // it was cloned, so a change makes a new bag. Several goroutines may hold a result
+	frozen atomic.Bool // it was cloned, so a change creates a new bag; atomic because goroutines may share a result
 }
 
 type item struct {
@@ -45,7 +45,7 @@ func (b *bag) all(yield func(item) bool) {
 	}
 }
 
-// nth returns the key at an index below size, where each key stands as often as it counts.
+// nth returns the key at an index below size. Each key takes as many indexes as its count.
 func (b *bag) nth(index int64) []byte { return b.root.nth(index) }
 
 // last returns the greatest key of a bag that is not empty.
@@ -58,8 +58,8 @@ func (b *bag) clone() *bag {
 	return b
 }
 
-// add changes the count of key by n, and returns b or a new bag. It does not keep key. A count never falls below 0,
-// because under at-least-once a removal may come twice.
+// add changes the count of key by n, and returns b or a new bag. It does not retain key. A count never falls below 0,
+// because under at-least-once a removal may be repeated.
 func (b *bag) add(key []byte, n int64) *bag {
 	switch {
 	case b == nil:
@@ -81,7 +81,7 @@ func (b *bag) add(key []byte, n int64) *bag {
 // passesPerAdd is about how many items are copied in the time of one add.
 const passesPerAdd = 12
 
-// merge returns the bag of the items of both, at the cost of the smaller one. It may change b, but not other.
+// merge returns the union of two bags, in time proportional to the smaller one. It may modify b, but not other.
 func (b *bag) merge(other *bag) *bag {
 	if b.distinct() < other.distinct() {
 		b, other = other.clone(), b
@@ -100,7 +100,7 @@ func (b *bag) merge(other *bag) *bag {
 	return b
 }
 
-// appendTo appends of each item its count, the length of its key, and the key.
+// appendTo appends each item as its count, the length of its key, and the key.
 func (b *bag) appendTo(dst []byte) []byte {
 	if b == nil {
 		return dst
@@ -108,9 +108,9 @@ func (b *bag) appendTo(dst []byte) []byte {
 	return b.root.appendTo(slices.Grow(dst, b.root.bytes()))
 }
 
-// readBag reads what appendTo has written. accept checks each key, and returns the one to keep.
+// readBag decodes the output of appendTo. accept checks each key, and returns the key to store.
 func readBag(src []byte, accept func(key []byte) ([]byte, error)) (b *bag, err error) {
-	sorted := newScratch() // until a key is out of order: accept may change keys
+	sorted := newScratch() // used until a key is out of order: accept may change keys
 	defer sorted.free()
 	var last []byte
 	var total int64

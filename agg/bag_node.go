@@ -10,23 +10,23 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A node is a leaf or a branch of a bag's tree. A leaf has its items as a store keeps them: a commit only copies them, and
-// the garbage collector does not look into them. Nodes are split and removed, but never joined.
+// A node is a leaf or a branch of a bag's tree. A leaf holds its items in their stored encoding, so a commit only
+// copies them, and the garbage collector does not scan them. Nodes are split and removed, but never merged.
 type node struct {
-	from  string // no key of the node is less, and all of the one before it are; it has no meaning for a first node
+	from  string // a lower bound of the node's keys, above all keys of the previous node; unused in a first node
 	items []byte // of a leaf
-	below []node // of a branch; none of them is empty
-	total int64  // of all counts
-	owned bool   // items or below belong to one bag, if the nodes above do too
+	below []node // the children of a branch; none is empty
+	total int64  // the sum of all counts
+	owned bool   // items or below belong to a single bag, provided that the ancestors do too
 }
 
-// A change after a clone copies a leaf and the branches above it, so both are short.
+// A change after a clone copies a leaf and the branches above it, so both are kept small.
 const (
 	leafBytes = 384 // unless it has only one item
 	fanOut    = 8
 )
 
-// cutItem returns the first item of a leaf's bytes, and the others.
+// cutItem returns the first item in a leaf's bytes, and the remaining bytes.
 func cutItem(src []byte) (it item, rest []byte) {
 	count, length, at := uint64(src[0]), uint64(src[1]), 2
 	if count|length >= 0x80 {
@@ -39,7 +39,7 @@ func cutItem(src []byte) (it item, rest []byte) {
 	return item{src[at:end:end], int64(count)}, src[end:]
 }
 
-// add is [bag.add]. It returns by how much the number of keys has changed. The node may become too long or empty.
+// add implements [bag.add]. It returns the change in the number of keys. The node may become too long, or empty.
 func (n *node) add(key []byte, by int64) (keys int) {
 	if n.below == nil {
 		return n.addItem(key, by)
@@ -81,12 +81,12 @@ func (n *node) addItem(key []byte, by int64) (keys int) {
 		n.replace(from, to, head, key)
 		return 1
 	default:
-		n.replace(from, to-len(key), head, nil) // key may lie in the leaf
+		n.replace(from, to-len(key), head, nil) // key may point into the leaf
 	}
 	return 0
 }
 
-// find returns the bytes of a leaf where the item of key is or would be, and its count.
+// find returns the byte range of a leaf where the item of key is or would be, and its count.
 func (n *node) find(key []byte) (from, to int, count int64) {
 	for left := n.items; len(left) > 0; from = len(n.items) - len(left) {
 		var it item
@@ -101,7 +101,7 @@ func (n *node) find(key []byte) (from, to int, count int64) {
 	return from, from, 0
 }
 
-// replace puts head and key in the place of a leaf's bytes [from, to).
+// replace replaces a leaf's bytes [from, to) with head and key.
 func (n *node) replace(from, to int, head, key []byte) {
 	old, end := n.items, from+len(head)+len(key)
 	length := end + len(old) - to

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Sorted items are those of a bag as [bag.appendTo] writes them. A bag is made of them in one pass, where add would
-// search for each.
+// The functions here work on sorted items, in the encoding of [bag.appendTo]. They build a bag in one pass, where add
+// would search the tree for each item.
 
 func appendItem(dst []byte, it item) []byte {
 	return append(binary.AppendUvarint(binary.AppendUvarint(dst, uint64(it.count)), uint64(len(it.key))), it.key...)
@@ -32,7 +32,7 @@ func appendMerged(dst, a, b []byte) []byte {
 	return append(append(dst, a...), b...)
 }
 
-// bagOf returns the bag of sorted items, which it does not keep.
+// bagOf builds a bag from sorted items. It does not retain them.
 func bagOf(sorted []byte) *bag {
 	b := new(bag)
 	if len(sorted) <= leafBytes {
@@ -53,8 +53,8 @@ func bagOf(sorted []byte) *bag {
 	return b
 }
 
-// cutLeaf returns a leaf of the first items, with at most so many bytes unless it has only one, and its last key. It
-// counts them as keys of b. before is the last key of the leaf before it, or nil.
+// cutLeaf returns a leaf of the first items, and its last key. The leaf has at most most bytes, unless it has only one
+// item. The items are added to b.keys. before is the last key of the previous leaf, or nil.
 func (b *bag) cutLeaf(sorted []byte, most int, before []byte) (leaf node, last []byte) {
 	end := 0
 	for end < len(sorted) {
@@ -72,7 +72,7 @@ func (b *bag) cutLeaf(sorted []byte, most int, before []byte) (leaf node, last [
 	return leaf, last
 }
 
-// branchesOver returns the level above nodes, in their memory.
+// branchesOver returns the tree level above nodes, reusing their slice.
 func branchesOver(nodes []node) []node {
 	branches := nodes[:0]
 	for below := range slices.Chunk(nodes, fanOut) {

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// Number is what Sum adds up.
+// Number is the constraint of the numeric aggregators, such as [Sum].
 type Number interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 |
 		~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 |
@@ -22,14 +22,12 @@ func Count[V any]() Full[V, int64] {
 		Remove(func(n int64, _ V) int64 { return n - 1 })
 }
 
-// Min keeps the least f of the values; it is absent while there is no value. A
-// NaN stays once it is met, as with Go's min.
+// Min keeps the smallest result of f, or none if there is no value. As with Go's min, one NaN makes the result NaN.
 func Min[V any, N cmp.Ordered](f func(V) N) Mergeable[V, opt.V[N]] {
 	return best(f, func(a, b N) N { return min(a, b) })
 }
 
-// Max keeps the greatest f of the values; it is absent while there is no value.
-// A NaN stays once it is met, as with Go's max.
+// Max keeps the largest result of f, or none if there is no value. As with Go's max, one NaN makes the result NaN.
 func Max[V any, N cmp.Ordered](f func(V) N) Mergeable[V, opt.V[N]] {
 	return best(f, func(a, b N) N { return max(a, b) })
 }
@@ -48,8 +46,8 @@ func best[V, N any](f func(V) N, better func(a, b N) N) Mergeable[V, opt.V[N]] {
 		Merge(merge)
 }
 
-// First keeps the value that came first. It does not merge: two aggregates do
-// not tell which of their values came before the other.
+// First keeps the value that arrived first. It cannot merge, because two aggregates do not show which value arrived
+// earlier.
 func First[V any]() Aggregator[V, opt.V[V]] {
 	return Of(opt.None[V], func(a opt.V[V], v V) opt.V[V] {
 		if a.OK {
@@ -59,14 +57,13 @@ func First[V any]() Aggregator[V, opt.V[V]] {
 	}, replacing[opt.V[V]]{})
 }
 
-// Last keeps the value that came last. It does not merge, as First does not.
+// Last keeps the value that arrived last. Like [First], it cannot merge.
 func Last[V any]() Aggregator[V, opt.V[V]] {
 	return Of(opt.None[V], func(_ opt.V[V], v V) opt.V[V] { return opt.Some(v) }, replacing[opt.V[V]]{})
 }
 
-// Collect keeps all values, in the order in which they came; merged aggregates
-// follow each other. The aggregate grows with each value and is written whole
-// each time it is written: bound the group, by a window for instance.
+// Collect keeps all values in arrival order. Merging concatenates two aggregates. The aggregate grows with each value
+// and is always written whole, so limit the size of the group, for example with a window.
 func Collect[V any]() Mergeable[V, []V] {
 	return Of(func() []V { return nil }, func(a []V, v V) []V { return append(a, v) }, appending[V]{}).
 		Merge(func(a, b []V) []V { return append(a, b...) })

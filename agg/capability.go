@@ -6,41 +6,40 @@ import (
 	"github.com/millrace/millrace/internal/dsl/aggtraits"
 )
 
-// Any is every aggregator: what an operation takes that only adds. Its methods
-// are for the engine; a program makes aggregators and passes them on.
+// Any is implemented by every aggregator, and only by those of this package. An operation that only adds values takes
+// an Any. Programs can call its methods to test an aggregator, or to use it inside another.
 //
-// Each change comes in two forms. The plain one leaves the aggregate that it is
-// given as it was, if the functions do so or are declared with [InPlace]. The one named Owned may change it, and costs no copy: it is
-// for an aggregate that nobody else holds, which is one that Init, Own or a
-// change has returned and that has not been handed on since.
+// Each update has two forms. The plain form leaves its aggregate unchanged, provided that the aggregator's functions do
+// not modify it or are declared with [InPlace]. The Owned form may modify the aggregate, and saves a copy. Use it only
+// on an aggregate that you own: one that Init, Own or an update has returned, and that you have not shared since.
 type Any[V, A any] interface {
-	// Init returns a new aggregate of no values.
+	// Init returns a new empty aggregate.
 	Init() A
-	// Add returns a with v in it as well.
+	// Add returns a with v added.
 	Add(a A, v V) A
 	// AddOwned is Add for an a that the caller owns.
 	AddOwned(a A, v V) A
-	// Own returns an aggregate equal to a that the caller owns: a copy for an
-	// aggregator that changes in place, a itself for one that never does.
+	// Own returns an aggregate that equals a and that the caller owns. It is a copy if the aggregator modifies
+	// aggregates in place, and otherwise a itself.
 	Own(a A) A
 
 	sealed[V, A]
 }
 
-// WithMerge is an aggregator that can merge, as sessions need it. Most of the ready ones
-// can; to one of [Of] the method Merge adds it:
+// WithMerge is an aggregator that can merge, as sessions require. Most built-in aggregators can. Call Merge to add the
+// ability to an aggregator from [Of]:
 //
 //	agg.Of(zero, add).Merge(func(a, b Total) Total { return a.plus(b) })
 type WithMerge[V, A any] interface {
 	Any[V, A]
-	// Combine returns the aggregate of the values in a and those in b.
+	// Combine returns the aggregate of the values in a and the values in b.
 	Combine(a, b A) A
-	// CombineOwned is Combine for an a that the caller owns. It leaves b as it was.
+	// CombineOwned is Combine for an a that the caller owns. It does not modify b.
 	CombineOwned(a, b A) A
 }
 
-// WithRemove is an aggregator that can take values out, as the aggregation of a table
-// needs it, whose rows change. To one of [Of] the method Remove adds it:
+// WithRemove is an aggregator that can remove values. The aggregation of a table requires it, because rows change. Call
+// Remove to add the ability to an aggregator from [Of]:
 //
 //	agg.Of(zero, add).Remove(func(t Total, o Order) Total { return t.minus(o) })
 type WithRemove[V, A any] interface {
@@ -49,11 +48,11 @@ type WithRemove[V, A any] interface {
 	Subtract(a A, v V) A
 	// SubtractOwned is Subtract for an a that the caller owns.
 	SubtractOwned(a A, v V) A
-	// Replace returns a without out and with in, and leaves a as it was.
+	// Replace returns a with out removed and in added. It does not modify a.
 	Replace(a A, out, in V) A
 }
 
-// adder holds what every aggregator has.
+// adder holds the functions that every aggregator has.
 type adder[V, A any] struct {
 	holder[V, A]
 	init  func() A
@@ -73,10 +72,10 @@ func (g Aggregator[V, A]) inAnyOrder() Aggregator[V, A] {
 	return g
 }
 
-// Init returns a new aggregate of no values.
+// Init returns a new empty aggregate.
 func (g *adder[V, A]) Init() A { return g.init() }
 
-// Add returns a with v in it as well, and leaves a as it was.
+// Add returns a with v added. It does not modify a.
 func (g *adder[V, A]) Add(a A, v V) A {
 	if g.share != nil {
 		return g.add(g.share(a), v)
@@ -90,35 +89,34 @@ func (g *adder[V, A]) AddOwned(a A, v V) A { return g.add(a, v) }
 // Own returns an aggregate equal to a that the caller owns.
 func (g *adder[V, A]) Own(a A) A { return own(g.clone, a) }
 
-// merger holds what an aggregator that merges has besides.
+// merger holds the functions of an aggregator that can merge.
 type merger[A any] struct {
 	merge     func(a, b A) A
-	cloneInto func(A) A // as clone of the adder
+	cloneInto func(A) A // the adder's clone
 }
 
-// Combine returns the aggregate of the values in a and those in b, and leaves
-// both as they were.
+// Combine returns the aggregate of the values in a and the values in b. It modifies neither.
 func (g *merger[A]) Combine(a, b A) A { return g.merge(own(g.cloneInto, a), b) }
 
 // CombineOwned is Combine for an a that the caller owns.
 func (g *merger[A]) CombineOwned(a, b A) A { return g.merge(a, b) }
 
-// remover holds what an aggregator that takes values out has besides.
+// remover holds the functions of an aggregator that can remove values.
 type remover[V, A any] struct {
 	remove    func(a A, v V) A
-	cloneFrom func(A) A // as clone of the adder
+	cloneFrom func(A) A // the adder's clone
 	replace   func(a A, out, in V) A
 }
 
-// removing returns the remover of g that takes values out with f.
+// removing returns a remover for g that removes values with f.
 func (g *adder[V, A]) removing(f func(a A, v V) A) *remover[V, A] {
 	return &remover[V, A]{f, g.clone, func(a A, out, in V) A { return g.add(f(a, out), in) }}
 }
 
-// Replace returns a without out and with in, and leaves a as it was.
+// Replace returns a with out removed and in added. It does not modify a.
 func (g *remover[V, A]) Replace(a A, out, in V) A { return g.replace(own(g.cloneFrom, a), out, in) }
 
-// Subtract returns a without v, and leaves a as it was.
+// Subtract returns a without v. It does not modify a.
 func (g *remover[V, A]) Subtract(a A, v V) A { return g.remove(own(g.cloneFrom, a), v) }
 
 // SubtractOwned is Subtract for an a that the caller owns.

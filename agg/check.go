@@ -12,7 +12,7 @@ import (
 // A summarized is an aggregate whose JSON holds its result only.
 type summarized interface{ summarized() }
 
-// checked returns g with the errors in the arguments of the function that made it.
+// checked records invalid arguments of maker, the function that created g, and returns g.
 func (g Aggregator[V, A]) checked(maker string, hasFunc bool, err error) Aggregator[V, A] {
 	if !hasFunc {
 		err = errors.Join(errors.New("the function is nil"), err)

@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// DistinctCount counts the different results of id, exactly. T is any type that can be a key, see [serde.ForKey]. Null
-// ids are left out.
+// DistinctCount counts the distinct results of id exactly. T is any type that can be a key: see [serde.ForKey]. Null
+// ids are skipped.
 //
-// The aggregate holds each id, and is written whole at each commit in which it has changed. For more than some ten
-// thousand ids per row use [ApproxDistinctCount].
+// The aggregate holds every id, and is written whole at each commit in which it has changed. For more than a few tens
+// of thousands of ids per row, use [ApproxDistinctCount].
 func DistinctCount[V, T any](id func(V) T) Full[V, Distinct] {
 	ids, err := serde.ForKey[T]()
 	by := func(n int64) func(Distinct, V) Distinct {
@@ -41,13 +41,13 @@ type countSummary struct {
 	Count int64 `json:"count"`
 }
 
-// beginJSON returns an object up to its member "count", with memory for so many more bytes. Results are written with each
-// record, and package json would take several times as long.
+// beginJSON returns the start of a JSON object, up to its member "count", with capacity for more further bytes. Results
+// are written with each record, and package json would take several times as long.
 func beginJSON(count int64, more int) []byte {
 	return strconv.AppendInt(append(make([]byte, 0, 24+more), `{"count":`...), count, 10)
 }
 
-// Count returns the number of different ids.
+// Count returns the number of distinct ids.
 func (d Distinct) Count() int64 {
 	if d.summary != nil {
 		return d.summary.Count
@@ -67,13 +67,13 @@ func (d Distinct) merge(other Distinct) Distinct {
 // MarshalJSON returns {"count":3}.
 func (d Distinct) MarshalJSON() ([]byte, error) { return append(beginJSON(d.Count(), 1), '}'), nil }
 
-// UnmarshalJSON reads a result, to which no values can be added.
+// UnmarshalJSON reads only the result. No values can be added to it.
 func (d *Distinct) UnmarshalJSON(src []byte) error {
 	*d = Distinct{summary: new(countSummary)}
 	return json.Unmarshal(src, d.summary)
 }
 
-// MarshalBinary returns the whole aggregate, as a store keeps it.
+// MarshalBinary returns the whole aggregate, as it is stored.
 func (d Distinct) MarshalBinary() ([]byte, error) {
 	if d.summary != nil {
 		return d.MarshalJSON()
@@ -81,7 +81,7 @@ func (d Distinct) MarshalBinary() ([]byte, error) {
 	return d.ids.appendTo([]byte{formatItems}), nil
 }
 
-// UnmarshalBinary reads what MarshalBinary has returned.
+// UnmarshalBinary reads the output of MarshalBinary.
 func (d *Distinct) UnmarshalBinary(src []byte) error {
 	switch format, rest := cutFormat(src); format {
 	case formatSummary:

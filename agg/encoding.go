@@ -19,11 +19,11 @@ const (
 )
 
 var (
-	errDamaged = errors.New("the bytes are not those of this aggregate")
-	errSummary = errors.New("the JSON of this aggregate holds its result only, so an aggregation can't go on from it: keep the default encoding in the store")
+	errDamaged = errors.New("the bytes are not a valid encoding of this aggregate")
+	errSummary = errors.New("the JSON of this aggregate holds its result only, so an aggregation cannot continue from it: keep the default serde for the store")
 )
 
-// needWhole panics if an aggregate that is to be changed was read from JSON.
+// needWhole panics if an aggregate that is about to change was read from JSON.
 func needWhole(isSummary bool) {
 	if isSummary {
 		panic(errSummary)
@@ -60,7 +60,7 @@ func newScratch() *scratch {
 
 func (s *scratch) free() { scratches.Put(s) }
 
-// encode appends v. If v can't be encoded it panics, so that the record meets the failure policy of its step.
+// encode appends v. If v cannot be encoded it panics, so that the operator's error policy handles the record.
 func (s *scratch) encode[T any](as *serde.Serde[T], v T) []byte {
 	b, err := as.Append(s.bytes, v)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// ApproxDistinctCount estimates the number of different results of id by HyperLogLog, in about 16 KiB at most. The count is exact
-// up to 128; above, its standard error is 0.8%. T is any type that can be a key, see [serde.ForKey]. Null ids are left
-// out. Values can't be taken out again.
+// ApproxDistinctCount estimates the number of distinct results of id with HyperLogLog, in at most about 16 KiB. The
+// count is exact up to 128. Above that, its standard error is 0.8%. T is any type that can be a key: see
+// [serde.ForKey]. Null ids are skipped. Values cannot be removed.
 func ApproxDistinctCount[V, T any](id func(V) T) Mergeable[V, Estimate] {
 	ids, err := serde.ForKey[T]()
 	add := func(e Estimate, v V) Estimate {
@@ -31,7 +31,7 @@ func ApproxDistinctCount[V, T any](id func(V) T) Mergeable[V, Estimate] {
 
 // An Estimate is the result of [ApproxDistinctCount].
 type Estimate struct {
-	// At most one field is set. Nothing that they refer to is ever changed.
+	// At most one field is set. The memory that they point to is never modified.
 	hashes    []uint64 // ascending, at most maxHashes
 	registers *registers
 	summary   *countSummary // it was read from JSON
@@ -39,7 +39,7 @@ type Estimate struct {
 
 const maxHashes = 128
 
-// Count returns the estimated number of different ids.
+// Count returns the estimated number of distinct ids.
 func (e Estimate) Count() int64 {
 	switch {
 	case e.summary != nil:
@@ -63,7 +63,7 @@ func (e Estimate) with(hash uint64) Estimate {
 	return estimateOf(slices.Concat(e.hashes[:i], []uint64{hash}, e.hashes[i:]))
 }
 
-// estimateOf keeps hashes, which are ascending.
+// estimateOf returns the estimate of ascending hashes, and may retain them.
 func estimateOf(hashes []uint64) Estimate {
 	if len(hashes) <= maxHashes {
 		return Estimate{hashes: hashes}
@@ -105,13 +105,13 @@ func union(a, b []uint64) []uint64 {
 // MarshalJSON returns {"count":3}.
 func (e Estimate) MarshalJSON() ([]byte, error) { return append(beginJSON(e.Count(), 1), '}'), nil }
 
-// UnmarshalJSON reads a result, to which no values can be added.
+// UnmarshalJSON reads only the result. No values can be added to it.
 func (e *Estimate) UnmarshalJSON(src []byte) error {
 	*e = Estimate{summary: new(countSummary)}
 	return json.Unmarshal(src, e.summary)
 }
 
-// MarshalBinary returns the whole aggregate, as a store keeps it.
+// MarshalBinary returns the whole aggregate, as it is stored.
 func (e Estimate) MarshalBinary() ([]byte, error) {
 	switch {
 	case e.summary != nil:
@@ -122,7 +122,7 @@ func (e Estimate) MarshalBinary() ([]byte, error) {
 	return binary.Append(append(make([]byte, 0, 1+8*len(e.hashes)), formatItems), binary.BigEndian, e.hashes)
 }
 
-// UnmarshalBinary reads what MarshalBinary has returned.
+// UnmarshalBinary reads the output of MarshalBinary.
 func (e *Estimate) UnmarshalBinary(src []byte) (err error) {
 	*e = Estimate{}
 	switch format, rest := cutFormat(src); format {

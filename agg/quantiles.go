@@ -15,11 +15,11 @@ import (
 	"github.com/DataDog/sketches-go/ddsketch/mapping"
 )
 
-// Quantiles keeps the distribution of f of the values in a DDSketch, which gives any quantile within 1% of its true
-// value. shown are the quantiles that its JSON has, each from 0 to 1; without any they are 0.5, 0.9 and 0.99. NaNs and
-// infinities are left out.
+// Quantiles keeps the distribution of the numbers that f returns in a DDSketch, which gives any quantile within 1% of
+// its true value. NaNs and infinities are skipped. shown lists the quantiles in the result's JSON, each from 0 to 1.
+// Default: 0.5, 0.9 and 0.99.
 //
-// The size depends on the range of the numbers, not on how many there are: at most 116 counters per power of ten.
+// The aggregate's size depends on the range of the numbers, not on their count: at most 116 counters per power of ten.
 func Quantiles[V any, N Number](f func(V) N, shown ...float64) Full[V, Distribution] {
 	if shown = slices.Clone(shown); len(shown) == 0 {
 		shown = []float64{0.5, 0.9, 0.99}
@@ -49,8 +49,8 @@ func checkQuantiles(quantiles ...float64) error {
 
 // A Distribution is the result of [Quantiles].
 type Distribution struct {
-	// The library says which bin a number is in. The counters are in a bag, because the library's sketch can't take a
-	// value out, and can only be copied whole.
+	// The DDSketch library maps numbers to bins. The counters are in a bag, because the library's sketch cannot remove
+	// a value, and can only be copied whole.
 	bins    *bag // by binOf, 4 bytes
 	shown   []float64
 	summary *quantileSummary // set if it was read from JSON
@@ -98,9 +98,9 @@ func (d Distribution) Count() int64 {
 	return d.bins.size()
 }
 
-// Quantile returns, within 1%, the least value that the share q of all values do not exceed: 0.5 gives the
-// median, 1 the greatest. It returns NaN if there are no values, if q is not between 0 and 1, or if d was read from JSON
-// that does not show q.
+// Quantile returns, within 1%, the smallest value that the share q of all values do not exceed: 0.5 gives the median,
+// and 1 the maximum. It returns NaN if there are no values, if q is not between 0 and 1, or if d was read from JSON
+// that does not contain q.
 func (d Distribution) Quantile(q float64) float64 {
 	if d.summary != nil {
 		if x, ok := d.summary.Quantiles[quantileName(q)]; ok {
@@ -136,7 +136,7 @@ func (d Distribution) MarshalJSON() ([]byte, error) {
 		return json.Marshal(d.summary)
 	}
 	shown := append(make([]float64, 0, 8), d.shown...)
-	slices.Sort(shown) // and so are their names
+	slices.Sort(shown) // which also sorts their names
 	text := append(beginJSON(d.Count(), 16+32*len(shown)), `,"quantiles":{`...)
 	for _, q := range slices.Compact(shown) {
 		if x := d.Quantile(q); finite(x) {
@@ -147,13 +147,13 @@ func (d Distribution) MarshalJSON() ([]byte, error) {
 	return append(bytes.TrimSuffix(text, []byte(",")), "}}"...), nil
 }
 
-// UnmarshalJSON reads a result, to which no values can be added.
+// UnmarshalJSON reads only the result. No values can be added to it.
 func (d *Distribution) UnmarshalJSON(src []byte) error {
 	*d = Distribution{summary: new(quantileSummary)}
 	return json.Unmarshal(src, d.summary)
 }
 
-// MarshalBinary returns the whole aggregate, as a store keeps it.
+// MarshalBinary returns the whole aggregate, as it is stored.
 func (d Distribution) MarshalBinary() ([]byte, error) {
 	if d.summary != nil {
 		return d.MarshalJSON()
@@ -165,7 +165,7 @@ func (d Distribution) MarshalBinary() ([]byte, error) {
 	return d.bins.appendTo(dst), nil
 }
 
-// UnmarshalBinary reads what MarshalBinary has returned.
+// UnmarshalBinary reads the output of MarshalBinary.
 func (d *Distribution) UnmarshalBinary(src []byte) error {
 	format, rest := cutFormat(src)
 	if format == formatSummary {

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	indexBits     = 14 // of a hash, which choose its register
+	indexBits     = 14 // the bits of a hash that choose its register
 	registerCount = 1 << indexBits
 	maxRank       = 64 - indexBits + 1
 	pageSize      = 256
 	zeroRun       = 64 // in the encoding, a byte zeroRun+n stands for n+1 registers that are 0
 )
 
-// registers are those of a HyperLogLog. Each holds the highest rank of its hashes: the position of the first 1 behind
-// the index bits. A change makes new registers, which share all other pages with the old ones.
+// registers holds the registers of a HyperLogLog. Each has the highest rank of its hashes: the position of the first 1
+// after the index bits. A change creates new registers, which share all unchanged pages with the old ones.
 type registers struct {
 	pages [registerCount / pageSize]*[pageSize]byte
 	ranks [maxRank + 1]uint16 // how many registers have each rank
@@ -98,7 +98,7 @@ func (r *registers) estimate() int64 {
 	return int64(min(math.Round(registerCount*registerCount/(2*math.Ln2)/(sum+registerCount*sigma)), 1<<62))
 }
 
-// appendTo appends a byte for each register that is not 0, and for each run of the others.
+// appendTo appends one byte for each nonzero register, and one for each run of zero registers.
 func (r *registers) appendTo(dst []byte) []byte {
 	const longestRun = math.MaxUint8 - zeroRun + 1
 	dst = slices.Grow(dst, min(2*(registerCount-int(r.ranks[0]))+registerCount/longestRun+1, registerCount))

@@ -12,11 +12,13 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// Sum adds up f of each value. A sum that does not fit N is an error, which meets the error policy of the aggregation.
+// Sum adds up the numbers that f returns. A sum that overflows N is an error, which the aggregation's error policy
+// handles.
 //
-// In the groups of a table, a sum of floats is the exact sum of the present rows, rounded once: a NaN, an infinity or an
-// outlier leaves no trace when its row changes. So is a sum of float32 over a stream without windows. Other sums of
-// floats round with each value, and it is an error if a float32 has grown so large that a value no longer changes it.
+// In the groups of a table, a sum of floats is the exact sum of the current rows, rounded once. So a NaN, an infinity
+// or an outlier leaves no trace after its row changes. A float32 sum over a stream without windows is exact too. Other
+// float sums round with each value, and it is an error if a float32 sum has grown so large that a value no longer
+// changes it.
 func Sum[V any, N Number](f func(V) N) Full[V, N] {
 	t := reflect.TypeFor[N]()
 	if t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64 {
@@ -79,7 +81,7 @@ func floatSum[V any, N Number](f func(V) N, bits int) Full[V, N] {
 // negligible is the share of a sum below which a value may be lost: a billion such values are a thousandth of the sum.
 const negligible = 0x1p-40
 
-// checkFloatSum panics if sum, which is a+b in so many bits, has saturated.
+// checkFloatSum panics if sum, which is a+b as a float of that many bits, has overflowed or has lost b.
 func checkFloatSum(a, b, sum float64, bits int) {
 	switch {
 	case !finite(sum) && finite(a) && finite(b):

@@ -16,11 +16,11 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Top keeps the n values with the highest scores; n is from 1 to 100,000. Values with equal scores are in the order of their
-// encodings in a store, so the result does not depend on the order of the records. A NaN is the lowest score. Null
-// values are left out.
+// Top keeps the n values with the highest scores. n must be from 1 to 100,000. Values with equal scores are ordered by
+// their encoded bytes, so the result does not depend on the order of the records. A NaN is the lowest score. Null
+// values are skipped.
 //
-// Top forgets all other values, so it can't take one out again: for the groups of a table use [TopRows].
+// Top discards all other values, so it cannot remove one. For the groups of a table use [TopRows].
 func Top[V any, N Number](n int, score func(V) N) Mergeable[V, Ranking[V]] {
 	k, err := newRanker(n, score)
 	add := func(r Ranking[V], v V) Ranking[V] { return k.trim(k.add(r, v, 1)) }
@@ -29,8 +29,8 @@ func Top[V any, N Number](n int, score func(V) N) Mergeable[V, Ranking[V]] {
 		Merge(func(a, b Ranking[V]) Ranking[V] { return k.trim(k.merge(a, b)) })
 }
 
-// TopRows is [Top] for the groups of a table, whose rows change. When a leader falls back or is deleted, the next row
-// moves up. For that the aggregate holds all rows of its group, and is written whole at each commit in which it has
+// TopRows is [Top] for the groups of a table, whose rows change. When a top row loses score or is deleted, the next row
+// moves up. The aggregate therefore holds all rows of its group, and is written whole at each commit in which it has
 // changed.
 func TopRows[V any, N Number](n int, score func(V) N) Full[V, Ranking[V]] {
 	k, err := newRanker(n, score)
@@ -45,10 +45,10 @@ const (
 	placeSize = 8
 )
 
-// A ranker changes rankings.
+// A ranker updates rankings.
 type ranker[V any] struct {
 	n       int64
-	bounded bool // values behind the first n are not kept
+	bounded bool // only the first n values are kept
 	place   func(V) uint64
 	values  *serde.Serde[V]
 }
@@ -98,8 +98,8 @@ func (k *ranker[V]) add(r Ranking[V], v V, count int64) Ranking[V] {
 	return r
 }
 
-// removeWithOtherNotes removes a row that differs from key only in the notes before its value. A row that an earlier
-// release has ranked lacks the zones of its times, which its table may have kept.
+// removeWithOtherNotes removes a row that differs from key only in the notes that package lossless writes before its
+// value. A row that an earlier release ranked lacks the time zones of its times, which its table may have kept.
 func removeWithOtherNotes(rows *bag, key []byte) *bag {
 	_, value, _ := lossless.Cut(key[placeSize:]) // it was just written
 	for it := range rows.all {
@@ -128,7 +128,7 @@ func (k *ranker[V]) trim(r Ranking[V]) Ranking[V] {
 // A Ranking is the result of [Top] and [TopRows].
 type Ranking[V any] struct {
 	n       int64
-	rows    *bag           // place by score, 8 bytes | value as in a store
+	rows    *bag           // sort key of the score, 8 bytes | encoded value
 	summary *topSummary[V] // set if it was read from JSON
 }
 
@@ -136,7 +136,7 @@ type topSummary[V any] struct {
 	Top []V `json:"top"`
 }
 
-// Values returns the best values, at most n, the best first.
+// Values returns at most n values, the highest score first.
 func (r Ranking[V]) Values() []V {
 	if r.summary != nil {
 		return slices.Clone(r.summary.Top)
@@ -149,7 +149,7 @@ func (r Ranking[V]) Values() []V {
 		}
 		v, err := values.Decode(it.key[placeSize:])
 		if err != nil {
-			panic(fmt.Errorf("%s can't read what it has written: %w", values.Name, err))
+			panic(fmt.Errorf("%s cannot decode its own output: %w", values.Name, err))
 		}
 		for range min(it.count, int64(cap(best)-len(best))) {
 			best = append(best, v)
@@ -165,13 +165,13 @@ func (r Ranking[V]) clone() Ranking[V] { return Ranking[V]{r.n, r.rows.clone(), 
 // MarshalJSON returns {"top":[...]} with the values of [Ranking.Values].
 func (r Ranking[V]) MarshalJSON() ([]byte, error) { return json.Marshal(topSummary[V]{r.Values()}) }
 
-// UnmarshalJSON reads a result, to which no values can be added.
+// UnmarshalJSON reads only the result. No values can be added to it.
 func (r *Ranking[V]) UnmarshalJSON(src []byte) error {
 	*r = Ranking[V]{summary: new(topSummary[V])}
 	return json.Unmarshal(src, r.summary)
 }
 
-// MarshalBinary returns the whole aggregate, as a store keeps it.
+// MarshalBinary returns the whole aggregate, as it is stored.
 func (r Ranking[V]) MarshalBinary() ([]byte, error) {
 	if r.summary != nil {
 		return r.MarshalJSON()
@@ -179,7 +179,7 @@ func (r Ranking[V]) MarshalBinary() ([]byte, error) {
 	return r.rows.appendTo(binary.AppendUvarint([]byte{formatItems}, uint64(r.n))), nil
 }
 
-// UnmarshalBinary reads what MarshalBinary has returned.
+// UnmarshalBinary reads the output of MarshalBinary.
 func (r *Ranking[V]) UnmarshalBinary(src []byte) error {
 	format, rest := cutFormat(src)
 	if format == formatSummary {
@@ -193,7 +193,7 @@ func (r *Ranking[V]) UnmarshalBinary(src []byte) error {
 	if err != nil {
 		return err
 	}
-	// Each value is encoded again: a removal finds it by its bytes, which are others if V has got a new field.
+	// Each value is encoded again, because a removal finds it by its bytes, and those change if V has gained a field.
 	var buf []byte
 	rows, err := readBag(rest, func(key []byte) ([]byte, error) {
 		if len(key) < placeSize {

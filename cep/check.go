@@ -2,7 +2,7 @@
 
 package cep
 
-// check finds what is wrong with a pattern, and numbers its stages.
+// check validates a pattern, and numbers its stages.
 func (c *compiler[T]) check(p Pattern[T]) {
 	if len(p.stages) == 0 {
 		c.fail("the pattern is empty: begin it with cep.Begin")
@@ -46,19 +46,19 @@ func (c *compiler[T]) checkStages(stages []stage[T]) {
 		repeats := s.least != 1 || s.most != 1
 		switch {
 		case s.not && i == 0:
-			c.fail("stage %q: a pattern cannot begin with what does not come", s.name)
+			c.fail("stage %q: a pattern cannot begin with a negation", s.name)
 		case s.not && (repeats || s.greedy):
-			c.fail("stage %q: what does not come cannot be repeated", s.name)
+			c.fail("stage %q: a negation cannot be repeated", s.name)
 		case s.not && s.optional:
-			c.fail("stage %q: what does not come cannot be optional", s.name)
+			c.fail("stage %q: a negation cannot be optional", s.name)
 		case s.until.isSet() && s.most != 0:
-			c.fail("stage %q: Until is for repetitions without an end, such as OneOrMore", s.name)
+			c.fail("stage %q: Until needs a repetition without an upper limit, such as OneOrMore", s.name)
 		case s.greedy && s.among != nil && !c.preferred:
 			c.fail("a group cannot be greedy")
 		case s.greedy && !repeats:
-			c.fail("stage %q: Greedy is for repetitions", s.name)
+			c.fail("stage %q: Greedy needs a repetition", s.name)
 		case s.least < 0 || s.most < 0 || s.most > 0 && s.most < s.least:
-			c.fail("stage %q: it cannot come %d to %d times", s.name, s.least, s.most)
+			c.fail("stage %q: it cannot repeat %d to %d times", s.name, s.least, s.most)
 		}
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// String returns the text of a pattern, as [Parse] reads it. A condition that comes from no
-// text has the name of its stage, or of the method that took it.
+// String returns the pattern in the syntax of [Parse]. A condition that was not parsed from text is named after its
+// stage, or after the method that received it.
 func (p Pattern[T]) String() string {
 	var b strings.Builder
 	writeStages(&b, p.stages)
 	return b.String() + p.tail()
 }
 
-// tail is what the text says of the whole pattern, after a space.
+// tail returns the modifiers of the whole pattern, each after a space.
 func (p Pattern[T]) tail() string {
 	var tail string
 	if p.within > 0 {
@@ -35,7 +35,7 @@ func (p Pattern[T]) tail() string {
 	return tail
 }
 
-// String returns the strategy in the words of a pattern's text.
+// String returns the strategy in the syntax of [Parse].
 func (s Skip) String() string {
 	text := [...]string{"", "to next", "past last", "to first", "to last"}[s.kind]
 	if s.stage != "" {
@@ -68,11 +68,11 @@ func writeStages[T any](b *strings.Builder, stages []stage[T]) {
 		} else {
 			b.WriteString(s.title())
 		}
-		b.WriteString(s.said())
+		b.WriteString(s.modifiers())
 	}
 }
 
-// title is the name and the conditions of a stage that is no group.
+// title returns the name and the conditions of a stage that is not a group.
 func (s *stage[T]) title() string {
 	conditions := s.where.text(s.name, s.name+".with")
 	if first, _, _ := strings.Cut(conditions, " "); first == quotedName(s.name) {
@@ -81,8 +81,8 @@ func (s *stage[T]) title() string {
 	return quotedName(s.name) + ":" + conditions
 }
 
-// said is what is said of a stage beside its events.
-func (s *stage[T]) said() string {
+// modifiers returns the quantifier and the other modifiers of a stage.
+func (s *stage[T]) modifiers() string {
 	var b strings.Builder
 	repeats := true
 	switch {
@@ -127,7 +127,7 @@ func (s *stage[T]) said() string {
 	return b.String()
 }
 
-// text names the functions of a condition: as its text did, or alone and seen.
+// text returns the names of a condition's functions: the parsed names, or else alone and seen.
 func (c condition[T]) text(alone, seen string) string {
 	names := c.names
 	if names == nil {
@@ -158,7 +158,7 @@ func quotedName(name string) string {
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
-// spanText is 10m where Duration.String has 10m0s.
+// spanText formats d without trailing zero units: 10m, not 10m0s.
 func spanText(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {

@@ -18,46 +18,45 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Detect finds the matches of a pattern among the records of each key, and gives what of makes
-// of them. Partial matches are kept in the store of that name.
+// Detect finds the matches of a pattern among the records of each key, and emits the result of of for each match.
+// Partial matches are kept in a store of that name.
 //
 //	alerts := cep.Detect(payments.GroupByKey(), "fraud", pattern, toAlert)
 //
-// The events of a key are taken in the order of their times. They wait 2 s of event time
-// for earlier ones: see [Lateness]. A result has the time of its last event, or that at which
-// it was known that an event does not come.
+// The events of a key are matched in event-time order. They wait 2 s of event time for out-of-order events: see
+// [Lateness]. A result has the timestamp of its last event or, if the pattern ends with a negation, the time at which
+// the absence became certain.
 func Detect[K, V, R any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, options ...Option) *kstream.KStream[K, R] {
 	return DetectAll(s, name, Patterns[V]{name: p}, of, options...)
 }
 
-// DetectExpired is Detect with a second stream: of partial matches that did not become one in
-// time.
+// DetectExpired is like [Detect], and also returns the stream of the partial matches that timed out.
 func DetectExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, expired func(Match[V]) X, options ...Option) (*kstream.KStream[K, R], *kstream.KStream[K, X]) {
 	return DetectAllExpired(s, name, Patterns[V]{name: p}, of, expired, options...)
 }
 
-// Patterns are several, by name.
+// Patterns holds several patterns by name.
 type Patterns[T any] map[string]Pattern[T]
 
-// DetectAll is Detect with several patterns, of which [Match.Pattern] tells. A condition that they
-// share, as those of one [Conditions], is asked once an event.
+// DetectAll is like [Detect], for several patterns. [Match.Pattern] reports which one matched. A condition that they
+// share through one [Conditions] is evaluated once per event.
 func DetectAll[K, V, R any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, options ...Option) *kstream.KStream[K, R] {
 	return only(detect(s, name, all, options), false, of)
 }
 
-// DetectAllExpired is DetectExpired with several patterns.
+// DetectAllExpired is like [DetectExpired], for several patterns.
 func DetectAllExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, expired func(Match[V]) X, options ...Option) (*kstream.KStream[K, R], *kstream.KStream[K, X]) {
 	found := detect(s, name, all, append(options, withExpired{}))
 	return only(found, false, of), only(found, true, expired)
 }
 
-// A found is what a detection sends on.
+// A found is the output of a detection: a match, or a partial match that timed out.
 type found[V any] struct {
 	match   Match[V]
 	expired bool
 }
 
-// only gives what of makes of the matches, or of those that expired.
+// only applies of to the matches, or to the timed-out partial matches if expired is true.
 func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(Match[V]) R) *kstream.KStream[K, R] {
 	return all.FlatMapValues(func(f found[V]) []R {
 		if f.expired != expired {
@@ -67,7 +66,7 @@ func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(
 	})
 }
 
-// detect adds the step that finds matches.
+// detect adds the operator that finds matches.
 func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], options []Option) *kstream.KStream[K, found[V]] {
 	in := *(*flow.Handle)(s).Stream()
 	what := fmt.Sprintf("pattern %q", name)
@@ -82,7 +81,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		if use, ok := o.late.(func(*kstream.KStream[K, V])); ok {
 			aside = func(s flow.Stream) { use((*kstream.KStream[K, V])(flow.NewHandle(&s))) }
 		} else {
-			plan.GraphOf(in.T).Fail(plan.Site(), "%s: Late has a stream of other types than the pattern", what)
+			plan.GraphOf(in.T).Fail(plan.Site(), "%s: Late has a stream of other types than the input", what)
 		}
 	}
 	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
@@ -101,15 +100,15 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	}
 	out := in.ThenWithLate("detect", name, "late", in.With(state.TypeOf[found[V]]()), aside, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		d := &detection[K, V]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, look: &look[V]{}, present: newPresent(keys), origins: origins{env: env, hashes: map[string]origin{}},
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, cache: &testCache[V]{}, present: newKeyFilter(keys), origins: origins{env: env, hashes: map[string]origin{}},
 			store: state.Typed[*state.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Send[K, found[V]](flow.Guard(env, n, next)), late: flow.Send[K, V](late), ends: env.Ends(n),
 		}
 		for i, m := range machines {
-			step := newStep(m, d.look)
-			step.limit, step.ending = cmp.Or(o.limit, defaultLimit), i >= begin
-			d.steps = append(d.steps, step)
-			if !step.ending {
-				d.starts.add(step)
+			matcher := newMatcher(m, d.cache)
+			matcher.limit, matcher.draining = cmp.Or(o.limit, defaultLimit), i >= begin
+			d.matchers = append(d.matchers, matcher)
+			if !matcher.draining {
+				d.starts.add(matcher)
 			}
 		}
 		core := state.KeyValueCoreOf(env.Store(name))
@@ -124,8 +123,8 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		if o.lenient {
 			env.AtPause(n, func() bool { return d.early.queue.Next() != timers.Never }, d.takeWaiting)
 		}
-		d.portions = d.clock.Portions(d.crowded)
-		env.InPortions(n, &d.portions)
+		d.chunks = d.clock.Portions(d.crowded)
+		env.InPortions(n, &d.chunks)
 		return flow.Take(d.process)
 	}, def)
 	out.Keys, out.Node.Use.TakesHeaders = serde.Erase(keys), o.lateness > 0
@@ -135,14 +134,14 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	return (*kstream.KStream[K, found[V]])(flow.NewHandle(&out))
 }
 
-// compileAll compiles the patterns in the order of their names, and behind them those that only go on:
-// the first n begin matches.
+// compileAll compiles the patterns in name order, followed by the draining patterns. Only the first n start new
+// matches.
 func compileAll[T any](all Patterns[T], o *settings) (machines []*machine[T], n int, err error) {
 	var errs []error
 	add := func(name string, p Pattern[T]) {
 		m, err := compile(name, p)
 		if err == nil && p.within <= 0 && !p.unbounded && o.limit == 0 {
-			err = errors.New("partial matches could wait for ever: give the pattern Within, the detection a Limit, or say Unbounded")
+			err = errors.New("partial matches could wait forever: give the pattern Within or Unbounded, or pass the option cep.Limit")
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("pattern %q: %w", name, err))
@@ -155,44 +154,44 @@ func compileAll[T any](all Patterns[T], o *settings) (machines []*machine[T], n 
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		add(name, all[name])
 	}
-	for _, was := range o.ending {
+	for _, was := range o.drains {
 		if p, ok := was.pattern.(Pattern[T]); ok {
 			add(was.name, p)
 		} else {
-			errs = append(errs, fmt.Errorf("Drain: pattern %q was one of other events", was.name))
+			errs = append(errs, fmt.Errorf("Drain: pattern %q has another event type than the stream", was.name))
 		}
 	}
 	return machines, len(all), errors.Join(errs...)
 }
 
-// A detection is that of one task.
+// A detection is a Detect operator in one task.
 type detection[K, V any] struct {
 	here      flow.Place
 	env       plan.Env
 	node      *plan.Node
-	nullKey   func(K) bool // nil where K has no null
-	nullValue func(V) bool // nil where V has no null
-	ends      bool         // a failure ends the processing; else it must leave the rows as they were
+	nullKey   func(K) bool // nil if K has no null
+	nullValue func(V) bool // nil if V has no null
+	ends      bool         // a failure stops processing; otherwise it must leave the rows unchanged
 	settings
-	look    *look[V]
-	starts  starts[V]
-	steps   []*step[V] // of the patterns
-	store   *state.KeyValueStore[rowKey[K], *row[V]]
-	present *present[K] // keys with a row
-	next    flow.Next[K, found[V]]
-	late    flow.Next[K, V]
+	cache    *testCache[V]
+	starts   starts[V]
+	matchers []*matcher[V] // one per pattern
+	store    *state.KeyValueStore[rowKey[K], *row[V]]
+	present  *keyFilter[K] // the keys that have a row
+	next     flow.Next[K, found[V]]
+	late     flow.Next[K, V]
 
 	origins origins
 	early   *earlyEvents[K, V]
-	waited  processor.Record[K, V] // the early event in hand
-	letter  func() plan.Raw        // encodes it
-	timers  *timers.Queue[K]       // of keys
+	waited  processor.Record[K, V] // the buffered event that is being matched
+	letter  func() plan.Raw        // encodes waited for a dead letter
+	timers  *timers.Queue[K]       // one per key
 	clock   *plan.Clock
-	free    spares[*row[V]]
-	others  []partials[V] // memory that nobody uses
+	free    freeList[*row[V]]
+	others  []partials[V] // a spare slice for row.others
 	results []result[V]
 
-	portions plan.Portions
+	chunks plan.Portions
 }
 
 func (d *detection[K, V]) process(r processor.Record[K, V]) error {
@@ -222,7 +221,7 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 	return d.take(&r, d.origins.next())
 }
 
-// tooLate drops a record that is late by so many ms, or gives it to those that ask for such.
+// tooLate sends a late record to the side output, or drops it. by is its lateness in ms.
 func (d *detection[K, V]) tooLate(r processor.Record[K, V], by int64) error {
 	if d.late != nil {
 		return d.late(r)
@@ -231,11 +230,11 @@ func (d *detection[K, V]) tooLate(r processor.Record[K, V], by int64) error {
 	return nil
 }
 
-// take goes on with an event of a key.
+// take matches the next event of a key.
 func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
-	d.look.at(r.Value)
+	d.cache.at(r.Value)
 	has, err := d.present.has(r.Key)
-	if err != nil || !has && !d.starts.met(d.look) {
+	if err != nil || !has && !d.starts.met(d.cache) {
 		return err
 	}
 	cell := d.store.Cell
@@ -243,18 +242,18 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 		cell = d.store.NewCell
 	}
 	c, err := cell(rowKey[K]{kind: keyRow, key: r.Key})
-	if err != nil || has && !c.OK && !d.starts.met(d.look) {
+	if err != nil || has && !c.OK && !d.starts.met(d.cache) {
 		return err
 	}
 	if c.OK && r.Timestamp <= c.Value.last {
 		switch {
 		case at.isUpTo(c.Value.origin):
-			return nil // the state has it: it is processed again after a crash
+			return nil // the state already contains it: it is reprocessed after a crash
 		case r.Timestamp < c.Value.last:
 			return d.tooLate(*r, c.Value.last-r.Timestamp)
 		}
 	}
-	if err = d.goOn(r.Key, c, r.Timestamp, &at); errors.Is(err, ErrTooManyMatches) {
+	if err = d.update(r.Key, c, r.Timestamp, &at); errors.Is(err, ErrTooManyMatches) {
 		_, err = d.env.Failed(d.node, plan.Processing, 0, err)
 		return err
 	} else if err != nil {
@@ -263,14 +262,14 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 	return d.send(r.Key, r.Headers)
 }
 
-// goOn brings the partial matches of a key to a time, and then to the event of that time, if there is one:
-// event is its origin.
-func (d *detection[K, V]) goOn(key K, c *state.Cell[*row[V]], now int64, event *origin) error {
+// update advances the partial matches of a key to the time now. If event is not nil, it then matches the current event,
+// and event is its origin.
+func (d *detection[K, V]) update(key K, c *state.Cell[*row[V]], now int64, event *origin) error {
 	r, own := d.rowToChange(c)
 	others, due := r.others, r.timer != 0 && r.timer <= now
 	r.others, d.results = d.others[:0], d.results[:0]
 	soonest, waiting := timers.Never, others
-	for i, s := range d.steps {
+	for i, s := range d.matchers {
 		was := &partials[V]{pattern: int32(i)}
 		switch {
 		case i == 0 && !r.isNothing():
@@ -280,7 +279,7 @@ func (d *detection[K, V]) goOn(key K, c *state.Cell[*row[V]], now int64, event *
 		case event == nil || !s.begins():
 			continue
 		}
-		expiry, err := d.bring(s, was, own, now, due, event != nil)
+		expiry, err := d.advancePattern(s, was, own, now, due, event != nil)
 		if err != nil {
 			return err
 		}
@@ -306,8 +305,8 @@ func (d *detection[K, V]) goOn(key K, c *state.Cell[*row[V]], now int64, event *
 	return d.put(key, c, r, soonest, now)
 }
 
-// rowToChange returns the row of a cell, or a copy if others may have it or a failure must leave it. own says that also what it refers
-// to is nobody else's.
+// rowToChange returns the row of a cell, or a copy if others may hold the row or a failure must leave it unchanged. own
+// says that nobody else holds the memory that the row points to.
 func (d *detection[K, V]) rowToChange(c *state.Cell[*row[V]]) (r *row[V], own bool) {
 	if c.OK && !c.Lent() && d.ends {
 		return c.Value, true
@@ -323,10 +322,10 @@ func (d *detection[K, V]) rowToChange(c *state.Cell[*row[V]]) (r *row[V], own bo
 	return r, false
 }
 
-// bring brings the partial matches of a pattern to a time, and then to the event, if there is one: the step has the
-// new ones. due says that some may have expired before. It returns when the first of those that are new, or without
-// an event of all, expires.
-func (d *detection[K, V]) bring(s *step[V], was *partials[V], own bool, now int64, due, event bool) (expiry int64, err error) {
+// advancePattern advances the partial matches of one pattern to the time now, and then matches the current event if
+// event is true. The new partial matches are in s. due says that some may have timed out. It returns the earliest
+// timeout of the new partial matches or, without an event, of all.
+func (d *detection[K, V]) advancePattern(s *matcher[V], was *partials[V], own bool, now int64, due, event bool) (expiry int64, err error) {
 	if !event || due && s.expires(was, now) {
 		if err := s.expire(was, now); err != nil {
 			return 0, err
@@ -348,8 +347,8 @@ func (d *detection[K, V]) bring(s *step[V], was *partials[V], own bool, now int6
 	return s.soonest, nil
 }
 
-// done takes over what a call of a step has given, and gives back the memory of what it was called with.
-func (d *detection[K, V]) done(s *step[V], was *partials[V], own bool) {
+// done collects the results of a matcher's last call, and recycles the partial matches that it was called with.
+func (d *detection[K, V]) done(s *matcher[V], was *partials[V], own bool) {
 	d.results = append(d.results, s.results...)
 	if s.dropped > 0 {
 		d.env.DropMany(d.node, "partial match over the limit", s.dropped)
@@ -359,7 +358,7 @@ func (d *detection[K, V]) done(s *step[V], was *partials[V], own bool) {
 	}
 }
 
-// put keeps the row of a key in its cell, with a timer that is not after the first partial match that expires.
+// put stores the row of a key in its cell, with a timer no later than the first timeout of its partial matches.
 func (d *detection[K, V]) put(key K, c *state.Cell[*row[V]], r *row[V], soonest, now int64) error {
 	if r.isNothing() && len(r.others) == 0 {
 		*r = row[V]{others: r.others}
@@ -387,7 +386,7 @@ func (d *detection[K, V]) put(key K, c *state.Cell[*row[V]], r *row[V], soonest,
 	return nil
 }
 
-// send sends the results on.
+// send emits the results.
 func (d *detection[K, V]) send(key K, headers []processor.Header) error {
 	for _, r := range d.results {
 		if r.expired && !d.expired {

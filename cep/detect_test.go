@@ -166,12 +166,12 @@ func TestPatternsThatCannotBeAreRefused(t *testing.T) {
 		pattern cep.Pattern[login]
 		want    string
 	}{
-		{a.FollowedBy("b", is("b")), "partial matches could wait for ever"},
+		{a.FollowedBy("b", is("b")), "partial matches could wait forever"},
 		{cep.Pattern[login]{}, "the pattern is empty"},
 		{a.FollowedBy("a", is("b")).Within(1), `two stages are called "a"`},
 		{a.NotFollowedBy("b", is("b")).Unbounded(), "needs Within"},
 		{a.FollowedBy("b", is("b")).Within(1).AfterMatch(cep.SkipToFirst("c")), `AfterMatch names stage "c"`},
-		{a.Until(is("b")).Within(1), "Until is for repetitions"},
+		{a.Until(is("b")).Within(1), "Until needs a repetition"},
 	} {
 		topology := processor.NewTopology("wrong")
 		cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", tt.pattern, text).To(alerts)
@@ -185,7 +185,7 @@ func TestALimitOfNothingIsNone(t *testing.T) {
 	topology := processor.NewTopology("wrong")
 	p := cep.Begin("a", is("a")).FollowedBy("b", is("b"))
 	cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", p, text, cep.Limit(0)).To(alerts)
-	if err := topology.Check(); err == nil || !strings.Contains(err.Error(), "partial matches could wait for ever") {
+	if err := topology.Check(); err == nil || !strings.Contains(err.Error(), "partial matches could wait forever") {
 		t.Errorf("%v, want that nothing bounds the partial matches", err)
 	}
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cep finds patterns in the events of a key: "three failed log-ins, then one that
-// succeeds from another country, within ten minutes, and no reset of the password in between".
+// Package cep is complex event processing: it finds patterns in the events of a key, such as "three failed logins, then
+// a successful one from another country, within ten minutes, and no password reset in between".
 //
 //	pattern := cep.Begin("failures", failed).Times(3).
 //		NotFollowedBy("reset", reset).
@@ -13,6 +13,6 @@
 //		Within(10 * time.Minute)
 //	alerts := cep.Detect(logins.GroupByKey(), "takeover", pattern, toAlert)
 //
-// What matches is what Apache Flink's CEP library matches, or with [Pattern.Preferred] what SQL's
-// MATCH_RECOGNIZE does. [Parse] reads a pattern from text.
+// Patterns match as in Apache Flink's CEP library or, with [Pattern.Preferred], as in SQL's MATCH_RECOGNIZE. [Parse]
+// reads a pattern from text.
 package cep

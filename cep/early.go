@@ -12,19 +12,20 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// earlyEvents are the events of a task that earlier ones may still come before. Each is a row of the detection's store.
+// earlyEvents buffers the events of a task while earlier events may still arrive. Each is a row in the detection's
+// store.
 type earlyEvents[K, V any] struct {
 	store    *state.KeyValueStore[rowKey[K], *row[V]]
 	queue    *timers.Queue[earlyKey[K]]
-	restored int64           // no event from before the task's start is later
-	unplaced int64           // events without an origin, so far
-	free     spares[*row[V]] // each with room for an event
+	restored int64             // the latest time of an event from before the task's start
+	unplaced int64             // the number of events without an origin so far
+	free     freeList[*row[V]] // each has memory for an event
 }
 
-// maxFreeEvents is about how many events fall due at once, where timestamps are coarse.
+// maxFreeEvents is about the number of events that become due at once if timestamps are coarse.
 const maxFreeEvents = 1024
 
-// An earlyKey tells the events of one time apart.
+// An earlyKey distinguishes events with the same time.
 type earlyKey[K any] struct {
 	number int64
 	key    K
@@ -34,7 +35,7 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 	return rowKey[K]{kind: earlyRow, at: time, number: k.number, key: k.key}
 }
 
-func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], warm state.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
+func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], prefetch state.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
 	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
 		e.restored = timers.Never // the read of that row returns the error
@@ -46,16 +47,16 @@ func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], wa
 		}
 		return scan(store, earlyRow, begin, state.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
 	}, nil)
-	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, warm)
+	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, prefetch)
 	return e
 }
 
-// add keeps an event. One that is processed again after a crash gets the row that it had.
+// add buffers an event. An event that is reprocessed after a crash gets the same row as before.
 func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 	k := earlyKey[K]{int64(from), r.Key}
 	var c *state.Cell[*row[V]]
 	for c == nil || c.OK && from < 0 {
-		if from < 0 { // any free row, behind those from before
+		if from < 0 { // take any free row after the existing ones
 			e.unplaced++
 			k.number = math.MinInt64 + e.unplaced
 		}
@@ -84,7 +85,7 @@ func (e *earlyEvents[K, V]) cell(k rowKey[K]) (*state.Cell[*row[V]], error) {
 	return e.store.Cell(k)
 }
 
-// take moves the earliest event to r, if it is not after a time.
+// take moves the earliest event to r, if its time is at most upTo.
 func (e *earlyEvents[K, V]) take(r *processor.Record[K, V], upTo int64) (from origin, ok bool, err error) {
 	for {
 		due, ok, err := e.queue.Take(upTo)

@@ -340,7 +340,7 @@ func (v *vector) run(t *testing.T) {
 // replay gives the events to the machine as Flink's operator does: in order of time when the
 // watermark has passed them.
 func replay(m *machine[vEvent], v *vector) (matches, timeouts []vMatch, err error) {
-	s := newStep(m, &look[vEvent]{})
+	s := newMatcher(m, &testCache[vEvent]{})
 	all, waiting := map[string]partials[vEvent]{}, map[string][]vEvent{}
 	watermark := int64(math.MinInt64)
 	for i, step := range v.Steps {

@@ -7,9 +7,10 @@ import (
 	"slices"
 )
 
-// Partial matches and those that wait are binary heaps by the number of their first event.
-// Among those that begin alike the place in the heap decides which match comes first, and so
-// which ones a strategy skips: it is that of Flink's queues, whose choice is the same then.
+// Partial matches and waiting complete matches are kept in binary heaps, ordered by the number of their first event.
+// Among matches with the same first event, the heap position decides which comes first, and so which ones a skip
+// strategy discards. These functions keep the same positions as Flink's priority queues, so that the results are the
+// same.
 
 type begun interface{ first() int64 }
 
@@ -43,7 +44,7 @@ func pop[E begun](heap []E) (least E, rest []E) {
 	return least, heap
 }
 
-// sink puts e at i or below it.
+// sink sifts e down from position i.
 func sink[E begun](heap []E, i int, e E) {
 	for 2*i+1 < len(heap) {
 		child := 2*i + 1
@@ -59,7 +60,7 @@ func sink[E begun](heap []E, i int, e E) {
 	heap[i] = e
 }
 
-// dropBefore removes what began before an event.
+// dropBefore removes the matches that started before the event with that number.
 func dropBefore[E begun](heap []E, number int64) []E {
 	kept := heap[:0]
 	for _, e := range heap {
@@ -77,7 +78,7 @@ func dropBefore[E begun](heap []E, number int64) []E {
 	return kept
 }
 
-// dropFirst takes out the n least.
+// dropFirst removes the n matches that started first.
 func dropFirst[E begun](heap []E, n int) []E {
 	if n < len(heap)/8 {
 		for range n {
@@ -85,7 +86,7 @@ func dropFirst[E begun](heap []E, n int) []E {
 		}
 		return heap
 	}
-	slices.SortFunc(heap, func(a, b E) int { return cmp.Compare(a.first(), b.first()) }) // which is a heap, too
+	slices.SortFunc(heap, func(a, b E) int { return cmp.Compare(a.first(), b.first()) }) // a sorted slice is a heap too
 	left := copy(heap, heap[n:])
 	clear(heap[left:])
 	return heap[:left]

@@ -11,88 +11,88 @@ import (
 	"time"
 )
 
-// A machine is a pattern compiled to places: one for each event that a match can have, and
-// ways from each to those that can come next. It has no steps without an event: what is
-// optional or over is a way that leads past it.
+// A machine is a pattern that is compiled to a nondeterministic automaton. It has one state for each event that a match
+// can contain, and edges from each state to the states that can follow. There are no empty transitions: an optional or
+// finished stage is an edge that leads past it.
 //
-// Groups and repetitions are written out: three times a stage are three places. So a
-// partial match is its place, the events up to there, and which of the ways are still open.
+// Groups and repetitions are unrolled, so a stage that repeats three times is three states. A partial match is
+// therefore a state, the events so far, and the set of that state's edges that are still open.
 type machine[T any] struct {
 	names
 	conds  []condition[T] // by number
-	places []place        // the first one is where matches begin
-	within int64          // ms, 0: for ever
+	states []nfaState     // matches start at the first
+	within int64          // ms; 0 is no limit
 	skip   Skip
-	target int32 // stage of skip, -1: none
-	// preferred has the ways of a place in the order in which the pattern prefers them.
+	target int32 // the stage that skip names, or -1
+	// preferred says that the edges of each state are sorted by preference.
 	preferred bool
-	looksBack bool // a condition sees the match
+	looksBack bool // some condition reads the match
 
-	fingerprint uint64 // of all that decides what a partial match means
+	fingerprint uint64 // a hash of everything that gives a stored partial match its meaning
 }
 
-type place struct {
+type nfaState struct {
 	stage int32
-	cond  int32 // what an event has to meet to be taken here
-	ways  []way
+	cond  int32 // the condition that an event must meet to enter this state
+	edges []edge
 	ends  bool   // a match may end here
-	gap   int64  // the shortest of its ways, 0: none has one
-	once  uint64 // ways to the end that the next event decides
+	gap   int64  // the shortest gap of its edges, or 0 if none has one
+	once  uint64 // the edges to toEnd that the next event decides
 }
 
-// A way leads from a place to the next one, or to the end of the match. It is open until an
-// event comes that may not lie between.
-type way struct {
-	to  int32 // a place; toEnd: the match ends when the way has been open long enough; toNone: a mark
+// An edge leads from a state to the next one, or to the end of the match. It is open until an event arrives that may
+// not lie between the two.
+type edge struct {
+	to  int32 // a state; toEnd if the match ends once the edge has stayed open long enough; toNone for a marker
 	how contiguity
 
-	never []int32 // met by no event between: NotFollowedBy
-	next  []int32 // not met by the next event: NotNext
-	until []int32 // met neither by an event between nor by the one taken
-	taken []int32 // not met by the one taken
-	spare []spare // likewise what a greedy stage would take
-	gap   int64   // ms since the last event, 0: any
-	// repeats numbers the ways into one more repetition of a group, which are side by side; 0:
-	// it is none. While a group waits for that, the ways behind these stay as they are.
+	never  []int32       // conditions that no event in between may meet: NotFollowedBy
+	next   []int32       // conditions that the next event may not meet: NotNext
+	until  []int32       // conditions that neither an event in between nor the accepted event may meet
+	taken  []int32       // conditions that the accepted event may not meet
+	greedy []greedyGuard // events that a greedy stage would accept close the edge
+	gap    int64         // the time limit since the last event in ms, or 0
+	// repeats identifies the edges into one more repetition of a group, which are adjacent. It is 0 for other edges.
+	// While a group waits for that repetition, the edges after these stay as they are.
 	repeats int32
-	rank    string // where it stands among the preferred ways of its place, while these are made
+	rank    string // the sort key among the preferred edges of its state; used only during compilation
 }
 
-// A spare is left to a greedy stage: as long as the mark is open, if there is one.
-type spare struct {
+// A greedyGuard reserves the events that meet cond for a greedy stage, as long as its marker edge is open.
+type greedyGuard struct {
 	cond int32
-	mark int32 // a way of the same place, -1: always
+	mark int32 // the marker, an edge of the same state; -1 means always
 }
 
 const (
 	toEnd  = -1
 	toNone = -2
-	toDone = -3 // the match is complete, unless a way before this one leads to a preferred one
+	toDone = -3 // the match is complete, unless an earlier edge leads to a preferred match
 )
 
-// maxWays is how many ways a place may have: those that are open are bits of a word, the last
-// of which says that the match is complete.
-const maxWays = 63
+// maxEdges is the most edges that a state may have. The open edges are the bits of a word, whose last bit says that the
+// match is complete.
+const maxEdges = 63
 
-// An exit is a place whose ways are not complete: what follows is still to come.
+// An exit is a state whose edges are incomplete, because the next stage is not compiled yet.
 type exit struct {
-	place int32
-	way   // what the ways from there have in common so far
+	state int32
+	edge  // the properties that its future edges share
 }
 
-type wayAt struct{ place, way int }
+type edgeAt struct{ state, edge int }
 
 type compiler[T any] struct {
 	*machine[T]
-	number map[string]int32 // of a stage
-	until  []int32          // of the groups around
-	groups int32            // repetitions of groups so far
-	again  []wayAt          // on from where the last stage may be over, into more of it
+	number map[string]int32 // of each stage, by name
+	until  []int32          // the Until conditions of the enclosing groups
+	groups int32            // the number of group repetitions so far
+	again  []edgeAt         // edges from the possible ends of the last stage into further repetitions of it
 	errs   []error
 }
 
-// maxPlaces bounds a pattern that repeats a thousand times what repeats a thousand times.
-const maxPlaces = 10_000
+// maxStates limits unrolling, for a pattern such as a thousand repetitions of a thousand repetitions.
+const maxStates = 10_000
 
 func compile[T any](name string, p Pattern[T]) (*machine[T], error) {
 	c := &compiler[T]{machine: &machine[T]{names: names{pattern: name}, within: p.within.Milliseconds(), skip: p.skip, target: -1, preferred: p.preferred}, number: map[string]int32{}}
@@ -103,24 +103,24 @@ func compile[T any](name string, p Pattern[T]) (*machine[T], error) {
 	if len(c.errs) > 0 {
 		return nil, errors.Join(c.errs...)
 	}
-	c.places = append(c.places, place{stage: -1, cond: -1})
-	for _, x := range c.sequence(p.stages, []exit{{place: 0}}, first) {
+	c.states = append(c.states, nfaState{stage: -1, cond: -1})
+	for _, x := range c.sequence(p.stages, []exit{{state: 0}}, first) {
 		c.end(x)
 	}
-	for i := range c.places {
+	for i := range c.states {
 		c.rank(int32(i))
-		for _, w := range c.places[i].ways {
-			if w.gap > 0 && (c.places[i].gap == 0 || w.gap < c.places[i].gap) {
-				c.places[i].gap = w.gap
+		for _, w := range c.states[i].edges {
+			if w.gap > 0 && (c.states[i].gap == 0 || w.gap < c.states[i].gap) {
+				c.states[i].gap = w.gap
 			}
 		}
-		if len(c.places[i].ways) > maxWays {
-			c.fail("after stage %q there are %d ways to go on, and at most %d can be followed", c.stages[max(c.places[i].stage, 0)], len(c.places[i].ways), maxWays)
+		if len(c.states[i].edges) > maxEdges {
+			c.fail("after stage %q there are %d possible transitions, and at most %d are supported", c.stages[max(c.states[i].stage, 0)], len(c.states[i].edges), maxEdges)
 			break
 		}
 	}
-	if len(c.places) > maxPlaces {
-		c.fail("written out the pattern has more than %d events", maxPlaces)
+	if len(c.states) > maxStates {
+		c.fail("with its repetitions unrolled, the pattern has more than %d events", maxStates)
 	}
 	if err := errors.Join(c.errs...); err != nil {
 		return nil, err
@@ -130,11 +130,10 @@ func compile[T any](name string, p Pattern[T]) (*machine[T], error) {
 	return c.machine, nil
 }
 
-// sum hashes the names and the places. Conditions are functions: a change of
-// them is not seen.
+// sum hashes the names and the states. Conditions are functions, so it cannot detect a change in them.
 func (m *machine[T]) sum() uint64 {
 	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%q %v %v %v %v", m.pattern, m.places, m.stages, m.within, m.preferred)
+	_, _ = fmt.Fprintf(h, "%q %v %v %v %v", m.pattern, m.states, m.stages, m.within, m.preferred)
 	return h.Sum64()
 }
 
@@ -142,15 +141,15 @@ func (c *compiler[T]) fail(format string, args ...any) {
 	c.errs = append(c.errs, fmt.Errorf(format, args...))
 }
 
-// condition gives a condition its number.
+// condition registers a condition, and returns its number.
 func (c *compiler[T]) condition(cond condition[T]) int32 {
 	c.conds = append(c.conds, cond)
 	return int32(len(c.conds) - 1)
 }
 
-// sequence compiles stages behind the places of from. The first of them is reached by how.
+// sequence compiles stages after the states of from. how is the contiguity of the first stage.
 func (c *compiler[T]) sequence(stages []stage[T], from []exit, how contiguity) []exit {
-	var again []wayAt
+	var again []edgeAt
 	for i := range stages {
 		s := stages[i]
 		if s.how == first {
@@ -161,8 +160,8 @@ func (c *compiler[T]) sequence(stages []stage[T], from []exit, how contiguity) [
 			for j := range from {
 				from[j].forbid(s.how, cond)
 			}
-			for _, at := range again { // it holds as soon as the stage may be over
-				c.places[at.place].ways[at.way].forbid(s.how, cond)
+			for _, at := range again { // the negation applies as soon as the previous stage may be over
+				c.states[at.state].edges[at.edge].forbid(s.how, cond)
 			}
 			continue
 		}
@@ -173,8 +172,8 @@ func (c *compiler[T]) sequence(stages []stage[T], from []exit, how contiguity) [
 	return from
 }
 
-// forbid adds a condition that no event between meets, or the next one if how is strict.
-func (w *way) forbid(how contiguity, cond int32) {
+// forbid adds a condition that no event in between may meet, or only the next event if how is strict.
+func (w *edge) forbid(how contiguity, cond int32) {
 	if how == strict {
 		w.next = append(slices.Clip(w.next), cond)
 	} else {
@@ -196,10 +195,10 @@ func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 	if s.canMiss() {
 		skip = from
 	}
-	if s.isEmpty() { // repetitions without an event are none
+	if s.isEmpty() { // repetitions without an event do not count
 		least = 1
 	}
-	more, less := "0", "1" // ranks of a further repetition and of what follows
+	more, less := "0", "1" // the ranks of one more repetition, and of the next stage
 	if !s.greedy {
 		more, less = less, more
 	}
@@ -209,23 +208,23 @@ func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 		skip, from = ranked(skip, less), ranked(from, more)
 	}
 	at := from
-	for i := 1; (s.most == 0 || i <= s.most) && len(c.places) <= maxPlaces; i++ {
+	for i := 1; (s.most == 0 || i <= s.most) && len(c.states) <= maxStates; i++ {
 		how, gap := s.how, s.gap
 		if i > 1 {
 			how, gap = s.inner, s.repeatGap
 		}
-		c.places = append(c.places, place{stage: -1, cond: -1}) // collects the ways in
-		in := int32(len(c.places) - 1)
+		c.states = append(c.states, nfaState{stage: -1, cond: -1}) // a placeholder that collects the entering edges
+		in := int32(len(c.states) - 1)
 		ends := c.once(s, conds, in)
 		c.rank(in)
-		ways := c.places[in].ways
+		edges := c.states[in].edges
 		for _, x := range at {
-			c.enter(x, ways, how, gap, conds.until, s.among != nil, i > 1)
+			c.enter(x, edges, how, gap, conds.until, s.among != nil, i > 1)
 		}
-		round := s.most == 0 && i == least // the last one that is written out goes round
+		round := s.most == 0 && i == least // the last unrolled repetition loops
 		if round {
 			for _, x := range ranked(ends, more) {
-				c.enter(x, ways, s.inner, s.repeatGap, conds.until, s.among != nil, true)
+				c.enter(x, edges, s.inner, s.repeatGap, conds.until, s.among != nil, true)
 			}
 		}
 		if i >= least {
@@ -238,22 +237,22 @@ func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 	}
 	c.again = nil
 	for _, x := range out {
-		for i := range c.places[x.place].ways {
-			c.again = append(c.again, wayAt{int(x.place), i})
+		for i := range c.states[x.state].edges {
+			c.again = append(c.again, edgeAt{int(x.state), i})
 		}
 	}
 	out = append(slices.Clip(skip), out...)
 	if s.greedy && s.least != s.most && !c.preferred {
 		for i := range out {
-			if out[i].spare == nil || out[i].spare[len(out[i].spare)-1].cond != conds.where {
-				out[i].spare = append(slices.Clip(out[i].spare), spare{conds.where, -1})
+			if out[i].greedy == nil || out[i].greedy[len(out[i].greedy)-1].cond != conds.where {
+				out[i].greedy = append(slices.Clip(out[i].greedy), greedyGuard{conds.where, -1})
 			}
 		}
 	}
 	return out
 }
 
-// ranked returns exits whose ways come before or after others of their places.
+// ranked returns exits with rank appended to their sort keys.
 func ranked(exits []exit, rank string) []exit {
 	exits = slices.Clone(exits)
 	for i := range exits {
@@ -262,18 +261,18 @@ func ranked(exits []exit, rank string) []exit {
 	return exits
 }
 
-// rank puts the ways of a place into the order in which they are preferred.
+// rank sorts the edges of a state by preference.
 func (c *compiler[T]) rank(at int32) {
-	ways := c.places[at].ways
+	edges := c.states[at].edges
 	if c.preferred {
-		slices.SortStableFunc(ways, func(a, b way) int { return strings.Compare(a.rank, b.rank) })
+		slices.SortStableFunc(edges, func(a, b edge) int { return strings.Compare(a.rank, b.rank) })
 	}
-	for i := range ways {
-		ways[i].rank = ""
+	for i := range edges {
+		edges[i].rank = ""
 	}
 }
 
-// canMiss reports whether a match can go past the stage without an event.
+// canMiss reports whether a match can skip the stage without an event.
 func (s *stage[T]) canMiss() bool { return s.optional || s.least == 0 || s.isEmpty() }
 
 // isEmpty reports whether a group can match without an event.
@@ -283,31 +282,31 @@ func (s *stage[T]) isEmpty() bool {
 	})
 }
 
-// conditions are the numbers of a stage's, -1: there is none.
+// conditions holds the numbers of a stage's conditions, or -1 for none.
 type conditions struct{ where, until int32 }
 
-// leave is what ends as it leaves a greedy stage that has an Until: the mark stays open until
-// that is met.
+// leave returns the exits that leave a stage. For a greedy stage with Until, it adds a marker edge that stays open
+// until that condition is met.
 func (c *compiler[T]) leave(s *stage[T], conds conditions, ends []exit) []exit {
 	if !s.greedy || conds.until < 0 || s.least == s.most || c.preferred {
 		return ends
 	}
 	ends = slices.Clone(ends)
 	for i := range ends {
-		p := &c.places[ends[i].place]
-		p.ways = append(p.ways, way{to: toNone, how: free, until: []int32{conds.until}})
-		ends[i].spare = append(slices.Clip(ends[i].spare), spare{conds.where, int32(len(p.ways) - 1)})
+		p := &c.states[ends[i].state]
+		p.edges = append(p.edges, edge{to: toNone, how: free, until: []int32{conds.until}})
+		ends[i].greedy = append(slices.Clip(ends[i].greedy), greedyGuard{conds.where, int32(len(p.edges) - 1)})
 	}
 	return ends
 }
 
-// enter adds the ways into a repetition to a place before it.
-func (c *compiler[T]) enter(x exit, ways []way, how contiguity, gap time.Duration, until int32, group, again bool) {
+// enter adds the edges into a repetition to the state of x.
+func (c *compiler[T]) enter(x exit, edges []edge, how contiguity, gap time.Duration, until int32, group, again bool) {
 	if group && again {
 		c.groups++
 	}
-	for _, w := range ways {
-		if len(c.places[x.place].ways) > maxWays { // which is an error later on
+	for _, w := range edges {
+		if len(c.states[x.state].edges) > maxEdges { // compile reports the error
 			return
 		}
 		if w.how == first {
@@ -322,7 +321,7 @@ func (c *compiler[T]) enter(x exit, ways []way, how contiguity, gap time.Duratio
 		w.rank = x.rank
 		w.never = join(x.never, w.never)
 		w.next = join(x.next, w.next)
-		w.spare = append(slices.Clip(x.spare), w.spare...)
+		w.greedy = append(slices.Clip(x.greedy), w.greedy...)
 		w.until = join(x.until, w.until)
 		if until >= 0 {
 			if again {
@@ -331,7 +330,7 @@ func (c *compiler[T]) enter(x exit, ways []way, how contiguity, gap time.Duratio
 				w.taken = join(w.taken, []int32{until})
 			}
 		}
-		c.places[x.place].ways = append(c.places[x.place].ways, w)
+		c.states[x.state].edges = append(c.states[x.state].edges, w)
 	}
 }
 
@@ -342,16 +341,16 @@ func join(a, b []int32) []int32 {
 	return append(slices.Clip(a), b...)
 }
 
-// once compiles one repetition of a stage, with the ways into it at a place.
+// once compiles one repetition of a stage. It adds the entering edges to the state in.
 func (c *compiler[T]) once(s *stage[T], conds conditions, in int32) []exit {
-	if len(c.places) > maxPlaces {
+	if len(c.states) > maxStates {
 		return nil
 	}
 	if s.among == nil {
-		c.places = append(c.places, place{stage: c.number[s.name], cond: conds.where})
-		to := int32(len(c.places) - 1)
-		c.places[in].ways = append(c.places[in].ways, way{to: to, how: first, until: c.until})
-		return []exit{{place: to}}
+		c.states = append(c.states, nfaState{stage: c.number[s.name], cond: conds.where})
+		to := int32(len(c.states) - 1)
+		c.states[in].edges = append(c.states[in].edges, edge{to: to, how: first, until: c.until})
+		return []exit{{state: to}}
 	}
 	around := c.until
 	if conds.until >= 0 {
@@ -359,34 +358,34 @@ func (c *compiler[T]) once(s *stage[T], conds conditions, in int32) []exit {
 	}
 	var out []exit
 	for i, p := range s.among {
-		out = append(out, c.sequence(p.stages, ranked([]exit{{place: in}}, string(rune(i))), first)...)
+		out = append(out, c.sequence(p.stages, ranked([]exit{{state: in}}, string(rune(i))), first)...)
 	}
 	c.until = around
-	return slices.DeleteFunc(out, func(x exit) bool { return x.place == in }) // without an event
+	return slices.DeleteFunc(out, func(x exit) bool { return x.state == in }) // drop the exits that have accepted no event
 }
 
-// end lets matches end at a place: at once, or when its way has been open long enough.
+// end lets matches end at the state of x: at once, or when its edge has stayed open long enough.
 func (c *compiler[T]) end(x exit) {
-	p := &c.places[x.place]
-	if x.place == 0 {
-		return // nothing is no match
+	p := &c.states[x.state]
+	if x.state == 0 {
+		return // an empty match does not count
 	}
 	if len(x.never)+len(x.next) == 0 {
 		if c.preferred {
-			p.ways = append(p.ways, way{to: toDone, rank: x.rank})
+			p.edges = append(p.edges, edge{to: toDone, rank: x.rank})
 		} else {
 			p.ends = true
 		}
 		return
 	}
 	if len(x.never) > 0 && c.within <= 0 {
-		c.fail("the pattern can end with NotFollowedBy, and needs Within: nothing else tells when the match is over")
+		c.fail("the pattern can end with NotFollowedBy, and needs Within: without it the match would never complete")
 		return
 	}
-	w := x.way
+	w := x.edge
 	w.to, w.how = toEnd, free
 	if len(w.never) == 0 {
-		p.once |= 1 << len(p.ways)
+		p.once |= 1 << len(p.edges)
 	}
-	p.ways = append(p.ways, w)
+	p.edges = append(p.edges, w)
 }

@@ -8,23 +8,22 @@ import (
 	"time"
 )
 
-// A Match is the events that have matched, by the names of their stages. Conditions see it
-// while it grows.
+// A Match holds the matched events, by the names of their stages. Conditions receive the partial match so far.
 type Match[T any] struct {
 	names *names
 	last  *node[T]
 }
 
-// names are those of a pattern and of its stages.
+// names holds the name of a pattern and the names of its stages.
 type names struct {
 	pattern string
 	stages  []string
 }
 
-// Pattern returns the name of the pattern, which is that of the detection unless it has several.
+// Pattern returns the name of the pattern: its key in [Patterns], or the name that was passed to [Detect].
 func (m Match[T]) Pattern() string { return m.names.pattern }
 
-// First returns the first event of a stage, false if it has none.
+// First returns the first event of a stage. ok is false if the stage has none.
 func (m Match[T]) First(stage string) (event T, ok bool) {
 	for n := m.last; n != nil; n = n.before {
 		if m.names.stages[n.stage] == stage {
@@ -34,7 +33,7 @@ func (m Match[T]) First(stage string) (event T, ok bool) {
 	return event, ok
 }
 
-// Last returns the last event of a stage, false if it has none.
+// Last returns the last event of a stage. ok is false if the stage has none.
 func (m Match[T]) Last(stage string) (event T, ok bool) {
 	for n := m.last; n != nil; n = n.before {
 		if m.names.stages[n.stage] == stage {
@@ -44,7 +43,7 @@ func (m Match[T]) Last(stage string) (event T, ok bool) {
 	return event, false
 }
 
-// Of returns the events of a stage in their order.
+// Of returns the events of a stage, in order.
 func (m Match[T]) Of(stage string) []T {
 	var events []T
 	for n := m.last; n != nil; n = n.before {
@@ -56,7 +55,7 @@ func (m Match[T]) Of(stage string) []T {
 	return events
 }
 
-// All returns all events in their order, each with the name of its stage.
+// All returns all events in order, each with the name of its stage.
 func (m Match[T]) All() iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		var nodes []*node[T]
@@ -71,7 +70,7 @@ func (m Match[T]) All() iter.Seq2[string, T] {
 	}
 }
 
-// Begin is the time of the first event.
+// Begin returns the time of the first event.
 func (m Match[T]) Begin() time.Time {
 	n := m.last
 	for n.before != nil {
@@ -80,5 +79,5 @@ func (m Match[T]) Begin() time.Time {
 	return time.UnixMilli(n.time).UTC()
 }
 
-// End is the time of the last event.
+// End returns the time of the last event.
 func (m Match[T]) End() time.Time { return time.UnixMilli(m.last.time).UTC() }

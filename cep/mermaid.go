@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Mermaid returns a drawing of the pattern: a flowchart in the language of Mermaid, which GitHub
-// and many editors show. A solid arrow is Next, a dotted one FollowedBy, a thick one FollowedByAny.
+// Mermaid returns the pattern as a Mermaid flowchart, which GitHub and many editors render. A solid arrow is Next, a
+// dotted arrow FollowedBy, and a thick arrow FollowedByAny.
 func (p Pattern[T]) Mermaid() string {
 	var d drawing
 	d.line("flowchart LR")
@@ -24,7 +24,7 @@ func (p Pattern[T]) Mermaid() string {
 	return d.String()
 }
 
-// A drawing is a flowchart in the making.
+// A drawing is a flowchart under construction.
 type drawing struct {
 	strings.Builder
 	depth, ids int
@@ -39,7 +39,7 @@ func (d *drawing) id() string {
 	return fmt.Sprintf("s%d", d.ids)
 }
 
-// box begins a box with a title, which end ends, and returns its id.
+// box opens a box with a title, and returns its id. end closes it.
 func (d *drawing) box(title string) string {
 	id := d.id()
 	d.line("subgraph %s[\"%s\"]", id, plan.MermaidText(title))
@@ -52,10 +52,10 @@ func (d *drawing) end() {
 	d.line("end")
 }
 
-// drawStages draws stages one behind the other.
+// drawStages draws a sequence of stages.
 func drawStages[T any](d *drawing, stages []stage[T]) {
 	var before string
-	var none []string // what does not come before the next stage
+	var none []string // the negations before the next stage
 	for i := range stages {
 		s := &stages[i]
 		if s.not {
@@ -84,10 +84,10 @@ func (d *drawing) arrow(from string, how contiguity, none []string, to string) {
 func drawStage[T any](d *drawing, s *stage[T]) string {
 	if s.among == nil {
 		id := d.id()
-		d.line("%s[\"%s\"]", id, plan.MermaidText(s.title()+s.said()))
+		d.line("%s[\"%s\"]", id, plan.MermaidText(s.title()+s.modifiers()))
 		return id
 	}
-	title := strings.TrimSpace(s.said())
+	title := strings.TrimSpace(s.modifiers())
 	if len(s.among) > 1 {
 		title = strings.TrimSpace("one of " + title)
 	}

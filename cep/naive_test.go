@@ -211,14 +211,14 @@ func alone(c condition[vEvent], e vEvent) bool {
 }
 
 // takes has a step go on with an event.
-func takes(s *step[vEvent], p partials[vEvent], e vEvent, time int64) (partials[vEvent], error) {
-	s.look.at(e)
+func takes(s *matcher[vEvent], p partials[vEvent], e vEvent, time int64) (partials[vEvent], error) {
+	s.cache.at(e)
 	err := s.take(&p, time)
 	return s.partials, err
 }
 
 // expires gives what is left of partial matches at a time.
-func expires(s *step[vEvent], p partials[vEvent], now int64) (partials[vEvent], error) {
+func expires(s *matcher[vEvent], p partials[vEvent], now int64) (partials[vEvent], error) {
 	err := s.expire(&p, now)
 	return s.partials, err
 }
@@ -349,7 +349,7 @@ func matchesOf(t *testing.T, p Pattern[vEvent], events []vEvent) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, state := newStep(m, &look[vEvent]{}), partials[vEvent]{}
+	s, state := newMatcher(m, &testCache[vEvent]{}), partials[vEvent]{}
 	var all []string
 	note := func(p partials[vEvent], err error) {
 		t.Helper()

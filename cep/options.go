@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An Option is an option of a detection.
+// An Option is an option of [Detect] and its variants.
 type Option interface{ apply(o *settings) }
 
 type settings struct {
 	lateness int64 // ms
 	lenient  bool  // lateness is the default
 	late     any   // func(*kstream.KStream[K, V])
-	limit    int   // 0: defaultLimit
+	limit    int   // 0 means defaultLimit
 	drop     bool
-	ending   []ending
+	drains   []drain
 	expired  bool
 }
 
@@ -35,26 +35,28 @@ type lateness time.Duration
 
 func (l lateness) apply(o *settings) { o.lateness, o.lenient = time.Duration(l).Milliseconds(), false }
 
-// Lateness has events wait so long, by the times of the records, for earlier ones. An event that is more than d
-// behind the watermark is late. With 0 each event is taken as it comes, and is late only if it is earlier than the last
+// Lateness sets how long events wait for out-of-order events, in event time. An event that is more than d behind the
+// watermark is late. With 0, each event is matched when it arrives, and is late only if it is earlier than the last
 // event of its key.
 //
-// By default events wait for 2 s, or until the input pauses for as long. An older event is taken as with 0.
+// Default: events wait for 2 s, or until the input pauses for that long. An event that is further behind is treated as
+// with 0.
 func Lateness(d time.Duration) Option { return lateness(d) }
 
 type limit int
 
 func (l limit) apply(o *settings) { o.limit = max(int(l), 0) }
 
-// Limit keeps the n latest partial matches of a pattern in a key: those that began first are dropped, and counted.
-// Without it none is dropped, see [ErrTooManyMatches]. Each event of a key is compared with all its partial matches.
+// Limit keeps only the n newest partial matches per pattern and key. Older ones are dropped and counted. Each event is
+// compared with all partial matches of its key, so the limit also bounds the cost of an event. Default: none are
+// dropped; see [ErrTooManyMatches].
 func Limit(n int) Option { return limit(n) }
 
-// defaultLimit is that of a detection without one.
+// defaultLimit is the most partial matches without a Limit.
 const defaultLimit = 10_000
 
-// ErrTooManyMatches is the failure of an event that would give its key more than 10,000 partial matches of a pattern, in
-// a detection without a [Limit]. It meets the error policy, and the partial matches stay as they were.
+// ErrTooManyMatches is the error for an event that would give its key more than 10,000 partial matches of a pattern, if
+// there is no [Limit]. The error policy handles it, and the partial matches are unchanged.
 var ErrTooManyMatches = errors.New("the key would have more than 10,000 partial matches: shorten Within or narrow the conditions, " +
 	"or give the detection a cep.Limit, beyond which the oldest are dropped")
 
@@ -62,28 +64,30 @@ type late struct{ use any }
 
 func (l late) apply(o *settings) { o.late = l.use }
 
-// Late gives the records that come too late as a stream, instead of dropping them.
+// Late adds a side output for late records: use is called with their stream. K and V must be the types of the input.
+// Default: late records are dropped and counted.
 func Late[K, V any](use func(late *kstream.KStream[K, V])) Option { return late{use} }
 
 type dropChanged struct{}
 
 func (dropChanged) apply(o *settings) { o.drop = true }
 
-// DropChanged lets partial matches go that another pattern has begun: one that was changed or removed
-// since. Without it they end the application.
+// DropChanged discards the stored partial matches of a pattern that has since been changed or removed. Default: they
+// stop the application.
 func DropChanged() Option { return dropChanged{} }
 
-// An ending is a pattern that finishes what it has begun.
-type ending struct {
+// A drain is a pattern that only finishes its existing partial matches.
+type drain struct {
 	name    string
 	pattern any // Pattern[V]
 }
 
-func (e ending) apply(o *settings) { o.ending = append(o.ending, e) }
+func (e drain) apply(o *settings) { o.drains = append(o.drains, e) }
 
-// Drain has the partial matches go on of a pattern that was changed or removed: was is what it was.
-// No new ones begin. The name is that of the detection, or of the pattern in [DetectAll].
-func Drain[T any](name string, was Pattern[T]) Option { return ending{name, was} }
+// Drain lets the stored partial matches of a changed or removed pattern finish, without starting new ones. was is the
+// old pattern. name is the name that was passed to [Detect], or the pattern's name in [DetectAll]. Default: such
+// partial matches stop the application.
+func Drain[T any](name string, was Pattern[T]) Option { return drain{name, was} }
 
 type withExpired struct{}
 

@@ -8,10 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An origin says which event it was: the position of its record, which of the events of that record, and a
-// few bits of the record's topic. An event that is processed again has the same one. It is negative for
-// an event that comes from no record, but from a commit or a timer of a step before, and for one that is out of the
-// order of offsets.
+// An origin identifies an event: the position of its record, the event's index among the events of that record, and a
+// few bits of a hash of the record's topic. A reprocessed event has the same origin. It is negative for an event that
+// comes from a commit or a timer of an upstream operator, and for an event that is out of offset order.
 type origin int64
 
 const nowhere origin = -1
@@ -21,7 +20,7 @@ const (
 	indexBits = 12
 )
 
-// origins gives events their origins.
+// origins assigns origins to events.
 type origins struct {
 	env    plan.Env
 	hashes map[string]origin // of topics
@@ -31,7 +30,7 @@ type origins struct {
 	index  origin
 }
 
-// next is the origin of the event in hand.
+// next returns the origin of the current event.
 func (p *origins) next() origin {
 	from := p.env.Current()
 	if from.Raw == nil || from.Again {
@@ -57,8 +56,7 @@ func (p *origins) next() origin {
 	return origin(p.offset)<<(indexBits+topicBits) | p.index<<topicBits | p.hash
 }
 
-// isUpTo reports whether an event is another one of the same topic, or comes before it. It is false if
-// nobody knows.
+// isUpTo reports whether o is the event last, or an earlier event of the same topic. It is false if that is unknown.
 func (o origin) isUpTo(last origin) bool {
 	return o >= 0 && o <= last && (o^last)&(1<<topicBits-1) == 0
 }

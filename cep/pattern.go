@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// A Pattern says which events of one key make a match: a sequence of stages, each with
-// conditions. It is a value: each method returns a new one, and those that say more about a
-// stage speak of the last.
+// A Pattern defines which events of one key form a match: a sequence of stages, each with conditions. It is immutable,
+// and each method returns a new pattern. Methods that modify a stage apply to the last one.
 //
-// An error in a pattern is told when it is used, with the stage's name.
+// An invalid pattern is reported when it is used, with the name of the stage.
 type Pattern[T any] struct {
 	stages    []stage[T]
 	within    time.Duration
@@ -20,44 +19,44 @@ type Pattern[T any] struct {
 	preferred bool
 }
 
-// A contiguity says which events may lie between two that match.
+// A contiguity says which events may lie between two matched events.
 type contiguity uint8
 
 const (
-	first   contiguity = iota // of the whole pattern, or as the group that it begins
+	first   contiguity = iota // the first stage of the pattern; in a group, the group's own contiguity applies
 	strict                    // none
-	relaxed                   // those that the next stage does not take
+	relaxed                   // events that the next stage does not accept
 	free                      // all
 )
 
-// A stage takes one event or several, or says which may not come.
+// A stage accepts one or more events, or forbids events.
 type stage[T any] struct {
 	name  string
-	how   contiguity // from the event before
-	not   bool       // its events may not come: the next one if how is strict, else all up to the next stage
+	how   contiguity // relative to the previous event
+	not   bool       // a negation: of the next event if how is strict, and otherwise of all events up to the next stage
 	where condition[T]
 	among []Pattern[T] // a group, or alternatives, in place of where
 
-	least, most int // repetitions; most 0: any number
+	least, most int // repetitions; most is 0 for no limit
 	inner       contiguity
 	optional    bool
 	greedy      bool
 	until       condition[T]
-	gap         time.Duration // to the event before; 0: any
-	repeatGap   time.Duration // between repetitions; 0: any
+	gap         time.Duration // the time limit since the previous event, or 0
+	repeatGap   time.Duration // the time limit between repetitions, or 0
 }
 
-// A condition is met by an event if all its functions agree.
+// An event meets a condition if all its functions return true.
 type condition[T any] struct {
 	alone []*test[T]
-	seen  func(T, Match[T]) bool // nil: it does not look at the match
-	names []string               // those of the text that the pattern comes from
+	seen  func(T, Match[T]) bool // nil if the condition does not read the match
+	names []string               // set if the pattern was parsed from text
 }
 
-// A test is a function of the event alone. All stages that have the same one ask it once.
+// A test is a function of the event alone. Stages that share a test call it once per event.
 type test[T any] struct{ met func(T) bool }
 
-// when is the condition that where agrees; nil does.
+// when returns the condition of where. Every event meets a nil function.
 func when[T any](where func(T) bool) condition[T] {
 	if where == nil {
 		return condition[T]{}
@@ -67,54 +66,56 @@ func when[T any](where func(T) bool) condition[T] {
 
 func (c condition[T]) isSet() bool { return c.alone != nil || c.seen != nil }
 
-// Begin is a pattern whose first event meets where.
+// Begin starts a pattern with a stage of that name, which accepts an event for which where returns true.
 func Begin[T any](name string, where func(T) bool) Pattern[T] {
 	return Pattern[T]{}.add(stage[T]{name: name, how: first, where: when(where)})
 }
 
-// BeginGroup is a pattern that begins with another one, which can be repeated or left out
-// as a whole. Several are alternatives: one of them has to match.
+// BeginGroup starts a pattern with a group: a nested pattern that can be repeated or made optional as a whole. Several
+// patterns are alternatives, of which one must match.
 func BeginGroup[T any](patterns ...Pattern[T]) Pattern[T] {
 	return Pattern[T]{}.add(stage[T]{how: first, among: patterns})
 }
 
-// Next adds a stage whose event comes right after the one before, as events of the key.
+// Next adds a stage whose event must directly follow the previous one among the events of the key (strict contiguity).
 func (p Pattern[T]) Next(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: strict, where: when(where)})
 }
 
-// FollowedBy adds a stage that takes the next event that meets where, whatever comes before it.
+// FollowedBy adds a stage that accepts the next event for which where returns true, and skips other events (relaxed
+// contiguity).
 func (p Pattern[T]) FollowedBy(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: relaxed, where: when(where)})
 }
 
-// FollowedByAny adds a stage that takes each event that meets where: for each there is a match.
+// FollowedByAny adds a stage that accepts any later event for which where returns true. Each such event leads to a
+// match of its own (non-deterministic relaxed contiguity).
 func (p Pattern[T]) FollowedByAny(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: free, where: when(where)})
 }
 
-// NextGroup is Next with a group or alternatives, as [BeginGroup] has them.
+// NextGroup is [Pattern.Next] for a group or alternatives: see [BeginGroup].
 func (p Pattern[T]) NextGroup(patterns ...Pattern[T]) Pattern[T] {
 	return p.add(stage[T]{how: strict, among: patterns})
 }
 
-// FollowedByGroup is FollowedBy with a group or alternatives.
+// FollowedByGroup is [Pattern.FollowedBy] for a group or alternatives: see [BeginGroup].
 func (p Pattern[T]) FollowedByGroup(patterns ...Pattern[T]) Pattern[T] {
 	return p.add(stage[T]{how: relaxed, among: patterns})
 }
 
-// FollowedByAnyGroup is FollowedByAny with a group or alternatives.
+// FollowedByAnyGroup is [Pattern.FollowedByAny] for a group or alternatives: see [BeginGroup].
 func (p Pattern[T]) FollowedByAnyGroup(patterns ...Pattern[T]) Pattern[T] {
 	return p.add(stage[T]{how: free, among: patterns})
 }
 
-// NotNext says that the next event does not meet where.
+// NotNext requires that where returns false for the next event.
 func (p Pattern[T]) NotNext(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: strict, not: true, where: when(where)})
 }
 
-// NotFollowedBy says that no event up to the one of the next stage meets where. At the end
-// of a pattern it needs Within: the match comes when that time has passed.
+// NotFollowedBy requires that where returns false for all events up to the event of the next stage. At the end of a
+// pattern it needs [Pattern.Within], and the match is emitted when that time has passed.
 func (p Pattern[T]) NotFollowedBy(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: relaxed, not: true, where: when(where)})
 }
@@ -132,12 +133,12 @@ func (p Pattern[T]) last(change func(s *stage[T])) Pattern[T] {
 	return p
 }
 
-// With adds a condition that sees the events that the match has so far.
+// With adds a condition to the stage that can read the events matched so far.
 func (p Pattern[T]) With(where func(event T, m Match[T]) bool) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.where.seen = where })
 }
 
-// Times repeats the stage, n times exactly.
+// Times repeats the stage exactly n times.
 func (p Pattern[T]) Times(n int) Pattern[T] { return p.Between(n, n) }
 
 // Between repeats the stage from least to most times.
@@ -145,7 +146,7 @@ func (p Pattern[T]) Between(least, most int) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.least, s.most = least, most })
 }
 
-// OneOrMore repeats the stage any number of times.
+// OneOrMore repeats the stage once or more.
 func (p Pattern[T]) OneOrMore() Pattern[T] { return p.AtLeast(1) }
 
 // AtLeast repeats the stage n times or more.
@@ -153,72 +154,76 @@ func (p Pattern[T]) AtLeast(n int) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.least, s.most = n, 0 })
 }
 
-// Optional lets the stage be missing.
+// Optional lets a match skip the stage.
 func (p Pattern[T]) Optional() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.optional = true })
 }
 
-// Greedy has a repeated stage take each event that it can, though the next stage could.
+// Greedy makes a repeated stage accept every event that it can, even if the next stage would accept it too.
 func (p Pattern[T]) Greedy() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.greedy = true })
 }
 
-// Consecutive lets no other event come between repetitions.
+// Consecutive allows no other events between the repetitions of the stage. Default: events that do not match are
+// skipped.
 func (p Pattern[T]) Consecutive() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.inner = strict })
 }
 
-// Combinations lets repetitions leave out events that they could take: for each choice there
-// is a match, so that their number doubles with each event.
+// Combinations lets the repetitions of the stage skip events that they could accept. Each choice leads to a match of
+// its own, so the number of matches doubles with each event.
 func (p Pattern[T]) Combinations() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.inner = free })
 }
 
-// Until ends the repetitions before the first event that meets where.
+// Until ends the repetitions of the stage before the first event for which where returns true.
 func (p Pattern[T]) Until(where func(T) bool) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.until.alone = when(where).alone })
 }
 
-// UntilSeen is Until with a condition that sees the events that the match has so far.
+// UntilSeen is like [Pattern.Until], with a condition that can read the events matched so far.
 func (p Pattern[T]) UntilSeen(where func(event T, m Match[T]) bool) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.until.seen = where })
 }
 
-// WithinPrevious bounds the time from the event before to the stage's: it is less than d.
+// WithinPrevious requires that the stage's event comes less than d after the previous event. Default: no limit.
 func (p Pattern[T]) WithinPrevious(d time.Duration) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.gap = d })
 }
 
-// WithinRepeats bounds the time between two repetitions: it is less than d.
+// WithinRepeats requires that two repetitions of the stage are less than d apart. Default: no limit.
 func (p Pattern[T]) WithinRepeats(d time.Duration) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.repeatGap = d })
 }
 
-// Within bounds the time from the first event of a match to its last: it is less than d.
+// Within requires that the first and the last event of a match are less than d apart. A partial match times out after
+// that.
 func (p Pattern[T]) Within(d time.Duration) Pattern[T] {
 	p.within = d
 	return p
 }
 
-// Unbounded says that partial matches may wait for ever. Without it, Within or a limit a
-// pattern is refused: each event that begins one would stay in the state.
+// Unbounded confirms that partial matches may wait forever. A pattern without Unbounded, [Pattern.Within] or a [Limit]
+// is rejected, because each event that starts a match would stay in the state.
 func (p Pattern[T]) Unbounded() Pattern[T] {
 	p.unbounded = true
 	return p
 }
 
-// Preferred gives one match for each event that can begin one, as SQL's MATCH_RECOGNIZE does:
-// that which the pattern prefers. The first alternative that leads to a match counts, then the
-// others. An optional stage takes an event if it can, a repetition takes as many as it can with
-// Greedy and as few as it can without. A match waits until there can be no better one, and the next
-// one begins after its last event, unless AfterMatch says otherwise: SkipToNext has each event
-// begin one.
+// Preferred emits at most one match per starting event, as SQL's MATCH_RECOGNIZE does. It prefers:
+//   - the first alternative that leads to a match;
+//   - an optional stage that accepts an event;
+//   - as many repetitions as possible with [Pattern.Greedy], and otherwise as few as possible.
+//
+// A match waits until no better one is possible. The next match starts after its last event, unless
+// [Pattern.AfterMatch] sets another strategy. With [SkipToNext], each event can start a match.
 func (p Pattern[T]) Preferred() Pattern[T] {
 	p.preferred = true
 	return p
 }
 
-// AfterMatch says with which events the next match may begin.
+// AfterMatch sets the skip strategy, which decides with which events further matches may start. Default: [NoSkip], or
+// [SkipPastLast] with [Pattern.Preferred].
 func (p Pattern[T]) AfterMatch(s Skip) Pattern[T] {
 	p.skip = s
 	return p

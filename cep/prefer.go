@@ -7,16 +7,15 @@ import (
 	"slices"
 )
 
-// With [Pattern.Preferred] the partial matches that began with the same event are neighbours, the
-// preferred ones first. One that is complete ends those behind it, and is the match once there is
-// none before it.
+// With [Pattern.Preferred], the partial matches that started with the same event are adjacent, the preferred ones
+// first. A complete one discards those after it, and becomes the match once none is left before it.
 
-// isDone marks a partial match that is complete; the other bits of its ways are the time of that.
+// isDone marks a partial match as complete. The other bits of its edges then hold the time of completion.
 const isDone = 1 << 63
 
-func (p *partial[T]) isDone() bool { return p.ways&isDone != 0 }
+func (p *partial[T]) isDone() bool { return p.edges&isDone != 0 }
 
-// sameBegin returns how many partial matches at the head of open began alike.
+// sameBegin returns how many partial matches at the head of open have the same first event.
 func sameBegin[T any](open []partial[T]) int {
 	n := 1
 	for n < len(open) && open[n].begin == open[0].begin {
@@ -25,8 +24,8 @@ func sameBegin[T any](open []partial[T]) int {
 	return n
 }
 
-// prefer goes on with the event.
-func (s *step[T]) prefer(open []partial[T]) {
+// prefer matches the current event.
+func (s *matcher[T]) prefer(open []partial[T]) {
 	if len(open) == 0 {
 		s.beginPreferred()
 	}
@@ -47,8 +46,8 @@ func (s *step[T]) prefer(open []partial[T]) {
 	s.choose()
 }
 
-// follow adds what a partial match becomes by the event, and reports whether that is complete.
-func (s *step[T]) follow(p *partial[T]) bool {
+// follow adds the successors of a partial match for the event, and reports whether one is complete.
+func (s *matcher[T]) follow(p *partial[T]) bool {
 	if p.node == nil {
 		s.beginPreferred()
 		return false
@@ -58,20 +57,20 @@ func (s *step[T]) follow(p *partial[T]) bool {
 		return true
 	}
 	next := s.at.number == p.node.number+1
-	waits := uint64(0) // ways that stay open, and are preferred to the one in hand
-	ways := s.places[p.place].ways
-	for i := range ways {
-		w, bit := &ways[i], uint64(1)<<i
-		if p.ways&bit == 0 || s.closes(w, p.node, next, 0) {
+	waits := uint64(0) // the edges that stay open and are preferred to the current one
+	edges := s.states[p.state].edges
+	for i := range edges {
+		w, bit := &edges[i], uint64(1)<<i
+		if p.edges&bit == 0 || s.closes(w, p.node, next, 0) {
 			continue
 		}
 		if w.to == toEnd {
-			if len(w.never) == 0 { // the next event has come, and was none that may not come
+			if len(w.never) == 0 { // the next event has arrived, and was not forbidden
 				s.waitPreferred(p, waits)
 				s.open = append(s.open, p.done(s.at.time))
 				return true
 			}
-		} else if s.meets(s.places[w.to].cond, p.node) {
+		} else if s.meets(s.states[w.to].cond, p.node) {
 			if !s.meetsOne(w.taken, p.node) {
 				s.waitPreferred(p, waits)
 				waits = 0
@@ -91,37 +90,37 @@ func (s *step[T]) follow(p *partial[T]) bool {
 	return false
 }
 
-// done returns p as complete at a time.
+// done returns p, marked as completed at a time.
 func (p *partial[T]) done(at int64) partial[T] {
-	return partial[T]{place: p.place, ways: isDone | uint64(at), begin: p.begin, node: p.node}
+	return partial[T]{state: p.state, edges: isDone | uint64(at), begin: p.begin, node: p.node}
 }
 
-// beginPreferred looks whether a match begins with the event.
-func (s *step[T]) beginPreferred() {
-	for i := range s.places[0].ways {
-		w := &s.places[0].ways[i]
-		if !s.ending && s.meets(s.places[w.to].cond, nil) && !s.meetsOne(w.until, nil) && !s.meetsOne(w.taken, nil) && s.reachPreferred(nil, s.at, w.to) {
+// beginPreferred starts the matches that begin with the event.
+func (s *matcher[T]) beginPreferred() {
+	for i := range s.states[0].edges {
+		w := &s.states[0].edges[i]
+		if !s.draining && s.meets(s.states[w.to].cond, nil) && !s.meetsOne(w.until, nil) && !s.meetsOne(w.taken, nil) && s.reachPreferred(nil, s.at, w.to) {
 			break
 		}
 	}
 	s.open = append(s.open, partial[T]{begin: atStart})
 }
 
-// waitPreferred notes that a partial match goes on without the event.
-func (s *step[T]) waitPreferred(p *partial[T], ways uint64) {
-	s.add(partial[T]{place: p.place, ways: ways, begin: p.begin, node: p.node})
+// waitPreferred keeps a partial match, with the given open edges, without the event.
+func (s *matcher[T]) waitPreferred(p *partial[T], edges uint64) {
+	s.add(partial[T]{state: p.state, edges: edges, begin: p.begin, node: p.node})
 }
 
-// reachPreferred notes that a match takes the event at a place, behind n, and reports whether it is
-// complete by that.
-func (s *step[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
-	place := &s.places[to]
-	p := partial[T]{place: to, begin: begin, node: &node[T]{before: n, stage: place.stage, mark: s.at, event: s.look.event}}
-	ends := slices.IndexFunc(place.ways, func(w way) bool { return w.to == toDone })
+// reachPreferred extends the match that ends with n by the event, into the state to. It reports whether that completes
+// the match.
+func (s *matcher[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
+	place := &s.states[to]
+	p := partial[T]{state: to, begin: begin, node: &node[T]{before: n, stage: place.stage, mark: s.at, event: s.cache.event}}
+	ends := slices.IndexFunc(place.edges, func(w edge) bool { return w.to == toDone })
 	if ends < 0 {
-		p.ways = 1<<len(place.ways) - 1
+		p.edges = 1<<len(place.edges) - 1
 	} else {
-		p.ways = 1<<ends - 1
+		p.edges = 1<<ends - 1
 	}
 	s.add(p)
 	if s.within > 0 {
@@ -136,24 +135,24 @@ func (s *step[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
 	return ends >= 0
 }
 
-// add adds a partial match without the ways that a preferred one is on as well: what comes of
-// those is the same. It is not where a time counts from the last event, or a condition sees the match.
-func (s *step[T]) add(p partial[T]) {
-	if !s.looksBack && s.places[p.place].gap == 0 {
+// add adds a partial match, without the edges that a preferred partial match has open too, because they would have the
+// same outcome. That does not hold if a time limit counts from the last event, or if a condition reads the match.
+func (s *matcher[T]) add(p partial[T]) {
+	if !s.looksBack && s.states[p.state].gap == 0 {
 		for i := len(s.open) - 1; i >= 0 && s.open[i].begin == p.begin; i-- {
-			if o := &s.open[i]; o.place == p.place && (o.node.number == s.at.number) == (p.node.number == s.at.number) {
-				p.ways &^= o.ways
+			if o := &s.open[i]; o.state == p.state && (o.node.number == s.at.number) == (p.node.number == s.at.number) {
+				p.edges &^= o.edges
 			}
 		}
 	}
-	if p.ways != 0 {
+	if p.edges != 0 {
 		s.open = append(s.open, p)
 	}
 }
 
-// expirePreferred ends what is over at a time. Of those that began alike the preferred one stands
-// for all, if none is left.
-func (s *step[T]) expirePreferred(open []partial[T], now int64) {
+// expirePreferred ends the partial matches that have timed out by now. If all with the same first event time out, only
+// the preferred one is reported.
+func (s *matcher[T]) expirePreferred(open []partial[T], now int64) {
 	for len(open) > 0 {
 		n, before := sameBegin(open), len(s.open)
 		var lost []result[T]
@@ -180,13 +179,13 @@ func (s *step[T]) expirePreferred(open []partial[T], now int64) {
 	s.choose()
 }
 
-// choose takes out the matches than which no better one can come any more.
-func (s *step[T]) choose() {
+// choose moves the matches that nothing can beat any more to s.found.
+func (s *matcher[T]) choose() {
 	rest := s.open[:0]
 	for open := s.open; len(open) > 0; {
 		n := sameBegin(open)
 		if p := &open[0]; p.isDone() {
-			s.found = push(s.found, complete[T]{p.begin, p.node, int64(p.ways &^ isDone)})
+			s.found = push(s.found, complete[T]{p.begin, p.node, int64(p.edges &^ isDone)})
 		} else {
 			rest = append(rest, open[:n]...)
 		}

@@ -257,7 +257,7 @@ func TestPreferredMatchesOfAGreatChoiceTakeLittleMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, state := newStep(m, &look[vEvent]{}), partials[vEvent]{}
+	s, state := newMatcher(m, &testCache[vEvent]{}), partials[vEvent]{}
 	for i := range 200 {
 		if state, err = takes(s, state, vEvent{Kind: "a"}, int64(i)); err != nil {
 			t.Fatal(err)

@@ -16,39 +16,39 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// The rows of a detection's store, in their order:
+// The rows of a detection's store, in key order:
 //
 //	timer: 0 | time, the latest first, 8 bytes | key                     -> 0
 //	early: 1 | time, the latest first | number, likewise, 8 bytes | key   -> 1 | event, or 3 | headers | event
 //	key:   2 | key                                                       -> 2 | timer, time and origin of the last event | partials of each pattern
 //
-// A commit writes them in this order. One that was not finished leaves the first of them in the
-// changelog: timers that find nothing to do, but no partial match without one.
+// A commit writes them in this order, so an unfinished commit leaves a prefix of them in the changelog. There may be
+// timers with nothing to do, but no partial match without a timer.
 const (
 	timerRow = iota
 	earlyRow
 	keyRow
-	earlyWithHeaders // only begins a value
+	earlyWithHeaders // only used as the first byte of a value
 )
 
 // A rowKey is the key of a row.
 type rowKey[K any] struct {
 	kind   byte
-	at     int64 // of a timer, and of an early event: ms since the Unix epoch
-	number int64 // of an early event, among those of its time
+	at     int64 // the time of a timer or an early event, in ms since the Unix epoch
+	number int64 // orders the early events with the same time
 	key    K
-	bare   bool // a bound of a scan: there is no key
+	bare   bool // a scan bound without a key
 }
 
-// A row is its value; nil: that of a timer.
+// A row is the value of a key row or an early row. The value of a timer row is nil.
 type row[T any] struct {
-	partials[T]                    // of a key: of the first pattern
-	others      []partials[T]      // likewise, of the patterns behind it that have any, in their order
-	timer       int64              // likewise, the time of its timer, 0: it has none
-	last        int64              // likewise, the time of the last event
-	origin      origin             // likewise, the origin of the last event
-	event       *T                 // of an early event; nil: the row is a key's
-	headers     []processor.Header // of an early event
+	partials[T]                    // key row: the partial matches of the first pattern
+	others      []partials[T]      // key row: those of the other patterns that have any, in order
+	timer       int64              // key row: the time of its timer, or 0
+	last        int64              // key row: the time of the last event
+	origin      origin             // key row: the origin of the last event
+	event       *T                 // early row; nil in a key row
+	headers     []processor.Header // early row
 }
 
 func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
@@ -85,7 +85,8 @@ func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
 	}
 }
 
-// rowValues writes the rows' values. What other patterns have written is refused, or dropped.
+// rowValues returns the serde of the rows' values. Decoding rejects the partial matches of unknown patterns, or drops
+// them if drop is true.
 func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string, drop bool) serde.Serde[*row[T]] {
 	return serde.Serde[*row[T]]{
 		Name: fmt.Sprintf("pattern(%s)", events.Name),
@@ -145,8 +146,8 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 				case err != nil:
 					return r, err
 				case !known && !drop:
-					return r, fmt.Errorf("store %q has partial matches of a pattern that was changed or removed since: go on with "+
-						"it by cep.Drain, let them go with cep.DropChanged, or give the detection another name", name)
+					return r, fmt.Errorf("store %q has partial matches of a pattern that was changed or removed: finish "+
+						"them with cep.Drain, discard them with cep.DropChanged, or give the detection another name", name)
 				case !known:
 				case p.pattern == 0:
 					r.partials = p
@@ -162,12 +163,12 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 
 var errDamaged = fmt.Errorf("partial matches: %w", state.ErrDamaged)
 
-// encode appends the fingerprint of the pattern, 8 bytes; the length of what follows, 4 bytes; and
+// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), and then, as varints:
 //
 //	next | number of nodes | each: before+1, stage, number, time, length, event
-//	number of open | each: place, ways, first number, first time, node+1 | done likewise
+//	number of open | each: state, edges, first number, first time, node+1 | done likewise
 //
-// as varints. A node comes after the one before it.
+// A node is written after its predecessor.
 func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*machine[T]) ([]byte, error) {
 	dst = binary.BigEndian.AppendUint64(dst, patterns[p.pattern].fingerprint)
 	begin := len(dst)
@@ -198,7 +199,7 @@ func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*mach
 	dst = ints(dst, int64(len(p.open)))
 	for i := range p.open {
 		o := &p.open[i]
-		dst = ints(dst, int64(o.place), int64(o.ways), o.begin.number, o.begin.time, idOf(o.node))
+		dst = ints(dst, int64(o.state), int64(o.edges), o.begin.number, o.begin.time, idOf(o.node))
 	}
 	dst = ints(dst, int64(len(p.done)))
 	for _, c := range p.done {
@@ -208,10 +209,10 @@ func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*mach
 	return dst, nil
 }
 
-// usualNodes are encoded without an allocation.
+// usualNodes is the number of nodes that are encoded without an allocation.
 const usualNodes = 32
 
-// numberNodes appends the nodes up to n that have no id yet, the first one first, and gives them their ids.
+// numberNodes appends n and its predecessors that have no id yet, the oldest first, and assigns their ids.
 func numberNodes[T any](nodes []*node[T], n *node[T]) []*node[T] {
 	from := len(nodes)
 	for ; n != nil && n.id == 0; n = n.before {
@@ -238,7 +239,7 @@ func ints(dst []byte, all ...int64) []byte {
 	return dst
 }
 
-// decode reads what encode has written. Those of a pattern that is not known are skipped.
+// decode reads the output of encode. It skips the partial matches of an unknown pattern.
 func decode[T any](in *rowcodec.Reader, events serde.Serde[T], patterns []*machine[T]) (p partials[T], known bool, err error) {
 	head := in.Next(12)
 	if in.Err != nil {
@@ -256,7 +257,7 @@ func decode[T any](in *rowcodec.Reader, events serde.Serde[T], patterns []*machi
 
 func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *machine[T]) error {
 	p.next = in.Varint()
-	nodes := make([]node[T], in.Below(len(in.Rest)/5+1)) // each has 5 numbers at least
+	nodes := make([]node[T], in.Below(len(in.Rest)/5+1)) // each has at least 5 numbers
 	at := func(id int) *node[T] {
 		if id == 0 {
 			return nil
@@ -279,7 +280,7 @@ func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *mach
 	p.open = make([]partial[T], in.Below(len(in.Rest)/5+1))
 	for i := range p.open {
 		o := &p.open[i]
-		o.place, o.ways = int32(in.Below(len(m.places))), uint64(in.Varint())
+		o.state, o.edges = int32(in.Below(len(m.states))), uint64(in.Varint())
 		o.begin = mark{in.Varint(), in.Varint()}
 		o.node = at(in.Below(len(nodes) + 1))
 	}

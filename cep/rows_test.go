@@ -41,7 +41,7 @@ func TestPartialMatchesOutliveTheirEncoding(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		kept, moved := newStep(m, &look[vEvent]{}), newStep(m, &look[vEvent]{})
+		kept, moved := newMatcher(m, &testCache[vEvent]{}), newMatcher(m, &testCache[vEvent]{})
 		var a, b partials[vEvent]
 		for _, e := range r.events(6) {
 			if a, err = takes(kept, a, e, e.TS); err != nil {
@@ -65,7 +65,7 @@ func TestPartialMatchesOfAnotherPatternAreRefusedOrDropped(t *testing.T) {
 	is := func(kind string) func(vEvent) bool { return func(e vEvent) bool { return e.Kind == kind } }
 	old, _ := compile("p", Begin("a", is("a")).FollowedBy("b", is("b")))
 	changed, _ := compile("p", Begin("a", is("a")).FollowedBy("c", is("b")))
-	state, err := takes(newStep(old, &look[vEvent]{}), partials[vEvent]{}, vEvent{Kind: "a"}, 1)
+	state, err := takes(newMatcher(old, &testCache[vEvent]{}), partials[vEvent]{}, vEvent{Kind: "a"}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func FuzzRowValues(f *testing.F) {
 		f.Fatal(err)
 	}
 	s := rowValues(packedEvents, []*machine[vEvent]{m}, "test", false)
-	step, state := newStep(m, &look[vEvent]{}), partials[vEvent]{}
+	step, state := newMatcher(m, &testCache[vEvent]{}), partials[vEvent]{}
 	for i, kind := range []string{"a", "a", "b", "a"} {
 		if state, err = takes(step, state, vEvent{Kind: kind}, int64(i)); err != nil {
 			f.Fatal(err)
@@ -107,7 +107,7 @@ func FuzzRowValues(f *testing.F) {
 		if _, err := s.Append(nil, r); err != nil {
 			t.Errorf("what was read cannot be written: %v", err)
 		}
-		next, err := takes(newStep(m, &look[vEvent]{}), r.partials, vEvent{Kind: "b"}, r.last)
+		next, err := takes(newMatcher(m, &testCache[vEvent]{}), r.partials, vEvent{Kind: "b"}, r.last)
 		if err == nil && len(next.open) == 0 {
 			t.Error("nothing begins any more")
 		}

@@ -57,7 +57,7 @@ func showRows[T any](keys serde.Text, events serde.Serde[T], rows serde.Serde[*r
 	}}}
 }
 
-// lastEvents returns the last event of each partial match. Those that have the same events count as one.
+// lastEvents returns the last event of each partial match. Partial matches with the same events count as one.
 func (p *partials[T]) lastEvents() (last []*node[T]) {
 	seen := map[*node[T]]bool{nil: true}
 	add := func(n *node[T]) {

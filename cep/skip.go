@@ -2,8 +2,8 @@
 
 package cep
 
-// A Skip says which partial matches a match ends. The zero value is NoSkip. With any other a
-// match waits for partial ones that began earlier.
+// A Skip is an after-match skip strategy: it says which partial matches a match discards. The zero value is [NoSkip].
+// With any other strategy, a match waits for the partial matches that started earlier.
 type Skip struct {
 	kind  skipKind
 	stage string
@@ -20,22 +20,23 @@ const (
 	skipToLast
 )
 
-// NoSkip ends none: each match comes.
+// NoSkip discards nothing: every match is emitted.
 var NoSkip = Skip{}
 
-// SkipToNext ends those that began with the same event.
+// SkipToNext discards the partial matches that started with the same event as the match.
 var SkipToNext = Skip{kind: skipToNext}
 
-// SkipPastLast ends all that began up to the last event of the match.
+// SkipPastLast discards the partial matches that started at or before the last event of the match.
 var SkipPastLast = Skip{kind: skipPastLast}
 
-// SkipToFirst ends those that began before the first event of a stage.
+// SkipToFirst discards the partial matches that started before the first event of the named stage.
 func SkipToFirst(stage string) Skip { return Skip{kind: skipToFirst, stage: stage} }
 
-// SkipToLast ends those that began before the last event of a stage.
+// SkipToLast discards the partial matches that started before the last event of the named stage.
 func SkipToLast(stage string) Skip { return Skip{kind: skipToLast, stage: stage} }
 
-// OrFail makes a match without an event of the stage an error. Otherwise it ends none.
+// OrFail makes it an error if a match has no event of the named stage, or if the event to skip to is the match's first.
+// Default: such a match discards nothing.
 func (s Skip) OrFail() Skip {
 	s.must = true
 	return s

@@ -12,28 +12,28 @@ import (
 	"unicode"
 )
 
-// Conditions are those that the text of a pattern names.
+// Conditions holds the conditions that the text of a pattern can use, by name.
 type Conditions[T any] map[string]Condition[T]
 
-// A Condition is a function that a text can name: [If] or [IfSeen].
+// A Condition is a function that the text of a pattern can name. Create one with [If] or [IfSeen].
 type Condition[T any] struct{ c condition[T] }
 
-// If is a condition of the event alone.
+// If returns a condition on the event alone.
 func If[T any](where func(T) bool) Condition[T] { return Condition[T]{when(where)} }
 
-// IfSeen is a condition that sees the events that the match has so far.
+// IfSeen returns a condition that can also read the events matched so far.
 func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 	return Condition[T]{condition[T]{seen: where}}
 }
 
-// Parse reads a pattern from text, so that it can come from a file:
+// Parse reads a pattern from text, for example from a configuration file:
 //
 //	pattern, err := cep.Parse("failed{3} -> !reset -> succeeded & abroad within 10m", cep.Conditions[Login]{
 //		"failed": cep.If(failed), "reset": cep.If(reset), "succeeded": cep.If(succeeded), "abroad": cep.IfSeen(abroad),
 //	})
 //
-// A stage is called as its first condition, or has a name before a colon: first:failed. [Pattern.String]
-// gives the text of a pattern.
+// A stage is named after its first condition, unless a name and a colon precede it: first:failed. [Pattern.String]
+// returns the text of a pattern.
 //
 //	a, b                  Next
 //	a -> b                FollowedBy
@@ -43,20 +43,20 @@ func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 //	_                     any event
 //	(a -> b)   (a | b)    a group, alternatives
 //	{3} {2,4} {2,} + *    Times, Between, AtLeast, OneOrMore, AtLeast(0)
-//	? optional            Optional; the word stands behind a repetition
+//	? optional            Optional; use the word after a repetition
 //	greedy consecutive combinations
 //	until c               Until, UntilSeen
 //	gap 5s                WithinPrevious
 //	repeats 5s            WithinRepeats
 //
-// Behind the last stage come words for the whole pattern:
+// Modifiers of the whole pattern follow the last stage:
 //
 //	within 10m            Within
 //	unbounded             Unbounded
 //	preferred             Preferred
 //	skip to next          AfterMatch: also past last, to first a, to last a; and then: or fail
 //
-// An error shows the place in the text.
+// A syntax error shows its position in the text.
 func Parse[T any](text string, conditions Conditions[T]) (Pattern[T], error) {
 	p := &parser[T]{text: text, conditions: conditions}
 	p.scan()
@@ -72,18 +72,18 @@ func Parse[T any](text string, conditions Conditions[T]) (Pattern[T], error) {
 	return pattern, nil
 }
 
-// A parser is at a token. After an error it is at the end.
+// A parser holds the current token. After an error, that is the end of the text.
 type parser[T any] struct {
 	text       string
 	conditions Conditions[T]
-	token      string // "": the end
+	token      string // empty at the end
 	kind       tokenKind
 	at, end    int // of the token in text
 	depth      int // of groups
 	err        error
 }
 
-// maxDepth bounds how deep groups lie in each other.
+// maxDepth limits the nesting of groups.
 const maxDepth = 100
 
 type tokenKind uint8
@@ -95,10 +95,10 @@ const (
 	number
 )
 
-// signs are the tokens that are no words, the longer ones first.
+// signs lists the punctuation tokens, the longer ones first.
 var signs = []string{"->>", "->", ",", "!", "&", "(", ")", "|", "{", "}", "+", "*", "?", ":"}
 
-// scan goes on to the next token.
+// scan advances to the next token.
 func (p *parser[T]) scan() {
 	if p.err != nil {
 		p.token, p.kind = "", sign
@@ -119,11 +119,11 @@ func (p *parser[T]) scan() {
 	case rest[0] == '"':
 		text, err := strconv.QuotedPrefix(rest)
 		if err != nil {
-			p.fail("a quoted name has no end")
+			p.fail("a quoted name has no closing quote")
 			return
 		}
 		p.kind, p.end = quoted, p.at+len(text)
-		p.token, _ = strconv.Unquote(text) // QuotedPrefix has seen that it is one
+		p.token, _ = strconv.Unquote(text) // QuotedPrefix has validated it
 	case n == 0:
 		p.fail("%q has no meaning here", []rune(rest)[0])
 	default:
@@ -134,7 +134,7 @@ func (p *parser[T]) scan() {
 	}
 }
 
-// wordLen is how long the word is that text begins with.
+// wordLen returns the length of the word at the start of text.
 func wordLen(text string) int {
 	for i, r := range text {
 		if !isWord(r) && (r != '-' || i == 0 || strings.HasPrefix(text[i:], "->")) {
@@ -146,7 +146,7 @@ func wordLen(text string) int {
 
 func isWord(r rune) bool { return r == '_' || r == '.' || unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// fail notes an error at the token.
+// fail records an error at the current token.
 func (p *parser[T]) fail(format string, args ...any) {
 	if p.err == nil {
 		p.err = &textError{p.text, p.at, fmt.Sprintf(format, args...)}
@@ -174,7 +174,7 @@ func (e *textError) Error() string {
 	return fmt.Sprintf("pattern, line %d, column %d: %s\n\t%s\n\t%s^", strings.Count(e.text[:begin], "\n")+1, column+1, e.what, line, indent)
 }
 
-// is goes past a sign or a word, if it is there.
+// is consumes the current token if it is the given sign or word, and reports whether it did.
 func (p *parser[T]) is(token string) bool {
 	if p.kind == quoted || p.token != token {
 		return false
@@ -189,7 +189,7 @@ func (p *parser[T]) want(token, why string) {
 	}
 }
 
-// found tells what stands in the place of what is expected.
+// found returns a prefix for an error message if the text has ended.
 func (p *parser[T]) found() string {
 	if p.token == "" {
 		return "the text ends here; "
@@ -197,7 +197,7 @@ func (p *parser[T]) found() string {
 	return ""
 }
 
-// whole reads a pattern with the words behind it.
+// whole reads a pattern and its trailing modifiers.
 func (p *parser[T]) whole() Pattern[T] {
 	pattern := p.sequence()
 	for p.err == nil && p.token != "" {
@@ -211,7 +211,7 @@ func (p *parser[T]) whole() Pattern[T] {
 		case p.is("skip"):
 			pattern = pattern.AfterMatch(p.skip())
 		default:
-			p.fail("%q is not expected here: between stages stands one of , -> ->>", p.token)
+			p.fail("%q is not expected here: separate stages with one of , -> ->>", p.token)
 		}
 	}
 	return pattern
@@ -241,7 +241,7 @@ func (p *parser[T]) skip() Skip {
 	return s
 }
 
-// sequence reads stages up to what is none.
+// sequence reads stages as long as a connector follows.
 func (p *parser[T]) sequence() Pattern[T] {
 	var pattern Pattern[T]
 	how := first
@@ -260,16 +260,16 @@ func (p *parser[T]) sequence() Pattern[T] {
 	}
 }
 
-// stage reads a stage with all that is said of it.
+// stage reads a stage and its modifiers.
 func (p *parser[T]) stage(pattern Pattern[T], how contiguity) Pattern[T] {
 	s := stage[T]{how: how}
 	if p.token == "!" && how == free {
-		p.fail("what does not come stands behind , or ->")
+		p.fail("a negation must follow , or ->")
 	}
 	s.not = p.is("!")
 	if p.token == "(" && !s.not {
 		if p.depth++; p.depth > maxDepth {
-			p.fail("more than %d groups are in each other", maxDepth)
+			p.fail("groups are nested more than %d deep", maxDepth)
 		}
 		defer func() { p.depth-- }()
 		p.scan()
@@ -302,7 +302,7 @@ func (p *parser[T]) event() (name string, where condition[T]) {
 	return name, where
 }
 
-// both is met by what meets a and b.
+// both returns the conjunction of a and b.
 func both[T any](a, b condition[T]) condition[T] {
 	c := condition[T]{alone: append(slices.Clip(a.alone), b.alone...), seen: b.seen, names: append(slices.Clip(a.names), b.names...)}
 	if a.seen != nil && b.seen != nil {
@@ -318,7 +318,7 @@ func (p *parser[T]) condition() condition[T] {
 	return p.conditionAt(at, p.name())
 }
 
-// conditionAt finds the condition that the text names at a place.
+// conditionAt returns the condition of that name. at is the name's position in the text.
 func (p *parser[T]) conditionAt(at int, name string) condition[T] {
 	if p.err != nil {
 		return condition[T]{}
@@ -338,7 +338,7 @@ func (p *parser[T]) conditionAt(at int, name string) condition[T] {
 // anyEvent is the condition that each event meets.
 const anyEvent = "_"
 
-// name reads that of a stage or condition.
+// name reads the name of a stage or condition.
 func (p *parser[T]) name() string {
 	name := p.token
 	if p.kind != word && p.kind != quoted {
@@ -349,7 +349,7 @@ func (p *parser[T]) name() string {
 	return name
 }
 
-// repetitions reads what follows a stage.
+// repetitions reads the quantifier and the modifiers of a stage.
 func (p *parser[T]) repetitions(s *stage[T]) {
 	switch {
 	case p.is("{"):
@@ -372,7 +372,7 @@ func (p *parser[T]) repetitions(s *stage[T]) {
 	for {
 		switch {
 		case p.token == "?":
-			p.fail("behind a repetition stands the word optional")
+			p.fail("after a repetition, write optional instead of ?")
 		case p.is("optional"):
 			s.optional = true
 		case p.is("greedy"):

@@ -13,16 +13,16 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// What waits for time lies in rows that are ordered by it: events that earlier ones may still
-// come before, and a timer for each key that has something to expire. A timer is not after the
-// first partial match of its key that expires; it is not moved when that is over, but when it is due.
+// Two kinds of rows are ordered by time: buffered events that wait for earlier ones, and one timer for each key whose
+// partial matches can time out. A timer is no later than the first timeout of its key. It is moved when it fires, not
+// when that partial match ends.
 
-// advance does what is due at a time: it takes early events, then ends what has expired.
+// advance does the work that is due by now: it matches buffered events, and then ends timed-out partial matches.
 func (d *detection[K, V]) advance(now int64) error {
 	closed := now - d.lateness
 	for {
 		ok, err := d.takeEarly(closed)
-		if err != nil || ok && d.portions.EndsAfter(1) {
+		if err != nil || ok && d.chunks.EndsAfter(1) {
 			return err
 		}
 		if !ok {
@@ -42,7 +42,7 @@ func (d *detection[K, V]) advance(now int64) error {
 				return err
 			}
 		}
-		if err := d.settle(timer.Row, closed); err != nil || d.portions.EndsAfter(1) {
+		if err := d.settle(timer.Row, closed); err != nil || d.chunks.EndsAfter(1) {
 			return err
 		}
 	}
@@ -50,10 +50,10 @@ func (d *detection[K, V]) advance(now int64) error {
 	return nil
 }
 
-// takenAtOnce is how many events one call of takeWaiting takes.
+// takenAtOnce is the most events that one call of takeWaiting matches.
 const takenAtOnce = 4096
 
-// takeWaiting takes the next events that wait, although their time is not closed.
+// takeWaiting matches the next buffered events before they are due, because the input has paused.
 func (d *detection[K, V]) takeWaiting() error {
 	for range takenAtOnce {
 		if ok, err := d.takeEarly(timers.Never); err != nil || !ok {
@@ -63,8 +63,8 @@ func (d *detection[K, V]) takeWaiting() error {
 	return nil
 }
 
-// takeEarly takes the earliest event that waits, if it is not after a time. A failure is that of this event, not of the
-// record that has moved time.
+// takeEarly matches the earliest buffered event, if its time is at most upTo. A failure is attributed to that event,
+// not to the record that advanced the time.
 func (d *detection[K, V]) takeEarly(upTo int64) (ok bool, err error) {
 	from, ok, err := d.early.take(&d.waited, upTo)
 	if err != nil || !ok {
@@ -83,7 +83,7 @@ func (d *detection[K, V]) takeEarly(upTo int64) (ok bool, err error) {
 	return true, d.take(&d.waited, from)
 }
 
-// letterOf returns a function that encodes an event for a dead letter, as far as it can be encoded.
+// letterOf returns a function that encodes an event for a dead letter, ignoring encoding errors.
 func letterOf[K, V any](r *processor.Record[K, V], keys serde.Serde[K], values serde.Serde[V]) func() plan.Raw {
 	return func() plan.Raw {
 		key, _ := keys.Append([]byte{}, r.Key)
@@ -92,12 +92,12 @@ func letterOf[K, V any](r *processor.Record[K, V], keys serde.Serde[K], values s
 	}
 }
 
-// crowded is the Crowded of the step's portions.
+// crowded implements Crowded for d.chunks.
 func (d *detection[K, V]) crowded(rows int) int64 {
 	return d.wakeAt(min(d.early.queue.Crowded(rows), d.timers.Crowded(rows)))
 }
 
-// wakeAt is when a time is closed.
+// wakeAt returns the stream time at which a row with the time at is due.
 func (d *detection[K, V]) wakeAt(at int64) int64 {
 	if at == timers.Never {
 		return at
@@ -105,12 +105,12 @@ func (d *detection[K, V]) wakeAt(at int64) int64 {
 	return at + d.lateness
 }
 
-// saveTimer puts a timer into the store.
+// saveTimer writes a timer to the store.
 func (d *detection[K, V]) saveTimer(at, _ int64, key K) error {
 	return d.store.Put(rowKey[K]{kind: timerRow, at: at, key: key}, nil, at)
 }
 
-// timerKey returns the key of a timer's row. Without a key it is a bound.
+// timerKey returns the store key of a timer. With a nil key it returns a scan bound.
 func timerKey[K any](at int64, key *K) rowKey[K] {
 	if key == nil {
 		return rowKey[K]{kind: timerRow, at: at, bare: true}
@@ -118,19 +118,19 @@ func timerKey[K any](at int64, key *K) rowKey[K] {
 	return rowKey[K]{kind: timerRow, at: at, key: *key}
 }
 
-// settle ends what is over of a key, and sets its timer anew.
+// settle ends the timed-out partial matches of a key, and sets its timer again.
 func (d *detection[K, V]) settle(key K, now int64) error {
 	c, err := d.store.Cell(rowKey[K]{kind: keyRow, key: key})
 	if err != nil || !c.OK {
 		return err
 	}
-	if err := d.goOn(key, c, now, nil); err != nil {
+	if err := d.update(key, c, now, nil); err != nil {
 		return err
 	}
 	return d.send(key, nil)
 }
 
-// allTimes is the beginning of a scan that skips no row.
+// allTimes is the start of a scan that skips no row.
 const allTimes = math.MinInt64
 
 // rowsFrom returns the bound of a scan for the rows of a kind whose time is not before from.
@@ -141,7 +141,8 @@ func rowsFrom[K any](kind byte, from int64) rowKey[K] {
 	return rowKey[K]{kind: kind, at: from - 1, number: math.MaxInt64, bare: true}
 }
 
-// scan calls fn for the rows of a kind that are not earlier than from, until it answers false. Backward, the earliest comes first.
+// scan calls fn for the rows of a kind that are not earlier than from, until fn returns false. With state.Backward, the
+// earliest row comes first.
 func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, from rowKey[K], order state.Order, fn func(at rowKey[K]) bool) error {
 	sc := store.Range(opt.Some(rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}), opt.Some(from), order)
 	defer sc.Close() //nolint:errcheck // Err has told
@@ -153,8 +154,8 @@ func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, f
 	return sc.Err()
 }
 
-// loadPresent counts the keys with partial matches that are in the store. Where there are too many, or some
-// cannot be read, which is told when their events come, each event has a look into the store.
+// loadPresent fills the key filter from the store. If there are too many keys, or some cannot be read, every event
+// looks its key up in the store, which also reports the read error.
 func (d *detection[K, V]) loadPresent() {
 	err := scan(d.store, keyRow, rowsFrom[K](keyRow, allTimes), state.Backward, func(at rowKey[K]) bool {
 		if d.present.n == mostCounts/8 || d.present.add(at.key) != nil {

@@ -17,23 +17,22 @@ const (
 	maxConcurrency     = 10_000
 )
 
-// MapValuesAsync is [KStream.TryMapValues] for a function that waits for another service. Each task,
-// that is each partition, makes up to limit calls at a time, on other goroutines. A result has the key,
-// timestamp and headers of its record. A commit waits for all calls that have begun.
+// MapValuesAsync is like [KStream.TryMapValues], for a function that waits for another service. Each task, that is each
+// partition, runs up to limit calls at a time on other goroutines. A result has the key, timestamp and headers of its
+// record. A commit waits for all calls in flight.
 //
-// The calls of one key run one after another, and their results keep that order. Records with a null key
-// wait for no other. [InOrder] and [Unordered] let the calls of a key overlap. If a step with state
-// follows in the topology, results always leave in the order of the input, so that a slow call
-// does not make its record late.
+// The calls of one key run one after another, and their results keep that order. Records with a null key do not wait
+// for each other. [InOrder] and [Unordered] let the calls of a key overlap. If a stateful operator follows, results are
+// always emitted in input order, so that a slow call does not make its record late.
 //
-// f must return when ctx ends: after the [Timeout], or when the task is dropped. Errors and panics meet
-// the step's policy, whose retries hold up no other call:
+// f must return when ctx is done, which happens after the [Timeout] or when the task is dropped. The operator's error
+// policy handles errors and panics. Its retries do not block other calls:
 //
 //	orders.MapValuesAsync(64, lookUp, kstream.Timeout(2*time.Second)).
 //		OnError(processor.DeadLetter("unknown").Retry(3, 100*time.Millisecond))
 //
-// After a crash f is called again for the records since the last commit, under exactly-once too.
-// f must not change what key and value refer to.
+// After a crash, f is called again for the records since the last commit, even under exactly-once. f must not modify
+// what key and value point to.
 func (s *KStream[K, V]) MapValuesAsync[V2 any](limit int, f func(ctx context.Context, key K, value V) (V2, error), options ...AsyncOption) *KStream[K, V2] {
 	calls, err := asyncCalls(limit, options)
 	flow.Check(s.end().T, err)
@@ -44,15 +43,15 @@ func (s *KStream[K, V]) MapValuesAsync[V2 any](limit int, f func(ctx context.Con
 // An AsyncOption is an option of [KStream.MapValuesAsync].
 type AsyncOption interface{ applyAsync(*plan.Calls) error }
 
-// Timeout ends the context of a call after d. Each retry has its own. The default is 10 s.
+// Timeout cancels the context of a call after d. Each retry has its own timeout. Default: 10 s.
 func Timeout(d time.Duration) AsyncOption { return callTimeout(d) }
 
-// InOrder lets the calls of one key overlap, and sends all results on in the order of the input.
-// It suits look-ups, which change nothing in the service.
+// InOrder lets the calls of one key overlap, and emits all results in input order. It suits lookups, which change
+// nothing in the service. Default: the calls of a key run one after another.
 func InOrder() AsyncOption { return callOrder{kept: true} }
 
-// Unordered lets the calls of one key overlap, and sends each result on when its call ends, unless a
-// step with state follows.
+// Unordered lets the calls of one key overlap, and emits each result when its call returns, unless a stateful operator
+// follows. Default: the calls of a key run one after another.
 func Unordered() AsyncOption { return callOrder{} }
 
 type callTimeout time.Duration

@@ -12,44 +12,46 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A CountWindowed is a grouped stream cut into windows of records. Its tables have a row for each key
-// and window. Records with a null key or value are dropped and counted, and are in no window.
+// A CountWindowed is a grouped stream that is divided into count windows. Its tables have one row per key and window.
+// Records with a null key or value are dropped and counted, and are in no window.
 type CountWindowed[K, V any] struct {
 	stream flow.Stream
 	spec   windowspec.Count
 	emit   window.EmitMode
 }
 
-// CountWindows cuts the stream into windows of a number of records of each key.
+// CountWindows divides the stream into windows of a number of records per key.
 //
 //	readings.GroupByKey().
 //		CountWindows(window.Count(10).Every(5).OrAfter(time.Minute)).
 //		Aggregate("mean-of-10", mean)
 //
-// (W is window.CountSpec; see [Grouped.Windowed].)
+// W is always window.CountSpec: see [Grouped.Windowed].
 func (g *Grouped[K, V]) CountWindows[W interface{ window.CountSpec }](w W) *CountWindowed[K, V] {
 	spec := windowspec.Count(window.CountSpec(w))
 	flow.Check(g.end().T, spec.Check())
 	return &CountWindowed[K, V]{stream: *g.end(), spec: spec, emit: window.OnClose}
 }
 
-// Emit sets when results are sent on. OnClose, the default, sends a window when it is complete.
-// OnUpdate sends all windows of a record with each record; the last update of a window is its result.
-// OnCommit sends on each commit the last of these updates, and complete windows at once.
+// Emit sets when results are emitted. Default: [window.OnClose].
+//   - OnClose emits a window when it is complete.
+//   - OnUpdate emits all windows of a record with each record. The last update of a window is its final result.
+//   - OnCommit emits complete windows at once, and the latest update of the others at each commit.
 func (w *CountWindowed[K, V]) Emit(mode window.EmitMode) *CountWindowed[K, V] {
 	next := *w
 	next.emit = mode
 	return &next
 }
 
-// Count counts the records of each window. It is less than the size if time has completed the window.
+// Count counts the records of each window, in a store of that name. A window that has timed out has fewer than its
+// size.
 func (w *CountWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.CountKey[K], int64] {
 	return (*ktable.KTable[window.CountKey[K], int64])(table.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), tableOptions(w.emit, options)))
 }
 
-// Reduce combines the values of each window. The first value is the first result; then f gets the
-// result so far and the next value, in the order of the partition. If windows overlap, f also gets the
-// results of two parts of a window, the earlier first, so it must be associative.
+// Reduce combines the values of each window, in a store of that name. The first value is the first result. After that,
+// f receives the current result and the next value, in partition order. If windows overlap, f also receives the results
+// of two parts of a window, the earlier first, so it must be associative.
 func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.CountKey[K], V] {
 	join := func(pieces []V) V {
 		result := pieces[0]
@@ -63,10 +65,11 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 	return (*ktable.KTable[window.CountKey[K], V])(table.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
-// Aggregate folds the values of each window with an aggregator of package agg, starting from its Init.
-// If windows overlap and the aggregator can merge, each record changes one aggregate, and each result
-// merges a few: about 20 for a size/step of 1,000. Otherwise each record changes the aggregates of all
-// size/step windows that it is in.
+// Aggregate aggregates the values of each window with an aggregator of package agg, in a store of that name.
+//
+// If windows overlap and the aggregator can merge, each record updates one aggregate, and each result merges a few:
+// about 20 if a record is in 1,000 windows. Otherwise each record updates the aggregates of all windows that contain
+// it.
 func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
 	var join table.Merging[A]
 	if m, ok := a.(agg.WithMerge[V, A]); ok {
@@ -75,8 +78,8 @@ func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], opt
 	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, tableOptions(w.emit, options)))
 }
 
-// Fold is an aggregation that may also have no result: see [Grouped.Fold]. A complete window without a
-// result is not sent on.
+// Fold is an aggregation that may have no result: see [Grouped.Fold]. A complete window without a result is not
+// emitted.
 func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
 	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), table.Merging[A]{}, tableOptions(w.emit, options)))
 }

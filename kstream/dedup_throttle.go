@@ -16,17 +16,18 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// DropDuplicates drops and counts a record if one with the same key and the same id has passed less than within before the
-// record's timestamp, or after it. A record passes at the highest timestamp that the operator has seen in its partition. A
-// duplicate does not prolong the time.
+// DropDuplicates drops and counts duplicates. A record is a duplicate if another with the same key and id passed less
+// than within before the record's timestamp, or after it. The time at which a record passes is the highest timestamp
+// that the operator has seen in its partition. A duplicate does not extend the period.
 //
 //	charges.DropDuplicates("seen", 24*time.Hour, func(_ string, c Charge) string { return c.ID })
 //
-// The ids are kept in the store of that name; they are encoded as keys of their type are. Records with a null key or id pass.
-// If the key was changed before, the records go through the repartition topic of that name.
+// The ids are kept in a store of that name, encoded by [serde.ForKey]. Records with a null key or id always pass. If
+// the key was changed upstream, the records go through a repartition topic of that name.
 //
-// A record may be up to within behind the highest timestamp. Of an older one the operator may no longer know whether it is a
-// duplicate. It then meets the operator's policy, which by default stops the application: see [KStream.OnError] and [PassLate].
+// A record may be up to within behind the highest timestamp. For an older record the operator may have forgotten the
+// id. The operator's error policy then handles the record, and by default stops the application: see [KStream.OnError]
+// and [PassLate].
 func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID, options ...DuplicatesOption) *KStream[K, V] {
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end().T, what, id != nil)
@@ -46,10 +47,11 @@ func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration
 // A DuplicatesOption is an option of [KStream.DropDuplicates].
 type DuplicatesOption struct{ passLate bool }
 
-// PassLate lets a record pass that is too late for DropDuplicates to know whether it is a duplicate.
+// PassLate forwards a record that is too late for DropDuplicates to know whether it is a duplicate. Default: the
+// operator's error policy handles it.
 func PassLate() DuplicatesOption { return DuplicatesOption{passLate: true} }
 
-// firstOnly returns what builds the test of DropDuplicates in a task.
+// firstOnly returns a function that builds the test of DropDuplicates in one task.
 func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOption) func(plan.Env, *plan.Node) dedup.Test {
 	passLate := slices.Contains(options, PassLate())
 	if !passLate {
@@ -58,13 +60,14 @@ func firstOnly(store *plan.Store, within time.Duration, options []DuplicatesOpti
 	return func(env plan.Env, n *plan.Node) dedup.Test { return dedup.First(env, n, passLate) }
 }
 
-// Throttle lets the first records of each key pass, so many per period, and drops and counts the others. Periods are counted
-// from the Unix epoch, by the highest timestamp that the step has seen in its partition.
+// Throttle is a rate limit per key: it forwards the first records of each key in each period, and drops and counts the
+// rest. Periods are aligned to the Unix epoch, and measured by the highest timestamp that the operator has seen in its
+// partition.
 //
 //	alerts.Throttle("sent", 3, time.Hour)
 //
-// The counts are kept in the store of that name. Records with a null key pass. If the key was changed before, the records go
-// through the repartition topic of that name.
+// The counts are kept in a store of that name. Records with a null key always pass. If the key was changed upstream,
+// the records go through a repartition topic of that name.
 func (s *KStream[K, V]) Throttle(name string, records int, per time.Duration) *KStream[K, V] {
 	return (*KStream[K, V])(flow.NewHandle(throttle(s.end(), name, records, per)))
 }
@@ -82,13 +85,13 @@ func throttle(s *flow.Stream, name string, records int, per time.Duration) *flow
 	}, func(b []byte, _ flow.Record) ([]byte, error) { return b, nil }))
 }
 
-// dropByMarks adds a step that drops records by the marks in a store. extend makes the key of a record's mark from its encoded key;
-// if that is nil, the record passes.
+// dropByMarks adds an operator that drops records according to the marks in a store. extend turns a record's encoded
+// key into the key of its mark. If extend returns nil, the record passes.
 func dropByMarks(in flow.Stream, what, op, reason string, store *plan.Store, keys serde.Untyped,
 	test func(plan.Env, *plan.Node) dedup.Test, extend func([]byte, flow.Record) ([]byte, error),
 ) flow.Stream {
 	if keyless(in) {
-		flow.Check(in.T, fmt.Errorf("%s works by key, and the records have none (topic.NoKey): SelectKey gives them some", what))
+		flow.Check(in.T, fmt.Errorf("%s works by key, and the records have none (topic.NoKey): set keys with SelectKey", what))
 	}
 	if in.Rekeyed {
 		in = in.RepartitionAll(store.Name)
@@ -127,7 +130,7 @@ func dropByMarks(in flow.Stream, what, op, reason string, store *plan.Store, key
 	return out.Like(in)
 }
 
-// unencoded gives a record whose bytes a step needs, and cannot get, to the step's policy.
+// unencoded applies the operator's error policy to a record that it cannot encode.
 func unencoded(env plan.Env, n *plan.Node, cause error) error {
 	_, err := env.Failed(n, plan.Processing, 0, fmt.Errorf("encode: %w", cause))
 	return err
@@ -141,7 +144,7 @@ func idSerde[ID any](t *processor.Topology, what string) serde.Serde[ID] {
 	return ids
 }
 
-// period returns d in ms, and notes an error if it is no length of a period.
+// period returns d in ms. It reports a topology error unless d is a positive, whole number of ms.
 func period(t *processor.Topology, what string, d time.Duration) int64 {
 	if d <= 0 || d%time.Millisecond != 0 {
 		flow.Check(t, fmt.Errorf("%s: the time %s is not a positive, whole number of milliseconds", what, d))

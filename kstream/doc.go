@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kstream is the DSL of streams: a [KStream] is a sequence of events,
-// each step of a chain adds a node to the topology, and every type is inferred
-// from the topics at its ends.
+// Package kstream is the DSL for streams. A [KStream] is a sequence of events. Each call in a chain adds an operator to
+// the topology, and all types are inferred from the topics and the functions.
 //
 //	kstream.From(t, Lines).
 //		FlatMapValues(strings.Fields).
@@ -10,13 +9,16 @@
 //		Count("counts").
 //		To(Counts)
 //
-// The semantics are those of the operations of the same name in Kafka Streams.
-// A stream's records reach an operator one at a time, in the order of their
-// partition; the functions given to operators are called by one goroutine a
-// task, by several for the tasks of an application, so they must not share
-// state without a lock. A function must not change the headers of a record or
-// the bytes of a key or value that it was given.
+// The operations have the semantics of the Kafka Streams operations of the same name.
 //
-// Absence is [opt.V] and nothing else: a null that meets a plain type at its
-// source is dropped and counted; a topic of opt.V[V] lets it through.
+// # Concurrency
+//
+// Records reach an operator one at a time, in partition order. One goroutine at a time runs a task, but the tasks of an
+// application run concurrently, so the functions that you pass to operators must not share state without a lock. They
+// must not modify the headers of a record, or the bytes of a key or value that they receive.
+//
+// # Nulls
+//
+// A value that may be absent is an [opt.V]. A topic of opt.V[V] passes nulls to the program. For a null in a topic of a
+// plain type, see [From].
 package kstream

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// An EndOption is an option of a step that ends a chain.
+// An EndOption is an option of a terminal operator: [KStream.To], [KStream.ToChosen] or [KStream.TryForeach].
 type EndOption interface{ applyEnd(*endOptions) }
 
 type endOptions struct {
@@ -26,8 +26,8 @@ type endOption func(*endOptions)
 
 func (f endOption) applyEnd(o *endOptions) { f(o) }
 
-// OnError is the policy for records at which a step that ends a chain fails: for
-// [KStream.To] those that cannot be encoded, or are larger than the topic takes.
+// OnError sets the error policy of a terminal operator. For [KStream.To] it handles records that cannot be encoded, or
+// that are too large for the topic. Default: the application's policy.
 func OnError(p processor.Policy) EndOption {
 	return endOption(func(o *endOptions) {
 		policy := plan.PolicyOf(&p)
@@ -35,11 +35,12 @@ func OnError(p processor.Policy) EndOption {
 	})
 }
 
-// PartitionBy puts each record that [KStream.To] writes into the partition that f
-// answers, of the n that the topic has; a negative answer leaves it to the default. A
-// partition that does not exist is a failure of the record. n is the number when the
-// application started: the topic must exist then, and partitions that it is given later
-// count from the next start on. K and V must be the stream's types.
+// PartitionBy sets a custom partitioner for [KStream.To]. f returns the partition of a record, of the topic's n, or a
+// negative number for the default. The error policy handles a partition that does not exist. K and V must be the
+// stream's types. Default: Kafka's default partitioner.
+//
+// n is the number of partitions when the application started. The topic must exist by then, and partitions that are
+// added later count from the next start.
 func PartitionBy[K, V any](f func(key K, value V, n int32) int32) EndOption {
 	return endOption(func(o *endOptions) {
 		if o.given, o.partition = f, nil; f != nil {
@@ -56,26 +57,23 @@ func gatherEnd(options []EndOption) endOptions {
 	return o
 }
 
-// end gives a node that ends a chain its options, but for a partitioner, which only To
-// takes.
+// end applies the options to a terminal node. It rejects a partitioner unless To has already applied it.
 func (o endOptions) end(s *plan.Graph, n *plan.Node) {
 	retryqueue.SetPolicy(s, n, o.policy)
 	if o.given != nil && !n.Partitioned {
-		s.Fail(n.Site, "%s: PartitionBy is for To alone", n.Op)
+		s.Fail(n.Site, "%s: PartitionBy applies only to To", n.Op)
 	}
 }
 
-// To writes the stream to a topic, which must exist when the application
-// starts. The partition is that of Kafka's default partitioner: by the murmur2
-// hash of the key, or any for a null key; or see [PartitionBy]. Timestamps and headers
-// go along.
+// To writes the stream to a topic, which must exist when the application starts. Records keep their timestamps and
+// headers. Like Kafka's default partitioner, To chooses the partition by the murmur2 hash of the key, and any partition
+// for a null key. See also [PartitionBy].
 func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOption) {
 	to(s.end(), topic.Erase(out), gatherEnd(options))
 }
 
-// ToChosen writes each record to the topic that choose names, with the encodings of
-// the stream: see Keys and Values. The topics must exist when the first record comes;
-// a name that no topic can have is a failure of the record.
+// ToChosen writes each record to the topic whose name choose returns, with the stream's serdes: see [KStream.Keys] and
+// [KStream.Values]. A topic must exist when its first record arrives. The error policy handles an invalid topic name.
 func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, options ...EndOption) {
 	toChosen(s.end(), func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))
 }
@@ -83,7 +81,7 @@ func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, opt
 func to(s *flow.Stream, out *topic.Untyped, o endOptions) {
 	flow.CheckTopic(s.T, out)
 	if o.given != nil && !takes(reflect.TypeOf(o.given), s.Key, s.Value) {
-		plan.GraphOf(s.T).Fail(plan.Site(), "topic %q: PartitionBy was given a %T, the records are of other types", out.Name, o.given)
+		plan.GraphOf(s.T).Fail(plan.Site(), "topic %q: PartitionBy was given a %T, but the stream has other key or value types", out.Name, o.given)
 		o.given, o.partition = nil, nil
 	}
 	if o.partition != nil {
@@ -98,7 +96,7 @@ func toChosen(s *flow.Stream, choose func(flow.Record) string, o endOptions) {
 	o.end(plan.GraphOf(s.T), s.DynamicSink(keys, values, choose))
 }
 
-// takes reports whether the first parameters of a function are of some types.
+// takes reports whether the first parameters of a function have the given types.
 func takes(f reflect.Type, types ...*state.Type) bool {
 	for i, t := range types {
 		if f.In(i) != t.Reflect() {

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// FlatMap turns each record into any number of records: f yields their keys and
-// values in order. All have the timestamp and the headers of the record. The
-// key's partition no longer holds, so a grouping that follows needs a name.
+// FlatMap turns each record into any number of records, whose keys and values f yields in order. All have the timestamp
+// and headers of the input record. The key changes, so a grouping or join that follows repartitions the stream: see
+// [Named].
 func (s *KStream[K, V]) FlatMap[K2, V2 any](f func(K, V) iter.Seq2[K2, V2]) *KStream[K2, V2] {
 	out := streamAt[K2, V2](flattened(*s.end(), "flat-map", func(r processor.Record[K, V], next flow.Next[K2, V2]) error {
 		for k, v := range f(r.Key, r.Value) {
@@ -25,8 +25,7 @@ func (s *KStream[K, V]) FlatMap[K2, V2 any](f func(K, V) iter.Seq2[K2, V2]) *KSt
 	return out
 }
 
-// FlatMapValues turns each value into any number of values, in order; the key
-// stays. f may return nil for none.
+// FlatMapValues turns each value into any number of values, in order, and keeps the key. f may return nil.
 func (s *KStream[K, V]) FlatMapValues[V2 any](f func(V) []V2) *KStream[K, V2] {
 	out := streamAt[K, V2](flattened(*s.end(), "flat-map-values", func(r processor.Record[K, V], next flow.Next[K, V2]) error {
 		for _, v := range f(r.Value) {
@@ -40,8 +39,7 @@ func (s *KStream[K, V]) FlatMapValues[V2 any](f func(V) []V2) *KStream[K, V2] {
 	return out
 }
 
-// FlatMapSeq is FlatMapValues for a function that yields its values instead of
-// making a slice of them.
+// FlatMapSeq is like [KStream.FlatMapValues], for a function that returns an iterator.
 func (s *KStream[K, V]) FlatMapSeq[V2 any](f func(V) iter.Seq[V2]) *KStream[K, V2] {
 	out := streamAt[K, V2](flattened(*s.end(), "flat-map-values", func(r processor.Record[K, V], next flow.Next[K, V2]) error {
 		for v := range f(r.Value) {

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Foreach calls do for each record and ends the chain: for an effect outside.
-// After a crash a record may be done again.
+// Foreach calls do for each record, for its side effects, and ends the chain. After a crash, do may be called again for
+// the same record.
 func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
 	foreach(s.end(), func(r flow.Record) { do(flow.Typed[K, V](r)) })
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// FromTable makes a stream of a table's changes: each update of a row is a
-// record with the row's new value, none where the row was deleted. (It is
-// KTable.toStream of Kafka Streams.)
+// FromTable returns the stream of a table's changes, like KTable.toStream of Kafka Streams. Each record has the new
+// value of a row, or none if the row was deleted.
 func FromTable[K, V any](t *ktable.KTable[K, V]) *KStream[K, opt.V[V]] {
 	changes := (*table.Table)(t).Changes()
 	out := changes.Then(plan.TableChanges, "", changes.With(state.TypeOf[opt.V[V]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {

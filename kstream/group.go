@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Grouped is a stream whose records of equal keys meet in one task: what
-// aggregations start from. Several aggregations may follow one grouping.
+// A Grouped is a stream that is partitioned by its key, so that records with equal keys reach the same task.
+// Aggregations start from it. Several aggregations may follow one grouping.
 type Grouped[K, V any] flow.Handle
 
 func (g *Grouped[K, V]) end() *flow.Stream { return (*flow.Handle)(g).Stream() }
@@ -35,27 +35,25 @@ type streamName string
 
 func (n streamName) applyStream(o *streamOptions) { o.name = string(n) }
 
-// Named names the repartition topic of an operator: <application
-// id>-<name>-repartition. It is needed where the key was changed before. Operators of one
-// stream that are given the same name share the topic: each record is written to it once.
+// Named names the repartition topic of an operator: <application id>-<name>-repartition. Operators on one stream that
+// have the same name share the topic, and each record is written to it once. Default: none; the option is required if
+// the key was changed upstream.
 func Named(name string) Option { return streamName(name) }
 
-// GroupBy groups the records by another key, which f computes. They go through
-// the repartition topic <application id>-<name>-repartition, so that equal keys
-// meet. Records whose new key is null are dropped and counted. A key whose
-// encoding is not found by its type is given with SelectKey(f).Keys(encoding).
-// GroupByKey(Named(name)).
+// GroupBy groups the records by the key that f returns. They go through the repartition topic <application
+// id>-<name>-repartition. Records whose new key is null are dropped and counted. To set the serde of the new key, write
 //
-// Calls on one stream with the same name and the same f share the topic. f is the same if it is
-// one declared function without type parameters, or the value of one variable.
+//	s.SelectKey(f).Keys(keys).GroupByKey(kstream.Named(name))
+//
+// Calls on one stream with the same name and the same f share the topic. f is the same if it is one declared function
+// without type parameters, or the value of one variable.
 func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K2, V] {
 	out := s.end().RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end(), f) })
 	return (*Grouped[K2, V])(flow.NewHandle(&out))
 }
 
-// GroupByKey groups the records by the key that they have. Where the key was
-// changed since the records were last read from a topic, they go through a
-// repartition topic, which [Named] must then name.
+// GroupByKey groups the records by their current key. If the key was changed since the records were last read from a
+// topic, they go through a repartition topic, which [Named] must name.
 func (s *KStream[K, V]) GroupByKey(options ...Option) *Grouped[K, V] {
 	return (*Grouped[K, V])(flow.NewHandle(groupByKey(s.end(), options)))
 }
@@ -68,19 +66,20 @@ func groupByKey(s *flow.Stream, options []Option) *flow.Stream {
 	return new(partitioned(*s, options))
 }
 
-// needKeys notes an error if the records have no keys: they would all be dropped.
+// needKeys reports a topology error if the records have no keys, because they would all be dropped.
 func needKeys(s flow.Stream) {
 	if keyless(s) {
-		flow.Check(s.T, errors.New("the records have no keys (topic.NoKey) and would all be dropped: GroupBy or SelectKey gives them some"))
+		flow.Check(s.T, errors.New("the records have no keys (topic.NoKey) and would all be dropped: set keys with GroupBy or SelectKey"))
 	}
 }
 
-// keyless reports whether all keys are null. A NoKey is a real key if its encoding says so, or is found by its type.
+// keyless reports whether all keys are null. A NoKey is a real key if its serde says so, or if its serde is found by
+// type.
 func keyless(s flow.Stream) bool {
 	return s.Keys.Type == serde.TypeOf[topic.NoKey]() && s.Keys.IsNull(&topic.NoKey{})
 }
 
-// partitioned is the stream with its records in the partitions of their keys.
+// partitioned returns the stream partitioned by its key.
 func partitioned(in flow.Stream, options []Option) flow.Stream {
 	if in.Rekeyed {
 		in = in.Repartition(gather(options).name)
@@ -96,26 +95,25 @@ func gather(options []Option) streamOptions {
 	return o
 }
 
-// Count counts the records of each key in the store of that name. Records with
-// a null key or value are dropped and not counted.
+// Count counts the records of each key, in a store of that name. Records with a null key or value are dropped, and are
+// not part of any count.
 func (g *Grouped[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[K, int64] {
 	return (*ktable.KTable[K, int64])(count(g.end(), name, tableOptions(window.OnUpdate, options)))
 }
 
-// Reduce combines the values of each key: the first is the result as it is, then
-// f gets the result so far and the next value, in the order of the partition.
+// Reduce combines the values of each key, in a store of that name. The first value is the first result. After that, f
+// receives the current result and the next value, in partition order.
 func (g *Grouped[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[K, V] {
 	return (*ktable.KTable[K, V])(reduceBy(g.end(), name, reducing(f), tableOptions(window.OnUpdate, options)))
 }
 
-// Aggregate folds the values of each key with an aggregator of package agg, from
-// what its Init gives.
+// Aggregate aggregates the values of each key with an aggregator of package agg, in a store of that name.
 func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[K, A] {
 	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, aggregate(a), tableOptions(window.OnUpdate, options)))
 }
 
-// Fold is the aggregation that may also remove a row: none in is the first value
-// of a key, none out deletes the row, and the next value starts afresh.
+// Fold is an aggregation that can delete its row. f receives the current result, or none for the first value of a key.
+// If f returns none, the row is deleted, and the next value starts again from none.
 func (g *Grouped[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[K, A] {
 	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, fold(f), tableOptions(window.OnUpdate, options)))
 }

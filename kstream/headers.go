@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// MapHeaders gives each record the headers that f returns. f makes them with With, Without or append, which copy; it must
-// not assign to the elements of those that it is given.
+// MapHeaders replaces the headers of each record with those that f returns. f must not assign to the elements of the
+// headers that it receives. With, Without and append are safe, because they copy.
 //
 //	orders.MapHeaders(func(_ string, o Order, h processor.Headers) processor.Headers {
 //		return h.With("region", []byte(o.Region)).Without("token")
@@ -30,7 +30,7 @@ func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor
 	return streamAt[K, V](out.Like(*s.end()))
 }
 
-// MapValuesWithHeaders is [KStream.MapValuesWithKey] for a function that reads the headers as well.
+// MapValuesWithHeaders is like [KStream.MapValuesWithKey], but f also receives the headers.
 func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Headers) V2) *KStream[K, V2] {
 	needFunction(s.end().T, "MapValuesWithHeaders", f != nil)
 	out := mapped(*s.end(), "map-values", nil, state.TypeOf[V2](), func(r flow.Record, _, value any) {
@@ -40,7 +40,7 @@ func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Head
 	return streamAt[K, V2](out)
 }
 
-// FilterWithHeaders is [KStream.Filter] for a function that reads the headers as well.
+// FilterWithHeaders is like [KStream.Filter], but keep also receives the headers.
 func (s *KStream[K, V]) FilterWithHeaders(keep func(K, V, processor.Headers) bool) *KStream[K, V] {
 	needFunction(s.end().T, "FilterWithHeaders", keep != nil)
 	out := filtered(s.end(), "filter", func(r flow.Record) bool { return keep(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers)) })
@@ -48,7 +48,7 @@ func (s *KStream[K, V]) FilterWithHeaders(keep func(K, V, processor.Headers) boo
 	return (*KStream[K, V])(flow.NewHandle(out))
 }
 
-// needFunction notes an error if an operator was given no function.
+// needFunction reports a topology error if an operator's function is nil.
 func needFunction(t *processor.Topology, what string, given bool) {
 	if !given {
 		flow.Check(t, fmt.Errorf("%s: the function is nil", what))

@@ -9,16 +9,17 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A unmatchedCursor is the head of the unmatched rows of one side, in the order of their store. A join may look for due rows with
-// each record, so the line keeps what it has read. Each side has its own, since one may wait longer than the other.
+// An unmatchedCursor reads the unmatched rows of one side of a join, in store order. The join may check for due rows
+// with each record, so the cursor caches what it has read. Each side has its own cursor, because one side may wait
+// longer than the other.
 type unmatchedCursor[K, L, R any] struct {
 	store *state.KeyValueStore[waitKey[K], waiting[L, R]]
-	left  opt.V[bool] // its side; none: there is only one
+	left  opt.V[bool] // the cursor's side; none if only one side has unmatched rows
 
-	rows  []waitRow[K, L, R] // all between their first one and from, of both sides. The side has no earlier row
-	from  waitKey[K]         // where reading goes on
-	ended bool               // there is no row after rows, and from is void
-	buf   []waitRow[K, L, R] // of rows
+	rows  []waitRow[K, L, R] // all rows of both sides from rows[0] up to from; the side has no earlier row
+	from  waitKey[K]         // the key at which reading continues
+	ended bool               // there is no row after rows, and from is unused
+	buf   []waitRow[K, L, R] // the backing array of rows
 }
 
 type waitRow[K, L, R any] struct {
@@ -26,7 +27,8 @@ type waitRow[K, L, R any] struct {
 	waiting[L, R]
 }
 
-// cursorBatchRows are read at a time. They make up for opening a scan, and are not counted as state in memory.
+// cursorBatchRows is the number of rows that are read at a time, to amortize opening a scan. They do not count towards
+// the memory budget.
 const cursorBatchRows = 64
 
 func (l *unmatchedCursor[K, L, R]) takes(left bool) bool { return !l.left.OK || l.left.Value == left }
@@ -42,7 +44,7 @@ func (l *unmatchedCursor[K, L, R]) begin() int64 {
 	return l.from.at
 }
 
-// seek makes the first row of the side the first of rows. They are empty if it has none.
+// seek advances until rows[0] is the side's first row. rows is empty if the side has none.
 func (l *unmatchedCursor[K, L, R]) seek() error {
 	for {
 		for len(l.rows) > 0 && !l.takes(l.rows[0].waitKey.left) {
@@ -105,7 +107,7 @@ func (l *unmatchedCursor[K, L, R]) removed(at int64) {
 	}
 }
 
-// rewind has the rows from a time on read again.
+// rewind makes the cursor read the rows from a time on again.
 func (l *unmatchedCursor[K, L, R]) rewind(at int64) {
 	for n := len(l.rows) - 1; n >= 0 && l.rows[n].at >= at; n-- {
 		l.rows[n], l.rows = waitRow[K, L, R]{}, l.rows[:n]

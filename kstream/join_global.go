@@ -12,10 +12,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// JoinGlobal joins each record with the row that a global table holds for the key
-// that keyOf gives, when the record is processed. A record without a row,
-// with a null value, or for which keyOf gives a null, is dropped and counted. The
-// record keeps its own key, which may be null.
+// JoinGlobal joins each record with the current row of a global table for the key that keyOf returns. A record is
+// dropped and counted if there is no such row, if its value is null, or if keyOf returns a null. The result keeps the
+// record's own key, which may be null.
 //
 //	orders.JoinGlobal(products, func(_ string, o Order) string { return o.Product }, priced)
 func (s *KStream[K, V]) JoinGlobal[GK, GV, R any](g *ktable.GlobalTable[GK, GV], keyOf func(K, V) GK, f func(V, GV) R) *KStream[K, R] {
@@ -28,8 +27,8 @@ func (s *KStream[K, V]) JoinGlobal[GK, GV, R any](g *ktable.GlobalTable[GK, GV],
 	}, false)
 }
 
-// LeftJoinGlobal is JoinGlobal, but a record without a row, or for which keyOf gives a
-// null, makes a result, too.
+// LeftJoinGlobal is like [KStream.JoinGlobal], but a record also has a result if there is no row, or if keyOf returns a
+// null.
 func (s *KStream[K, V]) LeftJoinGlobal[GK, GV, R any](g *ktable.GlobalTable[GK, GV], keyOf func(K, V) GK, f func(V, opt.V[GV]) R) *KStream[K, R] {
 	return joinGlobal(s, g, "left-join-global", keyOf, func(v V, row opt.V[GV]) (R, bool) { return f(v, row), true }, true)
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Grace has the records of a stream wait before they join a table with versions, until the stream's time is so much
-// past theirs: what the table learns late then counts as well. They are joined in the order of their timestamps. The join
-// needs a name, by [Named]: they wait in the store <name>-waiting.
+// Grace delays the records of a stream before they join a versioned table, until the stream's time is wait past their
+// timestamps. Table updates that arrive late then still count. The records are joined in timestamp order. They wait in
+// the store <name>-waiting, so the join also needs [Named]. Default: 0, records are joined at once.
 //
 //	orders.JoinTable(prices, price, kstream.Named("priced"), kstream.Grace(time.Minute))
 func Grace(wait time.Duration) Option { return streamGrace(wait) }
@@ -35,7 +35,7 @@ func (g streamGrace) applyStream(o *streamOptions) { o.grace = time.Duration(g) 
 func (o streamOptions) checkGrace(history time.Duration) error {
 	switch {
 	case history == 0:
-		return errors.New("join: Grace is for a table with versions, which ktable.Versioned gives it: another has no earlier rows")
+		return errors.New("join: Grace needs a versioned table (ktable.Versioned): other tables keep no earlier rows")
 	case o.grace > history:
 		return fmt.Errorf("join: the grace period %s is longer than the table's history of %s, so records would wait until their rows are gone", o.grace, history)
 	case o.name == "":
@@ -46,8 +46,8 @@ func (o streamOptions) checkGrace(history time.Duration) error {
 	return nil
 }
 
-// inOrder holds records back until the watermark is wait past theirs, and sends them on in the order of their
-// timestamps. Records with a null key or value pass: they meet no row.
+// inOrder holds records back until the watermark is wait past their timestamps, and emits them in timestamp order.
+// Records with a null key or value pass at once, because they match no row.
 func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Stream {
 	store, what := name+"-waiting", fmt.Sprintf("join %q", name)
 	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
@@ -80,7 +80,7 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 	return out.Like(in)
 }
 
-// An graceBuffer is an inOrder in one task.
+// A graceBuffer is an inOrder operator in one task.
 type graceBuffer[K, V any] struct {
 	wait      int64
 	keys      serde.Serde[K]
@@ -90,10 +90,10 @@ type graceBuffer[K, V any] struct {
 	store     *state.KeyValueStore[waitPosition, processor.Record[K, V]]
 	next      flow.Next[K, V]
 
-	queue *timers.Queue[uint64] // of the numbers of the records that wait; nil until the first use
-	seq   uint64                // the number of the next one
+	queue *timers.Queue[uint64] // the sequence numbers of the waiting records; nil until first use
+	seq   uint64                // the next sequence number
 	due   []dueRecord[K, V]     // reused
-	buf   []byte                // their keys
+	buf   []byte                // the encoded keys of due
 
 	chunks plan.Portions
 }
@@ -116,7 +116,7 @@ func (o *graceBuffer[K, V]) process(r processor.Record[K, V]) error {
 	return nil
 }
 
-// pass sends on a record that does not wait, after the due ones that a portion has left.
+// pass emits a record that does not wait, after any due records that the last chunk left behind.
 func (o *graceBuffer[K, V]) pass(r processor.Record[K, V]) error {
 	if o.chunks.Stopped {
 		if err := o.sendDue(nil); err != nil {
@@ -147,7 +147,7 @@ func (o *graceBuffer[K, V]) nextDue() int64 {
 	return plan.After(o.queue.Next(), o.wait)
 }
 
-// release sends on the records that have waited long enough.
+// release emits the records that have waited long enough.
 func (o *graceBuffer[K, V]) release(now int64) error {
 	if *o.observed = max(*o.observed, now); o.chunks.Stopped && o.queue != nil {
 		return nil
@@ -155,7 +155,7 @@ func (o *graceBuffer[K, V]) release(now int64) error {
 	return o.sendDue(&o.chunks)
 }
 
-// sendDue sends on a portion of the due records, or all if p is nil.
+// sendDue emits one chunk of the due records, or all of them if p is nil.
 func (o *graceBuffer[K, V]) sendDue(p *plan.Portions) error {
 	if o.queue == nil {
 		if err := o.scan(math.MinInt64, nil, func(_, _ int64, seq uint64) bool { o.seq = max(o.seq, seq+1); return true }); err != nil {
@@ -181,12 +181,12 @@ func (o *graceBuffer[K, V]) sendDue(p *plan.Portions) error {
 	}
 }
 
-// The bounds of the records that are sorted together: a bulk import can give millions of them one timestamp. The bytes are those
-// of records from before the last commit. The others are in memory anyway.
+// These limit the records that are sorted together: a bulk import can give millions of records one timestamp. The bytes
+// count only records from before the last commit, because the others are in memory anyway.
 const mostSorted, mostSortedBytes = 1 << 14, 16 << 20
 
-// takeFirst moves the first records of the earliest timestamp to o.due, if they have waited long enough. They are in the order
-// of their keys, as in Kafka Streams.
+// takeFirst moves the first records with the earliest timestamp to o.due, if they have waited long enough. It sorts
+// them by key, as Kafka Streams does.
 func (o *graceBuffer[K, V]) takeFirst() error {
 	clear(o.due)
 	o.due, o.buf = o.due[:0], o.buf[:0]
@@ -220,7 +220,7 @@ type dueRecord[K, V any] struct {
 	key []byte // encoded
 }
 
-// A waitPosition is where a record waits: its timestamp, and its number among those with the same one.
+// A waitPosition is the store key of a waiting record: its timestamp and its sequence number.
 type waitPosition struct {
 	at  int64
 	seq uint64
@@ -228,7 +228,7 @@ type waitPosition struct {
 
 var errWaitPosition = fmt.Errorf("place of a waiting record: %w", state.ErrDamaged)
 
-// waitPositions is the encoding of place, in the order of its fields, 8 bytes each.
+// waitPositions encodes a waitPosition as its two fields, 8 bytes each.
 var waitPositions = serde.Serde[waitPosition]{
 	Name: "place",
 	Append: func(dst []byte, p waitPosition) ([]byte, error) {

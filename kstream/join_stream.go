@@ -15,65 +15,64 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// Join joins records of two streams that have the same key and whose timestamps lie within a span of
-// each other. Each pair makes one result, with the later of the two timestamps.
+// Join is the inner join of two streams. It joins records that have the same key and whose timestamps are within the
+// join window. Each pair has one result, with the later of the two timestamps.
 //
 //	clicks.Join("attribution", orders, window.Within(time.Hour).Grace(time.Minute), attribute)
 //
-// The records of each stream are kept in a store of their own, with a changelog: <name>-this-join-store
-// and <name>-other-join-store. If an operator has changed the keys, the records go through the
-// repartition topics <application id>-<name>-left-repartition and -right-repartition. The topics of the
-// two streams must have the same number of partitions. Records with a null key or value are dropped and
-// counted.
+// The records of the two streams are kept in the stores <name>-this-join-store and <name>-other-join-store, with
+// changelogs. A stream whose key was changed upstream goes through the topic <application id>-<name>-left-repartition
+// or -right-repartition. The topics of the two streams must have the same number of partitions. Records with a null key
+// or value are dropped and counted.
 //
-// It follows KStreamKStreamJoin of Kafka Streams: even a late record is joined with all records that
-// the store of the other stream still has.
+// As in KStreamKStreamJoin of Kafka Streams, even a late record is joined with all records that the other stream's
+// store still holds.
 func (s *KStream[K, V]) Join[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) R) *KStream[K, R] {
 	return joinStreams(s, other, innerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right.Value), nil
 	})
 }
 
-// LeftJoin is Join, but records of s without a match make a result as well. It is sent on when stream
-// time has passed the span and the grace period, so that no match can follow. A record with a null key
-// makes its result at once. Unmatched records are kept in the store <name>-left-shared-join-store.
+// LeftJoin is like [KStream.Join], but a record of s also has a result if it has no match. That result is emitted when
+// stream time has passed the join window and the grace period, so that no match can follow. A record with a null key
+// has its result at once. Unmatched records wait in the store <name>-left-shared-join-store.
 func (s *KStream[K, V]) LeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) R) *KStream[K, R] {
 	return joinStreams(s, other, leftJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right), nil
 	})
 }
 
-// OuterJoin is LeftJoin for the records of both streams: f gets one of the values, or both. Unmatched
-// records are kept in the store <name>-outer-shared-join-store.
+// OuterJoin is like [KStream.LeftJoin] for the records of both streams: f receives one value or both. Unmatched records
+// wait in the store <name>-outer-shared-join-store.
 func (s *KStream[K, V]) OuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) R) *KStream[K, R] {
 	return joinStreams(s, other, outerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left, p.right), nil
 	})
 }
 
-// TryJoin is [KStream.Join] for a function that may fail: see [KStream.OnError]. A failure loses one
-// result.
+// TryJoin is [KStream.Join] for a function that may fail: see [KStream.OnError]. A failure affects only the result of
+// that pair.
 func (s *KStream[K, V]) TryJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, V2) (R, error)) *KStream[K, R] {
 	return joinStreams(s, other, innerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right.Value)
 	})
 }
 
-// TryLeftJoin is [KStream.LeftJoin] for a function that may fail, like TryJoin.
+// TryLeftJoin is [KStream.LeftJoin] for a function that may fail: see [KStream.TryJoin].
 func (s *KStream[K, V]) TryLeftJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(V, opt.V[V2]) (R, error)) *KStream[K, R] {
 	return joinStreams(s, other, leftJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left.Value, p.right)
 	})
 }
 
-// TryOuterJoin is [KStream.OuterJoin] for a function that may fail, like TryJoin.
+// TryOuterJoin is [KStream.OuterJoin] for a function that may fail: see [KStream.TryJoin].
 func (s *KStream[K, V]) TryOuterJoin[V2, R any](name string, other *KStream[K, V2], within window.JoinSpec, f func(opt.V[V], opt.V[V2]) (R, error)) *KStream[K, R] {
 	return joinStreams(s, other, outerJoin, name, windowspec.Join(within), func(p *pair[V, V2]) (R, error) {
 		return f(p.left, p.right)
 	})
 }
 
-// A joinKind says which records make a result without a match.
+// A joinKind says which records have a result without a match.
 type joinKind uint8
 
 const (
@@ -84,7 +83,7 @@ const (
 
 func (k joinKind) String() string { return [...]string{"join", "left-join", "outer-join"}[k] }
 
-// stores returns the names of a join's stores, as Kafka Streams has them.
+// stores returns the names of a join's stores, which are the same as in Kafka Streams.
 func (k joinKind) stores(name string) (this, other, shared string) {
 	switch k {
 	case leftJoin:
@@ -96,8 +95,8 @@ func (k joinKind) stores(name string) (this, other, shared string) {
 	}
 }
 
-// joinStreams adds a join. A step behind each stream marks its records with their side, and a step
-// behind both joins them.
+// joinStreams adds a join. An operator after each stream marks its records with their side, and a third operator joins
+// them.
 func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], kind joinKind, name string, within windowspec.Join, f func(*pair[L, R]) (Out, error)) *KStream[K, Out] {
 	flow.Check(left.end().T, within.Check())
 	if kind == innerJoin {
@@ -150,8 +149,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 	return streamAt[K, Out](out)
 }
 
-// joinInput returns the stream with each record in the partition of its key. nulls keeps records with a
-// null key, in any partition.
+// joinInput returns the stream partitioned by its key. With nulls, records with a null key are kept, in any partition.
 func joinInput(s flow.Stream, topic string, nulls bool) flow.Stream {
 	switch {
 	case !s.Rekeyed:
@@ -163,20 +161,21 @@ func joinInput(s flow.Stream, topic string, nulls bool) flow.Stream {
 	return s.InOrder()
 }
 
-// A pair has the arguments of a joiner.
+// A pair holds the arguments of a join function.
 type pair[L, R any] struct {
 	left  opt.V[L]
 	right opt.V[R]
 }
 
-// A sided carries a value of one of two streams to their join, which adds the other one. A record with the pair itself would
-// not fit the registers of a call. Several may be under way: records wait before the join if the other stream has slow calls.
+// A sided carries a value of one stream to the join, which adds the other stream's value. It is passed by pointer,
+// because a record with a whole pair would not fit the argument registers. Several may be in flight: records wait
+// before the join if the other stream makes slow calls.
 type sided[L, R any] struct {
 	pair[L, R]
-	spares *plan.Spares[sided[L, R]] // where the join returns it
+	spares *plan.Spares[sided[L, R]] // the pool that the join returns it to
 }
 
-// side adds the step that puts each value of s into a part of a sided.
+// side adds the operator that puts each value of s into its side of a sided.
 func side[V, L, R any](s flow.Stream, op string, part func(*pair[L, R]) *opt.V[V]) flow.Stream {
 	out := s.ThenDirect(op, "", s.With(state.TypeOf[*sided[L, R]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		spares, v := new(plan.Spares[sided[L, R]]), (*sided[L, R])(nil)
@@ -227,23 +226,23 @@ type streamJoin[K, L, R, Out any] struct {
 
 	unmatched *unmatched[K, L, R] // nil in an inner join
 	chunks    plan.Portions
-	headers   []processor.Header // of the record whose look has stopped; a restart loses them
+	headers   []processor.Header // of the record whose scan stopped after a chunk; a restart loses them
 }
 
-// A joinSide is one of the two streams of a join. before and after limit the timestamps of the other
-// stream's records that a record of this one is joined with.
+// A joinSide is one of the two streams of a join. before and after limit the timestamps of the other stream's records
+// that match a record of this one.
 type joinSide[K, V any] struct {
 	store         *state.WindowStore[K, V]
 	null          func(V) bool // nil if V has no null
 	before, after int64        // ms
-	outer         bool         // its records make a result without a match
+	outer         bool         // its records have a result without a match
 
-	matches   []state.Row[V] // matches of a record of the other stream; reused
-	matchedTo int64          // met has those up to this time
+	matches   []state.Row[V] // this side's matches for a record of the other stream; reused
+	matchedTo int64          // matches is complete up to this time
 	lastAt    int64          // the latest time that a match can have
 }
 
-// findMatches finds the first matches from a time on. A key can have more than memory holds.
+// findMatches reads the first batch of matches from a time on. A key can have more matches than fit into memory.
 func (s *joinSide[K, V]) findMatches(key K, from int64) (err error) {
 	s.matches, s.matchedTo, err = s.store.AppendFirstRows(s.matches[:0], key, from, s.lastAt)
 	return err
@@ -267,8 +266,8 @@ func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) 
 	return err
 }
 
-// processSide processes a record of the stream own: it stores the record, sends on the unmatched
-// records that are due, and joins the record with the other stream. v and partner are the parts of the record's pair.
+// processSide processes a record of the stream own. It stores the record, emits the unmatched records that are due, and
+// joins the record with the other stream. v and partner are the two sides of the record's pair.
 func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v *V, partner *opt.V[O]) error {
 	*j.observed = max(*j.observed, j.watermark.With(r.Timestamp))
 	if own.null != nil && own.null(*v) {
@@ -282,7 +281,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 		j.env.Drop(j.node, "null key")
 		return nil
 	}
-	// The matches are read first, so that their values are on the way to the processor's cache during the Put.
+	// The matches are read first, so that their values load into the CPU cache during the Put.
 	other.lastAt = max(0, r.Timestamp+own.after)
 	if err := other.findMatches(r.Key, max(0, r.Timestamp-own.before)); err != nil {
 		return err
@@ -292,7 +291,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	}
 	if r.Timestamp == *j.observed && j.unmatched != nil {
 		p := &j.chunks
-		if len(other.matches) > 0 || own.after+j.grace < 0 { // the record's own results must not overtake
+		if len(other.matches) > 0 || own.after+j.grace < 0 { // the record's own results must not overtake due records
 			p = nil
 		}
 		if err := j.emitDue(own.after, r.Headers, p); err != nil {
@@ -309,7 +308,7 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	}
 }
 
-// joinMatches sends on a result for each record of the stream other that r has met.
+// joinMatches emits a result for each record of the stream other that matches r.
 func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], other *joinSide[K, O], partner *opt.V[O]) error {
 	isRight := r.Value.right.OK
 	for {
@@ -334,8 +333,9 @@ func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.
 	}
 }
 
-// emit sends the result of a pair on, unless the joiner fails. It recovers a panic of the joiner or of a later step, so that
-// the other results are still sent on, and that emitDue does not call the joiner for the same record again.
+// emit emits the result of a pair, unless the join function fails. It recovers a panic of that function or of a
+// downstream operator, so that the other results are still emitted, and so that emitDue does not join the same record
+// again.
 func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, headers []processor.Header) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -354,16 +354,16 @@ func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, h
 	}
 }
 
-// atTime sends on the unmatched records that are due without a record.
+// atTime emits the unmatched records that become due without a record.
 func (j *streamJoin[K, L, R, Out]) atTime(now int64) error {
 	*j.observed, j.headers = max(*j.observed, now), nil
 	return j.emitRest(&j.chunks)
 }
 
-// emitDue sends on unmatched records that no match can follow any more. after is the bound by which
-// unmatched.due decides whether to look for any.
-func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header, portions *plan.Portions) error {
-	err := j.unmatched.due(*j.observed, after, portions, func(key K, p *pair[L, R], timestamp int64) error {
+// emitDue emits the unmatched records that can no longer match. after is the bound by which unmatched.due decides
+// whether to scan.
+func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header, chunks *plan.Portions) error {
+	err := j.unmatched.due(*j.observed, after, chunks, func(key K, p *pair[L, R], timestamp int64) error {
 		return j.emit(key, p, timestamp, headers)
 	})
 	if j.chunks.Stopped {
@@ -374,10 +374,10 @@ func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Head
 	return err
 }
 
-// emitRest goes on with a look that has stopped.
-func (j *streamJoin[K, L, R, Out]) emitRest(portions *plan.Portions) error {
+// emitRest continues a scan that stopped after a chunk.
+func (j *streamJoin[K, L, R, Out]) emitRest(chunks *plan.Portions) error {
 	j.chunks.Stopped = false
-	_, err := j.unmatched.sendClosed(*j.observed, portions, func(key K, p *pair[L, R], timestamp int64) error {
+	_, err := j.unmatched.sendClosed(*j.observed, chunks, func(key K, p *pair[L, R], timestamp int64) error {
 		return j.emit(key, p, timestamp, j.headers)
 	})
 	return err

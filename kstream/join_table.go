@@ -13,23 +13,20 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// JoinTable joins each record with the row that the table holds for its key when
-// the record is processed. A record without a row, or with a null
-// key or value, is dropped and counted. The stream's topic and the table's must have
-// the same number of partitions, and be partitioned alike.
+// JoinTable joins each record with the table's current row for its key. A record without a row, or with a null key or
+// value, is dropped and counted. A change of the table alone has no result. The topics of the stream and the table must
+// be co-partitioned: the same number of partitions and the same partitioner.
 //
-// Stream and table are read in the order of their event times, the table first on equal times, as far as
-// Config.MaxTaskIdle allows. For a table without a declared time see [topic.Topic.TimeFromTimestamps].
-// A change of the table alone makes no result. If the table has versions, the record
-// meets the row as it was at the record's time: see [ktable.Versioned] and [Grace].
+// The stream and the table are read in event-time order, as far as Config.MaxTaskIdle allows; on equal times the table
+// comes first. For a table without a declared event time, see [topic.Topic.TimeFromTimestamps]. If the table is
+// versioned, a record sees the row as of its own timestamp: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
 	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "join", state.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), *row.(*V2))
 	}, false, gather(options), inOrder[K, V]))
 }
 
-// LeftJoinTable is JoinTable, but a record without a row, or with a null key, makes
-// a result, too.
+// LeftJoinTable is like [KStream.JoinTable], but a record without a row, or with a null key, also has a result.
 func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KStream[K, R] {
 	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), flow.Row[V2](row))
@@ -44,7 +41,7 @@ func joinTable(in flow.Stream, t *table.Table, op string, result *state.Type, jo
 		needKeys(in)
 	}
 	switch {
-	case in.Rekeyed && left: // a null key makes a result, too
+	case in.Rekeyed && left: // a null key has a result too
 		in = in.RepartitionAll(o.name).InOrder()
 	default:
 		in = partitioned(in, []Option{Named(o.name)})

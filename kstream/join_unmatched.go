@@ -12,29 +12,28 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// An unmatched is what of a left or outer join has met nothing yet, in one task. It
-// follows KStreamKStreamJoin.emitNonJoinedOuterRecords of Kafka Streams, with its
-// order and with its rule of when to look.
+// An unmatched holds the records of a left or outer join that have no match yet, in one task. It follows
+// KStreamKStreamJoin.emitNonJoinedOuterRecords of Kafka Streams, both in its order and in its rule of when to scan.
 type unmatched[K, L, R any] struct {
 	env     plan.Env
 	within  windowspec.Join
 	store   *state.KeyValueStore[waitKey[K], waiting[L, R]]
-	cursors []unmatchedCursor[K, L, R] // one in a left join, else the right and the left one
-	// oldest is the time of the oldest record that waits, as far as the last look went,
-	// or NoTime. It is committed: the next look depends on it.
+	cursors []unmatchedCursor[K, L, R] // one in a left join; otherwise the right side's and the left side's
+	// oldest is the time of the oldest waiting record as of the last scan, or NoTime. It is committed, because the next
+	// scan depends on it.
 	oldest *int64
-	// No record that waits is later than newest. If isNewest, one has that time.
+	// No waiting record is later than newest. If isNewest is true, one has exactly that time.
 	newest   int64
 	isNewest bool
-	// nextScan is the wall time before which there is none.
+	// nextScan is the earliest wall-clock time of the next scan.
 	nextScan int64
-	alone    pair[L, R] // the last that was due
+	alone    pair[L, R] // a buffer for the record that is being emitted
 }
 
 func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within windowspec.Join) *unmatched[K, L, R] {
 	u := &unmatched[K, L, R]{
 		env: env, within: within, store: state.Typed[*state.KeyValueStore[waitKey[K], waiting[L, R]]](env.Store(store)), newest: math.MaxInt64,
-		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no other name has a space,
+		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no operator name contains a space
 	}
 	u.store.ExpectChurn()
 	start := waitKey[K]{bare: true}
@@ -45,7 +44,7 @@ func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind jo
 	return u
 }
 
-// add keeps the value of a record that has met nothing.
+// add stores the value of a record that has no match.
 func (u *unmatched[K, L, R]) add(key K, at int64, v *pair[L, R]) error {
 	c, err := u.store.Cell(waitKey[K]{at: at, left: v.left.OK, key: key})
 	if err != nil {
@@ -53,7 +52,7 @@ func (u *unmatched[K, L, R]) add(key K, at int64, v *pair[L, R]) error {
 	}
 	w := c.Value
 	if v.left.OK {
-		w.left = append(slices.Clip(w.left), v.left.Value) // what a store was given stays as it is
+		w.left = append(slices.Clip(w.left), v.left.Value) // a value in a store must not be modified
 	} else {
 		w.right = append(slices.Clip(w.right), v.right.Value)
 	}
@@ -70,7 +69,7 @@ func (u *unmatched[K, L, R]) add(key K, at int64, v *pair[L, R]) error {
 	return nil
 }
 
-// remove drops the values of one side under a key and time: they have met something.
+// remove deletes one side's values for a key and time, because they have found a match.
 func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 	own := &u.cursors[0]
 	if left {
@@ -86,9 +85,8 @@ func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 	return u.store.DeleteIfAny(waitKey[K]{at: at, left: left, key: key}, at)
 }
 
-// due calls emit for what can meet nothing any more at the time observed, in order of
-// time, right before left, and key. It looks only if the oldest record is out of
-// bounds for one that has come with the bound after.
+// due calls emit for the records that can no longer match at the time observed, in order of time, right before left,
+// and key. It scans only if the oldest record is outside the window of a new record with the bound after.
 func (u *unmatched[K, L, R]) due(observed, after int64, p *plan.Portions, emit emitter[K, L, R]) error {
 	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayScan() {
 		return nil
@@ -115,7 +113,8 @@ func (u *unmatched[K, L, R]) nextDue() int64 {
 
 type emitter[K, L, R any] = func(key K, p *pair[L, R], at int64) error
 
-// sendClosed sends on a portion of the due rows, or all if p is nil. It returns the time of the last one, or NoTime.
+// sendClosed emits one chunk of the due rows, or all of them if p is nil. It returns the time of the last one, or
+// NoTime.
 func (u *unmatched[K, L, R]) sendClosed(observed int64, p *plan.Portions, emit emitter[K, L, R]) (int64, error) {
 	for last := plan.NoTime; ; {
 		l, err := u.firstClosed(observed)
@@ -146,8 +145,8 @@ func (u *unmatched[K, L, R]) sendClosed(observed int64, p *plan.Portions, emit e
 	}
 }
 
-// endScanEarly is endLook for a look that has left due rows to later portions. By then the record in hand waits too, which
-// must not count.
+// endScanEarly is endScan for a scan that has left due rows to later chunks. By then the current record will be waiting
+// too, and it must not count.
 func (u *unmatched[K, L, R]) endScanEarly(observed, last int64) error {
 	open := make([]unmatchedCursor[K, L, R], len(u.cursors))
 	for i := range open {
@@ -166,7 +165,7 @@ func (u *unmatched[K, L, R]) endScanEarly(observed, last int64) error {
 	return u.endScan(open, last)
 }
 
-// firstClosed moves each line to its first row, and returns the one whose row is due first, or nil.
+// firstClosed moves each cursor to its first row, and returns the cursor whose row is due first, or nil.
 func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *unmatchedCursor[K, L, R], _ error) {
 	for i := range u.cursors {
 		l := &u.cursors[i]
@@ -180,8 +179,8 @@ func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *unmatchedCursor
 	return first, nil
 }
 
-// endScan sets oldest to where a look of Kafka Streams ends: at the value after the first open ones of both sides, or
-// else at the last one. last is the time of the last row that this look has sent on.
+// endScan sets oldest to the time at which a scan of Kafka Streams would end: at the value after the first open values
+// of both sides, or else at the last value. last is the time of the last row that this scan has emitted.
 func (u *unmatched[K, L, R]) endScan(lines []unmatchedCursor[K, L, R], last int64) error {
 	var later *unmatchedCursor[K, L, R]
 	open := 0
@@ -206,7 +205,7 @@ func (u *unmatched[K, L, R]) endScan(lines []unmatchedCursor[K, L, R], last int6
 	return err
 }
 
-// findNewest makes newest the time of a row, if there is one from the time from on.
+// findNewest sets newest to the time of the last row, if there is one at or after from.
 func (u *unmatched[K, L, R]) findNewest(from int64) error {
 	if u.isNewest {
 		return nil
@@ -220,12 +219,12 @@ func (u *unmatched[K, L, R]) findNewest(from int64) error {
 	return sc.Err()
 }
 
-// open tells whether a record may still meet one of the other side.
+// open reports whether a record may still find a match.
 func (u *unmatched[K, L, R]) open(k waitKey[K], observed int64) bool {
 	return k.at+u.waitOf(k.left) >= observed
 }
 
-// waitOf returns for how long the records of a side stay open.
+// waitOf returns how long the records of a side stay open, in ms.
 func (u *unmatched[K, L, R]) waitOf(left bool) int64 {
 	if left {
 		return u.within.AfterMs() + u.within.GraceMs()
@@ -233,7 +232,7 @@ func (u *unmatched[K, L, R]) waitOf(left bool) int64 {
 	return u.within.BeforeMs() + u.within.GraceMs()
 }
 
-// mayScan holds the interval between looks, by the time of day.
+// mayScan enforces the wall-clock interval between scans.
 func (u *unmatched[K, L, R]) mayScan() bool {
 	interval := u.env.EmitInterval()
 	if interval == 0 {

@@ -14,21 +14,21 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A waitKey is where values wait: those of one side, one key and one time.
+// A waitKey is the store key of the unmatched values with one side, key and time.
 type waitKey[K any] struct {
 	at   int64
 	left bool
 	key  K
-	bare bool // only the time: a bound
+	bare bool // a scan bound with only the time
 }
 
-// waiting are values of one side.
+// waiting holds the unmatched values of a waitKey. Only one of its fields is used.
 type waiting[L, R any] struct {
 	left  []L
 	right []R
 }
 
-// unmatchedStore registers the store of what has met nothing yet.
+// unmatchedStore registers the store of unmatched records.
 func unmatchedStore[K, L, R any](t *processor.Topology, name string, keys serde.Serde[K], lefts serde.Serde[L], rights serde.Serde[R]) *plan.Store {
 	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Prefetchers: plan.NoPrefetchers, Rows: plan.Rows{Format: plan.UnmatchedRows, Suffix: keys.Suffix},
@@ -38,7 +38,7 @@ func unmatchedStore[K, L, R any](t *processor.Topology, name string, keys serde.
 	})
 }
 
-// waitKeys is the encoding of waitKey, which sorts as looks go:
+// waitKeys returns the serde of waitKey, which sorts in scan order:
 //
 //	time int64 | 1 if left, else 0 | key
 func waitKeys[K any](keys serde.Serde[K]) serde.Serde[waitKey[K]] {
@@ -66,7 +66,7 @@ func waitKeys[K any](keys serde.Serde[K]) serde.Serde[waitKey[K]] {
 	}
 }
 
-var errShortWait = errors.New("join: the bytes of waiting records are cut off")
+var errShortWait = errors.New("join: a stored row of unmatched records is truncated")
 
 // waitingValues is the encoding of waiting:
 //

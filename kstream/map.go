@@ -8,29 +8,28 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Map turns each record into one with another key and value. The key's
-// partition no longer holds, so a grouping that follows needs a name.
+// Map replaces the key and the value of each record. The key changes, so a grouping or join that follows repartitions
+// the stream: see [Named].
 func (s *KStream[K, V]) Map[K2, V2 any](f func(K, V) (K2, V2)) *KStream[K2, V2] {
 	return streamAt[K2, V2](mapped(*s.end(), "map", state.TypeOf[K2](), state.TypeOf[V2](), func(r flow.Record, key, value any) {
 		*key.(*K2), *value.(*V2) = f(*r.Key.(*K), *r.Value.(*V))
 	}))
 }
 
-// MapValues turns each value into another; the key stays.
+// MapValues replaces the value of each record, and keeps the key.
 func (s *KStream[K, V]) MapValues[V2 any](f func(V) V2) *KStream[K, V2] {
 	out := mapValues(*s.end(), state.TypeOf[V2](), func(r flow.Record, _, value any) { *value.(*V2) = f(*r.Value.(*V)) })
 	out.Node.Use.BorrowsKeys = true
 	return streamAt[K, V2](out)
 }
 
-// MapValuesWithKey is MapValues for a function that looks at the key as well. It
-// must not change what the key refers to.
+// MapValuesWithKey is like [KStream.MapValues], but f also receives the key. f must not modify what the key points to.
 func (s *KStream[K, V]) MapValuesWithKey[V2 any](f func(K, V) V2) *KStream[K, V2] {
 	return streamAt[K, V2](mapValues(*s.end(), state.TypeOf[V2](), func(r flow.Record, _, value any) { *value.(*V2) = f(*r.Key.(*K), *r.Value.(*V)) }))
 }
 
-// SelectKey gives each record another key; the value stays. The key's partition
-// no longer holds, so a grouping that follows needs a name.
+// SelectKey replaces the key of each record, and keeps the value. A grouping or join that follows repartitions the
+// stream: see [Named].
 func (s *KStream[K, V]) SelectKey[K2 any](f func(K, V) K2) *KStream[K2, V] {
 	return streamAt[K2, V](selectKey(*s.end(), f))
 }

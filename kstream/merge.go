@@ -4,8 +4,8 @@ package kstream
 
 import "github.com/millrace/millrace/internal/dsl/flow"
 
-// Merge joins the records of s and of others into one stream. The order within
-// each is kept, that between them is not defined.
+// Merge combines the records of s and others into one stream. Each stream keeps its order. The order between streams is
+// not defined.
 func (s *KStream[K, V]) Merge(others ...*KStream[K, V]) *KStream[K, V] {
 	ends := []*flow.Stream{s.end()}
 	for _, o := range others {

@@ -8,13 +8,13 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Peek calls look for each record and lets it pass: to log, count or debug.
-// After a crash a record may be looked at again.
+// Peek calls look for each record and forwards the record unchanged. Use it to log, count or debug. After a crash, look
+// may be called again for the same record.
 func (s *KStream[K, V]) Peek(look func(processor.Record[K, V])) *KStream[K, V] {
 	out := filtered(s.end(), "peek", func(r flow.Record) bool {
 		look(flow.Typed[K, V](r))
 		return true
 	})
-	out.Node.Use = plan.Use{TakesHeaders: true} // the function is called for what it does on the side
+	out.Node.Use = plan.Use{TakesHeaders: true} // the function has side effects, and may retain the record
 	return (*KStream[K, V])(flow.NewHandle(out))
 }

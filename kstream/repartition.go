@@ -21,15 +21,13 @@ func (n repartitionPartitions) applyRepartition(o *repartitionOptions) {
 	o.partitions, o.given = int32(n), true
 }
 
-// Partitions is the number of partitions of a repartition topic, and so of the tasks
-// that follow it. Without it the topic has as many as the topics whose records it meets
-// in a join, else as those that it comes from. It cannot be changed while the topic
-// is there.
+// Partitions sets the number of partitions of a repartition topic, and so the number of tasks that read it. It cannot
+// change while the topic exists. Default: the number of the topics that it is joined with, or else of the topics that
+// its records come from.
 func Partitions(n int32) RepartitionOption { return repartitionPartitions(n) }
 
-// Repartition sends the stream through the topic <application
-// id>-<name>-repartition, partitioned by the present key, so that what follows
-// runs in other tasks. Records with a null key go to any partition.
+// Repartition sends the stream through the topic <application id>-<name>-repartition, partitioned by the current key.
+// The operators that follow run in other tasks. Records with a null key go to any partition.
 func (s *KStream[K, V]) Repartition(name string, options ...RepartitionOption) *KStream[K, V] {
 	return (*KStream[K, V])(flow.NewHandle(repartition(s.end(), name, options)))
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Sample keeps about a share of the records, above 0 and up to 1. It chooses by a hash of the timestamp and of the encoded key
-// and value, so a record has the same fate after a crash, on every instance and in every run. A smaller sample is a part of a
-// larger one.
+// Sample keeps about the given share of the records. share must be above 0 and at most 1. The choice is a hash of the
+// timestamp and the encoded key and value, so it is the same after a crash, on every instance and in every run. A
+// smaller sample is a subset of a larger one.
 func (s *KStream[K, V]) Sample(share float64) *KStream[K, V] {
 	return (*KStream[K, V])(flow.NewHandle(sample(s.end(), share)))
 }
@@ -31,8 +31,8 @@ func sample(s *flow.Stream, share float64) *flow.Stream {
 	}))
 }
 
-// SampleBy is [KStream.Sample] by a hash of an id alone: it keeps all records of about a share of the ids, the same ids in every
-// stream. They are encoded as keys of their type are.
+// SampleBy is like [KStream.Sample], but hashes only an id. It keeps all records of about the given share of the ids,
+// and the same ids in every stream. Ids are encoded by [serde.ForKey].
 //
 //	clicks.SampleBy(0.01, func(_ string, c Click) string { return c.Session })
 func (s *KStream[K, V]) SampleBy[ID any](share float64, id func(K, V) ID) *KStream[K, V] {
@@ -50,7 +50,7 @@ func (s *KStream[K, V]) SampleBy[ID any](share float64, id func(K, V) ID) *KStre
 // sampleSalt makes the choice independent of the hashes that stores and sketches take of the same bytes.
 const sampleSalt = "sample"
 
-// sampled adds a step that keeps records by the hash of the bytes that encode appends.
+// sampled adds an operator that keeps records by the hash of the bytes that encode appends.
 func sampled(s flow.Stream, what string, share float64, encode func([]byte, flow.Record) ([]byte, error)) flow.Stream {
 	if !(share > 0 && share <= 1) {
 		flow.Check(s.T, fmt.Errorf("%s: the share is %v, it must be above 0 and at most 1", what, share))

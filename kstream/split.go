@@ -4,16 +4,14 @@ package kstream
 
 import "github.com/millrace/millrace/internal/dsl/flow"
 
-// Branch splits the stream in two: the records for which is answers true, and
-// the others.
+// Branch splits the stream in two: the records for which is returns true, and the others.
 func (s *KStream[K, V]) Branch(is func(K, V) bool) (yes, no *KStream[K, V]) {
 	branches := s.Split(is)
 	return branches[0], branches[1]
 }
 
-// Split sends each record into the stream of the first predicate that answers
-// true, or into the last stream, which has no predicate, if none does. The
-// result has one stream more than there are predicates.
+// Split returns one stream per predicate, and a last stream for the records that match none. Each record goes to the
+// stream of the first predicate that returns true.
 func (s *KStream[K, V]) Split(cases ...func(K, V) bool) []*KStream[K, V] {
 	choose := func(r flow.Record) int {
 		for i, is := range cases {

@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A KStream is a stream of events with keys of type K and values of type V, at
-// one point of a topology. It is a value to chain on: several steps may follow
-// the same stream, and each gets every record.
+// A KStream is a stream of events with keys of type K and values of type V, at one point of a topology. Several
+// operators may follow the same stream, and each receives every record.
 type KStream[K, V any] flow.Handle
 
 // end returns the point of the topology that the next operator is added to.
@@ -23,13 +22,14 @@ func (s *KStream[K, V]) end() *flow.Stream { return (*flow.Handle)(s).Stream() }
 // streamAt returns the KStream that ends with s.
 func streamAt[K, V any](s flow.Stream) *KStream[K, V] { return (*KStream[K, V])(flow.NewHandle(&s)) }
 
-// Keys says how the stream's keys are encoded, where they leave the task: in a
-// repartition topic, a store, a changelog. Without it the encoding is found by type.
+// Keys sets the serde of the stream's keys in repartition topics, stores and changelogs. Default: the serde of the
+// source topic if the key is unchanged, and otherwise [serde.ForKey].
 func (s *KStream[K, V]) Keys(keys serde.Serde[K]) *KStream[K, V] {
 	return (*KStream[K, V])(flow.NewHandle(withKeys(s.end(), serde.Erase(keys))))
 }
 
-// Values says how the stream's values are encoded, as Keys does.
+// Values sets the serde of the stream's values in repartition topics, stores and changelogs. Default: the serde of the
+// source topic if the value is unchanged, and otherwise [serde.For].
 func (s *KStream[K, V]) Values(values serde.Serde[V]) *KStream[K, V] {
 	return (*KStream[K, V])(flow.NewHandle(withValues(s.end(), serde.Erase(values))))
 }
@@ -49,10 +49,10 @@ func withValues(s *flow.Stream, values serde.Untyped) *flow.Stream {
 	return &out
 }
 
-// Go compiles each method of KStream that has no type parameters of its own for each type of stream in a program, used or not.
-// So the methods only wrap the program's functions, and the operators are the functions below.
+// Go compiles each method of KStream that has no type parameters of its own for each stream type in a program, used or
+// not. So the methods only wrap the program's functions, and the functions below implement the operators.
 
-// filtered adds an operator that passes on the records for which keep is true.
+// filtered adds an operator that forwards the records for which keep returns true.
 func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stream {
 	out := s.ThenDirect(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		here := flow.PlaceOf(env, n)
@@ -67,8 +67,8 @@ func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stre
 	return new(out.Like(*s))
 }
 
-// mapped adds an operator that makes one record of each. key and value are the types of the parts that f replaces, or nil.
-// f sets those parts at the places that it gets.
+// mapped adds an operator that turns each record into one record. key and value are the types of the parts that f
+// replaces, or nil for a part that stays. f writes the new parts through the pointers that it receives.
 func mapped(s flow.Stream, op string, key, value *state.Type, f func(r flow.Record, key, value any)) flow.Stream {
 	types := flow.Types{Key: cmp.Or(key, s.Key), Value: cmp.Or(value, s.Value)}
 	out := s.ThenDirect(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
@@ -94,7 +94,7 @@ func mapped(s flow.Stream, op string, key, value *state.Type, f func(r flow.Reco
 	return out
 }
 
-// flattened adds an operator that makes any number of records of each, and gives them to next.
+// flattened adds an operator that turns each record into any number of records.
 func flattened[K, V, K2, V2 any](s flow.Stream, op string, step func(r processor.Record[K, V], next flow.Next[K2, V2]) error) flow.Stream {
 	out := s.Then(op, "", flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		send := flow.Send[K2, V2](flow.Guard(env, n, next))

@@ -9,14 +9,13 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// ToTable makes a table of the stream, with a store of that name: each record sets
-// the row of its key; a null, where V has one, deletes it. Where the key was
-// changed, the records go through the repartition topic <application
+// ToTable turns the stream into a table, with a store of that name. Each record sets the row of its key, and a null
+// value deletes the row. If the key was changed upstream, the records go through the topic <application
 // id>-<name>-repartition.
 //
-// A tombstone in a topic whose value type has no null deletes the row too. It bypasses the operators before the table,
-// if they keep the key and the order of records. If one does not, as SelectKey, the tombstone meets the source's policy
-// for records that cannot be decoded.
+// A tombstone deletes the row even if the topic's value type has no null. It then bypasses the operators before the
+// table, provided that they keep the key and the order of records. If one does not, such as SelectKey, the source's
+// error policy handles the tombstone as a record that cannot be decoded.
 func (s *KStream[K, V]) ToTable(name string, options ...ktable.Option) *ktable.KTable[K, V] {
 	return (*ktable.KTable[K, V])(toTable(s.end(), name, tableOptions(window.OnUpdate, options)))
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// OnError is the policy for records at which the step that made this stream fails:
-// whose function returns an error or panics. For a stream that [From] began it is the
-// policy for records that cannot be decoded. It wins over the application's.
+// OnError sets the error policy of the operator that produced this stream. The policy handles the records for which the
+// operator's function returns an error or panics. Directly after [From], it handles the records that cannot be decoded.
+// Default: the application's policy.
 //
 //	s.TryMapValues(parse).OnError(processor.DeadLetter("unparsed"))
 func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
@@ -21,10 +21,11 @@ func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
 	return s
 }
 
-// An attempt is an operator in one task whose function may fail: try calls that and keeps the result, and send sends it on.
+// An attempt is one task's instance of an operator whose function may fail. try calls the function and keeps its
+// result, and send emits that result.
 type attempt struct{ try, send func(flow.Record) error }
 
-// tried adds such an operator. The failures of try meet its policy.
+// tried adds an operator that is an attempt. Its error policy handles the failures of try.
 func tried(s flow.Stream, op string, out flow.Types, build func(next flow.Entry) attempt) flow.Stream {
 	end := s.Then(op, "", out, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		a := build(flow.Guard(env, n, next))
@@ -104,8 +105,7 @@ func (s *KStream[K, V]) TryFlatMapValues[V2 any](f func(V) ([]V2, error)) *KStre
 	return streamAt[K, V2](out)
 }
 
-// TryForeach is [KStream.Foreach] for a function that may fail. The options say what
-// becomes of its record then: see [OnError].
+// TryForeach is [KStream.Foreach] for a function that may fail: see [OnError].
 func (s *KStream[K, V]) TryForeach(do func(processor.Record[K, V]) error, options ...EndOption) {
 	tryForeach(s.end(), func(r flow.Record) error { return do(flow.Typed[K, V](r)) }, gatherEnd(options))
 }

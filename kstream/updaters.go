@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// counting are the steps of Count.
+// counting is the updater of Count.
 var counting = table.Updater{Result: state.TypeOf[int64](), IgnoresValues: true, IgnoresOrder: true, Next: func(now, old, _ any) bool {
 	var n int64
 	if old != nil {
@@ -22,7 +22,7 @@ var counting = table.Updater{Result: state.TypeOf[int64](), IgnoresValues: true,
 	return true
 }}
 
-// reduce returns the steps of Reduce.
+// reduce returns the updater of Reduce.
 func reduce[V any](f func(V, V) V) table.Updater {
 	return table.Updater{Result: state.TypeOf[V](), Next: reducing(f)}
 }
@@ -38,12 +38,12 @@ func reducing[V any](f func(V, V) V) table.UpdateFunc {
 	}
 }
 
-// fold returns the steps of Fold.
+// fold returns the updater of Fold.
 func fold[V, A any](f func(opt.V[A], V) opt.V[A]) table.Updater {
 	return table.Updater{Result: state.TypeOf[A](), Next: table.UpdateOf(f)}
 }
 
-// aggregate returns the steps of an aggregator.
+// aggregate returns the updater of an aggregator.
 func aggregate[V, A any](a agg.Any[V, A]) table.Updater {
 	next := func(now, old, value any) bool {
 		if old == nil {

@@ -60,7 +60,7 @@ var wrong = map[string]struct {
 	}, "time of a count window 0s is less than 1 ms"},
 	"a count window that is retained": {func(_ *processor.Topology, s stringStream) {
 		s.GroupByKey().CountWindows(window.Count(3)).Count("st", ktable.Retention(time.Hour))
-	}, "a retention is for windows of time"},
+	}, "a retention applies only to time windows"},
 	"a retention that is too short": {func(_ *processor.Topology, s stringStream) {
 		s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("st", ktable.Retention(time.Minute))
 	}, "is shorter than"},
@@ -81,7 +81,7 @@ var wrong = map[string]struct {
 	}, "FromAll needs a topic"},
 	"a topic twice in a source": {func(t *processor.Topology, _ stringStream) {
 		kstream.FromAll(t, []topic.Topic[string, string]{lower, upper, lower})
-	}, `topic "lower" is in one source twice`},
+	}, `topic "lower" is listed twice in FromAll`},
 	"keys of two encodings in a source": {func(t *processor.Topology, _ stringStream) {
 		other := serde.String
 		other.Name = "other"
@@ -113,7 +113,7 @@ var wrong = map[string]struct {
 	}, "PartitionBy was given a"},
 	"a partitioner of topics that are chosen": {func(_ *processor.Topology, s stringStream) {
 		s.ToChosen(func(word) string { return "upper" }, kstream.PartitionBy(func(string, string, int32) int32 { return 0 }))
-	}, "PartitionBy is for To alone"},
+	}, "PartitionBy applies only to To"},
 	"no partitions": {func(_ *processor.Topology, s stringStream) {
 		s.Repartition("r", kstream.Partitions(0)).To(upper)
 	}, "0 partitions, at least 1 is needed"},

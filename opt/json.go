@@ -22,7 +22,7 @@ func (o V[T]) MarshalJSONTo(e *jsontext.Encoder) error {
 	return write(e, new(o.Value))
 }
 
-// write escapes the characters that MarshalJSON escapes: both must give a key the same bytes.
+// write escapes the same characters as MarshalJSON: both must produce the same bytes for a key.
 func write(e *jsontext.Encoder, p any) error {
 	options := e.Options()
 	if quotes(options) {
@@ -46,7 +46,7 @@ func read(d *jsontext.Decoder, p any) error {
 	return json.Unmarshal(text, p)
 }
 
-// quotes reports whether options have the option string of a field's tag, which does not apply to a V.
+// quotes reports whether options include the ",string" option of a struct tag, which does not apply to a V.
 func quotes(options jsonv2.Options) bool {
 	quoted, _ := jsonv2.GetOption(options, jsonv2.StringifyNumbers)
 	return quoted
@@ -95,10 +95,10 @@ func (o *V[T]) UnmarshalJSON(src []byte) error {
 	return nil
 }
 
-// A call of package json costs several times as much as a number or a short string does. So the functions below take the
-// usual types, where its result is certain.
+// Package json costs several times as much as encoding a number or a short string directly. So the functions below
+// handle the common types, in the cases where the result is certainly the same.
 
-// basicJSON returns nil for any other value.
+// basicJSON returns the JSON of a value of a common type, or nil.
 func basicJSON(v any) []byte {
 	switch v := v.(type) {
 	case bool:
@@ -119,7 +119,7 @@ func basicJSON(v any) []byte {
 	return nil
 }
 
-// readBasic reads src into what p points to, and reports whether it has.
+// readBasic decodes src into *p if that has a common type, and reports whether it did.
 func readBasic(src []byte, p any) bool {
 	switch p := p.(type) {
 	case *int:

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package opt holds a value that may be absent.
+// Package opt represents a value that may be absent.
 //
-// Absence in a stream is a [V] and nothing else: a joiner takes one on the side
-// that may have no partner, a fold takes one for "no aggregate yet", and a topic
-// of V lets null keys or values through. The zero V is absent; the zero value
-// of T is a value like any other.
+// The DSL uses a [V] wherever a value can be missing. A join function receives one for the side that may have no match,
+// a fold receives one for "no aggregate yet", and a topic of V passes null keys or values to the program. The zero V is
+// absent. The zero value of T is a value like any other.
 package opt
 
 import "fmt"
 
-// V is a value of T, or none. Make one with [Some] or [None]: an absent V holds
-// the zero T, so that two absent ones are equal.
+// V is a value of T, or none. Create one with [Some] or [None]. An absent V holds the zero T, so that two absent values
+// are equal.
 type V[T any] struct {
 	Value T    // the zero T if OK is false
 	OK    bool // whether there is a value
@@ -34,7 +33,7 @@ func (o V[T]) Or(def T) T {
 	return def
 }
 
-// String returns the value as fmt.Sprint writes it, or "none".
+// String returns the value as fmt.Sprint formats it, or "none".
 func (o V[T]) String() string {
 	if !o.OK {
 		return "none"

@@ -4,16 +4,16 @@ package opt
 
 import "github.com/millrace/millrace/serde"
 
-// Serde gives a V the bytes of the T in it by s, and null for an absent one. It
-// has the name of s, since what it writes can be read by either.
-// The T of s must have no null of its own, or the two could not be told apart:
-// the result is then not valid.
+// Serde returns a serde of V[T] that encodes a present value with s, and an absent one as null. It has the name of s,
+// because each can read what the other writes. If T has a null of its own, the two nulls could not be distinguished,
+// and the result is an invalid serde.
 func Serde[T any](s serde.Serde[T]) serde.Serde[V[T]] {
 	return serde.Restore[V[T]](serde.Erase(s).Optional(serde.TypeOf[V[T]]()))
 }
 
-// Serde tells serde.For that a V has the encoding of its T, with null for an absent one.
+// Serde implements [serde.Provider], so that [serde.For] finds a serde for V[T]: the serde of T, with null for an
+// absent value.
 func (V[T]) Serde() (any, error) { return serde.OptionalOf(serde.TypeOf[T]()), nil }
 
-// KeySerde is Serde for serde.ForKey.
+// KeySerde implements [serde.KeyProvider], which does the same for [serde.ForKey].
 func (V[T]) KeySerde() (any, error) { return serde.OptionalOf(serde.TypeOf[T]()), nil }

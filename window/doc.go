@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package window defines windows: how records are gathered in time, when a
-// window is complete and when its result is sent on. It is arithmetic on
-// timestamps in ms since the Unix epoch; the operators that use it are in package
-// kstream.
+// Package window defines time windows, sessions, count windows and join windows, and the keys of windowed tables. The
+// operators that use them are in package kstream. Timestamps are milliseconds since the Unix epoch.
 //
-// Time is event time. The stream time that an operator has observed is the highest
-// timestamp of the records that reached it; a window closes when that passes its
-// end by the grace period, and records that come later are dropped and counted.
-// The grace period is 2 s unless given: see [DefaultGrace].
+// Windows use event time. An operator's stream time is the highest timestamp of the records that have reached it. A
+// window closes when stream time passes its end by the grace period. Records that arrive after that are late, and are
+// dropped and counted. The default grace period is 2 s: see [DefaultGrace].
 package window

@@ -2,19 +2,17 @@
 
 package window
 
-// EmitMode tells when an aggregation sends its results on.
+// EmitMode says when an aggregation emits its results.
 type EmitMode uint8
 
-// The modes of emission.
+// The emit modes.
 const (
-	// OnUpdate sends the new result with every record: Kafka Streams without
-	// its record cache.
+	// OnUpdate emits the new result with every record, like Kafka Streams without its record cache.
 	OnUpdate EmitMode = iota
-	// OnCommit sends the latest result of each key that has changed once a
-	// commit: Kafka Streams with its record cache, but by a rule. What comes out
-	// depends on where the commits fall; the last result of each key does not.
+	// OnCommit emits the latest result of each changed key once per commit, like Kafka Streams with a record cache that
+	// never evicts. The intermediate results depend on when the commits happen. The last result of each key does not.
 	OnCommit
-	// OnClose sends the result of a window once, when it has closed (KIP-825). It
-	// is for windows only.
+	// OnClose emits the final result of a window once, when the window has closed (KIP-825). It applies only to
+	// windows.
 	OnClose
 )

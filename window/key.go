@@ -13,23 +13,22 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A Key is a key in a time window. Start is in the window, End is not, but for a
-// sliding window; both are ms since the Unix epoch.
+// A Key is a key in a time window. Start and End are ms since the Unix epoch. The window includes Start. It excludes
+// End, unless it is a sliding window.
 type Key[K any] struct {
 	Key        K
 	Start, End int64
 }
 
-// A SessionKey is a key in a session: Start is the timestamp of its first record,
-// End that of its last, ms since the Unix epoch. Both are in it.
+// A SessionKey is a key in a session. Start and End are the timestamps of the session's first and last record, in ms
+// since the Unix epoch.
 type SessionKey[K any] struct {
 	Key        K
 	Start, End int64
 }
 
-// TimeKey is the encoding of keys in windows of a size, as Kafka Streams writes it:
-// the key, then the start, 8 bytes, big endian. The size is not written, so it is
-// needed to read.
+// TimeKey returns the serde of keys in windows of one size. As in Kafka Streams, it writes the key and then the
+// window's start, as 8 bytes, big endian. The size is not written, and decoding needs it to compute End.
 func TimeKey[K any](inner serde.Serde[K], size time.Duration) serde.Serde[Key[K]] {
 	return serde.Wrap(inner, func(inner serde.Serde[K]) serde.Serde[Key[K]] { return timeKey(inner, size) })
 }
@@ -65,7 +64,7 @@ func timeKey[K any](inner serde.Serde[K], size time.Duration) serde.Serde[Key[K]
 	}
 }
 
-// Keys is [TimeKey] for the windows of a rule. Calendar windows need it, because their sizes differ.
+// Keys is [TimeKey] for the windows of spec. Calendar windows need it, because their sizes vary.
 func Keys[K any](inner serde.Serde[K], spec TimeSpec) serde.Serde[Key[K]] {
 	return serde.Wrap(inner, func(inner serde.Serde[K]) serde.Serde[Key[K]] { return specKeys(inner, windowspec.Time(spec)) })
 }
@@ -87,8 +86,8 @@ func specKeys[K any](inner serde.Serde[K], spec windowspec.Time) serde.Serde[Key
 	return s
 }
 
-// SessionKeys is the encoding of keys in sessions, as Kafka Streams writes it: the
-// key, then the end and the start, 8 bytes each, big endian.
+// SessionKeys returns the serde of keys in sessions. As in Kafka Streams, it writes the key, the end and the start; the
+// times are 8 bytes each, big endian.
 func SessionKeys[K any](inner serde.Serde[K]) serde.Serde[SessionKey[K]] {
 	return serde.Wrap(inner, sessionKeys[K])
 }
@@ -148,16 +147,15 @@ func split(src []byte, n int) (key, bounds []byte, err error) {
 // A CountKey is a key in a count window.
 type CountKey[K any] struct {
 	Key K
-	// Start is the stream time when the first record of the window came, ms since the
-	// Unix epoch.
+	// Start is the stream time at which the window's first record arrived, in ms since the Unix epoch.
 	Start int64
-	// Index is the number of the key's windows before this one, since the key was new
-	// or forgotten. Together with Start it tells all windows of a key apart.
+	// Index numbers the key's windows from 0. It restarts when [CountSpec.OrAfter] has deleted the key's state. Start
+	// and Index together identify a window of the key.
 	Index int64
 }
 
-// CountKeys is the encoding of keys in count windows: the key, then the start and the
-// index, 8 bytes each, big endian. (Kafka Streams has no such windows.)
+// CountKeys returns the serde of keys in count windows. It writes the key, the start and the index; the numbers are 8
+// bytes each, big endian. Kafka Streams has no such windows.
 func CountKeys[K any](inner serde.Serde[K]) serde.Serde[CountKey[K]] {
 	return serde.Wrap(inner, countKeys[K])
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Concurrent adds a step that maps values on other goroutines.
+// Concurrent adds an operator that maps values on other goroutines.
 func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(context.Context, K, V) (V2, error)) Stream {
 	var keys serde.Untyped
 	if calls.ByKey {
-		keys = s.KeySerde(op + " tells keys apart by their encoding")
+		keys = s.KeySerde(op + " compares keys by their encoding")
 	}
 	out := s.Then(op, "", TypesOf[K, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
-		step := &caller[K, V, V2]{f: f, next: Send[K, V2](next)}
+		owner := &caller[K, V, V2]{f: f, next: Send[K, V2](next)}
 		add, enc := env.Calls(n), NewEncoder(keys, "key")
 		return func(r Record) (err error) {
 			var key []byte
@@ -29,8 +29,8 @@ func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(cont
 					return err
 				}
 			}
-			c := step.pool.Get()
-			c.caller, c.in = step, Typed[K, V](r)
+			c := owner.pool.Get()
+			c.caller, c.in = owner, Typed[K, V](r)
 			return add(c, key)
 		}
 	})
@@ -38,7 +38,7 @@ func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(cont
 	return out
 }
 
-// A caller is a step of Concurrent in one task.
+// A caller is a Concurrent operator in one task.
 type caller[K, V, V2 any] struct {
 	f    func(context.Context, K, V) (V2, error)
 	next Next[K, V2]
@@ -58,19 +58,19 @@ func (c *call[K, V, V2]) Run(ctx context.Context) (err error) {
 }
 
 func (c *call[K, V, V2]) Forward() error {
-	step, r := c.caller, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
+	owner, r := c.caller, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
 	*c = call[K, V, V2]{}
-	step.pool.Put(c)
-	return step.next(r)
+	owner.pool.Put(c)
+	return owner.next(r)
 }
 
-// ConcurrentRows is Concurrent for a function that also changes the row of its key in a store.
+// ConcurrentRows is Concurrent for a function that also updates the row of its key in a store.
 func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows state.KV[K, S], f func(context.Context, K, V, *opt.V[S]) (V2, error)) Stream {
 	def := plan.StoreOf(processor.AddStore(s.T, rows))
 	keys, values, _ := rows.Serdes() // AddStore has reported the error
 	def.Rows.Suffix = keys.Suffix
 	out := s.Then(op, def.Name, TypesOf[K, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
-		step := &rowCaller[K, V, S, V2]{f: f, next: Send[K, V2](next), isNull: values.IsNull, store: state.Typed[*state.KeyValueStore[K, S]](env.Store(def.Name))}
+		owner := &rowCaller[K, V, S, V2]{f: f, next: Send[K, V2](next), isNull: values.IsNull, store: state.Typed[*state.KeyValueStore[K, S]](env.Store(def.Name))}
 		add, enc := env.Calls(n), NewEncoder(serde.Erase(keys), "key")
 		return func(r Record) error {
 			key, err := enc.Encode(r.Key)
@@ -82,8 +82,8 @@ func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows
 				env.Drop(n, "null key")
 				return nil
 			}
-			c := step.pool.Get()
-			c.caller, c.in = step, Typed[K, V](r)
+			c := owner.pool.Get()
+			c.caller, c.in = owner, Typed[K, V](r)
 			return add(c, key)
 		}
 	}, def)
@@ -91,11 +91,11 @@ func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows
 	return out
 }
 
-// A rowCaller is a step of ConcurrentRows in one task.
+// A rowCaller is a ConcurrentRows operator in one task.
 type rowCaller[K, V, S, V2 any] struct {
 	f      func(context.Context, K, V, *opt.V[S]) (V2, error)
 	next   Next[K, V2]
-	isNull func(S) bool // nil where S has no null
+	isNull func(S) bool // nil if S has no null
 	store  *state.KeyValueStore[K, S]
 	pool   plan.Spares[rowCall[K, V, S, V2]]
 }
@@ -106,7 +106,7 @@ type rowCall[K, V, S, V2 any] struct {
 	in     processor.Record[K, V]
 	out    V2
 	draft  opt.V[S] // the function's copy of the row, which a failure discards
-	row    *row[S]  // own, or that of the first call
+	row    *row[S]  // points to own, or to the row of the key's first call
 	own    row[S]
 }
 
@@ -135,7 +135,7 @@ func (c *rowCall[K, V, S, V2]) Run(ctx context.Context) (err error) {
 	if !r.value.OK {
 		r.timestamp = 0
 	}
-	// The next call sees what it would read from the store, wherever a batch ends.
+	// The next call must see what it would read from the store, wherever a batch ends.
 	if isNull := c.caller.isNull; !c.draft.OK || isNull != nil && isNull(c.draft.Value) {
 		c.draft = opt.V[S]{}
 	}
@@ -154,8 +154,8 @@ func (c *rowCall[K, V, S, V2]) Save() error {
 }
 
 func (c *rowCall[K, V, S, V2]) Forward() error {
-	step, r := c.caller, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
+	owner, r := c.caller, processor.Record[K, V2]{Key: c.in.Key, Value: c.out, Timestamp: c.in.Timestamp, Headers: c.in.Headers}
 	*c = rowCall[K, V, S, V2]{}
-	step.pool.Put(c)
-	return step.next(r)
+	owner.pool.Put(c)
+	return owner.next(r)
 }

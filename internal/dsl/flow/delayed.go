@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// entryOf returns the way to a child, for records of some types.
+// entryOf returns the entry of a child node, for records of the given types. On a delayed edge it copies and holds each
+// record.
 func entryOf(out any, types Types) Entry {
 	d, ok := out.(plan.Delayed)
 	if !ok {
@@ -34,14 +35,14 @@ func Keep(t *state.Type, place, p any) any {
 	return place
 }
 
-// A delayedEdge bypasses a concurrent step.
+// A delayedEdge bypasses a concurrent operator. Its records wait, so that they do not overtake that operator's results.
 type delayedEdge struct {
 	next  Entry
 	types Types
 	pool  plan.Spares[delayedRecord]
 }
 
-// A delayedRecord is a record that waits on such an edge, with the places of its copies.
+// A delayedRecord is a record that waits on a delayedEdge, with buffers for the copies of its key and values.
 type delayedRecord struct {
 	edge            *delayedEdge
 	record          Record

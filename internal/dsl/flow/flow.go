@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package flow has what the DSL packages share: the edges between nodes, sources, sinks and repartition topics. Nodes call
-// each other directly, without channels or lookups.
+// Package flow connects the operators of the DSL packages: it defines the records that pass between them, and adds
+// sources, sinks and repartition topics to a topology. Nodes call each other directly, without channels or lookups.
 //
 // Records cross an edge as pointers to their key and value, so the package has few type parameters, and programs do not
-// compile it for each of their types. typed.go is for the operators that need the types.
+// compile it once per type. typed.go has conversions for the operators that need the types.
 package flow
 
 import (
@@ -16,46 +16,44 @@ import (
 )
 
 // A Record is a record on an edge. Key, Value and Old are pointers to values of the edge's [Types]. They belong to the
-// sender, and are valid until the receiver returns. No node runs again before it has returned, so each needs only one place
-// for each part of its results. A receiver changes nothing that they point to.
+// sender, and are valid until the receiver returns. The receiver must not modify what they point to. No node runs again
+// before it has returned, so each node needs only one buffer for each part of its results.
 //
-// In the changes of a table, Value is what the row holds now and Old what it held before; nil is a row that is not there. A
-// table that sends its changes on once a commit, or that has no store, leaves Old out if nobody needs it. A tombstone has no
-// Value either.
+// In the changes of a table, Value is the new row and Old the previous one; nil means no row. A table that emits on
+// commit, or that has no store, omits Old if no operator needs it. A tombstone has no Value either.
 type Record struct {
 	Key, Value, Old any
 	Timestamp       int64
 	Headers         []processor.Header
 }
 
-// An Entry is the entry of a node: it takes a record and returns when the record,
-// with all that follows from it in this task, is processed.
+// An Entry is the input of a node. It returns when the task has processed the record and all records that result from
+// it.
 type Entry = func(Record) error
 
-// Types are those of the keys and values of a stream or a table.
+// Types holds the key type and the value type of a stream or a table.
 type Types struct{ Key, Value *state.Type }
 
 // TypesOf returns the Types K and V.
 func TypesOf[K, V any]() Types { return Types{state.TypeOf[K](), state.TypeOf[V]()} }
 
-// With returns t with another type of values.
+// With returns t with another value type.
 func (t Types) With(value *state.Type) Types { return Types{t.Key, value} }
 
-// A Stream is the end of a chain under construction: the node that
-// produces records, their types and the encodings known for them.
+// A Stream is a point in a topology under construction: the node that produces records, their types, and their serdes
+// if known.
 type Stream struct {
 	T    *processor.Topology
 	Node *plan.Node
 	Types
-	Keys    serde.Untyped // zero: to be found by type when needed
-	Values  serde.Untyped // zero: to be found by type when needed
-	Rekeyed bool          // the key may no longer be the one its partition was chosen by
-	Detour  plan.Detour   // of the next operator: see [Stream.InOrder]
+	Keys    serde.Untyped // if zero, found by type when needed
+	Values  serde.Untyped // if zero, found by type when needed
+	Rekeyed bool          // the key may differ from the one that chose the partition
+	Detour  plan.Detour   // for the next operator: see [Stream.InOrder]
 }
 
-// Fan joins the entries of n's children into one, for records of some types. Records reach the children in the
-// order in which the children were defined. Where a child fails and its policy is to
-// go on, those after it still get the record.
+// Fan combines the entries of n's children into one. Records reach the children in the order of their definition. If a
+// child fails and its error policy continues, the later children still receive the record.
 func Fan(env plan.Env, n *plan.Node, types Types, outs []any) Entry {
 	switch len(outs) {
 	case 0:
@@ -80,9 +78,9 @@ func Fan(env plan.Env, n *plan.Node, types Types, outs []any) Entry {
 	}
 }
 
-// Guard is next for an operator of node n that has something to do when next
-// returns: to send more records, or to call a function of the program. A panic below
-// meets its policy here, and does not end what the operator is doing.
+// Guard wraps next for an operator n that has more to do after next returns: to emit more records, or to call a
+// function of the program. Guard recovers a downstream panic and applies its error policy, so that the panic does not
+// abort the operator.
 func Guard[R any](env plan.Env, n *plan.Node, next func(R) error) func(R) error {
 	at, id := env.At(), int32(n.ID)
 	return func(r R) (err error) {
@@ -96,15 +94,14 @@ func Guard[R any](env plan.Env, n *plan.Node, next func(R) error) func(R) error 
 	}
 }
 
-// A Build returns the entry of an operator in a task. next is the way on.
+// A Build returns the entry of an operator in one task. next receives the operator's results.
 type Build = func(env plan.Env, n *plan.Node, next Entry) Entry
 
-// Then adds an operator behind s, whose results have the types out. Their encodings are unknown.
+// Then adds an operator after s. Its results have the types out, and no known serdes.
 //
-// A failure that the operator's policy is to decide goes through env.Failed, which
-// answers nil to go on; an error that it returns ends the processing. A panic unwinds
-// the stack to the next Guard or Fan above, so an operator that does not end with a
-// call of next gives [Guard] the way on.
+// The operator passes a failure to env.Failed, which applies the error policy and returns nil to continue. An error
+// that the entry returns stops processing. A panic unwinds the stack to the nearest Guard or Fan upstream, so an
+// operator whose last action is not its call of next must wrap next in [Guard].
 func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
 	return s.ThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) Entry {
 		here, entry := PlaceOf(env, n), build(env, n, next)
@@ -115,22 +112,20 @@ func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.St
 	}, stores...)
 }
 
-// ThenDirect is Then for an operator that notes by itself, at each record, that it is the
-// one that runs, as [plan.Env.At] says: it saves a call.
+// ThenDirect is Then for an operator that calls [Place.Enter] itself for each record. That saves one call per record.
 func (s Stream) ThenDirect(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
 	return s.TryThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) (Entry, error) { return build(env, n, next), nil }, stores...)
 }
 
-// TryThenDirect is Step for an operator whose building may fail.
+// TryThenDirect is ThenDirect for an operator whose construction may fail.
 func (s Stream) TryThenDirect(op, name string, out Types, build func(env plan.Env, n *plan.Node, next Entry) (Entry, error), stores ...*plan.Store) Stream {
 	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed, Detour: s.Detour}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan(env, n, out, outs)) }
 	return Stream{T: s.T, Node: plan.GraphOf(s.T).Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
 }
 
-// ThenWithLate is Step for an operator that has a second way on: for records of its input
-// that come too late for it. They are counted. use gets that stream when the operator is defined; without use
-// build gets a nil way.
+// ThenWithLate is ThenDirect for an operator with a second output, for input records that arrive too late. They are
+// counted. use receives their stream when the operator is defined. If use is nil, build receives a nil entry for them.
 func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Stream), build func(env plan.Env, n *plan.Node, next, aside Entry) Entry, stores ...*plan.Store) Stream {
 	out := s.ThenDirect(op, name, types, func(env plan.Env, n *plan.Node, next Entry) Entry { return build(env, n, next, nil) }, stores...)
 	if use == nil {
@@ -152,35 +147,35 @@ func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Strea
 // PassOn builds an operator that does nothing.
 func PassOn(_ plan.Env, _ *plan.Node, next Entry) Entry { return next }
 
-// Like returns s with the encodings of from: for the result of an operator that keeps both types.
+// Like returns s with the serdes of from. It is for the result of an operator that keeps both types.
 func (s Stream) Like(from Stream) Stream {
 	s.Keys, s.Values = from.Keys, from.Values
 	return s
 }
 
-// A Place notes that a node runs, for an operator of [Step].
+// A Place marks a node as the one that is running, so that a failure is attributed to it. See [plan.Env.At].
 type Place struct {
 	at *plan.At
 	id int32
 }
 
-// PlaceOf is that of n.
+// PlaceOf returns the Place of n.
 func PlaceOf(env plan.Env, n *plan.Node) Place { return Place{env.At(), int32(n.ID)} }
 
-// Enter notes it.
+// Enter marks the node as running with a new record.
 func (p Place) Enter() { p.at.Enter(p.id) }
 
-// Resume notes that the node goes on after those behind it.
+// Resume marks the node as running again, after its downstream nodes have returned.
 func (p Place) Resume() { p.at.Resume(p.id) }
 
-// CheckTopic notes what is wrong with a topic that the program gave.
+// CheckTopic reports an invalid topic definition as a topology error.
 func CheckTopic(t *processor.Topology, given *topic.Untyped) {
 	if err := given.Err(); err != nil {
 		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, given.Site())
 	}
 }
 
-// Check notes an error in what the program gave to a call of the DSL.
+// Check reports err, if it is not nil, as a topology error at the program's call of the DSL.
 func Check(t *processor.Topology, err error) {
 	if err != nil {
 		plan.GraphOf(t).Fail(plan.Site(), "%w", err)

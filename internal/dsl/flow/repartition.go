@@ -11,40 +11,37 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Repartition sends s through a topic of the application's own, so that records
-// of equal keys meet in one task, and returns the stream that comes out of it.
-// Records with a null key are dropped, since they can meet nothing. Calls with
-// the same stream and name share the topic: see [plan.Route].
+// Repartition sends s through an internal topic, so that records with equal keys reach the same task, and returns the
+// stream that reads the topic. Records with a null key are dropped. Calls with the same stream and name share the
+// topic: see [plan.Route].
 func (s Stream) Repartition(name string) Stream {
 	return s.repartition(name, 0, false)
 }
 
-// RepartitionInto is RepartitionAll through a topic with so many partitions; 0: as many as
-// its sources have.
+// RepartitionInto is RepartitionAll with a number of partitions. With 0, the topic has as many as its sources.
 func (s Stream) RepartitionInto(name string, partitions int32) Stream {
 	return s.repartition(name, partitions, true)
 }
 
-// RepartitionAll is Repartition with the records that have a null key, in any
-// partition.
+// RepartitionAll is like Repartition, but keeps records with a null key. They go to any partition.
 func (s Stream) RepartitionAll(name string) Stream {
 	return s.repartition(name, 0, true)
 }
 
-// InOrder returns s for an operator that depends on order. If s turns out to run ahead of a
-// loop, it passes a repartition topic: see [plan.Detour].
+// InOrder returns s for an operator that depends on record order. If s turns out to run ahead of a loop in the
+// topology, it is routed through a repartition topic: see [plan.Detour].
 func (s Stream) InOrder() Stream {
 	out := s
 	out.Detour = func(name string) *plan.Node { return s.RepartitionAll(name).Node }
 	return out
 }
 
-// FuncID identifies a function value with the variables that it has captured. That needs unsafe: package reflect gives the
-// code alone, which closures with different variables have in common. The result is only compared.
+// FuncID identifies a function value, including its captured variables. It needs unsafe: package reflect gives only the
+// code pointer, which closures with different variables share. The result is only for comparison.
 func FuncID[F any](f F) any { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
 
-// RepartitionBy is Repartition by the key that a function computes: by is its [FuncID]. selectKey adds the step that calls it;
-// it is not called if s goes through the topic by the same function already.
+// RepartitionBy is Repartition by a computed key. by is the [FuncID] of the key function, and selectKey adds the
+// operator that calls it. selectKey is not called if s already goes through the topic with the same function.
 func (s Stream) RepartitionBy(name string, by any, key *state.Type, selectKey func() Stream) Stream {
 	g := plan.GraphOf(s.T)
 	first := g.Route(name)
@@ -75,7 +72,7 @@ func (s Stream) repartition(name string, partitions int32, nullKeys bool) Stream
 		}
 		sink := s.Sink(topic, true, keys, values)
 		sink.Partitions = partitions
-		if !values.Nullable() { // else every operator behind the topic would take a tombstone for a record
+		if !values.Nullable() { // otherwise downstream operators would mistake a tombstone for a record
 			writesTombstones(sink, keys)
 		}
 		route.Source = InternalSource(s.T, topic, s.Types, keys, values).Node

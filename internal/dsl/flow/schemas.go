@@ -11,8 +11,8 @@ import (
 
 // Sources and sinks whose serdes have a schema registry are wrapped here, so that others pay nothing per record.
 
-// readsSchemas completes the stream of a source. Later steps inherit the application's own form of the serdes, which
-// never registers under the subjects of the topic.
+// readsSchemas sets up the stream of a source that may use a schema registry. Downstream operators inherit the
+// application's own variant of the serdes, which never registers under the topic's subjects.
 func (s Stream) readsSchemas() Stream {
 	n, uses := s.Node, plan.GraphOf(s.T).Schemas
 	n.KeySchema, n.ValueSchema = s.Keys.Link(), s.Values.Link()
@@ -26,14 +26,15 @@ func (s Stream) readsSchemas() Stream {
 	return s
 }
 
-// readSchemaHeaders has a source put the headers that name schemas before the payloads.
+// readSchemaHeaders makes a source prepend schema-id headers to the key and value before it decodes them.
 func readSchemaHeaders(n *plan.Node) {
 	build := n.Input
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		in, err := build(env, outs)
 		j, decode, take := &schemaPrefixer{node: n}, in.Decode, in.Take
 		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.prefix(r), before) }
-		// The source would copy the headers of the joined record, but processors also see those of the fetched one.
+		// The source would copy the headers of the prefixed record, but processors also see the headers of the fetched
+		// record.
 		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
 		if take != nil {
 			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
@@ -44,7 +45,7 @@ func readSchemaHeaders(n *plan.Node) {
 	}
 }
 
-// A schemaPrefixer has the buffers for one record whose schemas are named in headers.
+// A schemaPrefixer holds the buffers for one record whose schema ids are in headers.
 type schemaPrefixer struct {
 	node       *plan.Node
 	raw        plan.Raw
@@ -68,7 +69,7 @@ func (j *schemaPrefixer) prefix(r *plan.Raw) *plan.Raw {
 	return &j.raw
 }
 
-// writesSchemas notes the links of a sink.
+// writesSchemas records the schemas that a sink writes.
 func writesSchemas(t *processor.Topology, n *plan.Node, role schemabinding.Role, keys, values schemabinding.Link) {
 	n.KeySchema, n.ValueSchema = keys, values
 	if !n.Internal {
@@ -76,7 +77,7 @@ func writesSchemas(t *processor.Topology, n *plan.Node, role schemabinding.Role,
 	}
 }
 
-// withoutSchemaHeaders removes the headers that name the schemas of what n decodes or encodes. Readers trust such a
+// withoutSchemaHeaders removes the schema-id headers for the parts that n decodes or encodes. Consumers trust such a
 // header more than the id in the payload.
 func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
 	if !n.HasSchemas() {
@@ -93,15 +94,15 @@ func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
 	}
 }
 
-// bySubject is the entry of a dynamic sink that encodes each record under the subjects of its topic.
-func bySubject(env plan.Env, n *plan.Node, keys, values serde.Untyped, choose func(Record) string, way func(topic string) (plan.Output, error)) Entry {
+// bySubject returns the entry of a dynamic sink that encodes each record under the subjects of its chosen topic.
+func bySubject(env plan.Env, n *plan.Node, keys, values serde.Untyped, choose func(Record) string, outputOf func(topic string) (plan.Output, error)) Entry {
 	entries, here := map[string]Entry{}, PlaceOf(env, n)
 	return func(r Record) error {
 		here.Enter()
 		name := choose(r)
 		entry := entries[name]
 		if entry == nil {
-			out, err := way(name)
+			out, err := outputOf(name)
 			if err != nil {
 				_, err = env.Failed(n, plan.Producing, 0, err)
 				return err

@@ -14,17 +14,18 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// KeySerde is the encoding of s's keys, found by type if none was given. A type
-// without one becomes an error of the topology.
+// KeySerde returns the serde of s's keys for stores and internal topics. If none was set, it is found by type. A type
+// without a serde is a topology error, in which what names the user of the serde.
 func (s Stream) KeySerde(what string) serde.Untyped {
 	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
 	return forInternalUse(s.T, find(s.T, s.Keys, s.Key, true, what), true)
 }
 
-// ValueSerde is the encoding of s's values, as KeySerde.
+// ValueSerde is KeySerde for the values of s.
 func (s Stream) ValueSerde(what string) serde.Untyped { return Values(s.T, s.Values, s.Value, what) }
 
-// Values gives known if it is one, else the encoding found by type: as stores and repartition topics use it.
+// Values returns a value serde for stores and internal topics: known if it is valid, and otherwise the default for the
+// type.
 func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
 	values := HashedValues(t, known, of, what)
 	if values.Err == nil {
@@ -36,16 +37,16 @@ func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what str
 	return values
 }
 
-// HashedValues is [Values] for bytes that are never decoded, and so need not have all of a value.
+// HashedValues is [Values] for bytes that are only hashed, so the serde need not be lossless.
 func HashedValues(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
 	return forInternalUse(t, find(t, known, of, false, what).Stored(), false)
 }
 
-// TopicSerdes is KeySerde and ValueSerde for records that leave the application.
+// TopicSerdes returns the key and value serdes for records that leave the application.
 func (s Stream) TopicSerdes(what string) (keys, values serde.Untyped) {
 	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
 	keys, values = find(s.T, s.Keys, s.Key, true, what), find(s.T, s.Values, s.Value, false, what).Plain()
-	if s.Values.Err == nil { // else it is reported already
+	if s.Values.Err == nil { // otherwise it has been reported
 		Check(s.T, values.Err)
 	}
 	return keys, values
@@ -66,7 +67,7 @@ func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, 
 	return s
 }
 
-// forInternalUse returns s for stores and internal topics.
+// forInternalUse returns the variant of s for stores and internal topics.
 func forInternalUse(t *processor.Topology, s serde.Untyped, key bool) serde.Untyped {
 	if s.Err == nil {
 		s = s.Kept(plan.GraphOf(t).Schemas, key)
@@ -75,12 +76,12 @@ func forInternalUse(t *processor.Topology, s serde.Untyped, key bool) serde.Unty
 	return s
 }
 
-// Nulls returns a serde whose IsNull tells the values of s that are the null of their type.
+// Nulls returns a serde whose IsNull recognizes the null values of s.
 func (s Stream) Nulls() serde.Untyped {
 	if s.Values.Valid() {
 		return s.Values
 	}
-	byType, _ := serde.Find(s.Value.Type, false) // a type without an encoding has no null
+	byType, _ := serde.Find(s.Value.Type, false) // a type without a serde has no null
 	return byType
 }
 
@@ -92,7 +93,7 @@ func NullTest(s serde.Untyped) func(p any) bool {
 	return s.IsNull
 }
 
-// textOf is how records are shown: keys that do not matter as whatever they are.
+// textOf returns how values of s are displayed. For topic.NoKey, the format is guessed from the bytes.
 func textOf(s serde.Untyped) serde.Text {
 	if s.Type == serde.TypeOf[topic.NoKey]() {
 		return serde.Guess
@@ -104,16 +105,16 @@ func textOf(s serde.Untyped) serde.Text {
 type Encoder struct {
 	serde serde.Untyped
 	plain bool   // a value is its bytes
-	what  string // in errors
+	what  string // "key" or "value", for errors
 	buf   []byte
 }
 
-// NewEncoder returns an Encoder of keys or values, as what says.
+// NewEncoder returns an Encoder. what is "key" or "value".
 func NewEncoder(s serde.Untyped, what string) *Encoder {
 	return &Encoder{serde: s, plain: s.Traits().AppendsVerbatim, what: what}
 }
 
-// Encode gives the bytes of *p until the next call. They are nil for a null, and for a nil p.
+// Encode returns the bytes of *p, which are valid until the next call. It returns nil for a null value and for a nil p.
 func (e *Encoder) Encode(p any) ([]byte, error) {
 	switch {
 	case p == nil || e.serde.IsNull(p):
@@ -126,7 +127,7 @@ func (e *Encoder) Encode(p any) ([]byte, error) {
 		return nil, fmt.Errorf("encode the %s: %w", e.what, err)
 	}
 	if b == nil {
-		b = []byte{} // present, though of no bytes
+		b = []byte{} // empty, not null
 	}
 	if cap(b) > cap(e.buf) {
 		e.buf = b

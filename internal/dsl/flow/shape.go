@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Merge adds a node behind several streams that passes the records of all on.
+// Merge adds a node that forwards the records of all the given streams.
 func Merge(ends ...Stream) Stream {
 	n := &plan.Node{Kind: plan.Operator, Op: "merge", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsKeys: true, BorrowsHeaders: true}}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return Fan(env, n, ends[0].Types, outs), nil }
@@ -16,7 +16,7 @@ func Merge(ends ...Stream) Stream {
 	for i, s := range ends {
 		if s.T != merged.T {
 			for _, t := range []*processor.Topology{merged.T, s.T} {
-				plan.GraphOf(t).Fail(plan.GraphOf(t).Place(n.Site), "the streams or tables that meet here are of different topologies: pass one of them through a topic")
+				plan.GraphOf(t).Fail(plan.GraphOf(t).Place(n.Site), "the streams or tables that are combined here belong to different topologies: pass one of them through a topic")
 			}
 		}
 		parents[i] = s.Node
@@ -26,13 +26,12 @@ func Merge(ends ...Stream) Stream {
 	return merged
 }
 
-// Split adds a node behind s that sends each record to one of n streams: the one
-// whose index choose answers.
+// Split adds a node after s that sends each record to one of n streams. choose returns that stream's index.
 func (s *Stream) Split(n int, choose func(Record) int) []*Stream {
 	node := &plan.Node{Kind: plan.Operator, Op: "split", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsHeaders: true}}
 	node.Make = func(env plan.Env, outs []any) (any, error) {
 		at, id := env.At(), int32(node.ID)
-		next := make([]Entry, len(outs)) // its children are the n branches, nothing else
+		next := make([]Entry, len(outs)) // its only children are the n branches
 		for i, o := range outs {
 			next[i] = entryOf(o, s.Types)
 		}

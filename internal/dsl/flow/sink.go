@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Sink adds a sink behind s that writes a topic. All windows of a key go to the partition of the key, also where the
-// topic's encoding does not tell the two apart.
+// Sink adds a sink after s that writes a topic. All windows of a key go to that key's partition, even if the topic's
+// serde does not separate key and window.
 func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Internal: internal, Keys: textOf(keys), Values: textOf(values)}
-	if !internal { // that of a repartition topic follows from the topics that it meets
+	if !internal { // the suffix of a repartition topic follows from its co-partitioned topics
 		n.KeySuffix = keys.Suffix
 	}
 	describeKeys(n, s.Key.Reflect())
@@ -41,23 +41,22 @@ func (s *Stream) TableSink(out *topic.Untyped) {
 	n.Table = !n.Keyless // a compacted topic rejects null keys
 }
 
-// partitionByInnerKey chooses the partition of a windowed key without its window, for one task.
+// partitionByInnerKey partitions windowed keys by the key without its window, for one task.
 func partitionByInnerKey(keys serde.Untyped) PartitionOf {
 	enc := NewEncoder(keys, "key")
 	return func(r Record, n int32) int32 {
 		b, err := enc.Encode(r.Key)
-		if err != nil || n == 0 || len(b) < keys.Suffix { // n is 0 where the topic was made after the start
+		if err != nil || n == 0 || len(b) < keys.Suffix { // n is 0 if the topic was created after the start
 			return -1
 		}
 		return kafkaio.PartitionFor(b[:len(b)-keys.Suffix], n)
 	}
 }
 
-// A PartitionOf chooses a partition, of n, for a record; a negative one is that of the
-// default partitioner.
+// A PartitionOf chooses one of n partitions for a record. A negative result selects the default partitioner.
 type PartitionOf = func(r Record, n int32) int32
 
-// PartitionedSink is Sink with partitions of the program's choice.
+// PartitionedSink is Sink with a custom partitioner.
 func (s Stream) PartitionedSink(topic string, keys, values serde.Untyped, choose PartitionOf) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Partitioned: true, KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values)}
 	writesSchemas(s.T, n, schemabinding.Writes, keys.Link(), values.Link())
@@ -68,13 +67,13 @@ func (s Stream) PartitionedSink(topic string, keys, values serde.Untyped, choose
 	return plan.GraphOf(s.T).Add(n, s.Node)
 }
 
-// ReturnSink adds a sink that writes a repartition topic, each record to the partition that choose answers.
+// ReturnSink adds a sink that writes each record to the partition of a repartition topic that choose returns.
 func (s Stream) ReturnSink(topic string, keys, values serde.Untyped, choose PartitionOf) {
 	n := s.PartitionedSink(topic, keys, values, choose)
-	n.Internal, n.Partitioned = true, false // the application makes the topic
+	n.Internal, n.Partitioned = true, false // the application creates the topic
 }
 
-// chosen gives the way to the partition that choose answers for a record.
+// chosen returns a function that finds the output for the partition that choose returns.
 func chosen(env plan.Env, n *plan.Node, choose PartitionOf) func(Record) (plan.Output, error) {
 	count, byKey := env.Partitions(n), env.Output(n)
 	outs := make([]plan.Output, count)
@@ -98,7 +97,7 @@ func (s Stream) DynamicSink(keys, values serde.Untyped, choose func(Record) stri
 	writesSchemas(s.T, n, schemabinding.Chooses, keys.Link(), values.Link())
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		outs := map[string]plan.Output{}
-		way := func(name string) (plan.Output, error) {
+		outputOf := func(name string) (plan.Output, error) {
 			out := outs[name]
 			if out == nil {
 				if err := topic.CheckName(name); err != nil {
@@ -110,15 +109,15 @@ func (s Stream) DynamicSink(keys, values serde.Untyped, choose func(Record) stri
 			return out, nil
 		}
 		if n.HasSchemas() {
-			return bySubject(env, n, keys, values, choose, way), nil
+			return bySubject(env, n, keys, values, choose, outputOf), nil
 		}
-		to := func(r Record) (plan.Output, error) { return way(choose(r)) }
+		to := func(r Record) (plan.Output, error) { return outputOf(choose(r)) }
 		return output(env, n, keys, values, nil, to), nil
 	}
 	return plan.GraphOf(s.T).Add(n, s.Node)
 }
 
-// A sink is the sink of a task.
+// A sink is a sink node in one task.
 type sink struct {
 	env          plan.Env
 	node         *plan.Node
@@ -128,7 +127,8 @@ type sink struct {
 	to           func(Record) (plan.Output, error)
 }
 
-// output encodes records and sends them to out, or where to says.
+// output returns an entry that encodes records and sends them to out, or to the output that to returns if to is not
+// nil.
 func output(env plan.Env, n *plan.Node, keys, values serde.Untyped, out plan.Output, to func(Record) (plan.Output, error)) Entry {
 	s := &sink{env, n, PlaceOf(env, n), NewEncoder(keys, "key"), NewEncoder(values, "value"), out, to}
 	return withoutSchemaHeaders(n, s.write)
@@ -147,13 +147,13 @@ func (s *sink) write(r Record) error {
 	if r.Timestamp < 0 {
 		return s.failed(fmt.Errorf("timestamp %d is negative", r.Timestamp))
 	}
-	way := s.out
+	out := s.out
 	if s.to != nil {
-		if way, err = s.to(r); err != nil {
+		if out, err = s.to(r); err != nil {
 			return s.failed(err)
 		}
 	}
-	if err = way(key, value, r.Timestamp, r.Headers); err != nil && errors.Is(err, plan.ErrTooLarge) {
+	if err = out(key, value, r.Timestamp, r.Headers); err != nil && errors.Is(err, plan.ErrTooLarge) {
 		return s.failed(err)
 	}
 	return err

@@ -14,36 +14,36 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// A Wanted reports whether a source decodes the value of a record and passes it on.
+// A Wanted reports whether a source should decode the value of a record and forward the record.
 type Wanted = func(key any, headers processor.Headers) bool
 
-// A Reading says what a source reads, and how.
+// A Reading configures a source.
 type Reading struct {
 	Topic        string
 	Internal     bool
 	Types        Types
 	Keys, Values serde.Untyped
 	Time         Timing
-	Wanted       Wanted // nil: all records are
-	// Rows has the records be the rows of a table: a null is sent on as no value, whatever nulls their type has.
+	Wanted       Wanted // nil accepts all records
+	// Rows reads the records as the rows of a table: any null is forwarded as a nil Value.
 	Rows bool
 }
 
-// ReadingOf returns the Reading of a topic that the program has given.
+// ReadingOf returns the Reading of a topic that the program has defined.
 func ReadingOf(in *topic.Untyped, types Types) Reading {
 	return Reading{Topic: in.Name, Types: types, Keys: in.Keys, Values: in.Values, Time: Timing{EventTime: in.Time}}
 }
 
-// InternalSource adds the source of a topic that the application makes.
+// InternalSource adds the source of an internal topic.
 func InternalSource(t *processor.Topology, topic string, types Types, keys, values serde.Untyped) Stream {
 	return Source(t, Reading{Topic: topic, Internal: true, Types: types, Keys: keys, Values: values})
 }
 
-// Source adds a source of a topic. A record with a null that its type cannot carry is an error, or is dropped and counted:
-// see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
+// Source adds a source of a topic. A record with a null that its type cannot represent is an error, or is dropped and
+// counted: see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
 func Source(t *processor.Topology, in Reading) Stream {
 	keys, values := in.Keys, in.Values
-	keys.Type, values.Type = in.Types.Key.Type, in.Types.Value.Type // a serde that is not valid has none
+	keys.Type, values.Type = in.Types.Key.Type, in.Types.Value.Type // an invalid serde has no type
 	n := &plan.Node{
 		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: in.Topic, Internal: in.Internal,
 		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, in.Internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
@@ -78,7 +78,7 @@ func Source(t *processor.Topology, in Reading) Stream {
 	return Stream{T: t, Node: plan.GraphOf(t).Add(n), Types: in.Types, Keys: keys, Values: values}.readsSchemas()
 }
 
-// A source is the source of a task, with the record that was decoded last.
+// A source is a source node in one task, with the record that it decoded last.
 type source struct {
 	env    plan.Env
 	node   *plan.Node
@@ -89,37 +89,37 @@ type source struct {
 	next   Entry
 	rows   bool // see [Reading.Rows]
 
-	hasNullKey, hasNullValue bool          // a null can be sent on
-	decoded, taken           decodeBuffers // of decode and of take
+	hasNullKey, hasNullValue bool          // a null can be forwarded
+	decoded, taken           decodeBuffers // for decode and for take
 
-	nullKey    error // of a record whose key is null and must not be; nil: it is dropped
+	nullKey    error // the error for a null key that K cannot represent; if nil, the record is dropped
 	tombstones tombstones
 
-	plainKeys    bool // keys are their bytes, and short ones are copied into shortKeys
+	plainKeys    bool // keys are raw bytes; short ones are copied into shortKeys
 	shortKeys    rawbytes.Block
-	borrowsKeys  bool // and nobody keeps them, so take leaves them in the fetch
-	plainValues  bool // values are their bytes
-	viewsValues  bool // and nobody looks at them, so they stay in the fetch
-	sharesValues bool // or no step keeps them, so take copies them into slab
+	borrowsKeys  bool // no operator retains the raw keys, so take leaves them in the fetch buffer
+	plainValues  bool // values are raw bytes
+	viewsValues  bool // no operator reads the raw values, so they stay in the fetch buffer
+	sharesValues bool // no operator retains the raw values, so take copies them into slab
 	slab         rawbytes.Slab
-	keepsHeaders bool // a step may, so each record gets its own
+	keepsHeaders bool // an operator may retain headers, so each record gets a copy
 
-	// The memory of a fetch is used again when its records are processed. A serde must not keep the bytes that it
-	// decodes, but one that does would then corrupt data silently. So each key and value is checked, and the memory
-	// is left to the garbage collector once one of them points into it.
+	// A fetch buffer is reused once its records are processed. A serde must not retain the bytes that it decodes, and
+	// one that does would corrupt data silently. So each key and value is checked, and once one points into the buffer,
+	// buffers are left to the garbage collector.
 	keyPointers, valuePointers pointers.Offsets
 	keeps                      *atomic.Bool // see [plan.Input.Keeps]; shared by all tasks
 
 	record   Record
-	null     string // what of it is null and must not be
+	null     string // the drop reason if the record has a null that its type cannot represent
 	unwanted bool
-	deletes  bool // it is a tombstone that goes to tables, or is an error
+	deletes  bool // the record is a tombstone that goes to tables, or is an error
 }
 
-// decodeBuffers are where a source puts the key and the value of a record.
+// decodeBuffers hold the key and the value that a source has decoded.
 type decodeBuffers struct {
 	key, value           any
-	keyBytes, valueBytes rawbytes.Target // the same, if they are their bytes
+	keyBytes, valueBytes rawbytes.Target // views of key and value, if they are raw bytes
 }
 
 func (s *source) newDecodeBuffers() decodeBuffers {
@@ -181,7 +181,7 @@ func (s *source) run() error {
 	raw := s.env.Current().Raw
 	plan.OwnHeaders(raw, s.keepsHeaders)
 	r := s.record
-	if r.Headers = raw.Headers; s.deletes { // a trace may have changed the headers since
+	if r.Headers = raw.Headers; s.deletes { // tracing may have changed the headers since decode
 		return s.tombstones.next(r)
 	}
 	return s.next(r)
@@ -218,7 +218,7 @@ func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, er
 	return true, s.next(Record{Key: to.key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
 }
 
-// key decodes a key into its place.
+// key decodes a key into to.
 func (s *source) key(to *decodeBuffers, src []byte) error {
 	if s.plainKeys {
 		if short := s.shortKeys.Copy(src); short != nil {
@@ -235,7 +235,7 @@ func (s *source) key(to *decodeBuffers, src []byte) error {
 	return nil
 }
 
-// value decodes a value into its place, and returns that. It returns nil for a row that is deleted.
+// value decodes a value into to, and returns a pointer to it. It returns nil for a deleted row.
 func (s *source) value(to *decodeBuffers, src []byte) (any, error) {
 	if s.rows && src == nil {
 		return nil, nil
@@ -246,20 +246,20 @@ func (s *source) value(to *decodeBuffers, src []byte) (any, error) {
 	if s.valuePointers.Into(to.value, src) {
 		s.keep()
 	}
-	if s.rows && s.values.IsNull(to.value) { // JSON has a null as text, too
+	if s.rows && s.values.IsNull(to.value) { // such as the JSON text null
 		return nil, nil
 	}
 	return to.value, nil
 }
 
-// undecodable names the part of a record in a serde's error, which may point into it.
+// undecodable wraps a serde's error. The error may point into the fetch buffer, so buffers are no longer reused.
 func (s *source) undecodable(part string, err error) error {
 	s.keep()
 	return fmt.Errorf("decode the %s: %w", part, err)
 }
 
 func (s *source) keep() {
-	if !s.keeps.Load() { // a store for each record would move the cache line between workers
+	if !s.keeps.Load() { // an atomic store per record would bounce the cache line between workers
 		s.keeps.Store(true)
 	}
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
 )
 
-// planCopies decides which strings and bytes need no allocation of their own, by the [plan.Use] of the steps behind s.
+// planCopies decides which strings and byte slices need no allocation of their own, from the [plan.Use] of the
+// downstream operators.
 func (s *source) planCopies() {
 	s.plainKeys, s.plainValues = s.keys.Traits().DecodesVerbatim, s.values.Traits().DecodesVerbatim
 	s.keepsHeaders = s.node.HeadersKept()
-	if s.node.Extracts { // the program sees each record
+	if s.node.Extracts { // the program's time function sees each record
 		return
 	}
 	s.viewsValues = s.plainValues && !s.rows && s.node.ValuesUnread()
@@ -22,12 +23,13 @@ func (s *source) planCopies() {
 	}
 }
 
-// borrowsHeaders reports whether the steps get copies of the headers, or need none.
+// borrowsHeaders reports whether the operators either receive copies of the headers or need none.
 func (s *source) borrowsHeaders() bool {
 	return !s.node.Extracts && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
 }
 
-// wipingKeys wipes each key after its steps, so that tests show a step that keeps a key against its [plan.Use].
+// wipingKeys wipes each key after its record is processed, so that tests catch an operator that retains a key against
+// its [plan.Use].
 func wipingKeys(key any, next Entry) Entry {
 	target := rawbytes.TargetOf(key)
 	return func(r Record) error {

@@ -15,17 +15,17 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// describeKeys notes what the type of its keys says of a source or a sink.
+// describeKeys records whether a source or sink is keyless or windowed, from its key type.
 func describeKeys(n *plan.Node, key reflect.Type) {
 	n.Keyless, n.Windowed = key == reflect.TypeFor[topic.NoKey](), n.KeySuffix > 0 || Windowed(key)
 }
 
-// Windowed reports whether key is the type of a window's key.
+// Windowed reports whether key is one of the key types of package window.
 func Windowed(key reflect.Type) bool {
 	return key.PkgPath() == reflect.TypeFor[window.TimeSpec]().PkgPath()
 }
 
-// DeclarePartitioner notes the partitioner that the program has declared for a source, if any.
+// DeclarePartitioner records the partitioner that the program has declared for a source, if any.
 func DeclarePartitioner(g *plan.Graph, source *plan.Node, declared topic.Partitioner) {
 	p := partitioning.Partitioner(declared)
 	if p != "" && p != partitioning.Custom && !slices.Contains(partitioning.Known[:], p) {
@@ -34,15 +34,15 @@ func DeclarePartitioner(g *plan.Graph, source *plan.Node, declared topic.Partiti
 	source.Partitioner = p
 }
 
-// zeroKey returns [plan.Node.ZeroKey] for a source. Encodings with different names may write the same bytes, so a
-// sample tells more than a name.
+// zeroKey returns [plan.Node.ZeroKey] for a source. Serdes with different names may write the same bytes, so an encoded
+// sample is a better comparison than the name.
 func zeroKey(keys serde.Untyped, internal bool) func() []byte {
 	return sync.OnceValue(func() []byte {
 		defer func() { _ = recover() }() // a serde need not work on a zero value
 		switch {
-		case keys.Link() != nil: // encoding would ask the registry
+		case keys.Link() != nil: // encoding would call the registry
 			return []byte("with a schema")
-		case Windowed(keys.Type.Reflect()) && keys.Suffix == 0 && !internal: // its writer may have placed it by the key alone
+		case Windowed(keys.Type.Reflect()) && keys.Suffix == 0 && !internal: // its producer may have partitioned by the inner key
 			return nil
 		}
 		b, err := keys.Encode(someKey(keys.Type))
@@ -53,7 +53,7 @@ func zeroKey(keys serde.Untyped, internal bool) func() []byte {
 	})
 }
 
-// someKey returns a pointer to the zero key, or for an optional key the zero value that it can hold.
+// someKey returns a pointer to the zero key. An optional key is set to hold a zero value.
 func someKey(t serde.Type) any {
 	key := t.New()
 	switch v := reflect.ValueOf(key).Elem(); {
@@ -69,7 +69,7 @@ func someKey(t serde.Type) any {
 func ownKey(keys serde.Untyped) func([]byte) []byte {
 	return func(src []byte) (own []byte) {
 		defer func() {
-			if recover() != nil { // the task reports what is wrong with the record
+			if recover() != nil { // the task reports the bad record
 				own = src
 			}
 		}()

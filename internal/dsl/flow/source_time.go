@@ -10,18 +10,18 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Timing says where the records of a source get their event time. With neither function it is their timestamp.
+// Timing says where a source's records get their event time. If neither function is set, it is the record timestamp.
 type Timing struct {
-	// By is the source's own function, which overrides Field. It gives ms since the Unix epoch, negative to
-	// drop the record. partitionTime is the highest time before it in its partition, or -1.
+	// By overrides Field. It returns ms since the Unix epoch, or a negative number to drop the record. partitionTime is
+	// the highest earlier time in the record's partition, or -1.
 	By func(r Record, partitionTime int64) int64
-	// Field never gets a null. Declared also says that the program relies on the timestamps.
+	// Field is never called with a null. Declared also says that the program relies on the timestamps.
 	topic.EventTime
 }
 
 func (t *Timing) extracts() bool { return t.By != nil || t.Field != nil }
 
-// describe notes the timing in the node of a source. partial says that the source does not decode all records.
+// describe records the timing in a source node. partial says that the source does not decode all records.
 func (t *Timing) describe(n *plan.Node, partial bool) {
 	n.Extracts, n.DeclaresTime = t.extracts(), t.Declared || t.extracts()
 	if t.By == nil && !partial {

@@ -9,10 +9,11 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// tombstones is where a source sends the tombstones that its value type cannot carry. With neither field set, it drops them.
+// tombstones is the route of the tombstones that a source's value type cannot represent. If neither field is set, they
+// are dropped.
 type tombstones struct {
 	next    Entry
-	blocked error // why they cannot reach a table, or another operator that could use them
+	blocked error // why they cannot reach an operator that needs them
 }
 
 func tombstonesOf(env plan.Env, g *plan.Graph, source *plan.Node, types Types) tombstones {
@@ -37,7 +38,7 @@ func writesTombstones(sink *plan.Node, keys serde.Untyped) {
 	}
 }
 
-// TakesTombstones makes the last node of s, whose records are the rows of a table, a target of tombstones.
+// TakesTombstones makes the last node of s receive tombstones. Its records must be the rows of a table.
 func (s Stream) TakesTombstones() {
 	s.Node.Delete = func(env plan.Env, outs []any) any { return Fan(env, s.Node, s.Types, outs) }
 }

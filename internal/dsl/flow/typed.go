@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Operators that keep records, or hand them to the program, work with typed records. The functions here convert at their
-// edges. Programs compile them only for the operators that they use.
+// Operators that retain records, or pass them to the program, work with typed records. The functions here convert at
+// their inputs and outputs. Programs compile them only for the operators that they use.
 
 // Next is an [Entry] for typed records.
 type Next[K, V any] = func(processor.Record[K, V]) error
@@ -33,7 +33,7 @@ func Row[V any](p any) (row opt.V[V]) {
 	return row
 }
 
-// Pointer undoes Row.
+// Pointer is the inverse of Row.
 func Pointer[V any](row *opt.V[V]) any {
 	if !row.OK {
 		return nil
@@ -53,7 +53,7 @@ func TakeChanges[K, V any](entry Next[K, Change[V]]) Entry {
 	}
 }
 
-// Send returns the way on for typed records. It returns nil for nil.
+// Send wraps next so that it accepts typed records. It returns nil if next is nil.
 func Send[K, V any](next Entry) Next[K, V] {
 	if next == nil {
 		return nil
@@ -88,13 +88,13 @@ func Then[K, V, K2, V2 any](s Stream, op, name string, build func(env plan.Env, 
 	}, stores...)
 }
 
-// KeySerde is [Stream.KeySerde] with its type.
+// KeySerde is the typed form of [Stream.KeySerde].
 func KeySerde[K any](s Stream, what string) serde.Serde[K] { return serde.Restore[K](s.KeySerde(what)) }
 
-// ValueSerde is [Stream.ValueSerde] with its type.
+// ValueSerde is the typed form of [Stream.ValueSerde].
 func ValueSerde[V any](s Stream, what string) serde.Serde[V] {
 	return serde.Restore[V](s.ValueSerde(what))
 }
 
-// NullValue tells a value of s that is the null of its type; nil if the type has none.
+// NullValue returns a function that recognizes the null values of s, or nil if V has no null.
 func NullValue[V any](s Stream) func(V) bool { return serde.Restore[V](s.Nulls()).IsNull }

@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// CheckWindowSizes notes an error if the sides of a join, whose key encodings have the names left and right, have time windows
-// of different sizes. An encoded key has only the start of its window, so they would meet wherever they start together.
+// CheckWindowSizes reports a topology error if the sides of a join have time windows of different sizes. left and right
+// are the names of their key serdes. An encoded key holds only its window's start, so different windows with the same
+// start would match.
 func CheckWindowSizes(t *processor.Topology, left, right string) {
 	if l, r := windowSize(left), windowSize(right); l != 0 && r != 0 && l != r {
 		plan.GraphOf(t).Fail(plan.Site(), "the sides of the join have windows of different sizes, %s and %s, so their keys are never equal: "+
@@ -20,7 +21,8 @@ func CheckWindowSizes(t *processor.Topology, left, right string) {
 	}
 }
 
-// windowSize returns the size in the name of an encoding of window.Keys, as window.TimeSpec.Size has it, and 0 for other names.
+// windowSize parses the window size from the name of a window.Keys serde, as window.TimeSpec.Size would return it. It
+// returns 0 for other names.
 func windowSize(keys string) time.Duration {
 	if !strings.HasPrefix(keys, "window(") {
 		return 0

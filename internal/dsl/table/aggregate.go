@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// Aggregate adds an aggregation of a grouped stream with a store of that name.
-// It is what the methods of kstream.Grouped stand on. A result's timestamp is
-// the highest of the values that went into it.
+// Aggregate adds an aggregation of a grouped stream without windows, with a store of that name. A result has the
+// highest timestamp of the values that went into it.
 func Aggregate(in flow.Stream, op, name string, updater Updater, options *Options) *Table {
 	o := *options
 	what := fmt.Sprintf("store %q", name)
@@ -28,8 +27,8 @@ func Aggregate(in flow.Stream, op, name string, updater Updater, options *Option
 	}
 	def := addKeyValueStore(in.T, name, in.Key.Codec(keys), updater.Result.Codec(values))
 	sums := addExactSums(in.T, name, keys.Suffix, updater.Exact != nil)
-	need, later := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
-	withExpiry := addExpiry(in, def, updater.Result, o.Expire, later)
+	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
+	withExpiry := addExpiry(in, def, updater.Result, o.Expire, pending)
 	out := in.ThenDirect(op, name, in.With(updater.Result), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		a := newAggregation(env, n, in, keys, updater, sums)
 		a.store, a.next = storeOf(env, name), updater.sharing(next)
@@ -37,11 +36,11 @@ func Aggregate(in flow.Stream, op, name string, updater Updater, options *Option
 			key, results := in.Key.New(), flow.Guard(env, n, a.next)
 			env.AtCommit(n, func() error { return a.emitDirty(key, need, results) })
 		}
-		tells := emitsEachUpdate(o.Emit, n, 0)
-		if !tells {
-			a.next = later.keeper(env)
+		emitsEach := emitsEachUpdate(o.Emit, n, 0)
+		if !emitsEach {
+			a.next = pending.keeper(env)
 		}
-		a.updater = updater.forTask(env, n, later.kept() || tells && !onlyBuffered(n) && updater.exposes(n, need))
+		a.updater = updater.forTask(env, n, pending.kept() || emitsEach && !onlyBuffered(n) && updater.exposes(n, need))
 		return a.process
 	}, append([]*plan.Store{def}, sums...)...)
 	out.Keys, out.Node.Use = keys, updater.use(keys, o.Emit)
@@ -50,22 +49,22 @@ func Aggregate(in flow.Stream, op, name string, updater Updater, options *Option
 	if sums != nil && o.Expire.OK {
 		expireExactSums(table, keys, sums)
 	}
-	return later.watch(table, out.Node)
+	return pending.watch(table, out.Node)
 }
 
-// An aggregation is that of one task.
+// An aggregation is an Aggregate operator in one task.
 type aggregation struct {
 	here      flow.Place
 	env       plan.Env
 	node      *plan.Node
 	updater   Updater
-	nullKey   func(any) bool // nil where the keys have no null
-	nullValue func(any) bool // the same for values
-	sums      *exactSums     // nil: the steps do not round
-	old, now  any            // places of results
+	nullKey   func(any) bool // nil if the key type has no null
+	nullValue func(any) bool // nil if the value type has no null
+	sums      *exactSums     // nil if the updater does not round
+	old, now  any            // reused buffers for results
 
 	store *state.KeyValueCore
-	next  flow.Entry // nil: nothing is sent on
+	next  flow.Entry // nil if updates are not forwarded
 }
 
 func newAggregation(env plan.Env, n *plan.Node, in flow.Stream, keys serde.Untyped, updater Updater, sums []*plan.Store) *aggregation {
@@ -75,7 +74,7 @@ func newAggregation(env plan.Env, n *plan.Node, in flow.Stream, keys serde.Untyp
 	}
 }
 
-// drops counts a record with a null key or value, and reports whether r is one.
+// drops reports whether r has a null key or value, and counts it as dropped if so.
 func (a *aggregation) drops(r *flow.Record) bool {
 	switch {
 	case a.nullKey != nil && a.nullKey(r.Key):
@@ -88,7 +87,7 @@ func (a *aggregation) drops(r *flow.Record) bool {
 	return true
 }
 
-// result returns the result after r, or nil. lent says that others may hold the old one.
+// result returns the result after r, or nil to delete the row. lent says that other operators may still hold old.
 func (a *aggregation) result(r *flow.Record, old any, lent bool) (_ any, err error) {
 	var ok bool
 	if a.sums == nil {
@@ -124,8 +123,8 @@ func (a *aggregation) process(r flow.Record) error {
 	return a.next(r)
 }
 
-// emitDirty sends on the latest result of each key that the open layer has
-// changed, with what it was at the last commit if anyone needs that. key is a place for keys.
+// emitDirty emits the latest result of each key that has changed since the last commit. If an operator needs old
+// values, the change includes the result at that commit. key is a buffer for keys.
 func (a *aggregation) emitDirty(key any, need *oldValueNeed, next flow.Entry) error {
 	return a.store.EachDirty(key, func(e *state.Entry) error {
 		r := flow.Record{Key: key, Value: flow.Keep(a.updater.Result, a.now, a.store.Value(e)), Timestamp: e.Timestamp}

@@ -8,14 +8,14 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// longestClockChange bounds how much longer a change of a clock makes a calendar window, in ms.
+// longestClockChange is the most that a time zone's clock change can lengthen a calendar window, in ms.
 const longestClockChange = int64(24 * time.Hour / time.Millisecond)
 
-// neededByCalendar is how long after its start a calendar window may take records, in ms.
+// neededByCalendar returns how long after its start a calendar window may accept records, in ms.
 func neededByCalendar(spec windowspec.Time) int64 { return spec.RetentionMs() + longestClockChange }
 
-// A calendar finds calendar windows in one task. It remembers the last two, so that the time zone is not consulted per
-// record, during a grace period either.
+// A calendar finds calendar windows in one task. It caches the last two, so that it need not consult the time zone for
+// each record, even during a grace period.
 type calendar struct {
 	spec   windowspec.Time
 	recent [2]struct{ start, end int64 }
@@ -34,7 +34,7 @@ func (c *calendar) bounds(at int64) (start, end int64) {
 	return start, end
 }
 
-// lastEnded returns the latest time whose window ends at closed or before. It is negative if there is none.
+// lastEnded returns the latest time whose window ends at or before closed. It is negative if there is none.
 func (c *calendar) lastEnded(closed int64) int64 {
 	if closed < 0 {
 		return closed

@@ -13,7 +13,7 @@ import (
 
 var errChange = fmt.Errorf("change of a row: %w", state.ErrDamaged)
 
-// changeSerde encodes changes of rows in a repartition topic, each value as package packed has it:
+// changeSerde encodes the changes of rows for a repartition topic. Each value is written by rowcodec.AppendValue:
 //
 //	old | new
 func changeSerde[V any](values serde.Serde[V]) serde.Serde[flow.Change[V]] {

@@ -8,21 +8,21 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A closeScanner says when an operator that emits on close looks for what has closed. It
-// follows maybeForwardFinalResult of Kafka Streams.
+// A closeScanner decides when an operator that emits on close scans its store for closed windows. It follows
+// maybeForwardFinalResult of Kafka Streams.
 type closeScanner struct {
 	env plan.Env
-	// done is the time of the last look: what closed by then was sent on. NoTime before
-	// the first. It is committed, so that a restart neither skips a window nor sends one
-	// twice.
+	// done is the event time of the last scan, or NoTime before the first. Windows that closed by then have been
+	// emitted. It is committed, so that a restart neither skips a window nor emits one twice.
 	done *int64
-	next int64 // the wall time before which there is no look
+	next int64 // the earliest wall-clock time of the next scan
 }
 
-// newCloseScanner takes up where the last look went. Where that is not known, though the
-// store has seen a time, results were sent on in another mode, or offsets were set by
-// somebody else: then what has closed by seen, the store's time, counts as sent on. grace is
-// how long results wait beyond their last moment.
+// newCloseScanner resumes from the last committed scan. seen is the highest time that the store has seen, and grace is
+// how long a window stays open after its end.
+//
+// If the store has seen a time but no scan is committed, then results were emitted in another mode, or the offsets were
+// set externally. The windows that had closed by seen then count as emitted.
 func newCloseScanner(env plan.Env, name string, seen, grace int64) closeScanner {
 	c := closeScanner{env: env, done: env.Observed(&plan.Node{Name: plan.Emitted(name)})}
 	if *c.done == plan.NoTime && seen != state.NoTime {
@@ -31,7 +31,7 @@ func newCloseScanner(env plan.Env, name string, seen, grace int64) closeScanner 
 	return c
 }
 
-// closingRows describes the rows of a store of windows, which the step needs until doneAfter past their time.
+// closingRows describes the rows of a window store. The operator needs a row until doneAfter past the row's time.
 func closingRows(name string, suffix int, o Options, doneAfter int64) plan.Rows {
 	rows := plan.Rows{Suffix: suffix}
 	if o.Emit == window.OnClose {
@@ -43,7 +43,7 @@ func closingRows(name string, suffix int, o Options, doneAfter int64) plan.Rows 
 	return rows
 }
 
-// before gives the time that lies so long before the last look, NoTime if there was none.
+// before returns the time of the last scan minus length, or NoTime if there was no scan.
 func (c *closeScanner) before(length int64) int64 {
 	if *c.done == plan.NoTime {
 		return state.NoTime
@@ -51,8 +51,8 @@ func (c *closeScanner) before(length int64) int64 {
 	return *c.done - length
 }
 
-// upTo returns the time up to which windows are closed, if by the grace period that is at. Those that were sent on stay so,
-// also if a new version of the program has a longer one.
+// upTo returns the time up to which windows are closed, given the time at that follows from the grace period. Emitted
+// windows stay closed, even if a new version of the program has a longer grace period.
 func (c *closeScanner) upTo(at int64) int64 {
 	if c.done == nil {
 		return at
@@ -60,7 +60,8 @@ func (c *closeScanner) upTo(at int64) int64 {
 	return max(at, *c.done)
 }
 
-// beginScan tells whether there is a look at the time to. Only those after a record keep the interval.
+// beginScan reports whether the caller should scan up to the time to, and records the scan if so. Only scans that a
+// record triggers are limited by the emit interval.
 func (c *closeScanner) beginScan(to int64, afterRecord bool) bool {
 	if interval := c.env.EmitInterval(); interval > 0 && afterRecord {
 		now := c.env.WallTime()

@@ -19,12 +19,11 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// AggregateCount adds an aggregation of a grouped stream over windows of records, with
-// a store of that name. It is what the methods of kstream.CountWindowed stand on.
+// AggregateCount adds an aggregation of a grouped stream over count windows, with a store of that name.
 //
-// With merge, and where windows overlap and only complete ones are sent on, the store has a
-// result for each pane, as large as all windows can be put together from; a record then
-// changes one of them. Without it there is a result for each window.
+// If the aggregates can be merged, the windows overlap and only complete windows are emitted, the store holds one
+// aggregate per pane: the largest slice of records that every window is a multiple of. A record then updates one pane.
+// Otherwise the store holds one aggregate per window.
 func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.Count, updater Updater, merge Merging[A], options *Options) *Table {
 	o := *options
 	what := fmt.Sprintf("store %q", name)
@@ -33,7 +32,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
 	o.reject(in.T, "count windows", "Versioned", "Expire")
 	if o.Retention != 0 {
-		plan.GraphOf(in.T).Fail(plan.Site(), "%s: a retention is for windows of time; a count window is kept until it is complete", what)
+		plan.GraphOf(in.T).Fail(plan.Site(), "%s: a retention applies only to time windows and sessions; a count window is kept until it is complete", what)
 	}
 	unit := int64(0)
 	if merge.Join != nil && o.Emit == window.OnClose && spec.Step() < spec.Size() {
@@ -79,7 +78,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 	}, def)
 	out.Keys, out.Node.Use = serde.Erase(window.CountKeys(keys)), updater.use(untypedKeys, o.Emit)
 	out.Node.Untimely = o.Emit == window.OnCommit
-	if out.Node.DelayMs = spec.OrAfterMs(); spec.OrAfterMs() != 0 { // timers keep their keys
+	if out.Node.DelayMs = spec.OrAfterMs(); spec.OrAfterMs() != 0 { // timers retain their keys
 		out.Node.Use.BorrowsKeys = false
 	}
 	return &Table{changes: out, values: results, old: need, oldUnreliable: o.Emit == window.OnCommit, windowRows: true}
@@ -87,41 +86,42 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 
 // A countAggregation is an aggregation over count windows in one task.
 //
-// Windows of a key have numbers from 0, records too: window w begins with record
-// w*every. What is kept are pieces, by number: a result for each window, or, with a
-// unit, for each pane of that many records. Functions of the program are called before
-// a record changes anything: one that fails leaves the state as it was.
+// The windows and the records of a key are numbered from 0, and window w starts with record w*every. The store holds
+// numbered pieces. A piece is the aggregate of one window or, if unit is not 0, of one pane of unit records. Each key
+// also has a head row with its counters.
+//
+// The program's functions run before a record changes any state, so a function that fails leaves the state unchanged.
 type countAggregation[K, A any] struct {
 	here                       flow.Place
 	env                        plan.Env
 	node                       *plan.Node
-	nullKey                    func(K) bool   // nil where K has no null
-	nullValue                  func(any) bool // nil where V has no null
-	ownKey                     K              // a copy of a key that was borrowed
+	nullKey                    func(K) bool   // nil if K has no null
+	nullValue                  func(any) bool // nil if the value type has no null
+	ownKey                     K              // a copy of a borrowed key
 	size, every, unit, orAfter int64
-	length                     int64 // records from the beginning of one piece to that of the next
+	length                     int64 // records from the start of one piece to the start of the next
 	updater                    typedUpdater[A]
 	merge                      *panes.Merger[A]
-	merged                     *panes.Cache[A] // nil: each result reads all its panes
-	nests                      bool            // results are made of merged panes
+	merged                     *panes.Cache[A] // nil if each result reads all its panes
+	nests                      bool            // results are built from cached merges of panes
 	keys                       serde.Serde[K]
 	plainKeys                  bool   // a key is its own encoding
-	encoded                    []byte // a key; reused
+	encoded                    []byte // an encoded key; reused
 	emit                       window.EmitMode
 	store                      *state.KeyValueStore[countKey[K], countRow[A]]
 	next                       flow.Next[window.CountKey[K], flow.Change[A]]
 	finish                     flow.Next[window.CountKey[K], int64]
-	changes                    []pieceChange[A] // of the record in hand
-	timers                     *timers.Queue[K] // of keys, if windows end in time
+	changes                    []pieceChange[A] // made by the current record
+	timers                     *timers.Queue[K] // one per key, if windows time out
 	clock                      *plan.Clock
 	chunks                     plan.Portions
 }
 
-// A pieceChange is what a record makes of a piece.
+// A pieceChange is the effect of one record on one piece.
 type pieceChange[A any] struct {
 	number, start int64
 	old, value    opt.V[A]
-	timestamp     int64 // the highest of its records
+	timestamp     int64 // the highest of the piece's records
 }
 
 func (ch *pieceChange[A]) row() countRow[A] { return countRow[A]{start: ch.start, value: ch.value} }
@@ -156,8 +156,8 @@ func (c *countAggregation[K, A]) process(r *flow.Record) error {
 	return c.count(r, cell, now)
 }
 
-// onlyPiece returns the cell of a piece if the key's next record does nothing but change that one, as most do: it begins
-// and ends no window, sets no timer, and is not sent on. Else it returns nil.
+// onlyPiece is the fast path for most records. It returns the cell of a piece if the key's next record only updates
+// that piece: the record starts and ends no window, sets no timer, and emits nothing. Otherwise it returns nil.
 func (c *countAggregation[K, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]] {
 	if c.emit == window.OnUpdate || c.orAfter > 0 && head.timer == 0 || head.count+1 == head.oldest*c.every+c.size {
 		return nil
@@ -171,7 +171,7 @@ func (c *countAggregation[K, A]) onlyPiece(head *countRow[A]) *state.Cell[countR
 	return nil
 }
 
-// count takes any record into its windows. cell is that of its key's head.
+// count adds a record to its windows, in the general case. cell is the cell of the key's head.
 func (c *countAggregation[K, A]) count(r *flow.Record, cell *state.Cell[countRow[A]], now int64) (err error) {
 	head, headCell := cell.Value, c.store.Bookmark(cell)
 	if err := c.take(r, &head, now); err != nil {
@@ -203,7 +203,7 @@ func (c *countAggregation[K, A]) count(r *flow.Record, cell *state.Cell[countRow
 		return c.update(r)
 	case !result.Value.OK:
 		return nil
-	case c.node.Use.BorrowsKeys: // the steps behind may keep the key
+	case c.node.Use.BorrowsKeys: // downstream operators may retain the key
 		c.ownKey = w.Key
 		rawbytes.TargetOf(&c.ownKey).Set(rawbytes.Clone(rawbytes.Bytes(&c.ownKey)))
 		w.Key = c.ownKey
@@ -213,8 +213,8 @@ func (c *countAggregation[K, A]) count(r *flow.Record, cell *state.Cell[countRow
 	})
 }
 
-// head returns the cell of a key's head, at the time now. One whose timer is due, and was not
-// found, comes from a commit that was not finished.
+// head returns the cell of a key's head at the time now. If the head's timer is overdue, an unfinished commit has lost
+// the timer row, and head settles the key first.
 func (c *countAggregation[K, A]) head(key K, now int64) (cell *state.Cell[countRow[A]], err error) {
 	if c.plainKeys {
 		c.encoded = append(append(c.encoded[:0], countHead), rawbytes.Bytes(&key)...)
@@ -231,7 +231,7 @@ func (c *countAggregation[K, A]) head(key K, now int64) (cell *state.Cell[countR
 	return c.store.Cell(countKey[K]{kind: countHead, key: key})
 }
 
-// take puts what r makes of its pieces into changes.
+// take computes the effect of r on its pieces, into c.changes.
 func (c *countAggregation[K, A]) take(r *flow.Record, head *countRow[A], now int64) error {
 	c.changes = c.changes[:0]
 	first, last := head.oldest, head.count/c.every
@@ -254,7 +254,8 @@ func (c *countAggregation[K, A]) take(r *flow.Record, head *countRow[A], now int
 	return nil
 }
 
-// pieceCell returns the cell of a piece, and notes it in the head: most records change the same piece as the one before.
+// pieceCell returns the cell of a piece, and bookmarks it in the head: most records update the same piece as the
+// previous one.
 func (c *countAggregation[K, A]) pieceCell(key K, head *countRow[A], number int64) (cell *state.Cell[countRow[A]], err error) {
 	if number == head.newestAt {
 		if cell := c.store.Bookmarked(head.newest); cell != nil {
@@ -262,7 +263,7 @@ func (c *countAggregation[K, A]) pieceCell(key K, head *countRow[A], number int6
 		}
 	}
 	place := countKey[K]{kind: countPiece, at: number, key: key}
-	if head.count == number*c.length { // its first record
+	if head.count == number*c.length { // the piece's first record
 		cell, err = c.store.NewCell(place)
 	} else {
 		cell, err = c.store.Cell(place)
@@ -273,7 +274,7 @@ func (c *countAggregation[K, A]) pieceCell(key K, head *countRow[A], number int6
 	return cell, err
 }
 
-// write stores the pieces of the record in hand, drops the oldest window if it is full, and brings head up to date.
+// write stores the pieces that the current record has changed, drops the oldest window if it is full, and updates head.
 func (c *countAggregation[K, A]) write(key K, head *countRow[A], full bool, now int64) error {
 	changes := c.changes
 	if last, cell := len(changes)-1, c.store.Bookmarked(head.newest); last >= 0 && cell != nil {
@@ -298,7 +299,7 @@ func (c *countAggregation[K, A]) write(key K, head *countRow[A], full bool, now 
 	return nil
 }
 
-// drop removes the pieces that no window after w has.
+// drop removes the pieces of window w that no later window uses.
 func (c *countAggregation[K, A]) drop(key K, w, now int64) error {
 	first, end := w, w+1
 	if c.unit > 0 {
@@ -312,7 +313,7 @@ func (c *countAggregation[K, A]) drop(key K, w, now int64) error {
 	return nil
 }
 
-// update sends on what the record in hand has made of each window that it is in.
+// update emits the new result of each window that contains the current record.
 func (c *countAggregation[K, A]) update(r *flow.Record) error {
 	for _, ch := range c.changes {
 		if !ch.old.OK && !ch.value.OK {
@@ -329,8 +330,8 @@ func (c *countAggregation[K, A]) update(r *flow.Record) error {
 	return nil
 }
 
-// emitDirty sends on the latest result of each window that the open layer has changed
-// and that is not complete: what is complete was sent when it was.
+// emitDirty emits the latest result of each incomplete window that has changed since the last commit. Complete windows
+// were emitted when they completed.
 func (c *countAggregation[K, A]) emitDirty() error {
 	return c.store.EachDirty(func(p countKey[K], cell *state.Cell[countRow[A]]) error {
 		if p.kind != countPiece || !cell.OK || !cell.Value.value.OK {

@@ -9,18 +9,20 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A Merging tells how the panes of a count window become its result, for the DSL packages of this module.
+// A Merging defines how the panes of a count window are merged into its result.
 type Merging[A any] struct {
-	// Join merges aggregates in their order. It leaves them as they were, and does not keep the slice. nil: there are no panes.
+	// Join merges aggregates in order. It neither modifies them nor retains the slice. If Join is nil, no panes are
+	// used.
 	Join func([]A) A
-	// Nests is true if Join may get its own results.
+	// Nests is true if Join accepts its own results as input.
 	Nests bool
 }
 
-// The numbers of windows of a record from which panes are worth keeping beside the store, and merged ones.
+// The number of windows per record from which it pays to cache panes, and from which it pays to cache merges of panes
+// too.
 const minOverlapToCache, minOverlapToNest = 4, 16
 
-// enablePaneCache has the aggregation keep single and merged panes, within the memory of its store.
+// enablePaneCache caches single and merged panes, within the memory budget of the store.
 func (c *countAggregation[K, A]) enablePaneCache(store *state.KeyValueCore, rows serde.Serde[countRow[A]]) {
 	var encoded []byte
 	c.merged = panes.NewCache(c.merge, store.Reserve, func(a A) int {
@@ -29,7 +31,7 @@ func (c *countAggregation[K, A]) enablePaneCache(store *state.KeyValueCore, rows
 	})
 }
 
-// span gives the numbers of the pieces of a window, of a key with count records.
+// span returns the numbers of the first and last piece of window w, for a key with count records.
 func (c *countAggregation[K, A]) span(w, count int64) (first, last int64) {
 	if c.unit == 0 {
 		return w, w
@@ -37,7 +39,7 @@ func (c *countAggregation[K, A]) span(w, count int64) (first, last int64) {
 	return w * c.every / c.unit, (min(w*c.every+c.size, count) - 1) / c.unit
 }
 
-// result returns a window as the record in hand leaves it.
+// result returns the aggregate of window w, including the current record.
 func (c *countAggregation[K, A]) result(key K, w, count int64) (_ panes.Part[A], err error) {
 	first, last := c.span(w, count)
 	if c.unit == 0 {
@@ -57,7 +59,7 @@ func (c *countAggregation[K, A]) result(key K, w, count int64) (_ panes.Part[A],
 	return c.merged.Each(c.encoded, span, read)
 }
 
-// piece reads a piece as the record in hand leaves it. It is empty if the commit that wrote it was not finished.
+// piece returns a piece, including the current record. It is empty if the commit that wrote it did not finish.
 func (c *countAggregation[K, A]) piece(key K, number int64) (panes.Part[A], error) {
 	for i := range c.changes {
 		if ch := &c.changes[i]; ch.number == number {
@@ -71,7 +73,7 @@ func (c *countAggregation[K, A]) piece(key K, number int64) (panes.Part[A], erro
 	return panes.Part[A]{Value: row.value, Start: row.start, Timestamp: timestamp}, nil
 }
 
-// forgetMerged is called when a key is forgotten: its next pane has the number 0 again.
+// forgetMerged drops the cached panes of a key whose state is deleted: its pane numbers start again at 0.
 func (c *countAggregation[K, A]) forgetMerged(key K) (err error) {
 	if c.merged != nil {
 		c.encoded, err = c.keys.Append(c.encoded[:0], key)

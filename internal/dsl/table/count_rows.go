@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// The rows of a store of count windows, in their order:
+// The rows of a count window store, in key order:
 //
 //	timer: 0 | time, the latest first, 8 bytes | key    -> 0
 //	head:  1 | key                                      -> 1 | size, step, unit, count, oldest, timer, start: varints
 //	piece: 2 | key | number 8 bytes                     -> 2 | start varint | 0, 1 or 2 | value
 //
-// A commit writes them in this order, and one that was not finished leaves the first
-// of them in the changelog: timers that find nothing to do, heads without their newest
-// pieces, but no key without a timer. Pieces without a head are overwritten when their key gets as far.
+// A commit writes them in this order, so an unfinished commit leaves a prefix of them in the changelog. There may be
+// timers with nothing to do, and heads without their newest pieces, but no key without a timer. Pieces without a head
+// are overwritten when their key reaches their number.
 const (
 	countTimer = iota
 	countHead
@@ -32,22 +32,22 @@ const (
 // A countKey is the key of a row.
 type countKey[K any] struct {
 	kind byte
-	at   int64 // of a timer its time, of a piece its number
+	at   int64 // the time of a timer, or the number of a piece
 	key  K
-	bare bool // a bound of a scan: there is no key
+	bare bool // a scan bound without a key
 }
 
 // A countRow is a row's value.
 type countRow[A any] struct {
-	// Of a head. A window is known by its number, from 0.
+	// The fields of a head. Windows are numbered from 0.
 	count  int64 // records of the key
 	oldest int64 // the first window that is not complete
-	timer  int64 // the time of the key's timer; 0: there is none
-	// Of a head, and not stored: the piece that the key's last record has changed.
+	timer  int64 // the time of the key's timer, or 0 for none
+	// Not stored: the piece that the key's last record changed.
 	newest   state.Bookmark
-	newestAt int64 // its number
+	newestAt int64 // the number of that piece
 
-	start int64 // of a piece: stream time at its first record; of a head: at that of the youngest window
+	start int64 // stream time at the first record of a piece; in a head, of the newest window
 	value opt.V[A]
 }
 
@@ -86,7 +86,7 @@ func countKeySerde[K any](keys serde.Serde[K]) serde.Serde[countKey[K]] {
 	}
 }
 
-// countPrefetchers returns the warmers of the heads of keys, and of their first pieces: most keys that are not cached have had
+// countPrefetchers returns prefetchers for the heads of keys and for their first pieces: most uncached keys have had
 // few records.
 func countPrefetchers(open state.Core) []state.Prefetcher {
 	s := state.KeyValueCoreOf(open)
@@ -100,7 +100,7 @@ const (
 	nullValue // the null of its type
 )
 
-// countRowSerde also tells when a store was kept by another rule.
+// countRowSerde returns the serde of the rows. Decoding fails if the store was written for other windows.
 func countRowSerde[A any](values serde.Serde[A], name string, spec windowspec.Count, unit int64) serde.Serde[countRow[A]] {
 	rule := [3]int64{spec.Size(), spec.Step(), unit}
 	return serde.Serde[countRow[A]]{
@@ -142,7 +142,7 @@ func countRowSerde[A any](values serde.Serde[A], name string, spec windowspec.Co
 					}
 				}
 				if kept != rule {
-					err = fmt.Errorf("store %q was kept for windows of %d records every %d, in pieces of %d, and is used for %v, in pieces of %d: "+
+					err = fmt.Errorf("store %q was written for windows of %d records every %d, in panes of %d, and is now used for %v, in panes of %d: "+
 						"give the aggregation another name, or reset the application", name, kept[0], kept[1], kept[2], spec, unit)
 				} else {
 					err = damagedUnless(len(rest) == 0 && r.valid(spec))
@@ -160,10 +160,10 @@ func countRowSerde[A any](values serde.Serde[A], name string, spec windowspec.Co
 	}
 }
 
-// maxCountNumber bounds what a row tells, so that sums of it do not overflow.
+// maxCountNumber limits the numbers in a row, so that their sums do not overflow.
 const maxCountNumber = 1 << 60
 
-// valid tells whether a head can be one: a key has no more open windows than overlap.
+// valid reports whether a decoded head is plausible: a key has no more open windows than can overlap.
 func (r countRow[A]) valid(spec windowspec.Count) bool {
 	for _, n := range [...]int64{r.oldest, r.timer, r.start} {
 		if n < 0 || n > maxCountNumber {
@@ -174,8 +174,8 @@ func (r countRow[A]) valid(spec windowspec.Count) bool {
 	return r.count > 0 && r.count < maxCountNumber && r.oldest <= begun+1 && begun-r.oldest <= spec.Size()/spec.Step()
 }
 
-func damagedUnless(sound bool) error {
-	if !sound {
+func damagedUnless(valid bool) error {
+	if !valid {
 		return fmt.Errorf("row of count windows: %w", state.ErrDamaged)
 	}
 	return nil

@@ -10,12 +10,11 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A key with count windows that end in time has one timer, which is not after the end
-// of its oldest open window, or, if all are complete, of the time of the youngest: then
-// the key is forgotten. It is not moved when that window is full, but when it is due.
+// If count windows time out, each key has one timer. It fires no later than the timeout of the key's oldest open
+// window. If all its windows are complete, it fires by the timeout of the newest, and the key's state is deleted. A
+// timer is moved when it fires, not when its window fills up.
 
-// expire completes the windows of all keys whose time is over, in the order of their
-// timers.
+// expire completes the timed-out windows of all keys, in timer order.
 func (c *countAggregation[K, A]) expire(now int64) error {
 	for {
 		timer, ok, err := c.timers.Take(now)
@@ -37,15 +36,14 @@ func (c *countAggregation[K, A]) expire(now int64) error {
 	}
 }
 
-// settle completes the windows of a key whose time is over, and sets its timer anew or
-// forgets it.
+// settle completes the timed-out windows of a key. It then sets the key's timer again, or deletes the key's state.
 func (c *countAggregation[K, A]) settle(key K, now int64) error {
-	c.changes = c.changes[:0] // of a record before
+	c.changes = c.changes[:0] // left from the previous record
 	head, _, ok, err := c.store.Get(countKey[K]{kind: countHead, key: key})
 	if err != nil || !ok {
 		return err
 	}
-	end := head.start + c.orAfter // of the youngest window
+	end := head.start + c.orAfter // the timeout of the newest window
 	for begun := (head.count + c.every - 1) / c.every; head.oldest < begun; head.oldest++ {
 		number, _ := c.span(head.oldest, head.count)
 		first, err := c.piece(key, number)
@@ -69,7 +67,7 @@ func (c *countAggregation[K, A]) settle(key K, now int64) error {
 	return c.putHead(key, head, end, now)
 }
 
-// finished sends on the result of a window whose time is over. The value of r is the number of its key's records.
+// finished emits the result of a timed-out window. The value of r is the key's record count.
 func (c *countAggregation[K, A]) finished(r processor.Record[window.CountKey[K], int64]) error {
 	result, err := c.result(r.Key.Key, r.Key.Index, r.Value)
 	if err != nil || !result.Value.OK {
@@ -80,7 +78,7 @@ func (c *countAggregation[K, A]) finished(r processor.Record[window.CountKey[K],
 	})
 }
 
-// putHead stores a key's head with a timer at end, or forgets the key.
+// putHead stores a key's head with a timer at end, or deletes it if end has passed.
 func (c *countAggregation[K, A]) putHead(key K, head countRow[A], end, now int64) error {
 	place := countKey[K]{kind: countHead, key: key}
 	if end <= now {
@@ -91,18 +89,17 @@ func (c *countAggregation[K, A]) putHead(key K, head countRow[A], end, now int64
 	return c.store.Put(place, head, now)
 }
 
-// setTimer sets the timer of a key.
 func (c *countAggregation[K, A]) setTimer(key K, at int64) {
 	c.timers.Add(at, 0, key)
 	c.clock.Before(at)
 }
 
-// saveTimer puts a timer into the store.
+// saveTimer writes a timer to the store.
 func (c *countAggregation[K, A]) saveTimer(at, _ int64, key K) error {
 	return c.store.Put(countKey[K]{kind: countTimer, at: at, key: key}, countRow[A]{timer: at}, c.clock.Now)
 }
 
-// countTimerKey returns the place of a key's timer. Without a key it is a bound.
+// countTimerKey returns the store key of a timer. With a nil key it returns a scan bound.
 func countTimerKey[K any](at int64, key *K) countKey[K] {
 	if key == nil {
 		return countKey[K]{kind: countTimer, at: at, bare: true}

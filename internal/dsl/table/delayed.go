@@ -10,20 +10,21 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A delayed is a table as a join with another table sees it. If the table runs ahead of the other one, its changes take a
-// [plan.Detour], and the join finds the rows of the changes that have come out of that. Only the keys pass the topic.
+// A delayed is one input of a table-table join. If the table runs ahead of the other input, its changes are delayed by
+// a [plan.Detour], and the join sees each row as of the last change that has come out of the detour. Only the keys go
+// through the detour's topic.
 type delayed struct{ earlier *EarlierRows }
 
 func delayedOf(t *Table) delayed { return delayed{EarlierRowsOf(t, "")} }
 
-// feed names the operator that gets the table's changes, and the node whose rows it looks up.
+// feed connects n, the operator that receives the table's changes, with other, the node whose rows n looks up.
 func (d delayed) feed(n, other *plan.Node) {
 	if n.LooksUp = other; d.earlier.table.reportsOldRows() {
 		n.Detour = d.detour
 	}
 }
 
-// rows returns the lookup of a task.
+// rows returns one task's lookup.
 func (d delayed) rows(env plan.Env) Lookup {
 	return d.earlier.rowsBy(env, (*rowhistory.Rows).First)
 }

@@ -16,30 +16,30 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// EarlierRows looks up the rows of a table as they were at the turn of the record in hand, also if the table runs ahead of
-// the operator. It is for the DSL packages of this module.
+// EarlierRows looks up the rows of a table for one operator, as they were at the current record's turn: its position in
+// the processing order. That differs from the present rows if the table runs ahead of the operator.
 type EarlierRows struct {
 	table *Table
 	name  string
 
-	// Once they are kept, by the table's parts:
+	// joined is set if the earlier rows are computed from those of other tables.
 	joined func(plan.Env) Lookup
-	// Or else:
+	// These are set if the earlier rows have a store of their own.
 	store  *plan.Store
 	keys   serde.Untyped
 	values serde.Untyped
 }
 
-// EarlierRowsOf returns those of a table for one operator. If they have to be kept, they are in the store <name>-earlier-rows.
-// The default name is that of the table's store.
+// EarlierRowsOf returns the earlier rows of t for one operator. If they need a store, it is <name>-earlier-rows. An
+// empty name means the name of the table's store.
 func EarlierRowsOf(t *Table, name string) *EarlierRows {
 	return &EarlierRows{table: t, name: name}
 }
 
-// reportsOldRows reports whether each change of the table comes at once, with the row that it has replaced.
+// reportsOldRows reports whether the table emits each change at once, with the row that the change replaced.
 func (t *Table) reportsOldRows() bool { return t.rows != nil && !t.emitsLate && !t.oldUnreliable }
 
-// ReadBy names the operator.
+// ReadBy declares n as the operator that reads the rows.
 func (e *EarlierRows) ReadBy(n *plan.Node) {
 	t := e.table
 	switch n.LooksUp = t.changes.Node; {
@@ -50,10 +50,10 @@ func (e *EarlierRows) ReadBy(n *plan.Node) {
 	}
 }
 
-// rowsFor has the earlier rows of a table kept for an operator, and returns their lookup.
+// A rowsFor arranges for the earlier rows of a table to be kept for reader, and returns their lookup.
 type rowsFor = func(reader *plan.Node) func(plan.Env) Lookup
 
-// earlierRowsFor is the rowsFor of any table. One that knows no earlier rows has only its present ones.
+// earlierRowsFor is the rowsFor of t. If t cannot provide earlier rows, the lookup returns its present rows.
 func earlierRowsFor(t *Table, reader *plan.Node) func(plan.Env) Lookup {
 	if t.earlierRows != nil {
 		return t.earlierRows(reader)
@@ -68,7 +68,8 @@ func earlierRowsFor(t *Table, reader *plan.Node) func(plan.Env) Lookup {
 // Kept reports whether the table runs ahead of the operator. It is known once the topology is built.
 func (e *EarlierRows) Kept() bool { return e.store != nil }
 
-// keep adds the store, and the step that gives it the rows which changes replace. With delayed they are those of a [delayed].
+// keep adds the store, and an operator that writes each replaced row to it. delayed says that the reader is a
+// [delayed].
 func (e *EarlierRows) keep(reader *plan.Node, delayed bool) {
 	keeper := e.addStore(reader, delayed)
 	e.table.old.require()
@@ -78,7 +79,8 @@ func (e *EarlierRows) keep(reader *plan.Node, delayed bool) {
 	out.Node.Site, out.Node.IgnoresOrder = reader.Site, true
 }
 
-// addStore adds the store, and returns what takes the table's changes into it in a task.
+// addStore adds the store. It returns a function that builds, for one task, the entry that records the table's changes
+// there.
 func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) flow.Entry {
 	t, g := e.table, plan.GraphOf(e.table.changes.T)
 	name := g.FreeName(cmp.Or(e.name, t.stores[0].Name) + "-earlier-rows")
@@ -125,7 +127,7 @@ func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) f
 
 var errEarlierRow = fmt.Errorf("earlier row of a table: %w", state.ErrDamaged)
 
-// Rows returns the lookup of a task. If earlier rows are kept, it gives timestamps only for rows that expire.
+// Rows returns one task's lookup. If earlier rows are kept, it returns timestamps only for a table whose rows expire.
 func (e *EarlierRows) Rows(env plan.Env) Lookup {
 	if e.joined != nil {
 		return e.joined(env)
@@ -133,8 +135,8 @@ func (e *EarlierRows) Rows(env plan.Env) Lookup {
 	return e.rowsAt(env, env.AppendTurn)
 }
 
-// AsOf is Rows for the operator n that joins a stream with the table. A record meets the version of its time, and no row
-// that has expired.
+// AsOf is Rows for a stream-table join n. A record sees the version that was valid at its timestamp, and no expired
+// row.
 func (e *EarlierRows) AsOf(env plan.Env, n *plan.Node) AsOf {
 	if e.table.asOf != nil && !e.Kept() && e.joined == nil {
 		return e.table.asOf(env)
@@ -142,14 +144,15 @@ func (e *EarlierRows) AsOf(env plan.Env, n *plan.Node) AsOf {
 	rows, life, instant := e.Rows(env), e.table.expiry, env.Watermark(n).At
 	return func(key any, at int64) (any, error) {
 		row, timestamp, err := rows(key)
-		if life != nil && timestamp+life.ms <= max(instant.Time, at) { // stream time is ahead with the table
+		if life != nil && timestamp+life.ms <= max(instant.Time, at) { // not by stream time, which runs ahead with the table
 			row = nil
 		}
 		return row, err
 	}
 }
 
-// presentRows is Rows for the present ones. After it, no lookup of that key finds an earlier one.
+// presentRows is like Rows, but returns the present rows. After it has looked a key up, no lookup finds an earlier row
+// of that key.
 func (e *EarlierRows) presentRows(env plan.Env) Lookup {
 	return e.rowsAt(env, func([]byte) []byte { return nil })
 }
@@ -162,7 +165,8 @@ func (e *EarlierRows) rowsAt(env plan.Env, appendTurn func([]byte) []byte) Looku
 	})
 }
 
-// rowsBy returns the lookup of the earlier row that find chooses, or else of the present one.
+// rowsBy returns a lookup of the earlier row that find chooses. If find returns nil, the lookup returns the present
+// row.
 func (e *EarlierRows) rowsBy(env plan.Env, find func(rows *rowhistory.Rows, key []byte) ([]byte, error)) Lookup {
 	present := e.table.rows(env)
 	if !e.Kept() {

@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// The result of a sum of floats is rounded. The store <name>-exact has the exact sum of each row whose result does not say
-// all, so the table's own rows stay plain numbers for queries and for earlier releases.
+// A sum of floats is rounded. The store <name>-exact holds the exact sum of each row whose result has lost precision,
+// so that the table's own rows stay plain numbers for queries and for earlier releases.
 
-// An ExactUpdateFunc is a [Step] that also changes the exact sum behind the result.
+// An ExactUpdateFunc is an [UpdateFunc] that also updates the exact sum behind the result.
 type ExactUpdateFunc = func(now, old any, sum *exactsum.Sum, value any) bool
 
-// addExactSums returns the store of the exact sums of an aggregation, or none if it needs none.
+// addExactSums registers the store of an aggregation's exact sums. It returns nil unless needed is true.
 func addExactSums(t *processor.Topology, name string, suffix int, needed bool) []*plan.Store {
 	if !needed {
 		return nil
@@ -27,15 +27,15 @@ func addExactSums(t *processor.Topology, name string, suffix int, needed bool) [
 	return []*plan.Store{def}
 }
 
-// exactSums is that store in one task.
+// exactSums is the store of exact sums in one task.
 type exactSums struct {
 	store *state.KeyValueStore[[]byte, exactsum.Sum]
 	keys  serde.Untyped
 	key   []byte       // encoded; reused
-	sum   exactsum.Sum // a copy for the step, which may panic
+	sum   exactsum.Sum // a copy for the update function, which may panic
 }
 
-// openExactSums opens what addExactSums has returned. It returns nil for no store.
+// openExactSums opens the result of addExactSums. It returns nil if there is no store.
 func openExactSums(env plan.Env, keys serde.Untyped, stores []*plan.Store) *exactSums {
 	if stores == nil {
 		return nil
@@ -43,8 +43,8 @@ func openExactSums(env plan.Env, keys serde.Untyped, stores []*plan.Store) *exac
 	return &exactSums{keys: keys, store: state.Typed[*state.KeyValueStore[[]byte, exactsum.Sum]](env.Store(stores[0].Name))}
 }
 
-// update calls a step with the sum of the key of r, which is empty unless the row exists.
-func (e *exactSums) update(step ExactUpdateFunc, now, old any, r *flow.Record) (ok bool, err error) {
+// update calls an update function with the exact sum of r's key. The sum is empty if the row does not exist.
+func (e *exactSums) update(update ExactUpdateFunc, now, old any, r *flow.Record) (ok bool, err error) {
 	if e.key, err = e.keys.Append(e.key[:0], r.Key); err != nil {
 		return false, err
 	}
@@ -55,7 +55,7 @@ func (e *exactSums) update(step ExactUpdateFunc, now, old any, r *flow.Record) (
 	if e.sum.Set(exactsum.Sum{}); old != nil {
 		e.sum.Set(c.Value)
 	}
-	switch ok = step(now, old, &e.sum, r.Value); {
+	switch ok = update(now, old, &e.sum, r.Value); {
 	case ok && !e.sum.Redundant():
 		c.Value.Set(e.sum)
 		e.store.Set(c, c.Value, r.Timestamp)
@@ -65,7 +65,7 @@ func (e *exactSums) update(step ExactUpdateFunc, now, old any, r *flow.Record) (
 	return ok, nil
 }
 
-// expireExactSums lets the exact sums go with the rows of t that expire.
+// expireExactSums deletes the exact sum of each row of t that expires.
 func expireExactSums(t *Table, keys serde.Untyped, stores []*plan.Store) {
 	t.changes.Then("expire-exact", "", t.changes.Types, func(env plan.Env, _ *plan.Node, _ flow.Entry) flow.Entry {
 		e := openExactSums(env, keys, stores)

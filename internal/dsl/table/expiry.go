@@ -15,26 +15,30 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// requireExpiry notes an error unless the options say how long the rows that windows leave in a store last.
+// requireExpiry reports a topology error unless exactly one of Expire and NoExpiry is set. It is for stores that are
+// filled from windows.
 func (o Options) requireExpiry(t *processor.Topology, what string) {
 	if o.Expire.OK == o.NoExpiry {
 		plan.GraphOf(t).Fail(plan.Site(), "%s: windows end without a deletion, so their rows would pile up. Give it exactly one of the options "+
-			"ktable.Expire, well beyond size and grace, and ktable.NoExpiry, which keeps them for good", what)
+			"ktable.Expire, well beyond size and grace, and ktable.NoExpiry, which keeps them forever", what)
 	}
 }
 
-// A expiryRule says when the rows of a table expire.
+// An expiryRule says when the rows of a table expire.
 type expiryRule struct {
 	ms   int64
 	node *plan.Node
-	// watched says that the step notes the timestamp of each row that is about to change, as its observed time.
+	// watched makes the expiry operator publish the timestamp of each row that is about to change, as its observed
+	// time.
 	watched bool
 }
 
-// addExpiry adds the step that deletes the expired rows of a store, if they have a life. It is called before the step
-// that takes in into the store is added, so that it gets each record first. The step sends deletions on, or gives them to
-// later if that is not nil. The function that it returns adds them to the table.
-func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[time.Duration], later *pendingUpdates) func(*Table) *Table {
+// addExpiry adds the operator that deletes the expired rows of a store, if after is set. Call it before adding the
+// operator that writes in to the store, so that the expiry operator receives each record first.
+//
+// The operator emits the deletions, or passes them to pending if that is not nil. The returned function merges them into
+// the changes of the table.
+func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[time.Duration], pending *pendingUpdates) func(*Table) *Table {
 	if !after.OK {
 		return func(t *Table) *Table { return t }
 	}
@@ -45,7 +49,7 @@ func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[
 	keys := in.KeySerde(what)
 	alarms := addKeyTimers(in.T, rows.Name+"-expiry", keys.Suffix)
 	rows.Rules.RetentionMs = ms
-	rows.Drains = true // no record that is read again would send a lost deletion
+	rows.Drains = true // reprocessing the input would not emit a lost deletion again
 	life := &expiryRule{ms: ms}
 	deletions := in.Then("expire", alarms.Name, in.With(value), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		e := &expirer{life: ms, reached: plan.NoTime, keys: keys, rows: storeOf(env, rows.Name), value: value, expiredKey: in.Key.New(), expiredValue: value.New()}
@@ -53,11 +57,11 @@ func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[
 		if e.env, e.watermark = env, env.Watermark(n); life.watched {
 			e.replaced = env.Observed(n)
 		}
-		if later == nil {
+		if pending == nil {
 			e.rows.ExpectChurn()
 			e.next = flow.Guard(env, n, next)
 		} else { // the next commit finds each deletion in the store
-			e.next = later.keeper(env)
+			e.next = pending.keeper(env)
 		}
 		e.chunks.Rest, e.chunks.Expires = func() error { return e.expire(e.now()) }, true
 		e.chunks.Crowded = e.crowded
@@ -76,7 +80,8 @@ func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[
 	}
 }
 
-// unexpired looks rows up for the records of a stream, whose own time may be the one that ends a row.
+// unexpired returns a lookup for stream records that hides expired rows: the record's own time may be the time that
+// expires a row.
 func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
 	return func(env plan.Env) AsOf {
 		find := rows(env)
@@ -90,34 +95,35 @@ func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
 	}
 }
 
-// An expirer deletes the rows of one task. Each row has a timer that is not after its timestamp. The timer is moved when
-// it is due, not with each update.
+// An expirer deletes the expired rows of one task. Each row has a timer that is no later than the row's timestamp. The
+// timer is moved when it fires, not with each update.
 type expirer struct {
 	life   int64
 	keys   serde.Untyped
 	rows   *state.KeyValueCore
 	timers *keyTimers
-	next   flow.Entry // nil: nothing takes each deletion
+	next   flow.Entry // nil if deletions are not forwarded
 	key    []byte     // encoded; reused
 
 	value                    *state.Type
-	expiredKey, expiredValue any // places for a deletion
+	expiredKey, expiredValue any // reused buffers for a deletion
 
 	env       plan.Env
 	node      *plan.Node
-	cancel    func() // the punctuation
+	cancel    func() // cancels the punctuation
 	watermark plan.Watermark
-	reached   int64  // by the watermark
-	replaced  *int64 // see life.watched; nil: nobody watches
+	reached   int64  // the highest watermark so far
+	replaced  *int64 // nil unless expiryRule.watched
 
-	swept    []byte // where the sweep goes on
-	allTimed bool   // the sweep has ended
+	swept    []byte // the key at which the sweep continues
+	allTimed bool   // the sweep has ended, so every row has a timer
 	endSweep func()
 
 	chunks plan.Portions
 }
 
-// now returns the time by which rows expire. That is the step's own watermark if windows rely on the times of the deletions.
+// now returns the time by which rows expire. That is stream time, or the operator's own watermark if downstream windows
+// rely on the timestamps of the deletions.
 func (e *expirer) now() int64 {
 	if e.watermark.Follows && !e.watermark.Lapsed() {
 		return e.reached
@@ -125,7 +131,7 @@ func (e *expirer) now() int64 {
 	return e.env.StreamTime()
 }
 
-// punctuate has rows expire whenever stream time moves, and first after the record in hand.
+// punctuate schedules expiry for each advance of stream time, starting after the current record.
 func (e *expirer) punctuate() {
 	e.cancel = e.env.Schedule(e.node, plan.Schedule{Every: 1, Start: plan.NoTime}, func(at int64) error { return e.expire(min(at, e.now())) })
 }
@@ -142,7 +148,7 @@ func (e *expirer) beforeUpdate(key any, timestamp int64) (err error) {
 	if err := e.expire(e.now()); err != nil || e.keys.IsNull(key) {
 		return err
 	}
-	if timestamp+e.life <= e.now() { // else the sweep might delete its row, at any time of day
+	if timestamp+e.life <= e.now() { // otherwise the sweep might delete its row at an arbitrary wall-clock time
 		e.cancel()
 		e.punctuate()
 	}
@@ -157,8 +163,8 @@ func (e *expirer) beforeUpdate(key any, timestamp int64) (err error) {
 	return e.timers.set(e.key, timestamp)
 }
 
-// hasRow reports whether key has a row, whose timestamp never goes back. It notes that for who watches, and leaves an
-// error to the next step, which reads the same row.
+// hasRow reports whether key has a row. Such a row's timestamp never decreases, so its timer stays valid. hasRow
+// publishes the timestamp in e.replaced, and leaves errors to the next operator, which reads the same row.
 func (e *expirer) hasRow(key any) bool {
 	c, err := e.rows.Entry(key)
 	if err == nil && e.replaced != nil {
@@ -167,7 +173,7 @@ func (e *expirer) hasRow(key any) bool {
 	return err == nil && c.OK
 }
 
-// expire deletes the rows whose life is over.
+// expire deletes the rows that have expired by now.
 func (e *expirer) expire(now int64) error {
 	for now != plan.NoTime {
 		encoded, at, ok, err := e.timers.take(now - e.life)
@@ -181,9 +187,10 @@ func (e *expirer) expire(now int64) error {
 	return nil
 }
 
-// crowded is the Crowded of the step's portions. If a new version has shortened the life, a record of any time finds them due.
+// crowded implements Crowded for e.chunks. It returns 0 if that many rows are overdue already, as they are after a new
+// version of the program has shortened the time to live.
 func (e *expirer) crowded(rows int) int64 {
-	if e.watermark.Follows { // its timer runs before the record anyway
+	if e.watermark.Follows { // the operator's timer runs before the record anyway
 		return math.MaxInt64
 	}
 	if at := min(e.timers.crowded(rows), math.MaxInt64-e.life) + e.life; at > e.now() {
@@ -192,7 +199,7 @@ func (e *expirer) crowded(rows int) int64 {
 	return 0
 }
 
-// check deletes the row of a timer that is due, or moves the timer if the row is younger.
+// check deletes the row of a timer that has fired, or moves the timer if the row was updated since.
 func (e *expirer) check(encoded []byte, at int64) error {
 	if err := e.rows.DecodeKey(e.expiredKey, encoded); err != nil {
 		return fmt.Errorf("a row that expires: %w", err)
@@ -217,11 +224,11 @@ func (e *expirer) check(encoded []byte, at int64) error {
 	return e.next(r)
 }
 
-// A sweep reads so many rows every so many ms, which leaves most of a worker to the records.
+// A sweep reads sweepRows rows every sweepEvery ms, which leaves most of a worker's time for records.
 const sweepRows, sweepEvery = 2048, 100
 
-// sweep gives timers to the next rows that have none. It passes the table once after each start: rows may be older than
-// the option, and under at-least-once a crash may have kept a row and lost its timer.
+// sweep sets the missing timers of the next rows. It passes over the table once after each start: rows may predate the
+// Expire option, and under at-least-once a crash may have kept a row but lost its timer.
 func (e *expirer) sweep(now int64) (err error) {
 	sc, err := e.rows.Raw().Scan(state.Span{First: e.swept})
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// keyTimers has one timer for each encoded key. A timer is two rows of a store, whose values are its time:
+// keyTimers holds one timer per encoded key. A timer is two store rows, each with the timer's time as its value:
 //
 //	0 | time, uint64 | key   finds the earliest timers
-//	1 | key                  finds the timer of a key; a row of the first kind with another time is void
+//	1 | key                  finds the timer of a key; a row of the first kind with another time is stale
 type keyTimers struct {
 	store *state.KeyValueStore[[]byte, int64]
 	queue *timers.Queue[[]byte]
@@ -32,7 +32,7 @@ const (
 	timerKeyAt = 1 + 8
 )
 
-// addKeyTimers registers their store. suffix is that of the keys' serde.
+// addKeyTimers registers the store of the timers. suffix is the Suffix of the key serde.
 func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 	def := addKeyValueStore(t, name, state.CodecOf(rawBytes), state.CodecOf(serde.Int64))
 	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
@@ -42,7 +42,7 @@ func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 	return def
 }
 
-// openKeyTimers returns the timers in a store of addKeyTimers. rows is told the keys that are due soon.
+// openKeyTimers opens a store of addKeyTimers. rows prefetches the keys that are due soon.
 func openKeyTimers(open state.Core, rows state.Prefetcher) *keyTimers {
 	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
 	t.store.ExpectChurn()
@@ -60,7 +60,7 @@ func (t *keyTimers) byKey(key []byte) []byte {
 	return t.row
 }
 
-// set sets the timer of key, unless it has one that is not later.
+// set sets the timer of key, unless the key has a timer at the same or an earlier time.
 func (t *keyTimers) set(key []byte, at int64) error {
 	c, err := t.store.Cell(t.byKey(key))
 	if err != nil || c.OK && c.Value <= at {
@@ -70,7 +70,7 @@ func (t *keyTimers) set(key []byte, at int64) error {
 	return t.enqueue(key, at)
 }
 
-// repair is set for a timer of which one row may be lost.
+// repair is like set, for a timer that may have lost one of its two rows.
 func (t *keyTimers) repair(key []byte, at int64) error {
 	was, _, ok, err := t.store.Get(t.byKey(key))
 	switch {
@@ -92,8 +92,8 @@ func (t *keyTimers) enqueue(key []byte, at int64) error {
 	return nil
 }
 
-// take takes the earliest timer out of the order of time, if it is not after now. It may be void. The caller moves or
-// removes it.
+// take removes the earliest timer from the time index, if it is due by now. The timer may be stale. The caller must
+// move or remove it.
 func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
 	due, ok, err := t.queue.Take(now)
 	if err != nil || !ok {
@@ -102,7 +102,7 @@ func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
 	return due.Row, due.At, true, t.store.Delete(t.byTime(due.Row, due.At), due.At)
 }
 
-// move moves a timer that was taken to a later time, unless it is void.
+// move reschedules a taken timer to a later time, unless it is stale.
 func (t *keyTimers) move(key []byte, at, to int64) error {
 	c, err := t.store.Cell(t.byKey(key))
 	if err != nil || !c.OK || c.Value != at {
@@ -112,7 +112,7 @@ func (t *keyTimers) move(key []byte, at, to int64) error {
 	return t.enqueue(key, to)
 }
 
-// remove makes all timers of key void.
+// remove makes all timers of key stale.
 func (t *keyTimers) remove(key []byte, at int64) error { return t.store.Delete(t.byKey(key), at) }
 
 func (t *keyTimers) next() int64 { return t.queue.Next() }

@@ -42,8 +42,7 @@ func rowSource(t *processor.Topology, in *topic.Untyped, types flow.Types) flow.
 	return flow.Source(t, reading)
 }
 
-// FromStream makes a table of a stream's records, with a store of that name. It is
-// what kstream.KStream.ToTable stands on: the stream is partitioned by its key.
+// FromStream adds a table of a stream's records, with a store of that name. The stream must be partitioned by its key.
 func FromStream(in flow.Stream, name string, options *Options) *Table {
 	o := *options
 	o.reject(in.T, "the table of a stream: give kstream.PartitionedBy to the stream's source", "PartitionedBy")
@@ -62,11 +61,13 @@ func FromStream(in flow.Stream, name string, options *Options) *Table {
 	return storeTable(rows, name, valuesOf(in.T, o, in.Value, fmt.Sprintf("store %q", name)), o)
 }
 
-// storeTable keeps rows in a store and sends on their changes. It follows KTableSource
-// of Kafka Streams: a row that comes with an older timestamp counts all the same.
-// The old row is read only if a later step needs it, or if rows expire: such a row keeps its highest timestamp.
+// storeTable writes rows to a store and emits their changes. As in KTableSource of Kafka Streams, an update with an
+// older timestamp still replaces the row.
+//
+// The old row is read only if a downstream operator needs it, or if rows expire: an expiring row keeps its highest
+// timestamp.
 func storeTable(in flow.Stream, name string, values serde.Untyped, o Options) *Table {
-	o.reject(in.T, "a table that aggregates nothing", "DeleteIf")
+	o.reject(in.T, "a table that is not an aggregation", "DeleteIf")
 	what := fmt.Sprintf("store %q", name)
 	if flow.Windowed(in.Key.Reflect()) {
 		o.requireExpiry(in.T, what)

@@ -38,7 +38,7 @@ func addGlobal(t *processor.Topology, name string, in *topic.Untyped, types flow
 	}
 	flow.CheckTopic(t, in)
 	if len(in.Values.Stored().Encoding()) > 1 {
-		plan.GraphOf(t).Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, which does not mark their versions", name, in.Name)
+		plan.GraphOf(t).Fail(plan.Site(), "store %q: a global table has no upgrades: its rows come from topic %q, whose records carry no version", name, in.Name)
 	}
 	rows := rowSource(t, in, types)
 	rows.Node.Global = true

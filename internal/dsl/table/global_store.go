@@ -14,19 +14,19 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A globalStore has the rows of a global table. One goroutine writes it, and all tasks read what is committed. The cache of
-// the embedded store would serve only the writer, so its memory goes to one that the tasks share.
+// A globalStore holds the rows of a global table. One goroutine writes it, and all tasks read its committed rows. The
+// cache of the embedded store would serve only the writer, so its memory goes to a cache that the tasks share.
 type globalStore[K, V any] struct {
 	*state.KeyValueCore
 	raw     state.RawView
 	keys    serde.Serde[K]
 	values  serde.Serde[V]
 	cache   *rowcache.Cache[globalRow[V]]
-	decoded bool  // the cache has values, not their bytes: a joiner cannot change them
-	packing int64 // while PackView needs more calls: its limit
+	decoded bool  // the cache holds decoded values, which is safe if V is immutable
+	packing int64 // the limit for PackView while it needs more calls, or 0
 }
 
-// A globalRow is a cached row, or the lack of one.
+// A globalRow is a cached row, or the cached fact that there is none.
 type globalRow[V any] struct {
 	value     opt.V[V]
 	timestamp int64
@@ -47,7 +47,7 @@ func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 
 // Commit implements [state.Core].
 func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
-	err := s.KeyValueCore.Commit(l, h) // even after an error, readers may see the layer
+	err := s.KeyValueCore.Commit(l, h) // readers may see the writes even after an error
 	if l == nil {
 		return err
 	}
@@ -58,11 +58,12 @@ func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
 	return err
 }
 
-// packedPerCached bounds the packed rows by the cache that lookups have outgrown: few rows of a large table may be in use.
+// packedPerCached limits the packed rows to this multiple of the cache that lookups have outgrown: a large table may
+// have few rows in use.
 const packedPerCached = 64
 
-// Trim fits the cache to the keys in use, and to the store's share of the memory. Packed rows are smaller and faster to find.
-// But they are decoded for each lookup, so values that the cache has decoded are packed only when it cannot grow.
+// Trim fits the cache to the keys in use and to the store's memory budget. Packed rows are smaller and faster to find,
+// but each lookup decodes them. So if the cache holds decoded values, rows are packed only when it cannot grow.
 func (s *globalStore[K, V]) Trim() {
 	switch outgrown, enlarged := s.cache.Fit(s.Reserve); {
 	case outgrown > 0 && !enlarged:
@@ -73,10 +74,10 @@ func (s *globalStore[K, V]) Trim() {
 	if s.packing > 0 && !s.PackView(s.packing) {
 		s.packing = 0
 	}
-	s.Bytes() // tells the budget
+	s.Bytes() // updates the memory budget
 }
 
-// rows returns the lookup of one task.
+// rows returns one task's lookup.
 func (s *globalStore[K, V]) rows() Rows[K, V] {
 	encoded, read := []byte{}, s.read
 	return func(key K) (none opt.V[V], _ int64, _ error) {
@@ -100,7 +101,7 @@ func (s *globalStore[K, V]) rows() Rows[K, V] {
 	}
 }
 
-// read returns a committed row as it is cached, and the memory that it points to.
+// read returns a committed row in its cached form, and the size of the memory that it points to.
 func (s *globalStore[K, V]) read(key []byte) (row globalRow[V], bytes int, err error) {
 	if !s.decoded {
 		row.encoded, row.timestamp, row.value.OK, err = s.raw.Get(key)

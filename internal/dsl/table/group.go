@@ -17,28 +17,20 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A Grouped is a table whose rows are brought together by another key. Its aggregations are tables as well,
-// which follow each change of a row: the row's old value is taken out of its group, and the new one is added.
+// A Grouped holds the changes of a table, repartitioned by a group key.
 type Grouped struct {
 	changes flow.Stream
 	values  serde.Untyped
 	windows bool // the rows are windows, which end without a deletion
 }
 
-// GroupBy groups the rows by another key, which f computes. A row whose group is null is in none.
-//
-//	orders.GroupBy("by-region", func(_ string, o Order) string { return o.Region }).
-//		Aggregate("revenue", agg.Sum(func(o Order) int64 { return o.Cents }))
-//
-// Changes go through the repartition topic <application id>-<name>-repartition. If the table can't tell
-// what it has sent on before, as a join by foreign key without [Store], its rows are kept in the store <name>-rows.
-// Aggregations of a table of windows need [Expire] or [NoExpiry], and such a table gets no <name>-rows: it needs a [Store].
+// GroupBy implements ktable.KTable.GroupBy. If keys is the zero Serde, the serde is found by type.
 func GroupBy[K, V, K2 any](t *Table, name string, f func(K, V) K2, keys serde.Serde[K2]) *Grouped {
 	what := fmt.Sprintf("group %q", name)
 	values := flow.Values(t.changes.T, t.values, t.changes.Value, what)
 	from := materializeIf(t.oldUnreliable, t, name+"-rows")
 	from.old.require()
-	types := flow.TypesOf[K2, flow.Change[V]]() // from here on a change is the value of a record
+	types := flow.TypesOf[K2, flow.Change[V]]() // from here on, the value of a record is a change
 	keys = flow.KeySerde[K2](flow.Stream{T: from.changes.T, Types: types, Keys: serde.Erase(keys)}, what)
 	grouped := from.changes.Then("group-by", "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		g := &grouping[K, K2, V]{of: keyExtractor[K, V, K2]{f, keys}, next: flow.Send[K2, flow.Change[V]](flow.Guard(env, n, next))}
@@ -56,8 +48,8 @@ type grouping[K, K2, V any] struct {
 	from, to []byte // encoded groups; reused
 }
 
-// process follows KTableRepartitionMap of Kafka Streams: a row that stays in its group is one change, one that
-// goes to another is taken out first.
+// process follows KTableRepartitionMap of Kafka Streams. A row that stays in its group becomes one change. A row that
+// moves is first removed from its old group.
 func (g *grouping[K, K2, V]) process(r processor.Record[K, flow.Change[V]]) error {
 	was, out, err := g.of.row(r.Key, r.Value.Old, &g.from)
 	if err != nil {
@@ -84,14 +76,12 @@ func (g *grouping[K, K2, V]) process(r processor.Record[K, flow.Change[V]]) erro
 	return nil
 }
 
-// Count counts the rows of each group in the store of that name. A group without rows stays, with 0; with
-// [DeleteIf] it goes.
+// CountGroups implements ktable.Grouped.Count.
 func CountGroups[V any](g *Grouped, name string, options *Options) *Table {
 	return g.aggregate("count", name, regroup(agg.Count[V]()), options)
 }
 
-// Reduce combines the values of each group. The first value is the first result; then add gets the result so far
-// and a value that has come, and remove the result so far and a value that has gone.
+// ReduceGroups implements ktable.Grouped.Reduce.
 func ReduceGroups[V any](g *Grouped, name string, add, remove func(V, V) V, options *Options) *Table {
 	next := func(a opt.V[V], c flow.Change[V]) opt.V[V] {
 		if c.Old.OK && a.OK {
@@ -109,14 +99,14 @@ func ReduceGroups[V any](g *Grouped, name string, add, remove func(V, V) V, opti
 	return g.aggregate("reduce", name, Updater{Result: state.TypeOf[V](), Next: UpdateOf(next)}, options)
 }
 
-// Aggregate folds the values of each group with an aggregator of package agg that can take values out again.
+// AggregateGroups implements ktable.Grouped.Aggregate.
 func AggregateGroups[V, A any](g *Grouped, name string, a agg.WithRemove[V, A], options *Options) *Table {
 	return g.aggregate("aggregate", name, regroup(a), options)
 }
 
 func (g *Grouped) aggregate(op, name string, updater Updater, options *Options) *Table {
 	o := *options
-	updater.IgnoresOrder = true // values are taken out in any order, and the changes of one row keep theirs
+	updater.IgnoresOrder = true // values are removed in any order, and the changes of one row stay in order
 	o.reject(g.changes.T, "groups of a table", "Retention")
 	if !g.windows {
 		o.reject(g.changes.T, "groups of a table without windows, which last as long as their rows", "Expire")
@@ -127,7 +117,7 @@ func (g *Grouped) aggregate(op, name string, updater Updater, options *Options) 
 	return Aggregate(g.changes, op, name, updater, &o)
 }
 
-// regroup returns the steps of a for changes of rows. Nothing is taken out of a group that has no result.
+// regroup returns the updater that applies changes of rows with a. Nothing is removed from a group that has no result.
 func regroup[V, A any](a agg.WithRemove[V, A]) Updater {
 	next := func(old opt.V[A], c flow.Change[V]) opt.V[A] {
 		out, in := old.OK && c.Old.OK, c.New.OK

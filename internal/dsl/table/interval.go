@@ -39,10 +39,10 @@ func EmitEvery[K, V any](t *Table, name string, every time.Duration) *Table {
 	return out
 }
 
-// emptyAtIntervals sends all rows on whenever the time of day passes a multiple of every. The time of the last whole run is
-// committed, so a task makes up for a run that it has missed, and restarts do not put the next one off.
+// emptyAtIntervals emits all rows whenever wall-clock time passes a multiple of every. The time of the last complete
+// run is committed, so a task catches up on a missed run, and restarts do not postpone the next one.
 func (s *suppressor[K, V]) emptyAtIntervals(env plan.Env, n *plan.Node, every int64) {
-	last := env.Observed(&plan.Node{Name: n.Name + " interval"}) // no name of a step has a space
+	last := env.Observed(&plan.Node{Name: n.Name + " interval"}) // no operator name contains a space
 	if *last == plan.NoTime || *last > env.WallTime() {
 		*last = env.WallTime()
 	}
@@ -55,7 +55,7 @@ func (s *suppressor[K, V]) emptyAtIntervals(env plan.Env, n *plan.Node, every in
 	})
 }
 
-// sendAll empties the buffer, or stops after a portion.
+// sendAll emits all rows of the buffer, or stops after one chunk.
 func (s *suppressor[K, V]) sendAll() error {
 	err := s.buffer.takeUpTo(math.MaxInt64, max(*s.observed, 0), &s.chunks, s.send)
 	if !s.chunks.Stopped {
@@ -65,8 +65,9 @@ func (s *suppressor[K, V]) sendAll() error {
 	return err
 }
 
-// onlyBuffered reports whether all results of the aggregation n go to EmitEvery, and to one only. Then n may change a result
-// in place: the buffer keeps the latest one only, and looks a row up before it sends it on, after which n copies it.
+// onlyBuffered reports whether the results of the aggregation n go to a single EmitEvery and nowhere else. n may then
+// update a result in place: the buffer keeps only the latest result, and it looks the row up before it emits it, which
+// makes n copy the row before the next update.
 func onlyBuffered(n *plan.Node) bool {
 	takers := slices.DeleteFunc(slices.Clone(n.Children), func(c *plan.Node) bool { return c.Op == opLate })
 	return len(takers) == 1 && takers[0].Op == opEmitEvery

@@ -10,12 +10,13 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A joiner returns the result of two rows, which it has put at place, or nil. Either row may be nil.
+// A joiner writes the result of joining two rows to place and returns place, or returns nil for no result. Either row
+// may be nil.
 type joiner = func(place, a, b any) any
 
-// Join follows KTableKTableInnerJoin and its neighbours of Kafka Streams: a step behind each table
-// joins its changes with the row that the other table has. aAlone and bAlone say whose rows make a result
-// without a match.
+// Join adds a join of two tables by key. As in KTableKTableInnerJoin and its siblings in Kafka Streams, an operator
+// after each table joins that table's changes with the other table's rows. aAlone and bAlone say whose rows have a
+// result without a match.
 func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type, f func(result, a, b any), options *Options) *Table {
 	flow.CheckWindowSizes(a.changes.T, a.changes.Keys.Name, b.changes.Keys.Name)
 	a, b = operand(a), operand(b)
@@ -29,10 +30,10 @@ func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type,
 		f(place, l, r)
 		return place
 	}
-	vague := a.oldUnreliable || b.oldUnreliable || a.emitsLate || b.emitsLate || writtenUpstream(a.changes.Node, bStores) || writtenUpstream(b.changes.Node, aStores)
+	oldUnreliable := a.oldUnreliable || b.oldUnreliable || a.emitsLate || b.emitsLate || writtenUpstream(a.changes.Node, bStores) || writtenUpstream(b.changes.Node, aStores)
 	need := &oldValueNeed{upstream: []*oldValueNeed{a.old, b.old}}
-	left := joinSide(a, op, aAlone, vague, bs, bStores, need, value, join)
-	right := joinSide(b, op, bAlone, vague, as, aStores, need, value, func(place, r, l any) any { return join(place, l, r) })
+	left := joinSide(a, op, aAlone, oldUnreliable, bs, bStores, need, value, join)
+	right := joinSide(b, op, bAlone, oldUnreliable, as, aStores, need, value, func(place, r, l any) any { return join(place, l, r) })
 	lefts.feed(left.Node, b.changes.Node)
 	rights.feed(right.Node, a.changes.Node)
 	out := flow.Merge(left, right)
@@ -40,7 +41,7 @@ func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type,
 		out.Keys = b.changes.Keys
 	}
 	return applyJoinOptions(op, *options, &Table{
-		changes: out, old: need, stores: slices.Concat(aStores, bStores), oldUnreliable: vague, emitsLate: a.emitsLate || b.emitsLate, closes: lastToClose(a.closes, b.closes),
+		changes: out, old: need, stores: slices.Concat(aStores, bStores), oldUnreliable: oldUnreliable, emitsLate: a.emitsLate || b.emitsLate, closes: lastToClose(a.closes, b.closes),
 		windowRows: a.windowRows || b.windowRows,
 		rows:       joinedRows(as, bs, value, join),
 		earlierRows: func(reader *plan.Node) func(plan.Env) Lookup {
@@ -49,7 +50,7 @@ func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type,
 	})
 }
 
-// joinedRows looks the rows of a join up in its two tables.
+// joinedRows returns a lookup that computes the rows of a join from its two tables.
 func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value *state.Type, join joiner) func(plan.Env) Lookup {
 	return func(env plan.Env) Lookup {
 		as, bs, place := lefts(env), rights(env), value.New()
@@ -67,15 +68,15 @@ func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value
 	}
 }
 
-// writtenUpstream reports whether records that reach n may have changed one of the stores on their way. Then one record changes both
-// sides of a join, and each side sees the other's new row before that change has come.
+// writtenUpstream reports whether a record may have changed one of the stores before it reaches n. One record then
+// changes both sides of a join, and each side sees the other's new row before that row's change arrives.
 func writtenUpstream(n *plan.Node, stores []*plan.Store) bool {
 	return slices.ContainsFunc(n.Upstream(), func(up *plan.Node) bool {
-		return slices.ContainsFunc(stores, func(s *plan.Store) bool { return s.Name == up.Name }) // the step that writes it
+		return slices.ContainsFunc(stores, func(s *plan.Store) bool { return s.Name == up.Name }) // the operator that writes it
 	})
 }
 
-// lastToClose returns when the windows of a join close, nil unless both tables have windows.
+// lastToClose returns the close rule of a join's windows. It is nil unless both tables have windows.
 func lastToClose(a, b *closeRule) *closeRule {
 	switch {
 	case a == nil || b == nil:
@@ -86,10 +87,12 @@ func lastToClose(a, b *closeRule) *closeRule {
 	return a
 }
 
-// joinSide joins the changes of t with the rows of the other table. alone says that a row of t makes a
-// result without a match. With vague a deletion is sent on even where there seems to be no result: the other row may
-// be gone by now, though its own change has not come.
-func joinSide(t *Table, op string, alone, vague bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldValueNeed, value *state.Type, join joiner) flow.Stream {
+// joinSide joins the changes of t with the rows of the other table. alone says that a row of t has a result without a
+// match.
+//
+// With oldUnreliable, a deletion is emitted even if there seems to be no result: the other row may be deleted already,
+// though its own change has not arrived.
+func joinSide(t *Table, op string, alone, oldUnreliable bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldValueNeed, value *state.Type, join joiner) flow.Stream {
 	if t.emitsLate {
 		t.old.requireAll()
 	}
@@ -103,7 +106,7 @@ func joinSide(t *Table, op string, alone, vague bool, other func(plan.Env) Looku
 			if err != nil {
 				return err
 			}
-			unmatched := alone && (r.Old != nil || r.Value != nil) || vague && r.Value == nil
+			unmatched := alone && (r.Old != nil || r.Value != nil) || oldUnreliable && r.Value == nil
 			if match == nil && !unmatched {
 				return nil
 			}
@@ -116,7 +119,7 @@ func joinSide(t *Table, op string, alone, vague bool, other func(plan.Env) Looku
 	}, stores...)
 }
 
-// laterTime returns the later of two times, of which the second is one only if ok is true.
+// laterTime returns the later of two times. It ignores other unless ok is true.
 func laterTime(at int64, ok bool, other int64) int64 {
 	if ok {
 		return max(at, other)

@@ -16,14 +16,14 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// JoinForeign subscribes each row of t, the left table, to its foreign key, in the partition that has the row of
-// the other table. From there each change comes back as an answer. An answer counts if the left row still has the
-// foreign key that it is for.
+// JoinForeign adds a foreign-key join. Each row of t, the left table, subscribes to its foreign key in the partition
+// that holds the other table's row. That partition sends a response for each change. A response counts only if the left
+// row still has the same foreign key.
 func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf func(K, V) K2, left bool, join func(V, opt.V[V2]) opt.V[R], options *Options) *Table {
 	o := *options
 	what, top := fmt.Sprintf("join %q", name), t.changes.T
 	needsRows := t.oldUnreliable || t.emitsLate || t.rows == nil
-	if t.windowRows && (needsRows || rowLifetime(t) == 0) { // only a deletion ends its subscriptions
+	if t.windowRows && (needsRows || rowLifetime(t) == 0) { // only a deletion ends a subscription
 		o.requireExpiry(top, what)
 		t, needsRows = materialize(t, name+"-rows", Options{Values: &t.values, Expire: o.Expire, NoExpiry: o.NoExpiry}), false
 		if o.Store == "" {
@@ -33,14 +33,14 @@ func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf
 	t, other = materializeIf(needsRows, t, name+"-rows"), materializeIf(other.rows == nil, other, name+"-other-rows")
 	t.old.require()
 	keys, foreign := t.changes.KeySerde(what), keyExtractor[K, V, K2]{keyOf, flow.KeySerde[K2](other.changes, what)}
-	ask, answer := plan.GraphOf(top).Repartition(name+"-subscription"), plan.GraphOf(top).Repartition(name+"-answer")
-	answers := serde.Erase(responseSerde(serde.Restore[V2](flow.Values(top, other.values, other.changes.Value, what))))
+	subscriptionTopic, responseTopic := plan.GraphOf(top).Repartition(name+"-subscription"), plan.GraphOf(top).Repartition(name+"-answer")
+	responses := serde.Erase(responseSerde(serde.Restore[V2](flow.Values(top, other.values, other.changes.Value, what))))
 
 	earlier := EarlierRowsOf(t, name)
-	asked := flow.InternalSource(top, ask, other.changes.With(subscriptionType), serde.Erase(foreign.keys), subscriptionSerde)
-	answered := addResponders[V2](asked, other, name+"-subscriptions", asked.Keys, &plan.Foreign{Subscriptions: ask, Answers: answer, Suffix: keys.Suffix}, left, earlier.Kept, rowLifetime(t))
-	answered.ReturnSink(answer, serde.Erase(rawBytes), answers, func(r flow.Record, _ int32) int32 { return r.Value.(*response[V2]).partition })
-	back := flow.InternalSource(top, answer, answered.Types, serde.Erase(rawBytes), answers)
+	subscribed := flow.InternalSource(top, subscriptionTopic, other.changes.With(subscriptionType), serde.Erase(foreign.keys), subscriptionSerde)
+	responded := addResponders[V2](subscribed, other, name+"-subscriptions", subscribed.Keys, &plan.Foreign{Subscriptions: subscriptionTopic, Answers: responseTopic, Suffix: keys.Suffix}, left, earlier.Kept, rowLifetime(t))
+	responded.ReturnSink(responseTopic, serde.Erase(rawBytes), responses, func(r flow.Record, _ int32) int32 { return r.Value.(*response[V2]).partition })
+	back := flow.InternalSource(top, responseTopic, responded.Types, serde.Erase(rawBytes), responses)
 	back.Node.Returns = true
 
 	stores, types := t.Stores(), t.changes.With(state.TypeOf[R]())
@@ -60,26 +60,26 @@ func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf
 	}, stores...)
 	earlier.ReadBy(results.Node)
 
-	subscriptions := t.changes.Then("subscribe", "", asked.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	subscriptions := t.changes.Then("subscribe", "", subscribed.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		s := &subscriptionSender[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: serde.Restore[K](keys), foreign: foreign, next: flow.Send[K2, subscription](flow.Guard(env, n, next))}
 		return flow.TakeChanges(s.process)
 	})
 	if left {
 		results = flow.Merge(results, unmatched(t, types, earlier, foreign, join))
 	} else {
-		subscriptions = flow.Merge(subscriptions, resubscribe[K, V, K2, V2](back, asked.Types, earlier, stores, keys, foreign))
+		subscriptions = flow.Merge(subscriptions, resubscribe[K, V, K2, V2](back, subscribed.Types, earlier, stores, keys, foreign))
 	}
-	subscriptions.Sink(ask, true, asked.Keys, subscriptionSerde)
+	subscriptions.Sink(subscriptionTopic, true, subscribed.Keys, subscriptionSerde)
 	results.Keys = keys
 	return applyJoinOptions(what, o, &Table{changes: results, old: &oldValueNeed{}, oldUnreliable: true, windowRows: t.windowRows})
 }
 
-// subscriptionSender sends subscriptions for the changes of the left table, in one task.
+// A subscriptionSender sends subscriptions for the changes of the left table, in one task.
 type subscriptionSender[K, V, K2 any] struct {
 	env      plan.Env
 	node     *plan.Node
 	left     bool
-	ordered  bool // all results have to come by way of answers
+	ordered  bool // all results must come from responses, to keep their order
 	keys     serde.Serde[K]
 	foreign  keyExtractor[K, V, K2]
 	next     flow.Next[K2, subscription]
@@ -125,8 +125,8 @@ func (s *subscriptionSender[K, V, K2]) process(r processor.Record[K, flow.Change
 	return send(now, subscribe)
 }
 
-// unmatched makes the results of a left join that need no other row: of rows without a foreign key, and deletions. In a join
-// that is ordered, the answers to their withdrawals make them.
+// unmatched emits the results of a left join that need no other row: deletions, and rows without a foreign key. In an
+// ordered join, the responses to their withdrawals produce these results instead.
 func unmatched[K, V, K2, V2, R any](t *Table, types flow.Types, earlier *EarlierRows, foreign keyExtractor[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream {
 	out := t.changes.Then("unmatched", "", types, func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		if earlier.Kept() {
@@ -150,8 +150,9 @@ func unmatched[K, V, K2, V2, R any](t *Table, types flow.Types, earlier *Earlier
 	return out
 }
 
-// resubscribe subscribes left rows that came back before the end of their last subscription was answered: the answer
-// would delete the result of the new row, and without it the last result would stay if the new row has none.
+// resubscribe subscribes a left row again if it came back before the response to its withdrawal arrived. Applying that
+// response would delete the result of the new row. Ignoring it would keep the last result even if the new row has no
+// match.
 func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *EarlierRows, stores []*plan.Store, keys serde.Untyped, foreign keyExtractor[K, V, K2]) flow.Stream {
 	out := back.Then("subscribe-again", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		then := &leftRowFinder[K, V, K2]{rows: earlier.Rows(env), decode: rawbytes.Guarded(keys), foreign: foreign}
@@ -163,7 +164,7 @@ func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *
 			}
 			key := *a.Key.(*[]byte)
 			_, to, ok, err := then.current(key)
-			if err == nil && ok && earlier.Kept() { // the answer was out of order
+			if err == nil && ok && earlier.Kept() { // the response was out of order
 				_, to, ok, err = now.current(key)
 			}
 			if err != nil || !ok {
@@ -176,19 +177,19 @@ func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *
 	return out
 }
 
-// leftRowFinder finds the left rows that answers are for, in one task.
+// A leftRowFinder finds the left row that a response is for, in one task.
 type leftRowFinder[K, V, K2 any] struct {
 	rows    Lookup
 	decode  func(key any, src []byte) error
 	foreign keyExtractor[K, V, K2]
 	key     K      // of the current row
-	buf     []byte // its encoded foreign key
+	buf     []byte // the current row's encoded foreign key
 }
 
-// current returns the left row of a key and its foreign key; ok is false if it has none.
+// current returns the left row of a key, and its foreign key. ok is false if there is no row or no foreign key.
 func (r *leftRowFinder[K, V, K2]) current(encoded []byte) (row opt.V[V], other K2, ok bool, err error) {
 	if err := r.decode(&r.key, encoded); err != nil {
-		return row, other, false, fmt.Errorf("decode the key of an answer: %w", err)
+		return row, other, false, fmt.Errorf("decode the key of a foreign-key join's response: %w", err)
 	}
 	found, _, err := r.rows(&r.key)
 	if row = flow.Row[V](found); err == nil {

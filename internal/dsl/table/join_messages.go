@@ -12,26 +12,26 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// An instruction is what a subscription asks for. The numbers are those in the topic.
+// An instruction is the action that a subscription requests. The numbers are written to the topic.
 type instruction byte
 
 const (
-	subscribe           instruction = 1 + iota // and answer if there is a row
-	subscribeAndRespond                        // and answer whether or not there is a row
+	subscribe           instruction = 1 + iota // and respond if there is a row
+	subscribeAndRespond                        // whether or not there is a row
 	unsubscribe
-	withdraw // unsubscribe, and answer
+	withdraw // unsubscribe, and respond
 )
 
-// A subscription of the row with that encoded key to the foreign key that is the record's key:
+// A subscription is a message from a left row to its foreign key, which is the record's key. Its encoding is:
 //
-//	order, 1 byte | home, int32 | key
+//	instruction, 1 byte | partition, int32 | key of the left row
 type subscription struct {
 	instruction instruction
-	partition   int32  // the partition of the row, where answers go
+	partition   int32  // of the left row; responses go there
 	key         []byte // valid while the record is processed
 }
 
-var errSubscription = fmt.Errorf("subscription of a join: %w", state.ErrDamaged)
+var errSubscription = fmt.Errorf("subscription of a foreign-key join: %w", state.ErrDamaged)
 
 var subscriptionType = state.TypeOf[subscription]()
 
@@ -48,26 +48,26 @@ var subscriptionSerde = serde.Erase(serde.Serde[subscription]{
 	},
 })
 
-// rawBytes passes bytes on as they are. What it decodes is valid while the record is processed.
+// rawBytes encodes bytes unchanged. A decoded slice is valid while its record is processed.
 var rawBytes = serde.Borrowed()
 
-// An response is the row of the other table for the left row whose encoded key is the record's key. Its parts are
-// those of package packed; an answer to a withdrawal has neither:
+// A response carries the other table's row to a left row, whose encoded key is the record's key. Package rowcodec
+// encodes its parts. A response to a withdrawal has no foreign key and no row.
 //
 //	foreign key | row | 1 if it only confirms
 type response[V any] struct {
-	partition int32 // the partition that it goes to; not encoded
+	partition int32 // the destination; not encoded
 	withdrawn bool  // the left row has no subscription any more
-	// confirms says that the subscription has found no row, and that no result changes. In an ordered join, later answers must
-	// not meet an earlier left row than the one that has subscribed, whatever their times.
+	// confirms says that the subscription found no row, and that no result changes. An ordered join needs it so that
+	// later responses do not see a left row older than the one that subscribed, whatever their timestamps.
 	confirms bool
 	foreign  []byte // the encoded foreign key; valid while the record is processed
 	row      opt.V[V]
 }
 
-var errResponse = fmt.Errorf("answer of a join: %w", state.ErrDamaged)
+var errResponse = fmt.Errorf("response of a foreign-key join: %w", state.ErrDamaged)
 
-// responseSerde encodes answers whose rows have the encoding values.
+// responseSerde encodes responses, and their rows with values.
 func responseSerde[V any](values serde.Serde[V]) serde.Serde[response[V]] {
 	return serde.Serde[response[V]]{
 		Name: fmt.Sprintf("answer(%s)", values.Name),

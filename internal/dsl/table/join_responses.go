@@ -13,16 +13,19 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// addResponders answers subscriptions with the rows of the other table, and each of its changes to all who have
-// subscribed to the key. left says that the join is a left one, ordered that it keeps earlier left rows, and life is lifeOfRows of the left table.
-func addResponders[V2 any](asked flow.Stream, other *Table, store string, keys serde.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream {
-	def := addSubscribers(asked.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
+// addResponders adds the operators on the other table's side of a foreign-key join. One responds to subscriptions with
+// the table's rows. The other sends each change of the table to the subscribers of its key.
+//
+// left is true for a left join, ordered reports whether the join keeps earlier left rows, and life is the [rowLifetime]
+// of the left table.
+func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, keys serde.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream {
+	def := addSubscribers(subscribed.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
 	stores, types := other.Stores(), flow.TypesOf[[]byte, response[V2]]()
 	right := delayedOf(other)
 	if other.emitsLate {
 		other.old.requireAll()
 	}
-	answers := asked.Then("answer", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	responses := subscribed.Then("answer", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		store, rows, send := env.Store(store).(*subscribers), right.rows(env), flow.Send[[]byte, response[V2]](next)
 		sweep := newSubscriptionSweep(store, life)
 		var place []byte
@@ -35,7 +38,7 @@ func addResponders[V2 any](asked flow.Stream, other *Table, store string, keys s
 			place = append(place, s.key...)
 			subscribes := s.instruction == subscribe || s.instruction == subscribeAndRespond
 			err = store.set(place, foreign, s.partition, subscribes, r.Timestamp)
-			// In an inner join, subscribeAnyhow may have the timestamp of an answer: see askAgain.
+			// In an inner join, subscribeAndRespond may have the timestamp of a response: see resubscribe.
 			if err == nil && sweep != nil && (s.instruction == subscribe || left && subscribes) {
 				err = sweep.saw(s.partition, r.Timestamp)
 			}
@@ -74,19 +77,19 @@ func addResponders[V2 any](asked flow.Stream, other *Table, store string, keys s
 			})
 		}
 	}, def)
-	answers.Node.LooksUp = other.changes.Node
-	right.feed(changes.Node, answers.Node)
-	return flow.Merge(answers, changes)
+	responses.Node.LooksUp = other.changes.Node
+	right.feed(changes.Node, responses.Node)
+	return flow.Merge(responses, changes)
 }
 
-// A key of the store of subscriptions:
+// A key in the subscription store is:
 //
 //	length of the foreign key, uint32 | foreign key | key of the left table
 //
 // The value is the partition of the left row.
 const foreignAt = 4
 
-// appendForeign appends the part of a store's key that all subscriptions to a foreign key have.
+// appendForeign appends the key prefix that all subscriptions to one foreign key share.
 func appendForeign(dst []byte, keys *serde.Untyped, key any) ([]byte, error) {
 	dst, err := keys.Append(append(dst, 0, 0, 0, 0), key)
 	if err != nil {

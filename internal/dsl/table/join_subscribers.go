@@ -13,14 +13,14 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// subscribers are the store of subscriptions of a foreign-key join in one task. A scan of the store costs more than all else that a
-// change of the other table does, so the subscribers of recently changed rows are kept in memory.
+// subscribers is the subscription store of a foreign-key join in one task. A store scan costs more than everything else
+// that a change of the other table causes, so the subscribers of recently changed rows are cached.
 type subscribers struct {
 	*state.KeyValueCore
 	rows     *state.KeyValueStore[[]byte, int32]
-	recent   map[string]*[]subscriber // by the prefix of a foreign key; complete, and in the order of the store
+	recent   map[string]*[]subscriber // by foreign-key prefix; each list is complete and in store order
 	capacity int
-	bytes    int // added to recent since it was empty
+	bytes    int // added to recent since it was last cleared
 }
 
 // A subscriber is a row of the left table.
@@ -30,51 +30,51 @@ type subscriber struct {
 }
 
 const (
-	recentBytes       = 2 << 20 // of one task, at most
-	recentOfOneKey    = 1024    // a longer list makes up for opening its scan
-	subscriberBytes   = 48      // beside its key
-	recentPrefixBytes = 80      // likewise
+	recentBytes       = 2 << 20 // the cache limit of one task
+	recentOfOneKey    = 1024    // a longer list is not cached: it amortizes its scan
+	subscriberBytes   = 48      // overhead per subscriber
+	recentPrefixBytes = 80      // overhead per list
 )
 
-// addSubscribers registers their store.
+// addSubscribers registers the subscription store.
 func addSubscribers(t *processor.Topology, name string, rows plan.Rows) *plan.Store {
 	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: rows,
 		Open: func(base state.Base, opt state.Options) state.Core {
-			room := cmp.Or(opt.CacheBytes, recentBytes)
+			capacity := cmp.Or(opt.CacheBytes, recentBytes)
 			if opt.Budget != nil {
-				room = min(room, opt.Budget.Limit()/256)
+				capacity = min(capacity, opt.Budget.Limit()/256)
 			}
 			rows := state.OpenKeyValue(name, rawBytes, serde.Int32, base, opt)
-			return &subscribers{KeyValueCore: state.KeyValueCoreOf(state.CoreOf(rows)), rows: rows, recent: map[string]*[]subscriber{}, capacity: int(room)}
+			return &subscribers{KeyValueCore: state.KeyValueCoreOf(state.CoreOf(rows)), rows: rows, recent: map[string]*[]subscriber{}, capacity: int(capacity)}
 		},
 	})
 }
 
-// set adds or removes the subscription with a key of the store, whose first bytes are the prefix of its foreign key.
-func (s *subscribers) set(place []byte, prefix int, home int32, subscribes bool, timestamp int64) error {
+// set adds or removes the subscription whose store key is place. prefix is the length of its foreign-key prefix.
+func (s *subscribers) set(place []byte, prefix int, partition int32, subscribes bool, timestamp int64) error {
 	if list := s.recent[string(place[:prefix])]; list != nil {
 		key := place[prefix:]
 		i, found := slices.BinarySearchFunc(*list, key, func(s subscriber, key []byte) int { return bytes.Compare(s.key, key) })
 		switch {
-		case found && subscribes && (*list)[i].partition == home:
+		case found && subscribes && (*list)[i].partition == partition:
 			return nil
 		case found && !subscribes:
 			*list = slices.Delete(*list, i, i+1)
 		case found || len(*list) == recentOfOneKey:
 			delete(s.recent, string(place[:prefix]))
 		case subscribes:
-			*list = slices.Insert(*list, i, subscriber{bytes.Clone(key), home})
+			*list = slices.Insert(*list, i, subscriber{bytes.Clone(key), partition})
 			s.grow(len(key) + subscriberBytes)
 		}
 	}
 	if subscribes {
-		return s.rows.Put(place, home, timestamp)
+		return s.rows.Put(place, partition, timestamp)
 	}
 	return s.rows.Delete(place, timestamp)
 }
 
-// each calls fn for the subscribers of a foreign key, until it fails.
+// each calls fn for each subscriber of a foreign key, until fn fails.
 func (s *subscribers) each(prefix []byte, fn func(subscriber) error) error {
 	if list := s.recent[string(prefix)]; list != nil {
 		for _, one := range *list {

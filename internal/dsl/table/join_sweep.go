@@ -10,20 +10,22 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A subscriptionSweep deletes the subscriptions of windows that have passed their retention, which send no deletion.
+// A subscriptionSweep deletes the subscriptions of windows that have passed their retention. Such windows emit no
+// deletion.
 //
-// A subscription has a timestamp in its window. Each left partition has its own time, so a subscription is judged only by
-// later ones from the same partition. The sweep is paced by the subscriptions that arrive, and keeps nothing in the store.
+// A subscription has a timestamp within its window. Each left partition has its own stream time, so a subscription is
+// compared only with later ones from the same partition. Arriving subscriptions pace the sweep, and it stores no state.
 type subscriptionSweep struct {
 	store *subscribers
-	life  int64           // see lifeOfRows
+	life  int64           // see rowLifetime
 	times map[int32]int64 // the highest timestamp of each left partition since the task's start
 	wait  int             // subscriptions until the next rows are read
-	next  opt.V[[]byte]   // where the pass goes on
-	alive int             // rows that the pass has left so far
+	next  opt.V[[]byte]   // the key at which the pass continues
+	alive int             // rows that the pass has kept so far
 }
 
-// sweptAtOnce is how many rows one subscription has the sweep read, and the fewest subscriptions between two passes.
+// sweptAtOnce is the number of rows that the sweep reads per subscription, and the minimum number of subscriptions
+// between two passes.
 const sweptAtOnce = 256
 
 // newSubscriptionSweep returns nil if life is 0: left rows then last until they are deleted.
@@ -34,9 +36,9 @@ func newSubscriptionSweep(store *subscribers, life int64) *subscriptionSweep {
 	return &subscriptionSweep{store: store, life: life, times: map[int32]int64{}}
 }
 
-// saw notes that a row of the left partition home has changed at a time.
-func (s *subscriptionSweep) saw(home int32, timestamp int64) error {
-	s.times[home] = max(s.times[home], timestamp)
+// saw records that a row of a left partition has changed at timestamp, and advances the sweep.
+func (s *subscriptionSweep) saw(partition int32, timestamp int64) error {
+	s.times[partition] = max(s.times[partition], timestamp)
 	if s.wait--; s.wait > 0 {
 		return nil
 	}
@@ -60,8 +62,8 @@ func (s *subscriptionSweep) saw(home int32, timestamp int64) error {
 	return sc.Err()
 }
 
-// rowLifetime returns how much later than any change of a row another change must be to show that the row is gone, in ms.
-// It returns 0 unless the rows are those of one store of windows.
+// rowLifetime returns a time in ms: once the table has a change that much later than a change of a row, that row is
+// gone. It returns 0 unless the rows come from a single window store.
 func rowLifetime(t *Table) int64 {
 	if t.closes == nil || len(t.stores) != 1 || t.stores[0] != t.closes.store {
 		return 0

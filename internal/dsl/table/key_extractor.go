@@ -7,14 +7,13 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A keyExtractor computes another key from a row: that of its group, or the foreign key of a join.
+// A keyExtractor computes a second key from a row: its group key, or the foreign key of a join.
 type keyExtractor[K, V, K2 any] struct {
 	of   func(K, V) K2
 	keys serde.Serde[K2]
 }
 
-// row returns the other key of a row, and puts its encoding into buf. ok is false if there is no row, or if
-// its other key is null.
+// row returns the second key of a row, and encodes it into buf. ok is false if there is no row, or if that key is null.
 func (k *keyExtractor[K, V, K2]) row(key K, row opt.V[V], buf *[]byte) (other K2, ok bool, err error) {
 	if !row.OK {
 		return other, false, nil

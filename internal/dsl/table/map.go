@@ -23,10 +23,10 @@ func Map(t *Table, value *state.Type, dropsRows bool, f Mapper, options *Options
 	return derive(t, "map-values", value, serde.Untyped{}, dropsRows, f, *options)
 }
 
-// A Mapper returns what becomes of a row: value itself, a new one that it has put at place, or nil.
+// A Mapper returns the new value of a row: value itself, place after writing to it, or nil to drop the row.
 type Mapper func(place, key, value any) any
 
-// keeping returns the mapper that leaves rows out.
+// keeping returns a Mapper that drops the rows for which keep returns false.
 func keeping(keep func(key, value any) bool) Mapper {
 	return func(_, key, value any) any {
 		if !keep(key, value) {
@@ -36,7 +36,7 @@ func keeping(keep func(key, value any) bool) Mapper {
 	}
 }
 
-// apply is f for a row that may not be there.
+// apply calls f, or returns nil for a nil row.
 func (f Mapper) apply(place, key, row any) any {
 	if row == nil {
 		return nil
@@ -44,8 +44,8 @@ func (f Mapper) apply(place, key, row any) any {
 	return f(place, key, row)
 }
 
-// Derive is mapRows for the program. If f leaves rows out, the operator needs the old values to tell a row that was left out
-// before. A store of windows is a table of its own, so that it can expire.
+// derive is mapRows for a filter or map of the program. If f drops rows, the operator needs old values to recognize a
+// row that was dropped before. A store of windows becomes a separate table, so that its rows can expire.
 func derive(t *Table, op string, value *state.Type, known serde.Untyped, dropsRows bool, f Mapper, o Options) *Table {
 	own, storesWindows := o, o.Store != "" && t.windowRows
 	if storesWindows {
@@ -62,11 +62,11 @@ func derive(t *Table, op string, value *state.Type, known serde.Untyped, dropsRo
 	return materialize(out, o.Store, o)
 }
 
-// mapRows follows KTableFilter and KTableMapValues of Kafka Streams, but for rows that are
-// left out before and after a change: a table behind a store knows both, and sends nothing.
-// Kafka Streams sends a deletion, unless the filter has a store of its own.
+// mapRows follows KTableFilter and KTableMapValues of Kafka Streams, with one difference. If a row is dropped both
+// before and after a change, and the input has a store, mapRows emits nothing. Kafka Streams emits a deletion, unless
+// the filter has a store of its own.
 func mapRows(t *Table, op string, value *state.Type, known serde.Untyped, f Mapper, o Options) *Table {
-	o.reject(t.changes.T, "a table that is filtered or mapped: give it to the table before", "Versioned", "Expire", "DeleteIf")
+	o.reject(t.changes.T, "a table that is filtered or mapped: give it to the input table", "Versioned", "Expire", "DeleteIf")
 	if o.Store != "" {
 		t = latestVersions(t)
 	}
@@ -114,7 +114,7 @@ func mapRows(t *Table, op string, value *state.Type, known serde.Untyped, f Mapp
 	return &Table{changes: out, values: known, old: need, rows: rows, earlierRows: parts, asOf: asOf, expiry: life, history: t.history, stores: defs, own: own, closes: t.closes, emitsLate: t.emitsLate && own == nil, oldUnreliable: t.oldUnreliable, windowRows: t.windowRows}
 }
 
-// mapped looks rows up in the table that they are made of.
+// mapped returns a lookup that applies f to the rows of the input table.
 func mapped(rows func(plan.Env) Lookup, value *state.Type, f Mapper) func(plan.Env) Lookup {
 	if rows == nil {
 		return nil
@@ -128,7 +128,7 @@ func mapped(rows func(plan.Env) Lookup, value *state.Type, f Mapper) func(plan.E
 	}
 }
 
-// mappedAsOf is mapped for rows as they were at a time.
+// mappedAsOf is mapped for a lookup by time.
 func mappedAsOf(asOf func(plan.Env) AsOf, value *state.Type, f Mapper) func(plan.Env) AsOf {
 	if asOf == nil {
 		return nil

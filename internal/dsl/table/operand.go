@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// operand returns a table as joins and groups take it: with the latest versions only, and with a deletion where a function
-// has returned the null of its type, as stores have it.
+// operand prepares a table as the input of a join or GroupBy. The result has only the latest versions, and a value that
+// is the null of its type becomes a deletion, as it does in a store.
 func operand(t *Table) *Table {
 	t = latestVersions(t)
 	nulls := flow.Stream{Types: t.changes.Types, Values: t.values}.Nulls()
@@ -25,7 +25,8 @@ func operand(t *Table) *Table {
 	return out
 }
 
-// materializeIf is operand. If needed is true, the rows are first kept in a store of that name, unless they are windows.
+// materializeIf returns the operand of t. If needed is true, it first writes the rows to a store of that name, which is
+// a topology error for windows.
 func materializeIf(needed bool, t *Table, name string) *Table {
 	if !needed {
 		return operand(t)
@@ -37,12 +38,12 @@ func materializeIf(needed bool, t *Table, name string) *Table {
 	return operand(materialize(t, name, Options{Values: &t.values, NoExpiry: true}))
 }
 
-// materialize puts the rows of t into a store of that name. So they can be looked up, and the old value of each change is the
-// one that was sent on before.
+// materialize writes the rows of t to a store of that name. They can then be looked up, and the old value of each
+// change is the value that was emitted before.
 func materialize(t *Table, name string, o Options) *Table {
 	rows := t.changes.ThenDirect("to-rows", "", t.changes.Types, flow.PassOn)
 	rows.Keys = t.changes.Keys
-	if !t.windowRows { // it deletes its rows, or keeps them on purpose
+	if !t.windowRows { // t deletes its rows, or keeps them on purpose
 		o.NoExpiry = !o.Expire.OK
 	}
 	out := storeTable(rows, name, valuesOf(rows.T, o, rows.Value, fmt.Sprintf("store %q", name)), o)

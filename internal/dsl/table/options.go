@@ -53,22 +53,21 @@ type Options struct {
 	Retention time.Duration
 	Store     string
 	DeleteIf  *EmptyTest
-	History   opt.V[time.Duration] // of Versioned
-	Expire    opt.V[time.Duration] // of Expire
-	NoExpiry  bool                 // NoExpiry
+	History   opt.V[time.Duration] // set by ktable.Versioned
+	Expire    opt.V[time.Duration] // the time to live
+	NoExpiry  bool
 
 	Partitioner    topic.Partitioner
 	AllowRetention bool
 }
 
-// An EmptyTest is the function of DeleteIf.
+// An EmptyTest is the function of ktable.DeleteIf, and the type of its argument.
 type EmptyTest struct {
 	Type    serde.Type
 	IsEmpty func(p any) bool
 }
 
-// valuesOf is the encoding of a table's values: what Values was given, else that
-// found by type.
+// valuesOf returns the serde of a table's values: o.Values if it is set, and otherwise the default for the type.
 func valuesOf(t *processor.Topology, o Options, of *state.Type, what string) serde.Untyped {
 	var given serde.Untyped
 	switch {
@@ -81,19 +80,20 @@ func valuesOf(t *processor.Topology, o Options, of *state.Type, what string) ser
 	return flow.Values(t, given, of, what)
 }
 
-// retention is how long rows are kept, in ms, of windows that are done with after least.
+// retention returns how long window rows are kept, in ms. least is how long a window can change.
 func retention(t *processor.Topology, o Options, least int64, what string) int64 {
-	o.reject(t, "windows, whose rows go by ktable.Retention", "Versioned", "Expire")
+	o.reject(t, "windows, whose rows are deleted by ktable.Retention", "Versioned", "Expire")
 	if o.Retention == 0 {
-		return max(least, 1) // 0 would be for ever
+		return max(least, 1) // 0 would mean forever
 	}
 	if o.Retention.Milliseconds() < least {
-		plan.GraphOf(t).Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms in which its windows change", what, o.Retention, least)
+		plan.GraphOf(t).Fail(plan.Site(), "%s: a retention of %s is shorter than the %d ms during which its windows accept records", what, o.Retention, least)
 	}
 	return o.Retention.Milliseconds()
 }
 
-// reject notes an error if one of the named options is set. where names the operation that can't take it.
+// reject reports a topology error if one of the named options is set. where describes the operation that does not
+// accept it.
 func (o Options) reject(t *processor.Topology, where string, names ...string) {
 	set := map[string]bool{
 		"Versioned": o.History.OK, "Expire": o.Expire.OK, "DeleteIf": o.DeleteIf != nil, "Emit": o.Emit != window.OnUpdate, "Retention": o.Retention != 0,

@@ -10,13 +10,14 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// pendingUpdates are the updates of an aggregation that sends its results later, at commits or when windows close. Lookups see each
-// update at once, so the [EarlierRows] of such a table are kept from these.
+// pendingUpdates tracks the updates of an aggregation that emits its results later, on commit or on close. Lookups see
+// each update at once, so the [EarlierRows] of such a table are recorded from these updates, not from its emitted
+// changes.
 type pendingUpdates struct {
 	keepers []func(plan.Env) flow.Entry
 }
 
-// pendingUpdatesFor returns those of an aggregation, or nil if it sends each update on.
+// pendingUpdatesFor returns nil for an aggregation that emits each update.
 func pendingUpdatesFor(emit window.EmitMode) *pendingUpdates {
 	if emit == window.OnUpdate {
 		return nil
@@ -24,7 +25,7 @@ func pendingUpdatesFor(emit window.EmitMode) *pendingUpdates {
 	return &pendingUpdates{}
 }
 
-// watch lets readers of a table ask for its earlier rows. writer is the aggregation.
+// watch lets the readers of t request its earlier rows. writer is the aggregation.
 func (u *pendingUpdates) watch(t *Table, writer *plan.Node) *Table {
 	if u == nil {
 		return t
@@ -44,7 +45,7 @@ func (u *pendingUpdates) watch(t *Table, writer *plan.Node) *Table {
 	return t
 }
 
-// keeper returns what takes the updates in a task, or nil.
+// keeper returns the entry that receives the updates in one task, or nil if no reader needs them.
 func (u *pendingUpdates) keeper(env plan.Env) (next flow.Entry) {
 	if !u.kept() {
 		return nil
@@ -63,5 +64,5 @@ func (u *pendingUpdates) keeper(env plan.Env) (next flow.Entry) {
 	return next
 }
 
-// kept reports whether earlier rows are kept. An update then must not change a row in place.
+// kept reports whether earlier rows are kept. An update must then not modify a row in place.
 func (u *pendingUpdates) kept() bool { return u != nil && len(u.keepers) > 0 }

@@ -15,15 +15,13 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// AggregateSession adds an aggregation of a grouped stream over sessions, with a
-// store of that name. What init gives is joined by merge with the results of the
-// sessions that a record touches, the earlier first, and then stepped. Results with mutable memory leave init out.
-// It is what the methods of kstream.SessionWindowed stand on. late, if not nil, gets the
-// stream of the records that are too late for a session.
+// AggregateSession adds an aggregation of a grouped stream over sessions, with a store of that name. For each record,
+// merge combines the result of init with the results of the sessions that the record touches, the earlier first, and
+// updater then adds the record. init is not used for results that contain mutable memory. late, if not nil, receives
+// the stream of late records.
 //
-// It follows KStreamSessionWindowAggregate of Kafka Streams: a session takes
-// records until the operator's watermark passes its last
-// record by gap plus grace.
+// As in KStreamSessionWindowAggregate of Kafka Streams, a session accepts records until the operator's watermark passes
+// its last record by gap plus grace.
 func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec.Session, late func(flow.Stream), init func() opt.V[A], updater Updater, merge func(A, A) A, options *Options) *Table {
 	o := *options
 	what := fmt.Sprintf("store %q", name)
@@ -35,7 +33,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 	}
 	least := spec.GapMs() + spec.GraceMs()
 	w := state.SessionOptions{
-		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record joins one that ended just as long before
+		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record still joins a session that ended exactly least before
 		Brief: o.Emit != window.OnCommit, UntilReleased: o.Emit == window.OnClose,
 	}
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
@@ -46,16 +44,16 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 			return state.CoreOf(state.OpenSession(name, keys, values, w, base, opt))
 		},
 	})
-	need, later := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
+	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		s := &sessionAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: merge, emit: o.Emit,
 			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
 		}
-		if s.updated = flow.SendChanges[window.SessionKey[K], A](later.keeper(env)); o.Emit == window.OnUpdate {
+		if s.updated = flow.SendChanges[window.SessionKey[K], A](pending.keeper(env)); o.Emit == window.OnUpdate {
 			s.updated = s.next
 		}
-		s.updater.untyped = updater.forTask(env, n, later.kept() || o.Emit == window.OnUpdate && updater.exposes(n, need))
+		s.updater.untyped = updater.forTask(env, n, pending.kept() || o.Emit == window.OnUpdate && updater.exposes(n, need))
 		if o.Emit == window.OnClose {
 			s.closing = newCloseScanner(env, name, s.store.ObservedTime(), least)
 			s.store.Released(s.closing.before(1))
@@ -74,7 +72,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 	if out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit; o.Emit == window.OnClose {
 		out.Node.DelayMs = least + 1
 	}
-	return later.watch(&Table{
+	return pending.watch(&Table{
 		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, emitsLate: o.Emit != window.OnUpdate, windowRows: true,
 		closes: &closeRule{
 			end: func(k any) int64 { return k.(*window.SessionKey[K]).End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
@@ -97,7 +95,7 @@ type sessionAggregation[K, A any] struct {
 	here      flow.Place
 	env       plan.Env
 	node      *plan.Node
-	nullKey   func(K) bool // nil where K has no null
+	nullKey   func(K) bool // nil if K has no null
 	spec      windowspec.Session
 	init      func() opt.V[A]
 	updater   typedUpdater[A]
@@ -107,9 +105,9 @@ type sessionAggregation[K, A any] struct {
 	observed  *int64 // the operator's time
 	watermark plan.Watermark
 	next      flow.Next[window.SessionKey[K], flow.Change[A]]
-	updated   flow.Next[window.SessionKey[K], flow.Change[A]] // nil: nothing takes each update
+	updated   flow.Next[window.SessionKey[K], flow.Change[A]] // nil if updates are not forwarded
 	late      flow.Entry                                      // nil: late records are dropped
-	joined    []state.Row[A]                                  // that the record in hand touches
+	joined    []state.Row[A]                                  // the sessions that the current record touches
 	closing   closeScanner
 	headers   []processor.Header // of the record that closes sessions
 	close     func(key K, start, end int64, result A, timestamp int64) error
@@ -147,7 +145,7 @@ func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
 	return s.emitClosed(r.Headers, open, true)
 }
 
-// observe moves the operator's time, and returns the time before which sessions end that are closed.
+// observe advances the operator's time. Sessions that end before the returned time are closed.
 func (s *sessionAggregation[K, A]) observe(now int64) (open int64) {
 	*s.observed = max(*s.observed, now)
 	return s.closing.upTo(*s.observed - s.spec.GraceMs() - s.spec.GapMs())
@@ -158,7 +156,7 @@ func (s *sessionAggregation[K, A]) atTime(now int64) error {
 	return s.emitClosed(nil, s.observe(now), false)
 }
 
-// take puts the session of r in place, unless it has closed.
+// take stores the session of r, unless it has closed.
 func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A], open int64) error {
 	switch {
 	case now.end >= open:
@@ -170,24 +168,24 @@ func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A
 	return nil
 }
 
-// find gathers the open sessions that r touches: one that ends before open takes nothing,
-// whether the store still has it or not.
+// find collects the open sessions that r touches. A session that ends before open accepts no record, even if it is
+// still in the store.
 func (s *sessionAggregation[K, A]) find(r *flow.Record, open int64) error {
 	var err error
 	s.joined, err = s.store.AppendSessions(s.joined[:0], *r.Key.(*K), max(open, r.Timestamp-s.spec.GapMs()), r.Timestamp+s.spec.GapMs())
 	return err
 }
 
-// replace puts the session now, with r taken into it, in the place of those that
-// it joins. A session that r leaves as long as it was is updated in its place.
+// replace adds r to the session now, and stores that in place of the sessions that it merges. A session whose bounds do
+// not change is updated in place.
 func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.V[A]) error {
-	step := s.updater.untyped.updateFunc(false) // a merge has made a new result, and those with Share are safe from changes
+	update := s.updater.untyped.updateFunc(false) // a merge has made a new result, and Share protects shared results
 	if len(s.joined) == 1 && s.updater.untyped.Change != nil && s.updater.untyped.copyResult != nil {
 		c, err := s.store.Cell(*r.Key.(*K), s.joined[0].Start, s.joined[0].End)
 		if err != nil {
 			return err
 		}
-		step = s.updater.ofCell(c, &old)
+		update = s.updater.ofCell(c, &old)
 	}
 	grown := now.start != r.Timestamp || now.end != r.Timestamp
 	var before opt.V[A]
@@ -208,7 +206,7 @@ func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.
 			return err
 		}
 	}
-	result := s.updater.apply(step, old, r.Value)
+	result := s.updater.apply(update, old, r.Value)
 	if result.OK {
 		if _, err := s.store.Put(*r.Key.(*K), now.start, now.end, result.Value, now.end); err != nil {
 			return err
@@ -219,7 +217,7 @@ func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.
 	return s.update(r, now, before, result)
 }
 
-// update sends a change of a session on, if that is what is asked for.
+// update emits a change of a session, if updates are forwarded.
 func (s *sessionAggregation[K, A]) update(r *flow.Record, at session, old, now opt.V[A]) error {
 	if s.updated == nil {
 		return nil
@@ -230,15 +228,14 @@ func (s *sessionAggregation[K, A]) update(r *flow.Record, at session, old, now o
 	})
 }
 
-// emitClosed sends on the sessions that have closed: those that end before open, but
-// for those that were sent on before.
+// emitClosed emits the sessions that end before open and have not been emitted yet.
 func (s *sessionAggregation[K, A]) emitClosed(headers []processor.Header, open int64, afterRecord bool) error {
 	if !s.closing.beginScan(open, afterRecord) {
 		return nil
 	}
 	s.headers = headers
 	err := s.store.Release(open-1, s.close)
-	s.headers = nil // they may hold a fetch's memory
+	s.headers = nil // they may pin a fetch buffer
 	return err
 }
 
@@ -249,7 +246,7 @@ func (s *sessionAggregation[K, A]) sendClosed(key K, start, end int64, result A,
 	})
 }
 
-// emitDirty sends on the latest result of each session that the open layer has changed.
+// emitDirty emits the latest result of each session that has changed since the last commit.
 func (s *sessionAggregation[K, A]) emitDirty(need *oldValueNeed) error {
 	return s.store.EachDirty(func(key K, start, end int64, c *state.Cell[A]) error {
 		change, err := changeOf(c, need, s.store.OldOf)

@@ -13,24 +13,25 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A slidingAggregation is an aggregation over sliding windows in one task. It follows
-// KStreamSlidingWindowAggregate of Kafka Streams (KIP-450): beside the windows that
-// exist and hold a record, the record begins at most three: the one that ends with it,
-// the one that begins just after it, if that holds anything, and the one that begins
-// just after the record before it. Windows that would begin before the epoch are the
-// one that begins there.
+// A slidingAggregation is an aggregation over sliding windows in one task. It follows KStreamSlidingWindowAggregate of
+// Kafka Streams (KIP-450). A record updates the existing windows that contain it, and creates at most three:
+//   - the window that ends with the record;
+//   - the window that starts just after the record, if it is not empty;
+//   - the window that starts just after the previous record.
+//
+// Windows that would start before the epoch are replaced by the window that starts at the epoch.
 type slidingAggregation[K, A any] struct {
 	*timeAggregation[K, A]
-	nullValue func(any) bool // nil where V has no null
-	found     []state.Row[A] // windows that exist; the timestamp is that of their last record
-	// latest is the window that the record in hand has set last. A window that begins just after the record before and
-	// ends with this one is begun twice, and the second change needs the first result as its old value.
+	nullValue func(any) bool // nil if the value type has no null
+	found     []state.Row[A] // existing windows, each with the timestamp of its last record
+	// latest is the window that the current record has set last. A window that starts just after the previous record
+	// and ends with the current one is created twice, and the second change needs the first result as its old value.
 	latest opt.V[state.Row[A]]
 }
 
-// neededBySliding is how long after its start a window's row may be read, in ms, for
-// another one that begins. A record may be size + grace older than the newest. It begins
-// windows with what those hold that began up to size + 1 before it.
+// neededBySliding returns how long after its start a window's row may be read to create another window, in ms. A record
+// may be size + grace older than the newest record, and it creates windows from windows that started up to size + 1
+// before it.
 func neededBySliding(spec windowspec.Time) int64 { return 2*spec.LengthMs() + spec.GraceMs() }
 
 func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
@@ -63,8 +64,7 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 	return s.emitClosed(r.Headers, closed, true)
 }
 
-// slide takes r into the windows that exist and hold it, the latest first, and begins
-// those that it needs.
+// slide adds r to the existing windows that contain it, the latest first, and creates the windows that r needs.
 func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
 	if err := s.find(*r.Key.(*K), max(0, r.Timestamp-2*s.size), r.Timestamp+1); err != nil {
 		return err
@@ -102,8 +102,8 @@ func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
 	return s.after(r, right)
 }
 
-// early is slide for a record so close to the epoch that the window which begins there
-// is the one that ends with it.
+// early is slide for a record so close to the epoch that the window starting at the epoch replaces the one ending with
+// the record.
 func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
 	var right, first opt.V[state.Row[A]]
 	for _, w := range s.found {
@@ -131,15 +131,15 @@ func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
 	return s.put(r, 0, first, closed)
 }
 
-// find gathers the windows of key that begin from from to to, in order.
+// find collects the windows of key that start between from and to, in order.
 func (s *slidingAggregation[K, A]) find(key K, from, to int64) (err error) {
 	s.latest.OK = false
 	s.found, err = s.store.AppendRows(s.found[:0], key, from, to)
 	return err
 }
 
-// before gives the time of the last record before t, as Kafka Streams finds it: that of
-// the latest window found which ended before t, else of the one that ends with it.
+// before returns the time of the last record before t. As in Kafka Streams, it comes from the latest found window that
+// ended before t, or else from the window that ends at t.
 func (s *slidingAggregation[K, A]) before(t int64) (last int64, ok bool) {
 	for _, w := range slices.Backward(s.found) {
 		switch end := w.Start + s.size; {
@@ -156,8 +156,7 @@ func (s *slidingAggregation[K, A]) exists(start int64) bool {
 	return slices.ContainsFunc(s.found, func(w state.Row[A]) bool { return w.Start == start })
 }
 
-// begin makes the window that begins at start, with what from holds and r, unless it
-// is there.
+// begin creates the window at start from the result of from and r, unless the window exists.
 func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
 	if s.exists(start) {
 		return nil
@@ -165,7 +164,8 @@ func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V
 	return s.put(r, start, from, closed)
 }
 
-// laterThan returns w for after, before r changes it. If it has records after r, a new window may begin with its result.
+// laterThan returns w as the argument for after, before r updates it. If w has records later than r, a new window may
+// start with its result, so the result is detached.
 func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w state.Row[A]) opt.V[state.Row[A]] {
 	if w.Timestamp > r.Timestamp {
 		w.Value = s.updater.detached(w.Value)
@@ -173,8 +173,8 @@ func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w state.Row[A]) opt
 	return opt.Some(w)
 }
 
-// after makes the window that begins just after r, unless it is there or holds
-// nothing: what of holds is all after r.
+// after creates the window that starts just after r from the result of of, all of whose records are later than r. It
+// does nothing if the window exists or would be empty.
 func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[state.Row[A]]) error {
 	start := r.Timestamp + 1
 	if !of.OK || of.Value.Timestamp <= r.Timestamp || s.exists(start) {
@@ -183,14 +183,13 @@ func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[state.Row[A]])
 	return s.set(r, start, opt.None[A](), opt.Some(of.Value.Value), of.Value.Timestamp)
 }
 
-// put takes r into the window that begins at start and holds what from holds, unless it
-// has closed.
+// put adds r to the result of from and stores that as the window at start, unless the window has closed.
 func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
 	if start+s.length <= closed {
 		return nil
 	}
 	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp
-	step := s.updater.untyped.Next
+	update := s.updater.untyped.Next
 	if from.OK && from.Value.Start == start {
 		old, ts = was, max(ts, from.Value.Timestamp)
 		if s.updater.untyped.Change != nil {
@@ -198,13 +197,13 @@ func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[s
 			if err != nil {
 				return err
 			}
-			step = s.updater.ofCell(c, &was)
+			update = s.updater.ofCell(c, &was)
 		}
 	}
-	return s.set(r, start, old, s.updater.apply(step, was, r.Value), ts)
+	return s.set(r, start, old, s.updater.apply(update, was, r.Value), ts)
 }
 
-// set puts a result in place and sends it on, if that is what is asked for.
+// set stores a result, and emits it if updates are forwarded.
 func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt.V[A], ts int64) error {
 	s.store.Observe(start)
 	var err error

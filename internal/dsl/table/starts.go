@@ -6,7 +6,8 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// A windowStarts finds tumbling and hopping windows in one task. It remembers its last answer, which saves two divisions per record.
+// A windowStarts finds tumbling and hopping windows in one task. It caches its last result, which saves two divisions
+// per record.
 type windowStarts struct {
 	from, to    int64 // the times [from, to) have the same windows
 	first, last int64

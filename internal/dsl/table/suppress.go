@@ -17,12 +17,10 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// ErrBufferFull says that the buffer of [KTable.Suppress] is full, and that no change may be sent on
-// early.
+// ErrBufferFull is ktable.ErrBufferFull.
 var ErrBufferFull = errors.New("the buffer of Suppress is full")
 
-// A Suppression says how long [KTable.Suppress] holds changes back. It follows Suppressed of Kafka
-// Streams (KIP-328).
+// A Suppression holds the settings of a ktable.Suppression.
 type Suppression struct {
 	UntilClose bool
 	Limit      time.Duration
@@ -38,20 +36,20 @@ func (s Suppression) check(windowed bool) error {
 	case s.Limit < 0 || s.Limit%time.Millisecond != 0:
 		return fmt.Errorf("suppress: the limit %s is not a whole number of milliseconds", s.Limit)
 	case s.Records < 0 || s.Bytes < 0:
-		return errors.New("suppress: a bound of the buffer is below 0")
+		return errors.New("suppress: MaxRecords or MaxBytes is negative")
 	}
 	return nil
 }
 
-// closeRule says when the windows of a table close.
+// A closeRule says when the windows of a table close.
 type closeRule struct {
 	end    func(key any) int64
-	grace  int64 // ms from end until the window closes, one more where end is part of the window
-	length int64 // ms by which the timestamp of a result may lie before end
+	grace  int64 // ms from end until the window closes; 1 more if end is inside the window
+	length int64 // the most ms by which a result's timestamp precedes end
 	merge  bool  // windows replace each other, as sessions do
 
 	store *plan.Store // of the aggregation
-	life  int64       // ms; store no longer has a window once it takes a record that is so much later than one of the window
+	life  int64       // ms; a window is gone from store after a record this much later than one of its own
 }
 
 // Suppress implements ktable.KTable.Suppress.
@@ -74,7 +72,8 @@ func Suppress[K, V any](t *Table, name string, rule Suppression) *Table {
 	return out
 }
 
-// closeWindows returns the operators that send the updates of the windows in stores, and notes that by closes those.
+// closeWindows returns the upstream operators that emit the updates of the windows in stores, and records that the node
+// by closes their windows.
 func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
 	for _, n := range by.Upstream() {
 		if n.UsesWatermark && n.DelayMs == 0 && slices.Contains(stores, n.Stores[0]) {
@@ -84,7 +83,8 @@ func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
 	return windows
 }
 
-// buffered adds a step that holds the changes of t back in a store. setUp says, in each task, when they are sent on.
+// buffered adds an operator that holds the changes of t back in a store. setUp configures when they are emitted, in
+// each task.
 func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.Node, *suppressor[K, V])) *Table {
 	what := fmt.Sprintf("store %q", name)
 	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
@@ -97,7 +97,7 @@ func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.No
 	}
 	need := &oldValueNeed{upstream: []*oldValueNeed{t.old}}
 	if t.rows != nil {
-		need.require() // rows are looked up by the values that were sent on
+		need.require() // lookups return the values that were emitted
 	}
 	out := t.changes.Then(op, name, t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		core := env.Store(name).(*bufferStore)
@@ -120,7 +120,7 @@ func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.No
 	}
 }
 
-// emittedRows returns a lookup of the values that were sent on.
+// emittedRows returns a lookup of the values that were last emitted.
 func emittedRows[K, V any](rows func(plan.Env) Lookup, name string) func(plan.Env) Lookup {
 	if rows == nil {
 		return nil
@@ -137,25 +137,25 @@ func emittedRows[K, V any](rows func(plan.Env) Lookup, name string) func(plan.En
 	}
 }
 
-// forever is the wait of rows that stream time does not send on.
+// forever is the wait of rows that stream time never releases.
 const forever = math.MaxInt64
 
 // A suppressor is a Suppress or an EmitEvery in one task.
 type suppressor[K, V any] struct {
 	until      Suppression
-	key        K                   // on its way to windowEnd
-	windowEnd  func(key any) int64 // nil: the time of a row is that of its first change
-	wait       int64               // ms from the time of a row in the buffer until it is sent on
-	forgets    bool                // a row that is deleted before it was ever sent on leaves the buffer
-	markShared Rows[K, V]          // if set, it is called before a row is sent on; see onlyBuffered
-	null       func(V) bool        // nil where V has no null
+	key        K                   // a buffer for the argument of windowEnd
+	windowEnd  func(key any) int64 // if nil, a row's time is the time of its first change
+	wait       int64               // ms from a row's time until it is emitted
+	forgets    bool                // drop a row that is deleted before it was ever emitted
+	markShared Rows[K, V]          // if set, called before a row is emitted; see onlyBuffered
+	null       func(V) bool        // nil if V has no null
 	observed   *int64              // the operator's time
 	watermark  plan.Watermark
-	closes     []*int64 // the times of the operators whose windows it closes
+	closes     []*int64 // the times of the operators whose windows this one closes
 	next       flow.Next[K, flow.Change[V]]
 	buffer     buffer[K, V]
 	chunks     plan.Portions
-	emptied    func() // if set, all rows are being sent on, and it is called at the end
+	emptied    func() // set while all rows are being emitted, and called at the end
 }
 
 func (s *suppressor[K, V]) process(r processor.Record[K, flow.Change[V]]) error {
@@ -174,7 +174,8 @@ func (s *suppressor[K, V]) process(r processor.Record[K, flow.Change[V]]) error 
 	return s.release()
 }
 
-// keepOrder sends on all due rows that a portion has left, if a change would replace or overtake one of them.
+// keepOrder emits all due rows that the last chunk left behind, if the new change would replace or overtake one of
+// them.
 func (s *suppressor[K, V]) keepOrder(key K, at int64) error {
 	if err := s.buffer.load(); err != nil {
 		return err
@@ -195,9 +196,9 @@ func (s *suppressor[K, V]) keepOrder(key K, at int64) error {
 	return s.sendDue(nil)
 }
 
-// rest sends on the next portion.
+// rest emits the next chunk.
 func (s *suppressor[K, V]) rest() error {
-	if !s.buffer.loaded { // a spilled buffer stays so: an index would have all its time rows deleted at once
+	if !s.buffer.loaded { // a spilled buffer stays spilled: an index would delete all its time rows at once
 		if err := s.buffer.read(true); err != nil {
 			return err
 		}
@@ -219,7 +220,7 @@ func (s *suppressor[K, V]) nextDue() int64 {
 	return plan.After(s.buffer.first, s.wait)
 }
 
-// atTime sends on what is due without a record. Windows that it sends on take no more records.
+// atTime emits the due rows without a record. The windows that it emits accept no more records.
 func (s *suppressor[K, V]) atTime(now int64) error {
 	*s.observed = max(*s.observed, now)
 	for _, observed := range s.closes {
@@ -259,7 +260,7 @@ func (s *suppressor[K, V]) full() bool {
 	return s.until.Records > 0 && s.buffer.count > s.until.Records || s.until.Bytes > 0 && s.buffer.bytes > s.until.Bytes
 }
 
-// release sends on the rows that are due, and then the oldest while the buffer is too full.
+// release emits the due rows, and then the oldest rows while the buffer is over its limit.
 func (s *suppressor[K, V]) release() error {
 	if s.hasDue() && !s.chunks.Stopped {
 		if err := s.sendDue(&s.chunks); err != nil {
@@ -286,7 +287,7 @@ func (s *suppressor[K, V]) hasDue() bool {
 	return s.wait != forever && s.buffer.first <= *s.observed-s.wait
 }
 
-// sendDue sends on a portion of the due rows, or all if p is nil.
+// sendDue emits one chunk of the due rows, or all of them if p is nil.
 func (s *suppressor[K, V]) sendDue(p *plan.Portions) error {
 	if !s.hasDue() {
 		return nil
@@ -294,7 +295,7 @@ func (s *suppressor[K, V]) sendDue(p *plan.Portions) error {
 	return s.buffer.takeUpTo(*s.observed-s.wait, max(*s.observed, 0), p, s.send)
 }
 
-// send sends a row on that has left the buffer.
+// send emits a row that has left the buffer.
 func (s *suppressor[K, V]) send(key K, h bufferedChange[V]) error {
 	if s.until.UntilClose && (!h.now.OK || s.null != nil && s.null(h.now.Value)) {
 		return nil

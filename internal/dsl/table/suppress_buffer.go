@@ -14,41 +14,42 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A buffer has the rows that a Suppress or an EmitEvery holds back in one task, and gives them out in order of time and
-// key. The rows are in a store. Their order is in an index in memory, which also tells a new key without a lookup. If the
-// index outgrows its share of the memory, time rows in the store take its place (suppress_spilled.go).
+// A buffer holds the rows that a Suppress or an EmitEvery delays in one task, and releases them in order of time and
+// key. The rows are in a store. An index in memory keeps their order, and also recognizes a new key without a store
+// lookup. If the index outgrows its memory budget, the buffer spills: time rows in the store replace the index
+// (suppress_spilled.go).
 type buffer[K, V any] struct {
 	bufferState
 	keys        serde.Serde[bufferedKey[K]]
 	rows        serde.Serde[bufferedChange[V]]
 	store       *state.KeyValueStore[bufferedKey[K], bufferedChange[V]]
 	core        *bufferStore
-	countsBytes bool // bytes is counted
+	countsBytes bool // bytes is maintained
 
-	bytes int64 // their size
+	bytes int64 // the size of the rows
 	first int64 // no row has an earlier time
 
-	reserved   int64            // the memory of index, as the store knows it
-	prefetch   state.Prefetcher // takes the coming places
-	later      iter.Seq[[]byte] // the places after them
-	prefetched int              // so many of the first places were given to the store as a hint
-	movedAt    int64            // first, when the spill began
-	spilled    int              // length of the index when it was given up
-	ahead      int64            // ms by which the last scan of time rows went beyond what was due, if it found nothing there
-	passed     bufferedKey[K]   // if it has a row: no time row of its time is before it, but many tombstones may be
+	reserved   int64            // the memory that the store has reserved for index
+	prefetch   state.Prefetcher // receives the next keys of index
+	later      iter.Seq[[]byte] // the keys after those
+	prefetched int              // how many of the first keys have been prefetched
+	movedAt    int64            // the value of first when the spill began
+	spilled    int              // the length of the index when it was dropped
+	ahead      int64            // ms that the last scan of time rows read past the due time without finding one
+	passed     bufferedKey[K]   // if its row is set, scans of its time resume here, to skip tombstones
 	batch      []bufferedKey[K] // due rows that a scan has found, with the times of their time rows
 
-	decoded bufferedKey[K] // the last place that was taken from the index
+	decoded bufferedKey[K] // the last key that was taken from the index
 	valBuf  []byte
 }
 
-// bufferState is the part of a buffer that has no type parameters, which its store reads too.
+// bufferState is the part of a buffer that has no type parameters. Its store reads it too.
 type bufferState struct {
-	loaded bool            // count, index and the like are valid
-	moving *duequeue.List  // places of the index that are still to get a time row; nil: it does not spill
+	loaded bool            // count, index and the other totals are valid
+	moving *duequeue.List  // during a spill, the index entries that still need a time row; else nil
 	count  int             // rows in the buffer
-	index  *duequeue.Index // of the places of all rows, and of some that were removed; nil: the store has time rows
-	row    []byte          // the encoded place of the row at hand
+	index  *duequeue.Index // the keys of all rows, and of some removed ones; nil after a spill
+	row    []byte          // the encoded store key of the current row
 	coming [64][]byte
 }
 
@@ -60,14 +61,15 @@ type bufferStore struct {
 	hints  []byte
 }
 
-// Prefetcher hides that of the embedded store, which would take the keys of records for those of rows.
+// Prefetcher overrides the method of the embedded store, which would mistake record keys for store keys.
 func (s *bufferStore) Prefetcher() state.Prefetcher {
-	warm := s.KeyValueCore.Prefetcher()
-	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.prefetchRows(warm, keys) }
+	prefetch := s.KeyValueCore.Prefetcher()
+	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.prefetchRows(prefetch, keys) }
 }
 
-// prefetchRows takes the keys of the next records as a hint, and guesses that they fall into the window of the last one.
-func (s *bufferStore) prefetchRows(warm state.Prefetcher, keys [][]byte) {
+// prefetchRows prefetches the rows for the keys of the next records. It guesses that they are in the same window as the
+// last record.
+func (s *bufferStore) prefetchRows(prefetch state.Prefetcher, keys [][]byte) {
 	b := s.of
 	if b == nil || b.count < minPrefetchRows || len(b.row) <= s.suffix {
 		return
@@ -82,16 +84,16 @@ func (s *bufferStore) prefetchRows(warm state.Prefetcher, keys [][]byte) {
 	if b.index != nil {
 		rows = slices.DeleteFunc(rows, b.index.Lacks)
 	}
-	warm(rows, nil)
+	prefetch(rows, nil)
 }
 
-// minPrefetchRows is the number of rows up to which a buffer stays in the processor's cache.
+// minPrefetchRows is the buffer size below which prefetching is useless, because the rows stay in the CPU cache.
 const minPrefetchRows = 1 << 10
 
-// A taker gets a row that has left the buffer.
+// A taker receives a row that has left the buffer.
 type taker[K, V any] func(K, bufferedChange[V]) error
 
-// setRow makes the row of key the one at hand.
+// setRow makes the row of key the current row.
 func (b *buffer[K, V]) setRow(key K) error {
 	row, err := b.keys.Append(b.row[:0], bufferedKey[K]{key: key})
 	if err != nil {
@@ -142,7 +144,7 @@ func (b *buffer[K, V]) set(c *state.Cell[bufferedChange[V]], h bufferedChange[V]
 	return b.spill(h)
 }
 
-// addToIndex adds the row at hand, and reports whether the index still fits.
+// addToIndex adds the current row to the index, and reports whether the index still fits its budget.
 func (b *buffer[K, V]) addToIndex(h bufferedChange[V]) bool {
 	b.index.Add(h.at, b.row)
 	if b.index.Bytes() == b.reserved || b.reserve() {
@@ -152,13 +154,13 @@ func (b *buffer[K, V]) addToIndex(h bufferedChange[V]) bool {
 	return b.reserve()
 }
 
-// reserve reports whether the store has room for the index.
+// reserve reports whether the store's memory budget has capacity for the index.
 func (b *buffer[K, V]) reserve() bool {
 	b.reserved = b.index.Bytes()
 	return b.core.Reserve(b.reserved)
 }
 
-// remove removes the row of c, if there is one. The index keeps its place, which is skipped when it is due.
+// remove removes the row of c, if there is one. Its index entry stays, and is skipped when it is due.
 func (b *buffer[K, V]) remove(c *state.Cell[bufferedChange[V]], timestamp int64) error {
 	if !c.OK {
 		return nil
@@ -175,7 +177,7 @@ func (b *buffer[K, V]) remove(c *state.Cell[bufferedChange[V]], timestamp int64)
 	return b.dropTime(at, timestamp)
 }
 
-// size returns what the row at hand adds to bytes with the value h.
+// size returns what the current row, with the value h, adds to b.bytes.
 func (b *buffer[K, V]) size(h bufferedChange[V]) (int64, error) {
 	if !b.countsBytes {
 		return 0, nil
@@ -185,7 +187,7 @@ func (b *buffer[K, V]) size(h bufferedChange[V]) (int64, error) {
 	return int64(len(b.row) + len(value)), err
 }
 
-// takeUpTo gives the rows up to the time to to take, until the portion ends. Their deletions get the timestamp.
+// takeUpTo passes the rows up to the time to to take, until the chunk ends. Their deletions get the timestamp.
 func (b *buffer[K, V]) takeUpTo(to, timestamp int64, p *plan.Portions, take taker[K, V]) error {
 	if b.index == nil {
 		return b.scanUpTo(to, timestamp, p, take)
@@ -198,7 +200,8 @@ func (b *buffer[K, V]) takeUpTo(to, timestamp int64, p *plan.Portions, take take
 	return nil
 }
 
-// takeOldest gives the first row to take, or only removes a place before it that has no row. The buffer is not empty.
+// takeOldest passes the first row to take, or only removes an index entry that has no row. The buffer must not be
+// empty.
 func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	if b.index == nil {
 		return b.scanOldest(timestamp, take)
@@ -229,7 +232,7 @@ func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	return take(p.key, h)
 }
 
-// removeAt removes and returns the row at hand, if it has the time at.
+// removeAt removes and returns the current row, if its time is at.
 func (b *buffer[K, V]) removeAt(at, timestamp int64) (h bufferedChange[V], ok bool, err error) {
 	c, err := b.store.Cell(bufferedKey[K]{row: b.row})
 	if err != nil || !c.OK || c.Value.at != at {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// load reads the buffer before its first use, and again when a buffer without an index has shrunk to a quarter.
+// load reads the buffer before its first use, and again when a spilled buffer has shrunk to a quarter.
 func (b *buffer[K, V]) load() error {
 	if b.loaded && (b.index != nil || 4*b.count >= b.spilled) {
 		return nil
@@ -18,7 +18,7 @@ func (b *buffer[K, V]) load() error {
 	return b.read(false)
 }
 
-// read reads the buffer. With keepTimes, one that has time rows gets no index.
+// read reads the buffer from its store. With keepTimes, a buffer that has time rows gets no index.
 func (b *buffer[K, V]) read(keepTimes bool) error {
 	b.prefetch = b.core.KeyValueCore.Prefetcher()
 	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.prefetched = false, 0, 0, math.MaxInt64, &duequeue.Index{}, 0, 0
@@ -49,7 +49,7 @@ func (b *buffer[K, V]) read(keepTimes bool) error {
 	return err
 }
 
-// eachRow calls fn for the rows and then for the time rows, each with the row of its key at hand.
+// eachRow calls fn for the rows and then for the time rows. During each call, the row of that key is the current row.
 func (b *buffer[K, V]) eachRow(fn func(p bufferedKey[K], h bufferedChange[V], timestamp int64) error) error {
 	sc := b.store.All(state.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
@@ -64,7 +64,7 @@ func (b *buffer[K, V]) eachRow(fn func(p bufferedKey[K], h bufferedChange[V], ti
 	return sc.Err()
 }
 
-// loadRow takes note of the row at hand.
+// loadRow adds the current row to the totals and to the index.
 func (b *buffer[K, V]) loadRow(h bufferedChange[V]) error {
 	size, err := b.size(h)
 	b.count, b.bytes, b.first = b.count+1, b.bytes+size, min(b.first, h.at)
@@ -74,8 +74,9 @@ func (b *buffer[K, V]) loadRow(h bufferedChange[V]) error {
 	return err
 }
 
-// A pairing tells which rows may lack their time row, without a lookup. Writing all time rows again would keep them in
-// memory until the next commit. A row and its time row have the same hash, so that they cancel out in one of the sums.
+// A pairing finds the rows that may lack their time row, without store lookups. Rewriting all time rows instead would
+// keep them in memory until the next commit. A row and its time row have the same hash, so they cancel out in one of
+// the XOR sums.
 type pairing struct {
 	seed maphash.Seed
 	sums [1 << 12]uint64

@@ -13,35 +13,36 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// The rows of a store of Suppress, in their order:
+// The rows of a Suppress store, in key order:
 //
 //	row:  0 | key                -> 1 | time, timestamp: varints | headers | old | now
 //	time: 1 | time 8 bytes | key -> 0
 //
-// headers are their number, and of each the lengths and bytes of its key and value; old
-// and now are their length plus 2 and their bytes, or 0 for none, 1 for the null of their
-// type; numbers are varints. Only a buffer whose index has outgrown its memory has time rows
-// (suppress_spilled.go). Any of them may be missing, or lack its row, when a task starts.
+// headers is their number, followed by the length and bytes of each key and value. old and now are each the length plus
+// 2 and the bytes, or 0 for no value, or 1 for the null of the type. Numbers are varints.
+//
+// Only a spilled buffer has time rows (suppress_spilled.go). When a task starts, any time row may be missing, or lack
+// its row.
 
-// A bufferedKey is the key of a row.
+// A bufferedKey is the store key of a row or a time row.
 type bufferedKey[K any] struct {
 	timed bool
 	at    int64 // if timed
 	key   K
-	bare  bool   // a bound of a scan: there is no key
-	row   []byte // if not nil, it replaces key: the encoded place of the key's row
+	bare  bool   // a scan bound without a key
+	row   []byte // if not nil, the encoded store key of the row; it replaces key
 }
 
-// A bufferedChange is a row's value: the latest change of a row that is held back.
+// A bufferedChange is the value of a row: the latest change that is held back.
 type bufferedChange[V any] struct {
-	mark      bool  // of a time: there is nothing else
-	at        int64 // when it came, or its window's end
+	mark      bool  // the value of a time row; all other fields are zero
+	at        int64 // the time of the first change, or the window's end
 	timestamp int64
 	headers   []processor.Header
 	old, now  opt.V[V]
 }
 
-// signBit turns the order of int64 into that of bytes.
+// signBit is flipped so that int64 values sort like their big-endian bytes.
 const signBit = 1 << 63
 
 func bufferedKeySerde[K any](keys serde.Serde[K]) serde.Serde[bufferedKey[K]] {

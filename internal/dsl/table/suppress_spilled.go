@@ -11,19 +11,20 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A buffer whose index has outgrown its memory has a time row in the store for each row, and scans these.
+// A buffer whose index has outgrown its memory budget spills: it writes a time row to the store for each row, and scans
+// those in place of the index.
 
-// Spilled implements [plan.Buffer]. It holds from the beginning of the move.
+// Spilled implements [plan.Buffer]. It is true from the start of the spill.
 func (s *bufferStore) Spilled() bool {
 	return s.of != nil && s.of.loaded && (s.of.index == nil || s.of.moving != nil)
 }
 
-// movedPerRow is the number of older rows that get their time row with each new one. All at once, they would take several times
-// the index's memory until the next commit.
+// movedPerRow is the number of older rows that get their time row with each new row. Written all at once, time rows
+// would take several times the index's memory until the next commit.
 const movedPerRow = 8
 
-// spill is called for each new row h from the one at which the index has outgrown its memory. The index stays in use until all
-// rows have a time row.
+// spill is called for each new row h once the index has outgrown its budget. The index stays in use until all rows have
+// a time row.
 func (b *buffer[K, V]) spill(h bufferedChange[V]) error {
 	var err error
 	if b.moving == nil {
@@ -36,7 +37,7 @@ func (b *buffer[K, V]) spill(h bufferedChange[V]) error {
 		if !ok {
 			began := b.moving.Len()
 			b.dropIndex()
-			b.first, b.spilled = min(b.first, b.movedAt), max(b.spilled, began) // scans find the time rows of rows that have left
+			b.first, b.spilled = min(b.first, b.movedAt), max(b.spilled, began) // scans also find the time rows of rows that have left
 			return nil
 		}
 		if at >= b.first {
@@ -53,12 +54,13 @@ func (b *buffer[K, V]) dropIndex() {
 	b.core.Reserve(0)
 }
 
-// putTime writes a time row that may be there already.
+// putTime writes a time row that may exist already.
 func (b *buffer[K, V]) putTime(at int64, row []byte, timestamp int64) error {
 	return b.store.Put(bufferedKey[K]{timed: true, at: at, row: row}, bufferedChange[V]{mark: true}, timestamp)
 }
 
-// addTime adds the time row of the row at hand. If it is deleted before the next commit, the changelog gets no tombstone.
+// addTime adds the time row of the current row. If it is deleted before the next commit, the changelog gets no
+// tombstone.
 func (b *buffer[K, V]) addTime(h bufferedChange[V]) error {
 	if h.at == b.passed.at {
 		b.passed.row = nil
@@ -70,16 +72,17 @@ func (b *buffer[K, V]) addTime(h bufferedChange[V]) error {
 	return err
 }
 
-// dropTime deletes a time row of the row at hand.
+// dropTime deletes a time row of the current row.
 func (b *buffer[K, V]) dropTime(at, timestamp int64) error {
 	return b.store.Delete(bufferedKey[K]{timed: true, at: at, row: b.row}, timestamp)
 }
 
-// maxScanAhead is how far a scan goes beyond what is due, at most: a minute, in ms.
+// maxScanAhead is the most that a scan reads past the due time: a minute, in ms.
 const maxScanAhead = 60_000
 
-// scanUpTo is takeUpTo. Its scan goes further, to learn when the next row is due: twice as far each time that it finds none.
-func (b *buffer[K, V]) scanUpTo(due, timestamp int64, portions *plan.Portions, take taker[K, V]) error {
+// scanUpTo is takeUpTo for a spilled buffer. It scans past the due time to learn when the next row is due, and doubles
+// that distance each time it finds none.
+func (b *buffer[K, V]) scanUpTo(due, timestamp int64, chunks *plan.Portions, take taker[K, V]) error {
 	if b.count == 0 {
 		b.first = math.MaxInt64
 		return nil
@@ -95,7 +98,7 @@ func (b *buffer[K, V]) scanUpTo(due, timestamp int64, portions *plan.Portions, t
 			return false, nil
 		}
 		b.batch = append(b.batch, bufferedKey[K]{at: p.at, key: p.key})
-		if stopped = portions.EndsAfter(1); stopped {
+		if stopped = chunks.EndsAfter(1); stopped {
 			next = p.at
 		} else if len(b.batch) == batchRows {
 			return true, b.takeBatch(timestamp, take)
@@ -117,10 +120,11 @@ func (b *buffer[K, V]) scanUpTo(due, timestamp int64, portions *plan.Portions, t
 	return nil
 }
 
-// batchRows are read from the base together. Those of one window are neighbours there.
+// batchRows is the number of rows that are read from the backing store together. The rows of one window are adjacent
+// there.
 const batchRows = 256
 
-// takeBatch gives the rows of the batch to take, and empties it.
+// takeBatch passes the rows of the batch to take, and empties the batch.
 func (b *buffer[K, V]) takeBatch(timestamp int64, take taker[K, V]) error {
 	batch := b.batch
 	b.batch = batch[:0]
@@ -131,7 +135,8 @@ func (b *buffer[K, V]) takeBatch(timestamp int64, take taker[K, V]) error {
 	return err
 }
 
-// scanOldest is takeOldest. It scans spans of growing length, because a scan copies the rows of the open layer in its span.
+// scanOldest is takeOldest for a spilled buffer. It scans time spans of growing length, because a scan copies the write
+// buffer's rows in its span.
 func (b *buffer[K, V]) scanOldest(timestamp int64, take taker[K, V]) error {
 	for length := int64(1); ; length *= 2 {
 		to := b.first + length - 1
@@ -174,7 +179,7 @@ func (b *buffer[K, V]) eachTime(from, to int64, fn func(bufferedKey[K]) (bool, e
 	return sc.Err()
 }
 
-// takeAt gives the row of a time row to take.
+// takeAt passes the row of a time row to take.
 func (b *buffer[K, V]) takeAt(p bufferedKey[K], timestamp int64, take taker[K, V]) error {
 	if err := b.setRow(p.key); err != nil {
 		return err

@@ -12,31 +12,29 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// An Table is a [KTable] without its type parameters, so that programs do not compile the operators of tables for each of
-// their types. Keys and values are pointers, as in a [flow.Record]. It is for the packages of this module.
+// A Table is a table at one point of a topology. Its keys and values are pointers, as in a [flow.Record].
 type Table struct {
 	changes       flow.Stream
-	values        serde.Untyped // zero: to be found by type when needed
+	values        serde.Untyped // if zero, found by type when needed
 	old           *oldValueNeed
-	rows          func(env plan.Env) Lookup // how a task looks rows up
-	earlierRows   rowsFor                   // the earlier rows of a table whose changes do not tell them; nil: they do, or nothing does
-	stores        []*plan.Store             // that rows needs
-	own           *plan.Store               // that has the rows; nil: they are made of another table's
-	closes        *closeRule                // nil: it is not one of windows that close
-	emitsLate     bool                      // its rows change before the changes are sent on
-	inPlace       bool                      // its aggregation changes a row in place until the row is looked up
-	asOf          func(env plan.Env) AsOf   // nil: a row is the same at all times
-	expiry        *expiryRule               // nil: its rows do not expire
-	history       *history                  // nil: it has no versions
-	oldUnreliable bool                      // the old value of a change may not be the one that was sent on before
-	windowRows    bool                      // its rows are windows, which end without a deletion
+	rows          func(env plan.Env) Lookup // builds a task's lookup; nil if rows cannot be looked up
+	earlierRows   rowsFor                   // set if earlier rows are available, but not from the changes
+	stores        []*plan.Store             // the stores that rows reads
+	own           *plan.Store               // holds the rows; nil if they are computed from another table's
+	closes        *closeRule                // nil unless the rows are windows that close
+	emitsLate     bool                      // rows change before their changes are emitted
+	inPlace       bool                      // the aggregation modifies a row in place until it is looked up
+	asOf          func(env plan.Env) AsOf   // nil if lookups do not depend on time
+	expiry        *expiryRule               // nil if rows do not expire
+	history       *history                  // nil if the table is not versioned
+	oldUnreliable bool                      // the old value of a change may differ from the value emitted before
+	windowRows    bool                      // the rows are windows, which end without a deletion
 }
 
-// A Lookup looks rows of a table up in one task: the value of a key, or nil, and its timestamp. The value is valid until the
-// next call.
+// A Lookup returns the value of a key, or nil, and its timestamp, in one task. The value is valid until the next call.
 type Lookup = func(key any) (row any, timestamp int64, err error)
 
-// storeRows looks rows of a type up in a store.
+// storeRows returns a lookup in a key-value store whose values have the given type.
 func storeRows(name string, value *state.Type) func(plan.Env) Lookup {
 	return func(env plan.Env) Lookup {
 		store, place := storeOf(env, name), value.New()
@@ -62,22 +60,22 @@ func addKeyValueStore(t *processor.Topology, name string, keys, values state.Cod
 	})
 }
 
-// Stores returns the stores that a task needs to look the table's rows up. A table whose rows can't be looked up is an
-// error of the topology.
+// Stores returns the stores that a task needs to look the table's rows up. If they cannot be looked up, it reports a
+// topology error.
 func (t *Table) Stores() []*plan.Store {
 	if t.rows == nil {
-		plan.GraphOf(t.changes.T).Fail(plan.Site(), "the rows of this table can't be looked up: the option ktable.Store keeps those of a join by foreign key; a table of count windows has none")
+		plan.GraphOf(t.changes.T).Fail(plan.Site(), "the rows of this table can't be looked up: a foreign-key join needs the option ktable.Store for that, and a table of count windows keeps no rows")
 	}
 	return t.stores
 }
 
-// Changes is the table's stream of changes.
+// Changes returns the table's stream of changes.
 func (t *Table) Changes() flow.Stream { return t.changes }
 
-// Rows is a [Lookup] with types.
+// Rows is a typed [Lookup].
 type Rows[K, V any] = func(key K) (row opt.V[V], timestamp int64, err error)
 
-// typedRows returns a Lookup with its types.
+// typedRows converts a Lookup to Rows.
 func typedRows[K, V any](find Lookup) Rows[K, V] {
 	place := new(K)
 	return func(key K) (opt.V[V], int64, error) {
@@ -87,7 +85,7 @@ func typedRows[K, V any](find Lookup) Rows[K, V] {
 	}
 }
 
-// untypedRows undoes typedRows.
+// untypedRows converts Rows to a Lookup.
 func untypedRows[K, V any](find Rows[K, V]) Lookup {
 	place := new(opt.V[V])
 	return func(key any) (_ any, timestamp int64, err error) {

@@ -18,11 +18,12 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A UpdateFunc sets *now to the next result of a key, from the one so far and a value. old is nil if there is none, and may be now.
-// It returns false to delete the row. All three are pointers.
+// An UpdateFunc sets *now to the next result of a key, from the previous result and a value. All three arguments are
+// pointers. old is nil if there is no previous result, and may be the same pointer as now. It returns false to delete
+// the row.
 type UpdateFunc = func(now, old, value any) bool
 
-// UpdateOf returns a function with types as a Step. It is for the packages of this module.
+// UpdateOf converts a typed function to an UpdateFunc.
 func UpdateOf[V, A any](f func(opt.V[A], V) opt.V[A]) UpdateFunc {
 	return func(now, old, value any) bool {
 		result := f(flow.Row[A](old), *value.(*V))
@@ -31,30 +32,32 @@ func UpdateOf[V, A any](f func(opt.V[A], V) opt.V[A]) UpdateFunc {
 	}
 }
 
-// Updater are the two forms of an aggregation's step. They are for the packages of this module.
+// An Updater holds the functions that add a value to the result of an aggregation.
 type Updater struct {
 	Result *state.Type
-	Next   UpdateFunc // leaves the result so far as it was, at the latest after isolated
-	Change UpdateFunc // does the same, but may change what the result so far refers to; nil: Next is as cheap
-	// Share puts a result into a form in which no later Change shows; nil: there is none.
+	Next   UpdateFunc // does not modify the previous result; isolated ensures that
+	Change UpdateFunc // like Next, but may modify what the previous result points to; nil if Next is as cheap
+	// Share turns a result into a view that no later Change modifies. It is nil if there is no such view.
 	Share func(p any)
-	// Own replaces a result by a copy that Change may change; nil: the program has not said how to copy one.
+	// Own replaces a result with a copy that Change may modify. It is nil if the program has not declared how to copy
+	// one.
 	Own func(p any)
-	// Exact takes the place of Next in aggregations without windows; nil: Next does not round.
+	// Exact replaces Next in aggregations without windows. It is nil if Next does not round.
 	Exact ExactUpdateFunc
-	// Check returns what is wrong with the steps, given the name of the results' encoding; nil: nothing is.
+	// Check returns an error if the functions are invalid, or do not work with the result serde of that name. It may be
+	// nil.
 	Check func(encoding string) error
-	// IgnoresValues says that the steps neither read nor keep the values that they are given.
+	// IgnoresValues says that the functions neither read nor retain their values.
 	IgnoresValues bool
-	// IgnoresOrder says that the last result is the same in whatever order the values come.
+	// IgnoresOrder says that the final result does not depend on the order of the values.
 	IgnoresOrder bool
 
-	copyResult func(p any) // nil: the functions cannot change a result that others see
-	undeclared bool        // the program has not said whether its functions change a result
+	copyResult func(p any) // nil if the functions cannot modify a result that others see
+	undeclared bool        // the program has not declared whether its functions modify a result
 }
 
-// prepare returns the steps as an aggregation of in runs them, and the encoding of their results. It notes what is wrong
-// with them in the topology.
+// prepare returns the updater that an aggregation of in runs, and the serde of its results. It reports an invalid
+// updater as a topology error.
 func (s Updater) prepare(in flow.Stream, o Options, what string) (Updater, serde.Untyped) {
 	values := valuesOf(in.T, o, s.Result, what)
 	if s.Check != nil {
@@ -65,10 +68,11 @@ func (s Updater) prepare(in flow.Stream, o Options, what string) (Updater, serde
 	return s.isolated(in.Value, values).deleting(in.T, o, what), values
 }
 
-// isolated returns steps that are right even if the program's functions change their arguments or keep parts of them.
-// Windows, branches and stores share values and results, so the functions get copies of what others may hold.
+// isolated returns an updater that is correct even if the program's functions modify or retain their arguments.
+// Windows, branches and stores share values and results, so the functions receive copies of anything that others may
+// hold.
 func (s Updater) isolated(value *state.Type, results serde.Untyped) Updater {
-	if s.Share != nil { // an aggregator of package agg that changes nothing that others see
+	if s.Share != nil { // an aggregator of package agg that modifies nothing that others see
 		return s
 	}
 	result, fallback := s.Result, recoded(results)
@@ -80,7 +84,7 @@ func (s Updater) isolated(value *state.Type, results serde.Untyped) Updater {
 	if copyValue := deepcopy.InPlace(value.Reflect(), result.Reflect(), fallback); copyValue != nil {
 		s.Next, s.Change = withCopy(s.Next, value, copyValue), withCopy(s.Change, value, copyValue)
 	}
-	if s.Change != nil { // the program has said how to copy a result
+	if s.Change != nil { // the program has declared how to copy a result
 		return s
 	}
 	change := s.Next
@@ -94,19 +98,19 @@ func (s Updater) isolated(value *state.Type, results serde.Untyped) Updater {
 	return s
 }
 
-func withCopy(step UpdateFunc, of *state.Type, copyValue func(p any)) UpdateFunc {
-	if step == nil {
+func withCopy(update UpdateFunc, of *state.Type, copyValue func(p any)) UpdateFunc {
+	if update == nil {
 		return nil
 	}
 	return func(now, old, value any) bool {
 		value = flow.Keep(of, of.New(), value)
 		copyValue(value)
-		return step(now, old, value)
+		return update(now, old, value)
 	}
 }
 
-// recoded returns a function that replaces a value by a copy that its serde makes. It panics with the serde's errors, so that
-// the record meets the error policy.
+// recoded returns a function that copies a value in place by encoding and decoding it. It panics with the serde's
+// errors, so that the error policy handles the record.
 func recoded(values serde.Untyped) func(p any) {
 	return func(p any) {
 		b, err := values.Encode(p)
@@ -119,7 +123,7 @@ func recoded(values serde.Untyped) func(p any) {
 	}
 }
 
-// deleting returns the steps with what DeleteIf says.
+// deleting returns the updater with the DeleteIf option applied.
 func (s Updater) deleting(t *processor.Topology, o Options, what string) Updater {
 	if o.DeleteIf == nil {
 		return s
@@ -129,32 +133,32 @@ func (s Updater) deleting(t *processor.Topology, o Options, what string) Updater
 		return s
 	}
 	empty := o.DeleteIf.IsEmpty
-	if step := s.Exact; step != nil {
+	if update := s.Exact; update != nil {
 		s.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
-			return step(now, old, sum, value) && !empty(now)
+			return update(now, old, sum, value) && !empty(now)
 		}
 	}
-	checked := func(step UpdateFunc) UpdateFunc {
-		if step == nil {
+	checked := func(update UpdateFunc) UpdateFunc {
+		if update == nil {
 			return nil
 		}
-		return func(now, old, value any) bool { return step(now, old, value) && !empty(now) }
+		return func(now, old, value any) bool { return update(now, old, value) && !empty(now) }
 	}
 	s.Next, s.Change = checked(s.Next), checked(s.Change)
 	return s
 }
 
-// forTask returns the steps for n in one task. Without Share a result may be changed only if the
-// updates are not sent on one by one, and if a panic in n ends the processing: where n
-// goes on, the store would keep a result that is half changed.
-func (s Updater) forTask(env plan.Env, n *plan.Node, tells bool) Updater {
-	if s.Share == nil && (tells || !env.Ends(n)) {
+// forTask returns the updater for n in one task. exposed says that others see each update. Without Share, a result may
+// be modified in place only if it is not exposed, and if a panic in n stops processing: otherwise the store would keep
+// a half-modified result.
+func (s Updater) forTask(env plan.Env, n *plan.Node, exposed bool) Updater {
+	if s.Share == nil && (exposed || !env.Ends(n)) {
 		s.Change = nil
 	}
 	return s
 }
 
-// updateFunc returns the step for a result that others may hold (lent), or that nobody else holds.
+// updateFunc returns the function to use for a result. lent says that others may hold that result.
 func (s *Updater) updateFunc(lent bool) UpdateFunc {
 	if s.Change == nil || lent {
 		return s.Next
@@ -162,12 +166,14 @@ func (s *Updater) updateFunc(lent bool) UpdateFunc {
 	return s.Change
 }
 
-// exposes reports whether an operator behind n may see a result after the next change of it, if each update is sent on.
+// exposes reports whether an operator after n may still see a result after its next update, given that each update is
+// emitted.
 func (s Updater) exposes(n *plan.Node, need *oldValueNeed) bool {
 	return !s.undeclared || need.on || !n.ValuesReleased()
 }
 
-// shared returns a result as others may hold it while the store's own one is changed. It may use place for that.
+// shared returns a view of result that others may hold while the store's own result is modified. It may use place for
+// the view.
 func (s *Updater) shared(place, result any) any {
 	if s.Share == nil || result == nil {
 		return result
@@ -177,7 +183,7 @@ func (s *Updater) shared(place, result any) any {
 	return place
 }
 
-// sharing returns next for results of s, which are shared on the way.
+// sharing wraps next so that it receives shared views of the results.
 func (s Updater) sharing(next flow.Entry) flow.Entry {
 	if s.Share == nil {
 		return next
@@ -189,13 +195,13 @@ func (s Updater) sharing(next flow.Entry) flow.Entry {
 	}
 }
 
-// emitsEachUpdate reports whether an aggregation sends each update on. aside is the number of
-// children of n that get something else.
+// emitsEachUpdate reports whether an aggregation emits each update to some operator. aside is the number of children of
+// n that receive late records instead.
 func emitsEachUpdate(emit window.EmitMode, n *plan.Node, aside int) bool {
 	return emit == window.OnUpdate && len(n.Children) > aside
 }
 
-// use returns what an aggregation does with its records. Results that it sends later take their keys from the store.
+// use describes how an aggregation uses its input records. Results that it emits later take their keys from the store.
 func (s Updater) use(keys serde.Untyped, emit window.EmitMode) plan.Use {
 	return plan.Use{
 		IgnoresValues: s.IgnoresValues, DigestsValues: pointers.None(s.Result.Reflect()),

@@ -8,26 +8,26 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// typedUpdater are [Steps] in one task, for the operators that keep results with their type: those of windows.
+// A typedUpdater is an [Updater] in one task, for the window operators, which keep typed results.
 type typedUpdater[A any] struct {
 	untyped  Updater
-	old, now A // on their way to and from the steps
+	old, now A // buffers for the arguments of the update functions
 }
 
-// apply returns the result of a step.
-func (s *typedUpdater[A]) apply(step UpdateFunc, old opt.V[A], value any) opt.V[A] {
+// apply calls an update function and returns its result.
+func (s *typedUpdater[A]) apply(update UpdateFunc, old opt.V[A], value any) opt.V[A] {
 	var from any
 	if s.old = old.Value; old.OK {
 		from = &s.old
 	}
-	if !step(&s.now, from, value) {
+	if !update(&s.now, from, value) {
 		return opt.V[A]{}
 	}
 	return opt.V[A]{Value: s.now, OK: true}
 }
 
-// ofCell is [Steps.of] for a result that was read from a list of rows. That may be a decoded twin of the one in the row's cell c,
-// and only the latter may be changed, so it replaces the former.
+// ofCell is [Updater.updateFunc] for a result that was read from a list of rows. That result may be a decoded copy of
+// the value in the row's cell c. Only the cell's value may be modified, so ofCell replaces *result with it.
 func (s *typedUpdater[A]) ofCell(c *state.Cell[A], result *opt.V[A]) UpdateFunc {
 	if !c.OK || c.Lent() {
 		return s.untyped.Next
@@ -36,7 +36,7 @@ func (s *typedUpdater[A]) ofCell(c *state.Cell[A], result *opt.V[A]) UpdateFunc 
 	return s.untyped.Change
 }
 
-// replaced returns what a function that works in place makes of a result, or the result itself if there is no function.
+// replaced returns result after f has modified it in place, or unchanged if f is nil.
 func (s *typedUpdater[A]) replaced(result A, f func(p any)) A {
 	if f == nil {
 		return result
@@ -46,7 +46,7 @@ func (s *typedUpdater[A]) replaced(result A, f func(p any)) A {
 	return s.old
 }
 
-// detached returns a result for a second row, so that a change of one row does not show in the other.
+// detached returns result for use in a second row, so that an update of one row does not affect the other.
 func (s *typedUpdater[A]) detached(result A) A {
 	f := s.untyped.copyResult
 	if s.untyped.Share != nil {
@@ -57,7 +57,7 @@ func (s *typedUpdater[A]) detached(result A) A {
 	return s.replaced(result, f)
 }
 
-// merged calls merge with results that others may hold.
+// merged calls merge safely on results that others may hold.
 func (s *typedUpdater[A]) merged(merge func(A, A) A, a, b A) A {
 	if s.untyped.undeclared {
 		a = s.replaced(a, s.untyped.copyResult)
@@ -65,7 +65,7 @@ func (s *typedUpdater[A]) merged(merge func(A, A) A, a, b A) A {
 	return merge(a, s.replaced(b, s.untyped.copyResult))
 }
 
-// joining returns join for the panes of a count window, which others may hold.
+// joining wraps join so that it does not modify the panes of a count window, which others may hold.
 func joining[A any](s Updater, join func([]A) A) func([]A) A {
 	if s.copyResult == nil || join == nil {
 		return join
@@ -78,8 +78,7 @@ func joining[A any](s Updater, join func([]A) A) func([]A) A {
 	}
 }
 
-// changeOf is what the open layer has made of a row, with what it was at the last commit
-// if anyone needs that.
+// changeOf returns the change of a row since the last commit. It includes the old value only if an operator needs it.
 func changeOf[A any](c *state.Cell[A], need *oldValueNeed, oldOf func(*state.Cell[A]) (A, int64, bool, error)) (flow.Change[A], error) {
 	change := flow.Change[A]{New: opt.V[A]{Value: c.Value, OK: c.OK}}
 	if !need.on {

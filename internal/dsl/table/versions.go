@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// AsOf looks up the row of a key as it was at a time, in one task. It is like a [Lookup].
+// An AsOf returns the row of a key as it was at a time, in one task. The row is valid until the next call.
 type AsOf = func(key any, at int64) (row any, err error)
 
-// History reports whether the time makes a difference to a lookup. kept is how long earlier values are kept, 0 without
-// versions.
+// History reports whether a lookup depends on its time. kept is how long earlier values are kept, or 0 if the table is
+// not versioned.
 func (t *Table) History() (timed bool, kept time.Duration) {
 	if t.history != nil {
 		kept = t.history.kept
@@ -24,7 +24,7 @@ func (t *Table) History() (timed bool, kept time.Duration) {
 	return t.asOf != nil, kept
 }
 
-// A history is what a table knows of its versions, or of those of the table that it is made of.
+// A history describes the versions of a table, or of the versioned table that it is derived from.
 type history struct {
 	kept         time.Duration
 	changedAfter func(plan.Env) func(key any, at int64) (bool, error)
@@ -55,7 +55,7 @@ func latestVersions(t *Table) *Table {
 	return &out
 }
 
-// versions are the stores of a versioned table.
+// versions holds the stores of a versioned table.
 type versions struct {
 	types        flow.Types
 	keys, values serde.Untyped
@@ -64,7 +64,7 @@ type versions struct {
 }
 
 func addVersions(in flow.Stream, name string, value *state.Type, values serde.Untyped, o Options) *versions {
-	o.reject(in.T, "a table with versions", "Expire", "Emit", "Retention")
+	o.reject(in.T, "a versioned table", "Expire", "Emit", "Retention")
 	v := &versions{types: in.With(value), keys: in.KeySerde(fmt.Sprintf("store %q", name)), values: values, kept: o.History.Value}
 	keyCodec, valueCodec := in.Key.Codec(v.keys), value.Codec(values)
 	v.latest = addKeyValueStore(in.T, name, keyCodec, valueCodec)
@@ -72,7 +72,7 @@ func addVersions(in flow.Stream, name string, value *state.Type, values serde.Un
 	return v
 }
 
-// table returns the table of the changes that write sends on.
+// table returns the table of the changes that write emits.
 func (v *versions) table(changes flow.Stream) *Table {
 	changes.Keys = v.keys
 	return &Table{
@@ -82,7 +82,7 @@ func (v *versions) table(changes flow.Stream) *Table {
 	}
 }
 
-// in returns the store of a task.
+// in opens the store in a task.
 func (v *versions) in(env plan.Env, refused func(by int64)) *state.VersionedCore {
 	return state.NewVersionedCore(env.Store(v.latest.Name), env.Store(v.past.Name), refused)
 }
@@ -95,7 +95,7 @@ func (v *versions) asOf(env plan.Env) AsOf {
 	}
 }
 
-// write puts a row, and sends it on.
+// write returns the entry that stores a row and emits it.
 func (v *versions) write(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 	store, old := v.in(env, func(by int64) { env.DropLate(n, by) }), v.types.Value.New()
 	return func(r flow.Record) error {
@@ -110,7 +110,7 @@ func (v *versions) write(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry
 	}
 }
 
-// versionedRows is rowsOf for a table with versions.
+// versionedRows is storeTable for a versioned table.
 func versionedRows(in flow.Stream, name string, values serde.Untyped, o Options) *Table {
 	v := addVersions(in, name, in.Value, values, o)
 	return v.table(in.Then("table", name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
@@ -125,7 +125,7 @@ func versionedRows(in flow.Stream, name string, values serde.Untyped, o Options)
 	}, v.latest, v.past))
 }
 
-// aggregateVersions is Aggregate for a table with versions.
+// aggregateVersions is Aggregate for a versioned table.
 func aggregateVersions(in flow.Stream, op, name string, updater Updater, values serde.Untyped, o Options) *Table {
 	v := addVersions(in, name, updater.Result, values, o)
 	sums := addExactSums(in.T, name, v.keys.Suffix, updater.Exact != nil)

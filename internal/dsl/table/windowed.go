@@ -15,13 +15,12 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// AggregateTime adds an aggregation of a grouped stream over time windows, with a
-// store of that name. It is what the methods of kstream.TimeWindowed stand on. late, if
-// not nil, gets the stream of the records that are too late for all their windows.
+// AggregateTime adds an aggregation of a grouped stream over time windows, with a store of that name. late, if not nil,
+// receives the stream of the records that are too late for all their windows.
 //
-// It follows KStreamWindowAggregate of Kafka Streams: a window takes records until
-// the operator's watermark reaches its end plus grace; for
-// sliding windows, KStreamSlidingWindowAggregate: until that has passed it.
+// As in KStreamWindowAggregate of Kafka Streams, a window accepts records until the operator's watermark reaches its
+// end plus grace. As in KStreamSlidingWindowAggregate, a sliding window accepts them until the watermark has passed
+// that time.
 func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Time, late func(flow.Stream), updater Updater, options *Options) *Table {
 	o := *options
 	what := fmt.Sprintf("store %q", name)
@@ -29,7 +28,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	updater, results := updater.prepare(in, o, what)
 	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
 	def, life := windowStore(in.T, name, keys, values, spec, o)
-	need, later := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
+	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		next = updater.sharing(next)
 		if o.Emit != window.OnUpdate || spec.AdvanceMs() < spec.SizeMs() { // a record has several results
@@ -47,11 +46,11 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		if late != nil {
 			aside = 1
 		}
-		tells := emitsEachUpdate(o.Emit, n, aside)
-		if t.updated = flow.SendChanges[window.Key[K], A](later.keeper(env)); tells {
+		emitsEach := emitsEachUpdate(o.Emit, n, aside)
+		if t.updated = flow.SendChanges[window.Key[K], A](pending.keeper(env)); emitsEach {
 			t.updated = t.next
 		}
-		t.updater.untyped = updater.forTask(env, n, later.kept() || tells && !onlyBuffered(n) && updater.exposes(n, need))
+		t.updater.untyped = updater.forTask(env, n, pending.kept() || emitsEach && !onlyBuffered(n) && updater.exposes(n, need))
 		if o.Emit == window.OnClose {
 			t.closing = newCloseScanner(env, name, t.store.ObservedTime(), spec.GraceMs())
 			t.store.Released(t.lastEnded(t.closing.before(0)))
@@ -79,7 +78,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	if o.Emit == window.OnClose {
 		out.Node.DelayMs = length + spec.GraceMs()
 	}
-	return later.watch(&Table{
+	return pending.watch(&Table{
 		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, inPlace: updater.Change != nil, emitsLate: o.Emit != window.OnUpdate, windowRows: true,
 		closes: &closeRule{
 			end: func(k any) int64 { return k.(*window.Key[K]).End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
@@ -95,9 +94,9 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	}, out.Node)
 }
 
-// windowStore registers the store of an aggregation over time windows. life is that of [closes].
+// windowStore registers the store of an aggregation over time windows. life is the value for [closeRule].life.
 func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec windowspec.Time, o Options) (def *plan.Store, life int64) {
-	// The layout of a store depends on its retention, so the default grace period is only part of what is needed.
+	// The layout of a store depends on its retention, so the default grace period is added to Needed, not to Retention.
 	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs()-spec.DefaultGraceMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.Emit == window.OnClose}
 	doneAfter, advance := int64(0), int64(1)
 	switch {
@@ -128,15 +127,15 @@ type timeAggregation[K, A any] struct {
 	here           flow.Place
 	env            plan.Env
 	node           *plan.Node
-	nullKey        func(K) bool // nil where K has no null
+	nullKey        func(K) bool // nil if K has no null
 	starts         windowStarts
 	calendar       *calendar // nil if the windows have one size
 	grace, advance int64
 	size           int64
-	length         int64 // as windowspec.Time has it
+	length         int64 // see [windowspec.Time.LengthMs]
 	updater        typedUpdater[A]
 	emit           window.EmitMode
-	updated        flow.Next[window.Key[K], flow.Change[A]] // nil: nothing takes each update
+	updated        flow.Next[window.Key[K], flow.Change[A]] // nil if updates are not forwarded
 	store          *state.WindowStore[K, A]
 	observed       *int64 // the operator's time
 	watermark      plan.Watermark
@@ -163,7 +162,7 @@ func (t *timeAggregation[K, A]) process(r *flow.Record) error {
 	return t.emitClosed(r.Headers, closed, true)
 }
 
-// observe moves the operator's time, and returns the time up to which windows end that are closed.
+// observe advances the operator's time. Windows that end at or before the returned time are closed.
 func (t *timeAggregation[K, A]) observe(now int64) (closed int64) {
 	*t.observed = max(*t.observed, now)
 	return t.closing.upTo(*t.observed - t.grace)
@@ -174,7 +173,7 @@ func (t *timeAggregation[K, A]) atTime(now int64) error {
 	return t.emitClosed(nil, t.observe(now), false)
 }
 
-// nextClose returns a time before which no window closes that has a row.
+// nextClose returns a time before which no stored window closes.
 func (t *timeAggregation[K, A]) nextClose() int64 {
 	start := t.store.NextRelease()
 	if t.calendar == nil || start > plan.LastTime {
@@ -184,7 +183,7 @@ func (t *timeAggregation[K, A]) nextClose() int64 {
 	return end + t.grace
 }
 
-// take takes r into its windows that are not closed.
+// take adds r to those of its windows that are still open.
 func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
 	var first, last, length int64
 	if t.calendar == nil {
@@ -211,7 +210,7 @@ func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
 	return nil
 }
 
-// update takes r into the window from start to end.
+// update adds r to the window from start to end.
 func (t *timeAggregation[K, A]) update(r *flow.Record, start, end int64) error {
 	t.store.Observe(start)
 	c, err := t.store.Cell(*r.Key.(*K), start)
@@ -249,7 +248,7 @@ func (t *timeAggregation[K, A]) key(k K, start int64) window.Key[K] {
 	return window.Key[K]{Key: k, Start: start, End: end}
 }
 
-// lastEnded returns the time up to which the windows start that have ended at closed.
+// lastEnded returns the latest start time of a window that has ended by closed.
 func (t *timeAggregation[K, A]) lastEnded(closed int64) int64 {
 	switch {
 	case closed == state.NoTime:
@@ -260,15 +259,14 @@ func (t *timeAggregation[K, A]) lastEnded(closed int64) int64 {
 	return closed - t.length
 }
 
-// emitClosed sends on the windows that have closed: those that end up to closed, but
-// for those that were sent on before.
+// emitClosed emits the windows that end at or before closed and have not been emitted yet.
 func (t *timeAggregation[K, A]) emitClosed(headers []processor.Header, closed int64, afterRecord bool) error {
 	if !t.closing.beginScan(closed, afterRecord) {
 		return nil
 	}
 	t.headers = headers
 	err := t.store.Release(t.lastEnded(closed), t.close)
-	t.headers = nil // they may hold a fetch's memory
+	t.headers = nil // they may pin a fetch buffer
 	return err
 }
 
@@ -278,7 +276,7 @@ func (t *timeAggregation[K, A]) sendClosed(key K, start int64, result A, timesta
 	})
 }
 
-// emitDirty sends on the latest result of each window that the open layer has changed.
+// emitDirty emits the latest result of each window that has changed since the last commit.
 func (t *timeAggregation[K, A]) emitDirty(need *oldValueNeed) error {
 	return t.store.EachDirty(func(key K, start int64, c *state.Cell[A]) error {
 		timestamp := c.Timestamp

@@ -8,26 +8,22 @@ import (
 	"time"
 )
 
-// Days is a rule of windows from midnight to midnight in a time zone. If the clock is changed, a day is shorter or longer
-// than 24 hours. A day begins at the first moment that has its date: if midnight is skipped, with the change of the clock;
-// if midnight comes twice, at the first one.
-//
-// All instances must agree on the zone, so it must not be time.Local.
+// Days implements window.Days.
 func Days(zone *time.Location) Time { return calendar{unit: day, zone: zone}.spec() }
 
-// Weeks is a rule of windows of seven [Days], which begin on the weekday first.
+// Weeks implements window.Weeks.
 func Weeks(zone *time.Location, first time.Weekday) Time {
 	return calendar{unit: week, first: first, zone: zone}.spec()
 }
 
-// Months is a rule of windows of the [Days] of a month.
+// Months implements window.Months.
 func Months(zone *time.Location) Time { return calendar{unit: month, zone: zone}.spec() }
 
 // IsCalendar reports whether the windows are [Days], [Weeks] or [Months].
 func (s Time) IsCalendar() bool { return s.calendar.unit != 0 }
 
 // CalendarName names calendar windows, such as "days in Europe/Berlin". It is empty for other windows. It is part of a
-// store's fingerprint.
+// store's format fingerprint.
 func (s Time) CalendarName() string {
 	switch c := s.calendar; c.unit {
 	case day:
@@ -40,14 +36,14 @@ func (s Time) CalendarName() string {
 	return ""
 }
 
-// The units of a calendar, as the most days that they have.
+// The units of a calendar, as their maximum number of days.
 const (
 	day   = 1
 	week  = 7
 	month = 31
 )
 
-// A calendar cuts time at local midnights. The zero value is none.
+// A calendar divides time at local midnights. The zero value is no calendar.
 type calendar struct {
 	unit  int
 	first time.Weekday // of a week

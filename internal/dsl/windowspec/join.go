@@ -7,34 +7,28 @@ import (
 	"time"
 )
 
-// A Join is a rule of which records of two streams meet: those of the other
-// stream that are at most Before earlier than a record and at most After later. It
-// follows JoinWindows of Kafka Streams.
+// A Join is a window.JoinSpec.
 type Join struct {
 	before, after, grace time.Duration
 	graceGiven           bool
 }
 
-// Within is a rule of records that are at most d apart, whole milliseconds.
+// Within implements window.Within.
 func Within(d time.Duration) Join { return Join{before: d, after: d, grace: DefaultGrace} }
 
-// Before is s with another bound for earlier records of the other stream. One below
-// zero says how much later they must be at least.
+// Before returns s with another bound for earlier records of the other stream.
 func (s Join) Before(d time.Duration) Join {
 	s.before = d
 	return s
 }
 
-// After is s with another bound for later records of the other stream. One below zero
-// says how much earlier they must be at least.
+// After returns s with another bound for later records of the other stream.
 func (s Join) After(d time.Duration) Join {
 	s.after = d
 	return s
 }
 
-// Grace is s with a grace period: records are kept that much longer for those that
-// come late, and a record without a match is waited for as much longer. The default
-// is [DefaultGrace].
+// Grace returns s with a grace period.
 func (s Join) Grace(grace time.Duration) Join {
 	s.grace, s.graceGiven = grace, true
 	return s
@@ -49,16 +43,15 @@ func (s Join) AfterMs() int64 { return s.after.Milliseconds() }
 // GraceMs is the grace period in ms.
 func (s Join) GraceMs() int64 { return s.grace.Milliseconds() }
 
-// KeepMs is how long records of a stream are kept for the other's, in ms, by the
-// highest timestamp of those that are kept: at least one, so that records of the same
-// millisecond meet. Kafka Streams 4.3 keeps none for a rule of 0 ms with a grace of 0, and no
-// records meet by it.
+// KeepMs is how long the records of a stream stay in its store, in ms before the store's highest timestamp. It is at
+// least 1, so that records of the same millisecond match. Kafka Streams 4.3 keeps no records for a window and grace
+// period of 0 ms, so that none match.
 func (s Join) KeepMs() int64 { return max(1, s.BeforeMs()+s.AfterMs()+s.GraceMs()) }
 
-// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
+// DefaultGraceMs is GraceMs if no grace period was set, and otherwise 0.
 func (s Join) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
 
-// Check returns what is wrong with the rule.
+// Check returns an error if s is invalid.
 func (s Join) Check() error {
 	return errors.Join(
 		wholeMs("join bound before", s.before, minMs),
@@ -68,5 +61,5 @@ func (s Join) Check() error {
 	)
 }
 
-// minMs is a bound that no duration is below.
+// minMs is less than any duration in ms.
 const minMs = -1 << 62

@@ -7,20 +7,16 @@ import (
 	"time"
 )
 
-// A Session is a rule of windows that grow with activity: records of a key
-// that are at most the gap apart are in one session. It follows SessionWindows of
-// Kafka Streams.
+// A Session is a window.SessionSpec.
 type Session struct {
 	gap, grace time.Duration
 	graceGiven bool
 }
 
-// NewSession is a rule of sessions that end after an inactivity longer than gap,
-// whole milliseconds.
+// NewSession implements window.Session.
 func NewSession(gap time.Duration) Session { return Session{gap: gap, grace: DefaultGrace} }
 
-// Grace is s with a grace period: a session closes when stream time passes its last
-// record by gap plus grace. The default is [DefaultGrace].
+// Grace returns s with a grace period.
 func (s Session) Grace(grace time.Duration) Session {
 	s.grace, s.graceGiven = grace, true
 	return s
@@ -32,10 +28,10 @@ func (s Session) GapMs() int64 { return s.gap.Milliseconds() }
 // GraceMs is the grace period in ms.
 func (s Session) GraceMs() int64 { return s.grace.Milliseconds() }
 
-// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
+// DefaultGraceMs is GraceMs if no grace period was set, and otherwise 0.
 func (s Session) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
 
-// Check returns what is wrong with the rule.
+// Check returns an error if s is invalid.
 func (s Session) Check() error {
 	return errors.Join(wholeMs("session gap", s.gap, 0), wholeMs("grace period", s.grace, 0))
 }

@@ -8,59 +8,45 @@ import (
 	"time"
 )
 
-// DefaultGrace is the grace period of time windows, sessions and joins of two streams that are given none. It covers
-// the disorder that batching, retries and the clocks of ordinary producers cause.
+// DefaultGrace is window.DefaultGrace.
 const DefaultGrace = 2 * time.Second
 
-// A Time is a rule of windows of time: aligned to the epoch, as TimeWindows of
-// Kafka Streams are, to the records, as its SlidingWindows are, or to a calendar.
+// A Time is a window.TimeSpec.
 type Time struct {
 	size, advance, grace time.Duration
 	sliding, graceGiven  bool
 	calendar             calendar
 }
 
-// Tumbling is a rule of windows that follow each other without a gap: a record is
-// in one. The size is whole milliseconds, at least one.
+// Tumbling implements window.Tumbling.
 func Tumbling(size time.Duration) Time { return Hopping(size, size) }
 
-// Hopping is a rule of windows of the given size that begin every advance, which
-// is at most size: a record is in size/advance of them.
+// Hopping implements window.Hopping.
 func Hopping(size, advance time.Duration) Time {
 	return Time{size: size, advance: advance, grace: DefaultGrace}
 }
 
-// Sliding is a rule of windows that begin and end with records: each holds the
-// records of a key that are at most difference apart, so that there is one for every
-// set of such records. Both its bounds, which difference lies between, are in a
-// window; it closes when stream time has passed its end plus grace. The difference is
-// whole milliseconds, and may be none. Records with a null value are dropped. It
-// follows SlidingWindows of Kafka Streams (KIP-450).
+// Sliding implements window.Sliding.
 func Sliding(difference time.Duration) Time {
 	return Time{size: difference, advance: time.Millisecond, grace: DefaultGrace, sliding: true}
 }
 
-// Grace is s with a grace period: a window closes when stream time reaches its end
-// plus grace, and takes late records until then. The default is [DefaultGrace];
-// with 0 a window closes at its end.
+// Grace returns s with a grace period.
 func (s Time) Grace(grace time.Duration) Time {
 	s.grace, s.graceGiven = grace, true
 	return s
 }
 
-// IsSliding tells whether windows begin and end with records.
+// IsSliding reports whether the windows are sliding windows.
 func (s Time) IsSliding() bool { return s.sliding }
 
-// Size is the size of the windows: what their ends are after their starts. Of sliding
-// windows it is the difference. Of calendar windows it is 1, 7 or 31 times 24 hours, and
-// [Time.Bounds] tells where one ends.
+// Size implements window.TimeSpec.Size.
 func (s Time) Size() time.Duration { return s.size }
 
 // SizeMs is the size in ms.
 func (s Time) SizeMs() int64 { return s.size.Milliseconds() }
 
-// LengthMs is how many ms a window holds: SizeMs, and one more for a sliding one,
-// whose end is in it.
+// LengthMs is the number of ms that a window covers: SizeMs, plus 1 for a sliding window, which includes its end.
 func (s Time) LengthMs() int64 {
 	if s.sliding {
 		return s.SizeMs() + 1
@@ -68,7 +54,7 @@ func (s Time) LengthMs() int64 {
 	return s.SizeMs()
 }
 
-// RetentionMs is how long after its start a window's row is looked at, by stream time.
+// RetentionMs is how long after its start a window's row may be read, in stream time.
 func (s Time) RetentionMs() int64 {
 	if s.sliding {
 		return 2*s.SizeMs() + s.GraceMs()
@@ -76,13 +62,13 @@ func (s Time) RetentionMs() int64 {
 	return s.SizeMs() + s.GraceMs()
 }
 
-// AdvanceMs is the distance of the windows' starts in ms.
+// AdvanceMs is the time between the starts of two windows, in ms.
 func (s Time) AdvanceMs() int64 { return s.advance.Milliseconds() }
 
 // GraceMs is the grace period in ms.
 func (s Time) GraceMs() int64 { return s.grace.Milliseconds() }
 
-// DefaultGraceMs is GraceMs if no grace period was given, and else 0.
+// DefaultGraceMs is GraceMs if no grace period was set, and otherwise 0.
 func (s Time) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
 
 func defaultMs(given bool) int64 {
@@ -92,7 +78,7 @@ func defaultMs(given bool) int64 {
 	return DefaultGrace.Milliseconds()
 }
 
-// Check returns what is wrong with the rule.
+// Check returns an error if s is invalid.
 func (s Time) Check() error {
 	if s.sliding {
 		return errors.Join(wholeMs("time difference", s.size, 0), wholeMs("grace period", s.grace, 0))
@@ -106,17 +92,15 @@ func (s Time) Check() error {
 	)
 }
 
-// Starts gives, for tumbling and hopping windows, the start of the first window that
-// holds timestamp, which is not negative, and that of the last; between them there is one every AdvanceMs.
-// A window never starts before the epoch.
+// Starts returns the starts of the first and the last tumbling or hopping window that contain timestamp. Between them,
+// a window starts every AdvanceMs. timestamp must not be negative, and no window starts before the epoch.
 func (s Time) Starts(timestamp int64) (first, last int64) {
 	advance := s.AdvanceMs()
 	first = max(0, timestamp-s.SizeMs()+advance) / advance * advance
 	return first, timestamp / advance * advance
 }
 
-// Bounds returns the start and the end of the last window that holds timestamp, which is not
-// negative. A window never starts before the epoch.
+// Bounds implements window.TimeSpec.Bounds.
 func (s Time) Bounds(timestamp int64) (start, end int64) {
 	if s.IsCalendar() {
 		return s.calendar.bounds(timestamp)

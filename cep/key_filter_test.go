@@ -10,7 +10,7 @@ import (
 )
 
 func TestEachKeyWithPartialMatchesIsPresent(t *testing.T) {
-	p, in := newPresent(serde.Int64), map[int64]bool{}
+	p, in := newKeyFilter(serde.Int64), map[int64]bool{}
 	rng := rand.New(rand.NewPCG(1, 1))
 	check := func(key int64) (has bool) {
 		t.Helper()

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cep
+
+// A freeList holds unused memory for reuse: a key whose last partial match ends leaves its memory to a key in which one
+// starts.
+type freeList[T any] struct{ all []T }
+
+// maxFree is small because each entry may have held all partial matches of a key.
+const maxFree = 16
+
+// take returns the entry that was given last, or the zero value if there is none.
+func (s *freeList[T]) take() (one T) {
+	if last := len(s.all) - 1; last >= 0 {
+		one, s.all = s.all[last], s.all[:last]
+	}
+	return one
+}
+
+func (s *freeList[T]) give(one T) { s.giveUpTo(one, maxFree) }
+
+func (s *freeList[T]) giveUpTo(one T, most int) {
+	if len(s.all) < most {
+		s.all = append(s.all, one)
+	}
+}
