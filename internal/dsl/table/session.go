@@ -47,7 +47,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		s := &sessionAggregation[K, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, spec: spec, init: init, merge: merge, emit: o.Emit,
+			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, gap: spec.GapMs(), grace: spec.GraceMs(), init: init, merge: merge, emit: o.Emit,
 			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
 		}
 		if s.updated = flow.SendChanges[window.SessionKey[K], A](pending.keeper(env)); o.Emit == window.OnUpdate {
@@ -92,25 +92,25 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 
 // A sessionAggregation is an aggregation over sessions in one task.
 type sessionAggregation[K, A any] struct {
-	here      flow.Place
-	env       plan.Env
-	node      *plan.Node
-	nullKey   func(K) bool // nil if K has no null
-	spec      windowspec.Session
-	init      func() opt.V[A]
-	updater   typedUpdater[A]
-	merge     func(A, A) A
-	emit      window.EmitMode
-	store     *state.SessionStore[K, A]
-	observed  *int64 // the operator's time
-	watermark plan.Watermark
-	next      flow.Next[window.SessionKey[K], flow.Change[A]]
-	updated   flow.Next[window.SessionKey[K], flow.Change[A]] // nil if updates are not forwarded
-	late      flow.Entry                                      // nil: late records are dropped
-	joined    []state.Row[A]                                  // the sessions that the current record touches
-	closing   closeScanner
-	headers   []processor.Header // of the record that closes sessions
-	close     func(key K, start, end int64, result A, timestamp int64) error
+	here       flow.Place
+	env        plan.Env
+	node       *plan.Node
+	nullKey    func(K) bool // nil if K has no null
+	gap, grace int64        // ms
+	init       func() opt.V[A]
+	updater    typedUpdater[A]
+	merge      func(A, A) A
+	emit       window.EmitMode
+	store      *state.SessionStore[K, A]
+	observed   *int64 // the operator's time
+	watermark  plan.Watermark
+	next       flow.Next[window.SessionKey[K], flow.Change[A]]
+	updated    flow.Next[window.SessionKey[K], flow.Change[A]] // nil if updates are not forwarded
+	late       flow.Entry                                      // nil: late records are dropped
+	joined     []state.Row[A]                                  // the sessions that the current record touches
+	closing    closeScanner
+	headers    []processor.Header // of the record that closes sessions
+	close      func(key K, start, end int64, result A, timestamp int64) error
 }
 
 // A session is the time from its first record to its last.
@@ -148,7 +148,7 @@ func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
 // observe advances the operator's time. Sessions that end before the returned time are closed.
 func (s *sessionAggregation[K, A]) observe(now int64) (open int64) {
 	*s.observed = max(*s.observed, now)
-	return s.closing.upTo(*s.observed - s.spec.GraceMs() - s.spec.GapMs())
+	return s.closing.upTo(*s.observed - s.grace - s.gap)
 }
 
 // atTime closes sessions without a record.
@@ -172,7 +172,7 @@ func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A
 // still in the store.
 func (s *sessionAggregation[K, A]) find(r *flow.Record, open int64) error {
 	var err error
-	s.joined, err = s.store.AppendSessions(s.joined[:0], *r.Key.(*K), max(open, r.Timestamp-s.spec.GapMs()), r.Timestamp+s.spec.GapMs())
+	s.joined, err = s.store.AppendSessions(s.joined[:0], *r.Key.(*K), max(open, r.Timestamp-s.gap), r.Timestamp+s.gap)
 	return err
 }
 
