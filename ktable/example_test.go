@@ -270,7 +270,7 @@ func ExampleGrouped_Aggregate() {
 
 func ExampleExpire() {
 	t := processor.NewTopology("shop")
-	printRows(ktable.FromWith(t, "cities", cities, ktable.Expire(time.Minute)))
+	printRows(ktable.From(t, "cities", cities, ktable.Expire(time.Minute)))
 
 	var tb testdriver.Panics
 	defer tb.Done()
@@ -285,7 +285,7 @@ func ExampleExpire() {
 
 func ExampleVersioned() {
 	t := processor.NewTopology("shop")
-	ktable.FromWith(t, "cities", cities, ktable.Versioned(time.Hour))
+	ktable.From(t, "cities", cities, ktable.Versioned(time.Hour))
 
 	var tb testdriver.Panics
 	defer tb.Done()

@@ -20,13 +20,13 @@ type KTable[K, V any] table.Table
 // event time that the topic declares: see [topic.Topic.Time].
 //
 // The options are [Versioned], [Expire], [NoExpiry], [Values] and [PartitionedBy].
-func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) *KTable[K, V] {
-	return FromWith(t, name, in)
+func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
+	return (*KTable[K, V])(table.FromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), gather(options)))
 }
 
 // FromWith is the same as [From].
 func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
-	return (*KTable[K, V])(table.FromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), gather(options)))
+	return From(t, name, in, options...)
 }
 
 // To writes each change of the table to a topic, which must exist when the application starts. A record has the row's key,
