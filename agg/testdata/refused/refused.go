@@ -6,7 +6,6 @@ package refused
 
 import (
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -57,14 +56,9 @@ func use() {
 // Own makes an aggregator without Of: the interfaces are sealed.
 type own struct{}
 
-func (own) Init() int64                        { return 0 }
-func (own) Add(a int64, _ order) int64         { return a }
-func (own) AddOwned(a int64, _ order) int64    { return a }
-func (own) Own(a int64) int64                  { return a }
-func (own) Changes() (bool, func(int64) int64) { return false, nil }
-func (own) Check(string) error                 { return nil }
-func (own) IgnoresOrder() bool                 { return false }
-
-func (own) Exact(bool) func(int64, *exactsum.Sum, opt.V[order], opt.V[order]) int64 { return nil }
+func (own) Init() int64                     { return 0 }
+func (own) Add(a int64, _ order) int64      { return a }
+func (own) AddOwned(a int64, _ order) int64 { return a }
+func (own) Own(a int64) int64               { return a }
 
 var _ agg.Any[order, int64] = own{} // want: sealed

@@ -42,10 +42,11 @@ func (t *Traits[V, A]) Check(encoding string) error {
 // A Holder holds the Traits of the aggregator that embeds it. It exports nothing, so it adds nothing to that type's API.
 type Holder[V, A any] struct{ held Traits[V, A] }
 
-func (h *Holder[V, A]) traits() *Traits[V, A] { return &h.held }
+// sealed also keeps other types from implementing agg.Any. The compiler shows its name to a program that tries.
+func (h *Holder[V, A]) sealed() *Traits[V, A] { return &h.held }
 
 // An Aggregator is a type that embeds a [Holder]. Every aggregator of package agg is one.
-type Aggregator[V, A any] interface{ traits() *Traits[V, A] }
+type Aggregator[V, A any] interface{ sealed() *Traits[V, A] }
 
 // Of returns the Traits of an aggregator.
-func Of[V, A any](a Aggregator[V, A]) *Traits[V, A] { return a.traits() }
+func Of[V, A any](a Aggregator[V, A]) *Traits[V, A] { return a.sealed() }
