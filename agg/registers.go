@@ -35,8 +35,8 @@ var noRegisters = func() *registers {
 
 func (r *registers) at(i int) byte { return r.pages[i/pageSize][i%pageSize] }
 
-// raise returns registers in which register i is at least rank. r is base, or was made from it by raise. Memory of base is
-// copied before it is changed.
+// raise returns registers in which register i is at least rank. r is base, or was made from it by raise. Memory of base
+// is copied before it is changed.
 func (r *registers) raise(base *registers, i int, rank byte) *registers {
 	old, page := r.at(i), i/pageSize
 	if rank <= old {
@@ -62,7 +62,8 @@ func (r *registers) with(hashes ...uint64) *registers {
 	return next
 }
 
-// eachAbove calls fn for the registers that are higher than those of other, in their order. It compares eight at a time.
+// eachAbove calls fn for the registers that are higher than those of other, in their order. It compares eight at a
+// time.
 func (r *registers) eachAbove(other *registers, fn func(i int, rank byte)) {
 	const tops = 0x8080808080808080 // no rank has this bit
 	for p, page := range r.pages {

@@ -23,7 +23,7 @@ type shownEvent struct {
 	Value     jsontext.Value `json:"value"`
 }
 
-// showRows tells queries how to show a detection's store: the partial matches of each key.
+// showRows defines how queries display a detection's store: the partial matches of each key.
 func showRows[T any](keys serde.Text, events serde.Serde[T], rows serde.Serde[*row[T]], patterns []*machine[T]) *plan.Shown {
 	text := events.Text()
 	show := func(n *node[T], of *names) (m shownMatch, err error) {

@@ -100,7 +100,7 @@ func TestAMistakeInATextIsShownWhereItIs(t *testing.T) {
 		"a; b":                   `column 2: ';' has no meaning here`,
 		"a -> b -> a":            `two stages are called "a"`,
 		"a{1000000000}":          "more than 10000 events",
-		strings.Repeat("(", 1e5): "more than 100 groups",
+		strings.Repeat("(", 1e5): "nested more than 100 deep",
 	} {
 		if _, err := Parse(text, conditions); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %v, want an error with %q", text, err, want)

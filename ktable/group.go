@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A Grouped is a table whose rows are grouped by another key. Its aggregations are tables that follow each change of a row:
-// the old value is removed from its group, and the new value is added to its group.
+// A Grouped is a table whose rows are grouped by another key. Its aggregations are tables that follow each change of a
+// row: the old value is removed from its group, and the new value is added to its group.
 type Grouped[K, V any] table.Grouped
 
 // A GroupOption is an option of [KTable.GroupBy].
@@ -31,8 +31,8 @@ func Keys[K any](s serde.Serde[K]) GroupOption { return groupKeys{s} }
 //		Aggregate("revenue", agg.Sum(func(o Order) int64 { return o.Cents }))
 //
 // Changes go through the repartition topic <application id>-<name>-repartition. If the table cannot report the previous
-// value of a row, as a foreign-key join without [Store] cannot, its rows are kept in the store <name>-rows. A windowed table
-// gets no such store, and needs [Store] instead. Aggregations of a windowed table need [Expire] or [NoExpiry].
+// value of a row, as a foreign-key join without [Store] cannot, its rows are kept in the store <name>-rows. A windowed
+// table gets no such store, and needs [Store] instead. Aggregations of a windowed table need [Expire] or [NoExpiry].
 func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...GroupOption) *Grouped[K2, V] {
 	var keys serde.Serde[K2]
 	for _, option := range options {
@@ -44,14 +44,15 @@ func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...
 	return (*Grouped[K2, V])(table.GroupBy((*table.Table)(t), name, f, keys))
 }
 
-// Count counts the rows of each group, in a store of that name. An empty group stays with the count 0, unless [DeleteIf]
-// deletes it.
+// Count counts the rows of each group, in a store of that name. An empty group stays with the count 0, unless
+// [DeleteIf] deletes it.
 func (g *Grouped[K, V]) Count(name string, options ...Option) *KTable[K, int64] {
 	return (*KTable[K, int64])(table.CountGroups[V]((*table.Grouped)(g), name, gather(options)))
 }
 
-// Reduce combines the values of each group, in a store of that name. The first value is the first result. After that, add
-// receives the current result and a value that enters the group, and remove the current result and a value that leaves it.
+// Reduce combines the values of each group, in a store of that name. The first value is the first result. After that,
+// add receives the current result and a value that enters the group, and remove the current result and a value that
+// leaves it.
 func (g *Grouped[K, V]) Reduce(name string, add, remove func(V, V) V, options ...Option) *KTable[K, V] {
 	return (*KTable[K, V])(table.ReduceGroups((*table.Grouped)(g), name, add, remove, gather(options)))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An Option is an option of an operator that returns a table. An option that does not apply to the operator is an error of
-// the topology.
+// An Option is an option of an operator that returns a table. An option that does not apply to the operator is an error
+// of the topology.
 type Option table.Option
 
 func gather[O table.GlobalOption](options []O) *table.Options {
@@ -32,8 +32,8 @@ func Values[A any](s serde.Serde[A]) Option {
 	return table.OptionFunc(func(o *table.Options) { o.Values = new(values) })
 }
 
-// DeleteIf deletes a row of an aggregation when empty returns true for its result. The next value of that key starts a new
-// aggregate. A must be the table's value type. Default: rows are not deleted.
+// DeleteIf deletes a row of an aggregation when empty returns true for its result. The next value of that key starts a
+// new aggregate. A must be the table's value type. Default: rows are not deleted.
 //
 //	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
 func DeleteIf[A any](empty func(A) bool) Option {
@@ -47,23 +47,23 @@ func Store(name string) Option {
 	return table.OptionFunc(func(o *table.Options) { o.Store = name })
 }
 
-// Retention sets how long the row of a window stays in the store, in stream time from the window's start, or from a session's
-// end. Default, and minimum: the window's size or the session's gap, plus the grace period. The minimum does not include
-// [window.DefaultGrace]. With [window.OnClose] a row always stays until its result has been emitted.
+// Retention sets how long the row of a window stays in the store, in stream time from the window's start, or from a
+// session's end. Default, and minimum: the window's size or the session's gap, plus the grace period. The minimum does
+// not include [window.DefaultGrace]. With [window.OnClose] a row always stays until its result has been emitted.
 func Retention(d time.Duration) Option {
 	return table.OptionFunc(func(o *table.Options) { o.Retention = d })
 }
 
-// PartitionedBy declares the partitioner that the producers of the table's topic use. The application checks that each record
-// is in the partition of its key. For a partitioner of your own, pass [topic.Custom], which turns the check off.
+// PartitionedBy declares the partitioner that the producers of the table's topic use. The application checks that each
+// record is in the partition of its key. For a partitioner of your own, pass [topic.Custom], which turns the check off.
 // Default: the partitioner is inferred from the records.
 func PartitionedBy(p topic.Partitioner) Option {
 	return table.OptionFunc(func(o *table.Options) { o.Partitioner = p })
 }
 
 // Expire sets a time to live: a row is deleted when stream time is life past the highest timestamp of its updates. The
-// deletion is emitted like any other change, with the expiry time as its timestamp, and the changelog gets a tombstone. An
-// aggregation starts again with the next value. Default: rows do not expire.
+// deletion is emitted like any other change, with the expiry time as its timestamp, and the changelog gets a tombstone.
+// An aggregation starts again with the next value. Default: rows do not expire.
 //
 //	logins.GroupByKey().Count("attempts", ktable.Expire(time.Hour))
 //
@@ -73,24 +73,24 @@ func Expire(life time.Duration) Option {
 	return table.OptionFunc(func(o *table.Options) { o.Expire = opt.Some(life) })
 }
 
-// NoExpiry confirms that rows stay until they are deleted. No deletion is emitted when a window ends, so a store without a
-// retention that is filled from windows grows without limit. These tables therefore need NoExpiry or [Expire]: a windowed
-// table with [Store], an aggregation of its groups, and any table or global table with windowed keys. Default: such a table
-// is an error of the topology.
+// NoExpiry confirms that rows stay until they are deleted. No deletion is emitted when a window ends, so a store
+// without a retention that is filled from windows grows without limit. These tables therefore need NoExpiry or
+// [Expire]: a windowed table with [Store], an aggregation of its groups, and any table or global table with windowed
+// keys. Default: such a table is an error of the topology.
 func NoExpiry() Option {
 	return table.OptionFunc(func(o *table.Options) { o.NoExpiry = true })
 }
 
-// Versioned keeps the earlier values of each row for the duration history, in the store <name>-history. A stream record that
-// joins the table then sees the row as of its own timestamp, in whatever order the two arrived. Default: only the latest
-// value is kept.
+// Versioned keeps the earlier values of each row for the duration history, in the store <name>-history. A stream record
+// that joins the table then sees the row as of its own timestamp, in whatever order the two arrived. Default: only the
+// latest value is kept.
 //
 //	prices := ktable.From(t, "prices", PriceChanges, ktable.Versioned(24*time.Hour))
 //	orders.JoinTable(prices, price)
 //
-// An out-of-order change, one that is older than the latest change of its row, goes into the history and into the topics and
-// streams that follow the table. Table joins, GroupBy, Suppress and further stores drop and count it. A change that is
-// older than the history is dropped and counted at once.
+// An out-of-order change, one that is older than the latest change of its row, goes into the history and into the
+// topics and streams that follow the table. Table joins, GroupBy, Suppress and further stores drop and count it. A
+// change that is older than the history is dropped and counted at once.
 func Versioned(history time.Duration) Option {
 	return table.OptionFunc(func(o *table.Options) { o.History = opt.Some(history) })
 }

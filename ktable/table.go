@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// A KTable is a table with keys of type K and values of type V, at one point of a topology. Several operators may follow the
-// same table, and each receives every change.
+// A KTable is a table with keys of type K and values of type V, at one point of a topology. Several operators may
+// follow the same table, and each receives every change.
 type KTable[K, V any] table.Table
 
-// From reads a topic as a table, into a store of that name. Each record sets the row of its key, and a null value deletes
-// the row. Records with a null key are dropped and counted. The topic must exist when the application starts. Rows have the
-// event time that the topic declares: see [topic.Topic.Time].
+// From reads a topic as a table, into a store of that name. Each record sets the row of its key, and a null value
+// deletes the row. Records with a null key are dropped and counted. The topic must exist when the application starts.
+// Rows have the event time that the topic declares: see [topic.Topic.Time].
 //
 // The options are [Versioned], [Expire], [NoExpiry], [Values] and [PartitionedBy].
 func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
@@ -29,13 +29,13 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 	return From(t, name, in, options...)
 }
 
-// To writes each change of the table to a topic, which must exist when the application starts. A record has the row's key,
-// its new value and the timestamp of the update. A deletion is written as a tombstone (a null value), so a compacted topic
-// holds a copy of the table.
+// To writes each change of the table to a topic, which must exist when the application starts. A record has the row's
+// key, its new value and the timestamp of the update. A deletion is written as a tombstone (a null value), so a
+// compacted topic holds a copy of the table.
 func (t *KTable[K, V]) To(out topic.Topic[K, V]) { (*table.Table)(t).To(topic.Erase(out)) }
 
-// Filter returns the table of the rows for which keep returns true. A row that stops matching is deleted from the result.
-// With [Store] the result has a store of its own.
+// Filter returns the table of the rows for which keep returns true. A row that stops matching is deleted from the
+// result. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...Option) *KTable[K, V] {
 	untyped := func(key, value any) bool { return keep(*key.(*K), *value.(*V)) }
 	return (*KTable[K, V])(table.Filter((*table.Table)(t), untyped, gather(options)))

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// Days defines windows from midnight to midnight in a time zone. When daylight saving time starts or ends, a day is shorter
-// or longer than 24 hours. A day starts at the first instant that has its date: at the clock change if midnight is
-// skipped, and at the first midnight if it occurs twice.
+// Days defines windows from midnight to midnight in a time zone. When daylight saving time starts or ends, a day is
+// shorter or longer than 24 hours. A day starts at the first instant that has its date: at the clock change if midnight
+// is skipped, and at the first midnight if it occurs twice.
 //
 // All instances must use the same zone, so it must not be time.Local.
 func Days(zone *time.Location) TimeSpec { return TimeSpec(windowspec.Days(zone)) }

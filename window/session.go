@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// A SessionSpec defines session windows: records of a key that are at most the gap apart belong to one session. It matches
-// SessionWindows of Kafka Streams.
+// A SessionSpec defines session windows: records of a key that are at most the gap apart belong to one session. It
+// matches SessionWindows of Kafka Streams.
 type SessionSpec windowspec.Session
 
 // Session defines sessions that end after an inactivity longer than gap, which must be a whole number of milliseconds.

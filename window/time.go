@@ -8,16 +8,16 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// DefaultGrace is the grace period of time windows, sessions and stream-stream joins that do not set one: 2 s. It covers the
-// out-of-order records that batching, retries and the clocks of ordinary producers cause.
+// DefaultGrace is the grace period of time windows, sessions and stream-stream joins that do not set one: 2 s. It
+// covers the out-of-order records that batching, retries and the clocks of ordinary producers cause.
 const DefaultGrace = windowspec.DefaultGrace
 
-// A TimeSpec defines time windows. They are aligned to the Unix epoch ([Tumbling], [Hopping]), to the records ([Sliding]),
-// or to a calendar ([Days], [Weeks], [Months]).
+// A TimeSpec defines time windows. They are aligned to the Unix epoch ([Tumbling], [Hopping]), to the records
+// ([Sliding]), or to a calendar ([Days], [Weeks], [Months]).
 type TimeSpec windowspec.Time
 
-// Tumbling defines windows of a fixed size without gaps or overlaps: each record is in one window. The size must be a whole
-// number of milliseconds, at least 1.
+// Tumbling defines windows of a fixed size without gaps or overlaps: each record is in one window. The size must be a
+// whole number of milliseconds, at least 1.
 func Tumbling(size time.Duration) TimeSpec { return Hopping(size, size) }
 
 // Hopping defines windows of a fixed size, of which one starts every advance. Each record is in size/advance windows.
@@ -33,8 +33,8 @@ func Hopping(size, advance time.Duration) TimeSpec {
 // period. Records with a null value are dropped. It matches SlidingWindows of Kafka Streams (KIP-450).
 func Sliding(difference time.Duration) TimeSpec { return TimeSpec(windowspec.Sliding(difference)) }
 
-// Grace returns s with a grace period. A window accepts out-of-order records until stream time reaches its end plus grace,
-// and then closes. With 0 it closes at its end. Default: [DefaultGrace].
+// Grace returns s with a grace period. A window accepts out-of-order records until stream time reaches its end plus
+// grace, and then closes. With 0 it closes at its end. Default: [DefaultGrace].
 func (s TimeSpec) Grace(grace time.Duration) TimeSpec {
 	return TimeSpec(windowspec.Time(s).Grace(grace))
 }

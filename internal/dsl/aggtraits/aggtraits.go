@@ -15,8 +15,8 @@ import (
 type Traits[V, A any] struct {
 	// InPlace is true if the aggregator's Owned methods may modify the aggregate that they are given.
 	InPlace bool
-	// Share returns a view of an aggregate that no later AddOwned modifies, so that others may hold it while the aggregate
-	// grows. It is nil if only a copy is safe.
+	// Share returns a view of an aggregate that no later AddOwned modifies, so that others may hold it while the
+	// aggregate grows. It is nil if only a copy is safe.
 	Share func(A) A
 	// IgnoresOrder is true if the result does not depend on the order of the values.
 	IgnoresOrder bool
@@ -39,7 +39,8 @@ func (t *Traits[V, A]) Check(encoding string) error {
 	return t.Err
 }
 
-// A Holder holds the Traits of the aggregator that embeds it. It exports nothing, so it adds nothing to that type's API.
+// A Holder holds the Traits of the aggregator that embeds it. It exports nothing, so it adds nothing to that type's
+// API.
 type Holder[V, A any] struct{ held Traits[V, A] }
 
 // sealed also keeps other types from implementing agg.Any. The compiler shows its name to a program that tries.

@@ -36,8 +36,8 @@ type expiryRule struct {
 // addExpiry adds the operator that deletes the expired rows of a store, if after is set. Call it before adding the
 // operator that writes in to the store, so that the expiry operator receives each record first.
 //
-// The operator emits the deletions, or passes them to pending if that is not nil. The returned function merges them into
-// the changes of the table.
+// The operator emits the deletions, or passes them to pending if that is not nil. The returned function merges them
+// into the changes of the table.
 func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[time.Duration], pending *pendingUpdates) func(*Table) *Table {
 	if !after.OK {
 		return func(t *Table) *Table { return t }

@@ -38,7 +38,8 @@ func Apply[O GlobalOption](o *Options, options []O) *Options {
 	return o
 }
 
-// DefaultValues sets the serde of the table's values, unless an option has set one or values is not valid. It returns o.
+// DefaultValues sets the serde of the table's values, unless an option has set one or values is not valid. It returns
+// o.
 func (o *Options) DefaultValues(values serde.Untyped) *Options {
 	if o.Values == nil && values.Valid() {
 		o.Values = &values

@@ -155,7 +155,8 @@ func (b *buffer[K, V]) scanOldest(timestamp int64, take taker[K, V]) error {
 	}
 }
 
-// eachTime calls fn for the time rows between from and to, both included, in order of time and key, until fn returns false.
+// eachTime calls fn for the time rows between from and to, both included, in order of time and key, until fn returns
+// false.
 func (b *buffer[K, V]) eachTime(from, to int64, fn func(bufferedKey[K]) (bool, error)) error {
 	end := opt.None[bufferedKey[K]]()
 	if to < math.MaxInt64 {
