@@ -26,12 +26,12 @@ import (
 // The events of a key are matched in event-time order. They wait 2 s of event time for out-of-order events: see
 // [Lateness]. A result has the timestamp of its last event or, if the pattern ends with a negation, the time at which
 // the absence became certain.
-func Detect[K, V, R any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, options ...Option) *kstream.KStream[K, R] {
+func Detect[K, V, R any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, options ...OptionFor[V]) *kstream.KStream[K, R] {
 	return DetectAll(s, name, Patterns[V]{name: p}, of, options...)
 }
 
 // DetectExpired is like [Detect], and also returns the stream of the partial matches that timed out.
-func DetectExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, expired func(Match[V]) X, options ...Option) (*kstream.KStream[K, R], *kstream.KStream[K, X]) {
+func DetectExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, expired func(Match[V]) X, options ...OptionFor[V]) (*kstream.KStream[K, R], *kstream.KStream[K, X]) {
 	return DetectAllExpired(s, name, Patterns[V]{name: p}, of, expired, options...)
 }
 
@@ -40,13 +40,13 @@ type Patterns[T any] map[string]Pattern[T]
 
 // DetectAll is like [Detect], for several patterns. [Match.Pattern] reports which one matched. A condition that they
 // share through one [Conditions] is evaluated once per event.
-func DetectAll[K, V, R any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, options ...Option) *kstream.KStream[K, R] {
+func DetectAll[K, V, R any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, options ...OptionFor[V]) *kstream.KStream[K, R] {
 	return only(detect(s, name, all, options), false, of)
 }
 
 // DetectAllExpired is like [DetectExpired], for several patterns.
-func DetectAllExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, expired func(Match[V]) X, options ...Option) (*kstream.KStream[K, R], *kstream.KStream[K, X]) {
-	found := detect(s, name, all, append(options, withExpired{}))
+func DetectAllExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, expired func(Match[V]) X, options ...OptionFor[V]) (*kstream.KStream[K, R], *kstream.KStream[K, X]) {
+	found := detect(s, name, all, append(options, withExpired))
 	return only(found, false, of), only(found, true, expired)
 }
 
@@ -67,7 +67,7 @@ func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(
 }
 
 // detect adds the operator that finds matches.
-func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], options []Option) *kstream.KStream[K, found[V]] {
+func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], options []OptionFor[V]) *kstream.KStream[K, found[V]] {
 	in := *(*flow.Handle)(s).Stream()
 	what := fmt.Sprintf("pattern %q", name)
 	o := settingsOf(options)

@@ -193,7 +193,7 @@ func TestALimitOfNothingIsNone(t *testing.T) {
 func TestLateRecordsOfOtherTypesAreRefused(t *testing.T) {
 	topology := processor.NewTopology("wrong")
 	p := cep.Begin("a", is("a")).Next("b", is("b")).Within(time.Minute)
-	cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", p, text, cep.Late(func(*kstream.KStream[string, int]) {})).To(alerts)
+	cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", p, text, cep.Late(func(*kstream.KStream[int, login]) {})).To(alerts)
 	if err := topology.Check(); err == nil || !strings.Contains(err.Error(), "Late has a stream of other types") {
 		t.Errorf("%v, want what is wrong with Late", err)
 	}
@@ -338,18 +338,18 @@ func TestAConditionOfSeveralPatternsIsAskedOnceAnEvent(t *testing.T) {
 func TestAPatternThatWasChangedFinishesWhatItHasBegun(t *testing.T) {
 	before := cep.Begin("a", is("a")).FollowedBy("b", is("b")).Within(time.Hour)
 	now := cep.Begin("a", is("a")).FollowedBy("b", is("b")).FollowedBy("c", is("c")).Within(time.Hour)
-	build := func(p cep.Pattern[login], options ...cep.Option) *processor.Topology {
+	build := func(p cep.Pattern[login], options ...cep.OptionFor[login]) *processor.Topology {
 		topology := processor.NewTopology("changes")
 		cep.Detect(kstream.From(topology, logins).GroupByKey(), "p", p, text, append(options, cep.Lateness(0))...).To(alerts)
 		return topology
 	}
 	for _, tt := range []struct {
 		what    string
-		options []cep.Option
+		options []cep.OptionFor[login]
 		want    []string
 	}{
-		{"drained", []cep.Option{cep.Drain("p", before)}, []string{"4 k a:a-1 b:b-2", "6 k a:a-2 b:b-2 c:c-2"}},
-		{"dropped", []cep.Option{cep.DropChanged()}, []string{"6 k a:a-2 b:b-2 c:c-2"}},
+		{"drained", []cep.OptionFor[login]{cep.Drain("p", before)}, []string{"4 k a:a-1 b:b-2", "6 k a:a-2 b:b-2 c:c-2"}},
+		{"dropped", []cep.OptionFor[login]{cep.DropChanged()}, []string{"6 k a:a-2 b:b-2 c:c-2"}},
 	} {
 		stores := pebble.At(t.TempDir())
 		t.Run(tt.what+", before", func(t *testing.T) {

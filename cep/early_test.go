@@ -49,15 +49,15 @@ func TestEventsOutOfOrderMatchAsIfTheyWereSorted(t *testing.T) {
 func TestEventsWaitTwoSecondsByDefault(t *testing.T) {
 	ab := cep.Begin("a", is("a")).Next("b", is("b")).Within(time.Minute)
 	for name, tt := range map[string]struct {
-		options []cep.Option
+		options []cep.OptionFor[login]
 		behind  int64 // a is so many ms before b, and comes after it
 		want    int
 	}{
 		"slightly out of order": {nil, 2, 1},
 		"by the lateness":       {nil, 2000, 1},
 		"by more":               {nil, 2001, 1}, // b still waits
-		"by more than is given": {[]cep.Option{cep.Lateness(2 * time.Second)}, 2001, 0},
-		"an explicit zero":      {[]cep.Option{cep.Lateness(0)}, 2, 0},
+		"by more than is given": {[]cep.OptionFor[login]{cep.Lateness(2 * time.Second)}, 2001, 0},
+		"an explicit zero":      {[]cep.OptionFor[login]{cep.Lateness(0)}, 2, 0},
 	} {
 		topology := processor.NewTopology("default")
 		cep.Detect(kstream.From(topology, logins).GroupByKey(), "ab", ab, text, tt.options...).To(alerts)

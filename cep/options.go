@@ -10,8 +10,12 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An Option is an option of [Detect] and its variants.
-type Option interface{ apply(o *settings) }
+// An Option is an option of [Detect] and its variants that is assignable to every [OptionFor].
+type Option = func(*settings)
+
+// An OptionFor is an option of a detection over events of type V. Pass any [Option], or an option that depends on V:
+// [Late] or [Drain]. If such an option has another event type than the stream, the call does not compile.
+type OptionFor[V any] func(*settings)
 
 type settings struct {
 	lateness int64 // ms
@@ -23,17 +27,13 @@ type settings struct {
 	expired  bool
 }
 
-func settingsOf(options []Option) settings {
+func settingsOf[O ~Option](options []O) settings {
 	o := settings{lateness: window.DefaultGrace.Milliseconds(), lenient: true}
 	for _, opt := range options {
-		opt.apply(&o)
+		opt(&o)
 	}
 	return o
 }
-
-type lateness time.Duration
-
-func (l lateness) apply(o *settings) { o.lateness, o.lenient = time.Duration(l).Milliseconds(), false }
 
 // Lateness sets how long events wait for out-of-order events, in event time. An event that is more than d behind the
 // watermark is late. With 0, each event is matched when it arrives, and is late only if it is earlier than the last
@@ -41,16 +41,16 @@ func (l lateness) apply(o *settings) { o.lateness, o.lenient = time.Duration(l).
 //
 // Default: events wait for 2 s, or until the input pauses for that long. An event that is further behind is treated as
 // with 0.
-func Lateness(d time.Duration) Option { return lateness(d) }
-
-type limit int
-
-func (l limit) apply(o *settings) { o.limit = max(int(l), 0) }
+func Lateness(d time.Duration) Option {
+	return func(o *settings) { o.lateness, o.lenient = d.Milliseconds(), false }
+}
 
 // Limit keeps only the n newest partial matches per pattern and key. Older ones are dropped and counted. Each event is
 // compared with all partial matches of its key, so the limit also bounds the cost of an event. Default: none are
 // dropped; see [ErrTooManyMatches].
-func Limit(n int) Option { return limit(n) }
+func Limit(n int) Option {
+	return func(o *settings) { o.limit = max(n, 0) }
+}
 
 // defaultLimit is the most partial matches without a Limit.
 const defaultLimit = 10_000
@@ -60,21 +60,19 @@ const defaultLimit = 10_000
 var ErrTooManyMatches = errors.New("the key would have more than 10,000 partial matches: shorten Within or narrow the conditions, " +
 	"or give the detection a cep.Limit, beyond which the oldest are dropped")
 
-type late struct{ use any }
-
-func (l late) apply(o *settings) { o.late = l.use }
-
-// Late adds a side output for late records: use is called with their stream. K and V must be the types of the input.
-// Default: late records are dropped and counted.
-func Late[K, V any](use func(late *kstream.KStream[K, V])) Option { return late{use} }
-
-type dropChanged struct{}
-
-func (dropChanged) apply(o *settings) { o.drop = true }
+// Late adds a side output for late records: use is called with their stream. Default: late records are dropped and
+// counted.
+//
+// K must be the input's key type. The compiler checks only V, so another key type is an error of the topology.
+func Late[K, V any](use func(late *kstream.KStream[K, V])) OptionFor[V] {
+	return func(o *settings) { o.late = use }
+}
 
 // DropChanged discards the stored partial matches of a pattern that has since been changed or removed. Default: they
 // stop the application.
-func DropChanged() Option { return dropChanged{} }
+func DropChanged() Option {
+	return func(o *settings) { o.drop = true }
+}
 
 // A drain is a pattern that only finishes its existing partial matches.
 type drain struct {
@@ -82,13 +80,11 @@ type drain struct {
 	pattern any // Pattern[V]
 }
 
-func (e drain) apply(o *settings) { o.drains = append(o.drains, e) }
-
 // Drain lets the stored partial matches of a changed or removed pattern finish, without starting new ones. was is the
 // old pattern. name is the name that was passed to [Detect], or the pattern's name in [DetectAll]. Default: such
 // partial matches stop the application.
-func Drain[T any](name string, was Pattern[T]) Option { return drain{name, was} }
+func Drain[T any](name string, was Pattern[T]) OptionFor[T] {
+	return func(o *settings) { o.drains = append(o.drains, drain{name, was}) }
+}
 
-type withExpired struct{}
-
-func (withExpired) apply(o *settings) { o.expired = true }
+func withExpired(o *settings) { o.expired = true }

@@ -49,7 +49,7 @@ func closingRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, kin
 	if kind == "sliding" {
 		wholly(input, size, grace)
 	}
-	var options []ktable.Option
+	var options []ktable.OptionFor[string]
 	if rnd.IntN(3) == 0 {
 		options = append(options, ktable.Retention(ms(2*size+grace+rnd.Int64N(200))))
 	}

@@ -85,8 +85,8 @@ func (c *Cogrouped[K, A]) aggregator(init func() A) agg.Aggregator[part[A], A] {
 // Aggregate aggregates the values of each key, in a store of that name, starting from the result of init. Values are
 // added in timestamp order, as far as Config.MaxTaskIdle allows. Records with a null key or value are dropped and
 // counted. [ktable.DeleteIf] deletes rows whose result is empty.
-func (c *Cogrouped[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[K, A] {
-	return (*ktable.KTable[K, A])(table.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), tableOptions(window.OnUpdate, options)))
+func (c *Cogrouped[K, A]) Aggregate(name string, init func() A, options ...ktable.OptionFor[A]) *ktable.KTable[K, A] {
+	return (*ktable.KTable[K, A])(table.Aggregate(c.merged(), "aggregate", name, aggregate(c.aggregator(init)), table.Gather(options)))
 }
 
 // A CogroupedWindows is several grouped streams that share time windows. See [TimeWindowed].
@@ -109,8 +109,8 @@ func (w *CogroupedWindows[K, A]) Emit(mode window.EmitMode) *CogroupedWindows[K,
 }
 
 // Aggregate aggregates the values of each key and window, in a store of that name, starting from the result of init.
-func (w *CogroupedWindows[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), tableOptions(w.emit, options)))
+func (w *CogroupedWindows[K, A]) Aggregate(name string, init func() A, options ...ktable.OptionFor[A]) *ktable.KTable[window.Key[K], A] {
+	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.from.merged(), "aggregate", name, w.spec, nil, aggregate(w.from.aggregator(init)), table.GatherWith(w.emit, options)))
 }
 
 // A CogroupedSessions is several grouped streams that share sessions. See [SessionWindowed].
@@ -135,10 +135,10 @@ func (w *CogroupedSessions[K, A]) Emit(mode window.EmitMode) *CogroupedSessions[
 
 // Aggregate aggregates the values of each session, in a store of that name, starting from the result of init. When a
 // record connects two sessions, merge receives their results, the earlier first.
-func (w *CogroupedSessions[K, A]) Aggregate(name string, init func() A, merge func(A, A) A, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
+func (w *CogroupedSessions[K, A]) Aggregate(name string, init func() A, merge func(A, A) A, options ...ktable.OptionFor[A]) *ktable.KTable[window.SessionKey[K], A] {
 	a := w.from.aggregator(init).Merge(merge)
 	first := func() opt.V[A] { return opt.Some(a.Init()) }
-	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, tableOptions(w.emit, options)))
+	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.from.merged(), "aggregate", name, w.spec, nil, first, aggregate(a), a.Combine, table.GatherWith(w.emit, options)))
 }
 
 // A CogroupedCounts is several grouped streams that share count windows. See [CountWindowed].
@@ -162,6 +162,6 @@ func (w *CogroupedCounts[K, A]) Emit(mode window.EmitMode) *CogroupedCounts[K, A
 }
 
 // Aggregate aggregates the values of each window, in a store of that name, starting from the result of init.
-func (w *CogroupedCounts[K, A]) Aggregate(name string, init func() A, options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), table.Merging[A]{}, tableOptions(w.emit, options)))
+func (w *CogroupedCounts[K, A]) Aggregate(name string, init func() A, options ...ktable.OptionFor[A]) *ktable.KTable[window.CountKey[K], A] {
+	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.from.merged(), "aggregate", name, w.spec, aggregate(w.from.aggregator(init)), table.Merging[A]{}, table.GatherWith(w.emit, options)))
 }

@@ -45,14 +45,14 @@ func (w *CountWindowed[K, V]) Emit(mode window.EmitMode) *CountWindowed[K, V] {
 
 // Count counts the records of each window, in a store of that name. A window that has timed out has fewer than its
 // size.
-func (w *CountWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.CountKey[K], int64] {
-	return (*ktable.KTable[window.CountKey[K], int64])(table.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), tableOptions(w.emit, options)))
+func (w *CountWindowed[K, V]) Count(name string, options ...ktable.OptionFor[int64]) *ktable.KTable[window.CountKey[K], int64] {
+	return (*ktable.KTable[window.CountKey[K], int64])(table.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), table.GatherWith(w.emit, options)))
 }
 
 // Reduce combines the values of each window, in a store of that name. The first value is the first result. After that,
 // f receives the current result and the next value, in partition order. If windows overlap, f also receives the results
 // of two parts of a window, the earlier first, so it must be associative.
-func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.CountKey[K], V] {
+func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.OptionFor[V]) *ktable.KTable[window.CountKey[K], V] {
 	join := func(pieces []V) V {
 		result := pieces[0]
 		for _, p := range pieces[1:] {
@@ -62,7 +62,7 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 	}
 	// With panes of one record, a function that is not associative works too, and programs may rely on that.
 	merge := table.Merging[V]{Join: join, Nests: w.spec.Pane() > 1}
-	return (*ktable.KTable[window.CountKey[K], V])(table.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
+	return (*ktable.KTable[window.CountKey[K], V])(table.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, table.GatherWith(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate aggregates the values of each window with an aggregator of package agg, in a store of that name.
@@ -70,18 +70,18 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 // If windows overlap and the aggregator can merge, each record updates one aggregate, and each result merges a few:
 // about 20 if a record is in 1,000 windows. Otherwise each record updates the aggregates of all windows that contain
 // it.
-func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
+func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[window.CountKey[K], A] {
 	var join table.Merging[A]
 	if m, ok := a.(agg.WithMerge[V, A]); ok {
 		join = panes(m)
 	}
-	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, tableOptions(w.emit, options)))
+	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, table.GatherWith(w.emit, options)))
 }
 
 // Fold is an aggregation that may have no result: see [Grouped.Fold]. A complete window without a result is not
 // emitted.
-func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.CountKey[K], A] {
-	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), table.Merging[A]{}, tableOptions(w.emit, options)))
+func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.OptionFor[A]) *ktable.KTable[window.CountKey[K], A] {
+	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), table.Merging[A]{}, table.GatherWith(w.emit, options)))
 }
 
 // panes merges the aggregates of a window's panes, one or more, into a new one that shares no memory

@@ -14,7 +14,11 @@ import (
 )
 
 // An EndOption is an option of a terminal operator: [KStream.To], [KStream.ToChosen] or [KStream.TryForeach].
-type EndOption interface{ applyEnd(*endOptions) }
+type EndOption = func(*endOptions)
+
+// An EndOptionFor is an option of [KStream.To] on a stream with keys of type K and values of type V. Pass any
+// [EndOption], or [PartitionBy]. If PartitionBy has other types than the stream, the call does not compile.
+type EndOptionFor[K, V any] func(*endOptions)
 
 type endOptions struct {
 	policy    *plan.Policy
@@ -22,37 +26,33 @@ type endOptions struct {
 	given     any // the program's function behind partition
 }
 
-type endOption func(*endOptions)
-
-func (f endOption) applyEnd(o *endOptions) { f(o) }
-
 // OnError sets the error policy of a terminal operator. For [KStream.To] it handles records that cannot be encoded, or
 // that are too large for the topic. Default: the application's policy.
 func OnError(p processor.Policy) EndOption {
-	return endOption(func(o *endOptions) {
+	return func(o *endOptions) {
 		policy := plan.PolicyOf(&p)
 		o.policy = &policy
-	})
+	}
 }
 
 // PartitionBy sets a custom partitioner for [KStream.To]. f returns the partition of a record, of the topic's n, or a
-// negative number for the default. The error policy handles a partition that does not exist. K and V must be the
-// stream's types. Default: Kafka's default partitioner.
+// negative number for the default. The error policy handles a partition that does not exist.
+// Default: Kafka's default partitioner.
 //
 // n is the number of partitions when the application started. The topic must exist by then, and partitions that are
 // added later count from the next start.
-func PartitionBy[K, V any](f func(key K, value V, n int32) int32) EndOption {
-	return endOption(func(o *endOptions) {
+func PartitionBy[K, V any](f func(key K, value V, n int32) int32) EndOptionFor[K, V] {
+	return func(o *endOptions) {
 		if o.given, o.partition = f, nil; f != nil {
 			o.partition = func(r flow.Record, n int32) int32 { return f(*r.Key.(*K), *r.Value.(*V), n) }
 		}
-	})
+	}
 }
 
-func gatherEnd(options []EndOption) endOptions {
+func gatherEnd[O ~EndOption](options []O) endOptions {
 	var o endOptions
 	for _, option := range options {
-		option.applyEnd(&o)
+		option(&o)
 	}
 	return o
 }
@@ -68,7 +68,7 @@ func (o endOptions) end(s *plan.Graph, n *plan.Node) {
 // To writes the stream to a topic, which must exist when the application starts. Records keep their timestamps and
 // headers. Like Kafka's default partitioner, To chooses the partition by the murmur2 hash of the key, and any partition
 // for a null key. See also [PartitionBy].
-func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOption) {
+func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOptionFor[K, V]) {
 	to(s.end(), topic.Erase(out), gatherEnd(options))
 }
 

@@ -223,7 +223,7 @@ var sourceOf *processor.Topology
 func topologyOf(*kstream.KStream[string, string]) *processor.Topology { return sourceOf }
 
 func TestNegativeTimes(t *testing.T) {
-	build := func(options ...kstream.SourceOption) *testdriver.Driver {
+	build := func(options ...kstream.SourceOptionFor[string, string]) *testdriver.Driver {
 		top := processor.NewTopology("app")
 		kstream.From(top, words, options...).To(upper)
 		return testdriver.New(t, top)
@@ -241,7 +241,7 @@ func TestNegativeTimes(t *testing.T) {
 
 func TestWrongTimesAreToldByCheck(t *testing.T) {
 	top := processor.NewTopology("app")
-	kstream.From(top, words, kstream.TimeBy(func(r processor.Record[int64, string], _ int64) int64 { return 0 })).To(upper)
+	kstream.From(top, words, kstream.SourceOption(kstream.TimeBy(func(r processor.Record[int64, string], _ int64) int64 { return 0 }))).To(upper)
 	kstream.From(top, lower, kstream.TimeBy(func(word, int64) int64 { return 0 })).To(upper)
 	kstream.From(top, lower).To(upper)
 	err := top.Check()

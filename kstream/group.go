@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
-	"github.com/millrace/millrace/window"
 )
 
 // A Grouped is a stream that is partitioned by its key, so that records with equal keys reach the same task.
@@ -97,30 +96,25 @@ func gather(options []Option) streamOptions {
 
 // Count counts the records of each key, in a store of that name. Records with a null key or value are dropped, and are
 // not part of any count.
-func (g *Grouped[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[K, int64] {
-	return (*ktable.KTable[K, int64])(count(g.end(), name, tableOptions(window.OnUpdate, options)))
+func (g *Grouped[K, V]) Count(name string, options ...ktable.OptionFor[int64]) *ktable.KTable[K, int64] {
+	return (*ktable.KTable[K, int64])(count(g.end(), name, table.Gather(options)))
 }
 
 // Reduce combines the values of each key, in a store of that name. The first value is the first result. After that, f
 // receives the current result and the next value, in partition order.
-func (g *Grouped[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[K, V] {
-	return (*ktable.KTable[K, V])(reduceBy(g.end(), name, reducing(f), tableOptions(window.OnUpdate, options)))
+func (g *Grouped[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.OptionFor[V]) *ktable.KTable[K, V] {
+	return (*ktable.KTable[K, V])(reduceBy(g.end(), name, reducing(f), table.Gather(options)))
 }
 
 // Aggregate aggregates the values of each key with an aggregator of package agg, in a store of that name.
-func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[K, A] {
-	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, aggregate(a), tableOptions(window.OnUpdate, options)))
+func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[K, A] {
+	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, aggregate(a), table.Gather(options)))
 }
 
 // Fold is an aggregation that can delete its row. f receives the current result, or none for the first value of a key.
 // If f returns none, the row is deleted, and the next value starts again from none.
-func (g *Grouped[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[K, A] {
-	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, fold(f), tableOptions(window.OnUpdate, options)))
-}
-
-// tableOptions collects the options of a table. emit applies unless one of them is [ktable.Emit].
-func tableOptions(emit window.EmitMode, options []ktable.Option) *table.Options {
-	return table.Apply(&table.Options{Emit: emit}, options)
+func (g *Grouped[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.OptionFor[A]) *ktable.KTable[K, A] {
+	return (*ktable.KTable[K, A])(table.Aggregate(*g.end(), "aggregate", name, fold(f), table.Gather(options)))
 }
 
 func count(s *flow.Stream, name string, options *table.Options) *table.Table {

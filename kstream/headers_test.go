@@ -24,7 +24,9 @@ func TestResultsHaveTheHeadersOfTheirRecord(t *testing.T) {
 	join := func(l, r string) string { return l + r }
 	left := func(l string, r opt.V[string]) string { return l + r.Value }
 	joined := topic.Of[string, string]("joined")
-	counts := func(g grouped, options ...ktable.Option) { g.Count("n", options...).To(topic.Of[string, int64]("out")) }
+	counts := func(g grouped, options ...ktable.OptionFor[int64]) {
+		g.Count("n", options...).To(topic.Of[string, int64]("out"))
+	}
 	windows := func(w *kstream.TimeWindowed[string, string]) {
 		w.Count("n").To(topic.Of[window.Key[string], int64]("out"))
 	}

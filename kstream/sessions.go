@@ -45,19 +45,19 @@ func (w *SessionWindowed[K, V]) Late(use func(late *KStream[K, V])) *SessionWind
 }
 
 // Count counts the records of each session, in a store of that name.
-func (w *SessionWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], int64] {
+func (w *SessionWindowed[K, V]) Count(name string, options ...ktable.OptionFor[int64]) *ktable.KTable[window.SessionKey[K], int64] {
 	merge := func(a, b int64) int64 { return a + b }
-	return (*ktable.KTable[window.SessionKey[K], int64])(table.AggregateSession[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), opt.None[int64], counting, merge, tableOptions(w.emit, options)))
+	return (*ktable.KTable[window.SessionKey[K], int64])(table.AggregateSession[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), opt.None[int64], counting, merge, table.GatherWith(w.emit, options)))
 }
 
 // Reduce combines the values of each session, in a store of that name. The first value is the first result. After that,
 // f receives the current result and the next value, or the results of two sessions that merge, the earlier first.
-func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.SessionKey[K], V] {
-	return (*ktable.KTable[window.SessionKey[K], V])(table.AggregateSession[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
+func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.OptionFor[V]) *ktable.KTable[window.SessionKey[K], V] {
+	return (*ktable.KTable[window.SessionKey[K], V])(table.AggregateSession[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), opt.None[V], reduce(f), f, table.GatherWith(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate aggregates the values of each session, in a store of that name. The aggregator must be able to merge.
-func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.Option) *ktable.KTable[window.SessionKey[K], A] {
+func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[window.SessionKey[K], A] {
 	init := func() opt.V[A] { return opt.Some(a.Init()) }
-	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, tableOptions(w.emit, options)))
+	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, table.GatherWith(w.emit, options)))
 }

@@ -15,8 +15,20 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// A SourceOption is an option of [From], [FromAll] and [FromPattern].
-type SourceOption interface{ applySource(*sourceOptions) }
+// A SourceOption is an option of [From], [FromAll] and [FromPattern] that is assignable to every [SourceOptionFor].
+type SourceOption = func(*sourceOptions)
+
+// A SourceOptionFor is an option of a source with keys of type K and values of type V. Pass any [SourceOption], or
+// [TimeBy]. If TimeBy has other types than the source, the call does not compile.
+type SourceOptionFor[K, V any] func(*sourceOptions)
+
+func gatherSource[O ~SourceOption](options []O) *sourceOptions {
+	o := new(sourceOptions)
+	for _, option := range options {
+		option(o)
+	}
+	return o
+}
 
 type sourceOptions struct {
 	time        *timeBy
@@ -39,29 +51,28 @@ type only struct {
 	keep  flow.Wanted // nil if the program's function is nil
 }
 
-type sourceOption func(*sourceOptions)
-
-func (f sourceOption) applySource(o *sourceOptions) { f(o) }
-
 // TimeBy sets a timestamp extractor. f returns the event time of a record in ms since the Unix epoch, or a negative
 // number to drop and count the record. r has the record's own timestamp. partitionTime is the highest event time of the
-// earlier records in its partition, or -1 if there are none. K and V must be the source's types. Default: the event
+// earlier records in its partition, or -1 if there are none. Default: the event
 // time that the topic declares, or else the record's timestamp.
 //
 // TimeBy overrides [topic.Topic.Time], which is simpler if the time is in the value. That method also describes the
 // time of a null that V cannot represent.
-func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int64) SourceOption {
+func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int64) SourceOptionFor[K, V] {
 	by := &timeBy{given: f, key: reflect.TypeFor[K](), value: reflect.TypeFor[V]()}
 	if f != nil {
 		by.time = func(r flow.Record, partitionTime int64) int64 { return f(flow.Typed[K, V](r), partitionTime) }
 	}
-	return sourceOption(func(o *sourceOptions) { o.time = by })
+	return func(o *sourceOptions) { o.time = by }
 }
 
 // Only filters records at the source, by key and headers. It forwards the records for which keep returns true, and does
 // not decode the values of the others. That saves most of the work if few records are wanted, and lets a source read
-// one type of event from a topic that has several. K must be the source's key type. With several Only options, a record
-// must pass all of them. Default: all records are read.
+// one type of event from a topic that has several. With several Only options, a record must pass all of them.
+// Default: all records are read.
+//
+// K must be the source's key type. The compiler cannot check that, because keep does not determine the value type, so
+// another type is an error of the topology.
 //
 // As with [KStream.Filter], skipped records are not counted as dropped. They advance the task's stream time, but close
 // no window. If event time comes from a field, they do not advance it, because their time is unknown.
@@ -70,19 +81,19 @@ func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption 
 	if keep != nil {
 		one.keep = func(key any, headers processor.Headers) bool { return keep(*key.(*K), headers) }
 	}
-	return sourceOption(func(o *sourceOptions) { o.only = append(o.only, one) })
+	return func(o *sourceOptions) { o.only = append(o.only, one) }
 }
 
 // SkipInvalidTime drops and counts records with a negative timestamp. Default: such a record is a failure.
 func SkipInvalidTime() SourceOption {
-	return sourceOption(func(o *sourceOptions) { o.skipInvalid = true })
+	return func(o *sourceOptions) { o.skipInvalid = true }
 }
 
 // PartitionedBy declares the partitioner that the topic's producers use. If records reach a store with their keys
 // unchanged, the application checks that each is in the partition of its key. For a partitioner of your own, pass
 // [topic.Custom], which turns the check off. Default: the partitioner is inferred from the records.
 func PartitionedBy(p topic.Partitioner) SourceOption {
-	return sourceOption(func(o *sourceOptions) { o.partitioner = p })
+	return func(o *sourceOptions) { o.partitioner = p }
 }
 
 // Earliest starts a partition without a committed offset at its beginning. This is the default.
@@ -103,7 +114,7 @@ func Since(d time.Duration) SourceOption {
 func CommittedOnly() SourceOption { return reset(plan.Reset{From: plan.ResetNever}) }
 
 func reset(r plan.Reset) SourceOption {
-	return sourceOption(func(o *sourceOptions) { o.reset = r })
+	return func(o *sourceOptions) { o.reset = r }
 }
 
 // From reads a topic as a stream. The topic must exist when the application starts. Each partition is read in order
@@ -112,17 +123,13 @@ func reset(r plan.Reset) SourceOption {
 // The source's error policy handles a record with a null that K or V cannot represent. If every operator that would
 // receive the record drops such nulls anyway, it is dropped and counted instead. For records without keys use
 // [topic.Unkeyed].
-func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
+func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...SourceOptionFor[K, V]) *KStream[K, V] {
 	flow.CheckTopic(t, topic.Erase(in))
-	return streamAt[K, V](from(t, topic.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), options))
+	return streamAt[K, V](from(t, topic.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), gatherSource(options)))
 }
 
 // from adds a source. what names its topic or pattern in messages.
-func from(t *processor.Topology, in *topic.Untyped, types flow.Types, what string, options []SourceOption) flow.Stream {
-	var o sourceOptions
-	for _, option := range options {
-		option.applySource(&o)
-	}
+func from(t *processor.Topology, in *topic.Untyped, types flow.Types, what string, o *sourceOptions) flow.Stream {
 	reading := flow.ReadingOf(in, types)
 	switch {
 	case o.time == nil:
@@ -172,11 +179,11 @@ func wantedByAll(t *processor.Topology, what string, key *state.Type, options []
 //
 // The pattern is part of the name of the tasks' directories, so if it changes, stores are restored from their
 // changelogs. Several streams with the same pattern read the same topics.
-func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], options ...SourceOption) *KStream[K, V] {
+func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], options ...SourceOptionFor[K, V]) *KStream[K, V] {
 	if err := in.Err(); err != nil {
 		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, in.Site())
 	}
-	s := streamAt[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), options))
+	s := streamAt[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), gatherSource(options)))
 	s.end().Node.Pattern = &plan.Pattern{Expr: in.String(), Matches: in.Matches}
 	return s
 }
@@ -184,7 +191,7 @@ func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], option
 // FromAll reads several topics as one stream, in timestamp order as far as Config.MaxTaskIdle allows. All topics must
 // have the same key serde. Partitions with the same number go to the same task, and the topics may have different
 // numbers of partitions. The options apply to each topic.
-func FromAll[K, V any](t *processor.Topology, topics []topic.Topic[K, V], options ...SourceOption) *KStream[K, V] {
+func FromAll[K, V any](t *processor.Topology, topics []topic.Topic[K, V], options ...SourceOptionFor[K, V]) *KStream[K, V] {
 	if len(topics) == 0 {
 		plan.GraphOf(t).Fail(plan.Site(), "FromAll needs a topic")
 		return streamAt[K, V](flow.Stream{T: t, Types: flow.TypesOf[K, V](), Node: plan.GraphOf(t).Add(&plan.Node{Kind: plan.Source, Op: "source", Site: plan.Site()})})

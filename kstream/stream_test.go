@@ -35,7 +35,7 @@ var (
 	counts = topic.Of[string, int64]("counts")
 )
 
-func wordCount(options ...ktable.Option) *processor.Topology {
+func wordCount(options ...ktable.OptionFor[int64]) *processor.Topology {
 	t := processor.NewTopology("app")
 	kstream.From(t, lines).
 		FlatMapValues(strings.Fields).
@@ -140,7 +140,7 @@ func TestCheckTellsAllThatIsWrongWithFileAndLine(t *testing.T) {
 	other.GroupByKey().Count("counts")
 	other.SelectKey(func(string, order) string { return "" }).GroupByKey().Count("unnamed")
 	other.GroupBy("by-func", func(string, order) func() { return nil }).Count("n")
-	other.GroupByKey().Count("values", ktable.Values(serde.String))
+	other.GroupByKey().Count("values", ktable.Option(ktable.Values(serde.String)))
 
 	err := top.Check()
 	if err == nil {

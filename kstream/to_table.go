@@ -6,7 +6,6 @@ import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/ktable"
-	"github.com/millrace/millrace/window"
 )
 
 // ToTable turns the stream into a table, with a store of that name. Each record sets the row of its key, and a null
@@ -16,8 +15,8 @@ import (
 // A tombstone deletes the row even if the topic's value type has no null. It then bypasses the operators before the
 // table, provided that they keep the key and the order of records. If one does not, such as SelectKey, the source's
 // error policy handles the tombstone as a record that cannot be decoded.
-func (s *KStream[K, V]) ToTable(name string, options ...ktable.Option) *ktable.KTable[K, V] {
-	return (*ktable.KTable[K, V])(toTable(s.end(), name, tableOptions(window.OnUpdate, options)))
+func (s *KStream[K, V]) ToTable(name string, options ...ktable.OptionFor[V]) *ktable.KTable[K, V] {
+	return (*ktable.KTable[K, V])(toTable(s.end(), name, table.Gather(options)))
 }
 
 func toTable(s *flow.Stream, name string, options *table.Options) *table.Table {

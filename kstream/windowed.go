@@ -53,25 +53,25 @@ func (w *TimeWindowed[K, V]) Late(use func(late *KStream[K, V])) *TimeWindowed[K
 
 // Count counts the records of each key and window, in a store of that name. A window stays in the store for its size
 // plus the grace period. [ktable.Retention] keeps it longer, for queries.
-func (w *TimeWindowed[K, V]) Count(name string, options ...ktable.Option) *ktable.KTable[window.Key[K], int64] {
-	return (*ktable.KTable[window.Key[K], int64])(table.AggregateTime[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), counting, tableOptions(w.emit, options)))
+func (w *TimeWindowed[K, V]) Count(name string, options ...ktable.OptionFor[int64]) *ktable.KTable[window.Key[K], int64] {
+	return (*ktable.KTable[window.Key[K], int64])(table.AggregateTime[K, int64](w.stream, "count", name, w.spec, lateStream(w.late), counting, table.GatherWith(w.emit, options)))
 }
 
 // Reduce combines the values of each key and window, in a store of that name. The first value is the first result.
 // After that, f receives the current result and the next value.
-func (w *TimeWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.Option) *ktable.KTable[window.Key[K], V] {
-	return (*ktable.KTable[window.Key[K], V])(table.AggregateTime[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), reduce(f), tableOptions(w.emit, options).DefaultValues(w.stream.Values)))
+func (w *TimeWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...ktable.OptionFor[V]) *ktable.KTable[window.Key[K], V] {
+	return (*ktable.KTable[window.Key[K], V])(table.AggregateTime[K, V](w.stream, "reduce", name, w.spec, lateStream(w.late), reduce(f), table.GatherWith(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate aggregates the values of each key and window with an aggregator of package agg, in a store of that name. In
 // sliding windows, each record copies the aggregates that it is added to, if they contain slices, maps or pointers.
-func (w *TimeWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), tableOptions(w.emit, options)))
+func (w *TimeWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[window.Key[K], A] {
+	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), aggregate(a), table.GatherWith(w.emit, options)))
 }
 
 // Fold is an aggregation that can delete its row: see [Grouped.Fold].
-func (w *TimeWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.Option) *ktable.KTable[window.Key[K], A] {
-	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), fold(f), tableOptions(w.emit, options)))
+func (w *TimeWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V[A], options ...ktable.OptionFor[A]) *ktable.KTable[window.Key[K], A] {
+	return (*ktable.KTable[window.Key[K], A])(table.AggregateTime[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), fold(f), table.GatherWith(w.emit, options)))
 }
 
 // lateStream adapts late to an untyped stream.

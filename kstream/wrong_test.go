@@ -42,8 +42,10 @@ var wrong = map[string]struct {
 	"a store without an encoding": {func(t *processor.Topology, _ stringStream) {
 		processor.AddStore(t, state.KeyValue[string, func()]("st"))
 	}, `store "st"`},
-	"a topic's name":       {func(_ *processor.Topology, s stringStream) { s.To(topic.Of[string, string]("a topic")) }, `topic "a topic"`},
-	"encodings of a table": {func(_ *processor.Topology, s stringStream) { s.GroupByKey().Count("st", ktable.Values(serde.String)) }, "the table's values are of another type"},
+	"a topic's name": {func(_ *processor.Topology, s stringStream) { s.To(topic.Of[string, string]("a topic")) }, `topic "a topic"`},
+	"encodings of a table": {func(_ *processor.Topology, s stringStream) {
+		s.GroupByKey().Count("st", ktable.Option(ktable.Values(serde.String)))
+	}, "the table's values are of another type"},
 	"a difference below 0": {func(_ *processor.Topology, s stringStream) { s.GroupByKey().Windowed(window.Sliding(-1)).Count("st") }, "time difference -1ns is not a whole number of milliseconds"},
 	"a window of no time":  {func(_ *processor.Topology, s stringStream) { s.GroupByKey().Windowed(window.Tumbling(0)).Count("st") }, "window size 0s is less than 1 ms"},
 	"a window of no records": {func(_ *processor.Topology, s stringStream) {
@@ -65,7 +67,7 @@ var wrong = map[string]struct {
 		s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("st", ktable.Retention(time.Minute))
 	}, "is shorter than"},
 	"times of another type": {func(t *processor.Topology, _ stringStream) {
-		kstream.From(t, lower, kstream.TimeBy(func(processor.Record[int64, string], int64) int64 { return 0 }))
+		kstream.From(t, lower, kstream.SourceOption(kstream.TimeBy(func(processor.Record[int64, string], int64) int64 { return 0 })))
 	}, "TimeBy was given a"},
 	"a choice by keys of another type": {func(t *processor.Topology, _ stringStream) {
 		kstream.From(t, lower, kstream.Only(func(int64, processor.Headers) bool { return true }))
@@ -109,7 +111,7 @@ var wrong = map[string]struct {
 		kstream.FromPattern(t, p, kstream.Latest())
 	}, `pattern "begin-.*" is read here and at`},
 	"a partitioner of another type": {func(_ *processor.Topology, s stringStream) {
-		s.To(upper, kstream.PartitionBy(func(int64, string, int32) int32 { return 0 }))
+		s.To(upper, kstream.EndOption(kstream.PartitionBy(func(int64, string, int32) int32 { return 0 })))
 	}, "PartitionBy was given a"},
 	"a partitioner of topics that are chosen": {func(_ *processor.Topology, s stringStream) {
 		s.ToChosen(func(word) string { return "upper" }, kstream.PartitionBy(func(string, string, int32) int32 { return 0 }))

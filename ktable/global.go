@@ -33,11 +33,11 @@ func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) 
 // of the last two. Rows expire by the highest timestamp in all partitions of the topic, not by the time of a stream
 // that joins them.
 func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...GlobalOption) *GlobalTable[K, V] {
-	return (*GlobalTable[K, V])(table.NewGlobal[K, V](t, name, topic.Erase(in), gather(options)))
+	return (*GlobalTable[K, V])(table.NewGlobal[K, V](t, name, topic.Erase(in), table.Gather(options)))
 }
 
-// A GlobalOption is an option of [GlobalWith].
-type GlobalOption table.GlobalOption
+// A GlobalOption is an option of [GlobalWith]. Every [Option] is assignable to it.
+type GlobalOption func(target)
 
 // AllowRetention accepts a topic whose retention deletes records. Use it for rows that are rewritten within the
 // retention, or that may be lost. Default: the application does not start on such a topic.
@@ -45,5 +45,5 @@ type GlobalOption table.GlobalOption
 // Without [Expire], an instance keeps the rows that it has read, while an instance that starts with an empty store gets
 // only the rows that are still in the topic. If Millrace creates the topic, it is not compacted.
 func AllowRetention() GlobalOption {
-	return table.OptionFunc(func(o *table.Options) { o.AllowRetention = true })
+	return option(func(o *table.Options) { o.AllowRetention = true })
 }

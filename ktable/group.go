@@ -3,10 +3,7 @@
 package ktable
 
 import (
-	"fmt"
-
 	"github.com/millrace/millrace/agg"
-	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/serde"
 )
@@ -15,15 +12,11 @@ import (
 // row: the old value is removed from its group, and the new value is added to its group.
 type Grouped[K, V any] table.Grouped
 
-// A GroupOption is an option of [KTable.GroupBy].
-type GroupOption interface{ groupKeys() any }
+// A GroupOption is an option of [KTable.GroupBy], for group keys of type K.
+type GroupOption[K any] struct{ keys serde.Serde[K] }
 
-type groupKeys struct{ serde any }
-
-func (k groupKeys) groupKeys() any { return k.serde }
-
-// Keys sets the serde of the group keys. K must be their type. Default: [serde.ForKey].
-func Keys[K any](s serde.Serde[K]) GroupOption { return groupKeys{s} }
+// Keys sets the serde of the group keys. Default: [serde.ForKey].
+func Keys[K any](s serde.Serde[K]) GroupOption[K] { return GroupOption[K]{s} }
 
 // GroupBy groups the rows by the key that f returns. A row for which f returns a null key is in no group.
 //
@@ -33,31 +26,28 @@ func Keys[K any](s serde.Serde[K]) GroupOption { return groupKeys{s} }
 // Changes go through the repartition topic <application id>-<name>-repartition. If the table cannot report the previous
 // value of a row, as a foreign-key join without [Store] cannot, its rows are kept in the store <name>-rows. A windowed
 // table gets no such store, and needs [Store] instead. Aggregations of a windowed table need [Expire] or [NoExpiry].
-func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...GroupOption) *Grouped[K2, V] {
+func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...GroupOption[K2]) *Grouped[K2, V] {
 	var keys serde.Serde[K2]
 	for _, option := range options {
-		var ok bool
-		if keys, ok = option.groupKeys().(serde.Serde[K2]); !ok {
-			flow.Check((*table.Table)(t).Changes().T, fmt.Errorf("group %q: Keys was given %T, the keys are of another type", name, option.groupKeys()))
-		}
+		keys = option.keys
 	}
 	return (*Grouped[K2, V])(table.GroupBy((*table.Table)(t), name, f, keys))
 }
 
 // Count counts the rows of each group, in a store of that name. An empty group stays with the count 0, unless
 // [DeleteIf] deletes it.
-func (g *Grouped[K, V]) Count(name string, options ...Option) *KTable[K, int64] {
-	return (*KTable[K, int64])(table.CountGroups[V]((*table.Grouped)(g), name, gather(options)))
+func (g *Grouped[K, V]) Count(name string, options ...OptionFor[int64]) *KTable[K, int64] {
+	return (*KTable[K, int64])(table.CountGroups[V]((*table.Grouped)(g), name, table.Gather(options)))
 }
 
 // Reduce combines the values of each group, in a store of that name. The first value is the first result. After that,
 // add receives the current result and a value that enters the group, and remove the current result and a value that
 // leaves it.
-func (g *Grouped[K, V]) Reduce(name string, add, remove func(V, V) V, options ...Option) *KTable[K, V] {
-	return (*KTable[K, V])(table.ReduceGroups((*table.Grouped)(g), name, add, remove, gather(options)))
+func (g *Grouped[K, V]) Reduce(name string, add, remove func(V, V) V, options ...OptionFor[V]) *KTable[K, V] {
+	return (*KTable[K, V])(table.ReduceGroups((*table.Grouped)(g), name, add, remove, table.Gather(options)))
 }
 
 // Aggregate aggregates the values of each group, in a store of that name. The aggregator must be able to remove values.
-func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.WithRemove[V, A], options ...Option) *KTable[K, A] {
-	return (*KTable[K, A])(table.AggregateGroups((*table.Grouped)(g), name, a, gather(options)))
+func (g *Grouped[K, V]) Aggregate[A any](name string, a agg.WithRemove[V, A], options ...OptionFor[A]) *KTable[K, A] {
+	return (*KTable[K, A])(table.AggregateGroups((*table.Grouped)(g), name, a, table.Gather(options)))
 }

@@ -16,21 +16,21 @@ import (
 //
 // The topics of the two tables must be co-partitioned: the same number of partitions and the same partitioner. Tables
 // of time windows must have the same window size. With [Store] the result has a store of its own.
-func (t *KTable[K, V]) Join[V2, R any](other *KTable[K, V2], f func(V, V2) R, options ...Option) *KTable[K, R] {
+func (t *KTable[K, V]) Join[V2, R any](other *KTable[K, V2], f func(V, V2) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(result, a, b any) { *result.(*R) = f(*a.(*V), *b.(*V2)) }
-	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "join", false, false, state.TypeOf[R](), join, gather(options)))
+	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "join", false, false, state.TypeOf[R](), join, table.Gather(options)))
 }
 
 // LeftJoin is like [KTable.Join], but every row of t has a result, even if other has no row for its key.
-func (t *KTable[K, V]) LeftJoin[V2, R any](other *KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KTable[K, R] {
+func (t *KTable[K, V]) LeftJoin[V2, R any](other *KTable[K, V2], f func(V, opt.V[V2]) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(result, a, b any) { *result.(*R) = f(*a.(*V), flow.Row[V2](b)) }
-	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "left-join", true, false, state.TypeOf[R](), join, gather(options)))
+	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "left-join", true, false, state.TypeOf[R](), join, table.Gather(options)))
 }
 
 // OuterJoin is like [KTable.Join], but every key that has a row in either table has a result.
-func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V], opt.V[V2]) R, options ...Option) *KTable[K, R] {
+func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V], opt.V[V2]) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(result, a, b any) { *result.(*R) = f(flow.Row[V](a), flow.Row[V2](b)) }
-	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "outer-join", true, true, state.TypeOf[R](), join, gather(options)))
+	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "outer-join", true, true, state.TypeOf[R](), join, table.Gather(options)))
 }
 
 // JoinForeign is a foreign-key join: it joins each row of t with the row of other whose key keyOf returns. The result
@@ -55,19 +55,19 @@ func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V
 // If t is windowed, the join needs [Expire] or [NoExpiry]. The rows of t are then kept in <name>-rows, and a row that
 // expires deletes its result. Neither is needed if t has a [Store], or is an aggregation over time windows or sessions
 // that emits each update.
-func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...Option) *KTable[K, R] {
+func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(v V, v2 opt.V[V2]) opt.V[R] {
 		if !v2.OK {
 			return opt.None[R]()
 		}
 		return opt.Some(f(v, v2.Value))
 	}
-	return (*KTable[K, R])(table.JoinForeign((*table.Table)(t), name, (*table.Table)(other), keyOf, false, join, gather(options)))
+	return (*KTable[K, R])(table.JoinForeign((*table.Table)(t), name, (*table.Table)(other), keyOf, false, join, table.Gather(options)))
 }
 
 // LeftJoinForeign is like [KTable.JoinForeign], but every row of t has a result, even if its foreign key is null or
 // other has no row for it.
-func (t *KTable[K, V]) LeftJoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, opt.V[V2]) R, options ...Option) *KTable[K, R] {
+func (t *KTable[K, V]) LeftJoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, opt.V[V2]) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(v V, v2 opt.V[V2]) opt.V[R] { return opt.Some(f(v, v2)) }
-	return (*KTable[K, R])(table.JoinForeign((*table.Table)(t), name, (*table.Table)(other), keyOf, true, join, gather(options)))
+	return (*KTable[K, R])(table.JoinForeign((*table.Table)(t), name, (*table.Table)(other), keyOf, true, join, table.Gather(options)))
 }

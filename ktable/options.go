@@ -12,53 +12,64 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An Option is an option of an operator that returns a table. An option that does not apply to the operator is an error
-// of the topology.
-type Option table.Option
+// An Option is an option of an operator that returns a table, with any value type. It is assignable to every
+// [OptionFor] and to [GlobalOption]. An option that does not apply to the operator is an error of the topology.
+type Option = func(target)
 
-func gather[O table.GlobalOption](options []O) *table.Options {
-	return table.Apply(new(table.Options), options)
+// An OptionFor is an option of an operator that returns a table with values of type V. Pass any [Option], or an option
+// that depends on V: [Values] or [DeleteIf]. If such an option has another type than the table's values, the call does
+// not compile.
+//
+// To collect options in a slice, give it this element type:
+//
+//	options := []ktable.OptionFor[int64]{ktable.Expire(time.Hour)}
+type OptionFor[V any] func(target)
+
+type target table.Target
+
+func option(set func(*table.Options)) Option {
+	return func(t target) { set(table.OptionsOf(t)) }
 }
 
 // Emit sets when an aggregation emits its results. Default: [window.OnUpdate], or the mode that was set on the windows.
 func Emit(mode window.EmitMode) Option {
-	return table.OptionFunc(func(o *table.Options) { o.Emit = mode })
+	return option(func(o *table.Options) { o.Emit = mode })
 }
 
-// Values sets the serde of the table's values in its store and changelog. A must be the table's value type.
+// Values sets the serde of the table's values in its store and changelog.
 // Default: the serde of the input's values if the operator keeps their type, and otherwise [serde.For].
-func Values[A any](s serde.Serde[A]) Option {
+func Values[A any](s serde.Serde[A]) OptionFor[A] {
 	values := serde.Erase(s)
-	return table.OptionFunc(func(o *table.Options) { o.Values = new(values) })
+	return option(func(o *table.Options) { o.Values = new(values) })
 }
 
 // DeleteIf deletes a row of an aggregation when empty returns true for its result. The next value of that key starts a
-// new aggregate. A must be the table's value type. Default: rows are not deleted.
+// new aggregate. Default: rows are not deleted.
 //
 //	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
-func DeleteIf[A any](empty func(A) bool) Option {
+func DeleteIf[A any](empty func(A) bool) OptionFor[A] {
 	test := &table.EmptyTest{Type: serde.TypeOf[A](), IsEmpty: func(p any) bool { return empty(*p.(*A)) }}
-	return table.OptionFunc(func(o *table.Options) { o.DeleteIf = test })
+	return option(func(o *table.Options) { o.DeleteIf = test })
 }
 
 // Store materializes the result of a filter, map or join in a store of that name, with a changelog, so that queries and
 // joins can look its rows up. A windowed table also needs [Expire] or [NoExpiry]. Default: the result has no store.
 func Store(name string) Option {
-	return table.OptionFunc(func(o *table.Options) { o.Store = name })
+	return option(func(o *table.Options) { o.Store = name })
 }
 
 // Retention sets how long the row of a window stays in the store, in stream time from the window's start, or from a
 // session's end. Default, and minimum: the window's size or the session's gap, plus the grace period. The minimum does
 // not include [window.DefaultGrace]. With [window.OnClose] a row always stays until its result has been emitted.
 func Retention(d time.Duration) Option {
-	return table.OptionFunc(func(o *table.Options) { o.Retention = d })
+	return option(func(o *table.Options) { o.Retention = d })
 }
 
 // PartitionedBy declares the partitioner that the producers of the table's topic use. The application checks that each
 // record is in the partition of its key. For a partitioner of your own, pass [topic.Custom], which turns the check off.
 // Default: the partitioner is inferred from the records.
 func PartitionedBy(p topic.Partitioner) Option {
-	return table.OptionFunc(func(o *table.Options) { o.Partitioner = p })
+	return option(func(o *table.Options) { o.Partitioner = p })
 }
 
 // Expire sets a time to live: a row is deleted when stream time is life past the highest timestamp of its updates. The
@@ -70,7 +81,7 @@ func PartitionedBy(p topic.Partitioner) Option {
 // The timers are in the store <name>-expiry. A new version of the program may add the option to an existing table, or
 // change life.
 func Expire(life time.Duration) Option {
-	return table.OptionFunc(func(o *table.Options) { o.Expire = opt.Some(life) })
+	return option(func(o *table.Options) { o.Expire = opt.Some(life) })
 }
 
 // NoExpiry confirms that rows stay until they are deleted. No deletion is emitted when a window ends, so a store
@@ -78,7 +89,7 @@ func Expire(life time.Duration) Option {
 // [Expire]: a windowed table with [Store], an aggregation of its groups, and any table or global table with windowed
 // keys. Default: such a table is an error of the topology.
 func NoExpiry() Option {
-	return table.OptionFunc(func(o *table.Options) { o.NoExpiry = true })
+	return option(func(o *table.Options) { o.NoExpiry = true })
 }
 
 // Versioned keeps the earlier values of each row for the duration history, in the store <name>-history. A stream record
@@ -92,5 +103,5 @@ func NoExpiry() Option {
 // topics and streams that follow the table. Table joins, GroupBy, Suppress and further stores drop and count it. A
 // change that is older than the history is dropped and counted at once.
 func Versioned(history time.Duration) Option {
-	return table.OptionFunc(func(o *table.Options) { o.History = opt.Some(history) })
+	return option(func(o *table.Options) { o.History = opt.Some(history) })
 }

@@ -20,12 +20,12 @@ type KTable[K, V any] table.Table
 // Rows have the event time that the topic declares: see [topic.Topic.Time].
 //
 // The options are [Versioned], [Expire], [NoExpiry], [Values] and [PartitionedBy].
-func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
-	return (*KTable[K, V])(table.FromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), gather(options)))
+func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...OptionFor[V]) *KTable[K, V] {
+	return (*KTable[K, V])(table.FromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), table.Gather(options)))
 }
 
 // FromWith is the same as [From].
-func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...Option) *KTable[K, V] {
+func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...OptionFor[V]) *KTable[K, V] {
 	return From(t, name, in, options...)
 }
 
@@ -36,26 +36,26 @@ func (t *KTable[K, V]) To(out topic.Topic[K, V]) { (*table.Table)(t).To(topic.Er
 
 // Filter returns the table of the rows for which keep returns true. A row that stops matching is deleted from the
 // result. With [Store] the result has a store of its own.
-func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...Option) *KTable[K, V] {
+func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...OptionFor[V]) *KTable[K, V] {
 	untyped := func(key, value any) bool { return keep(*key.(*K), *value.(*V)) }
-	return (*KTable[K, V])(table.Filter((*table.Table)(t), untyped, gather(options)))
+	return (*KTable[K, V])(table.Filter((*table.Table)(t), untyped, table.Gather(options)))
 }
 
 // MapValues returns the table with f applied to each value. With [Store] the result has a store of its own.
-func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...Option) *KTable[K, V2] {
+func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...OptionFor[V2]) *KTable[K, V2] {
 	return (*KTable[K, V2])(table.Map((*table.Table)(t), state.TypeOf[V2](), false, func(place, _, value any) any {
 		*place.(*V2) = f(*value.(*V))
 		return place
-	}, gather(options)))
+	}, table.Gather(options)))
 }
 
 // MapRows is like [KTable.MapValues], but f also receives the key, and may return none to leave the row out.
-func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...Option) *KTable[K, V2] {
+func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...OptionFor[V2]) *KTable[K, V2] {
 	return (*KTable[K, V2])(table.Map((*table.Table)(t), state.TypeOf[V2](), true, func(place, key, value any) any {
 		row := f(*key.(*K), *value.(*V))
 		if *place.(*V2) = row.Value; !row.OK {
 			return nil
 		}
 		return place
-	}, gather(options)))
+	}, table.Gather(options)))
 }

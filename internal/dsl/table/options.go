@@ -15,25 +15,22 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An Option sets one of the [Options] of a table.
-type Option interface {
-	GlobalOption
-	forAnyTable()
-}
+// A Target is the argument of an option of package ktable. That package defines its own unexported type from it, so its
+// API names no internal type.
+type Target = struct{ options *Options }
 
-// A GlobalOption sets one of the [Options] of a global table.
-type GlobalOption interface{ apply(*Options) }
+// OptionsOf returns the settings that an option is applied to.
+func OptionsOf(t Target) *Options { return t.options }
 
-// An OptionFunc is an [Option].
-type OptionFunc func(*Options)
+// Gather returns the settings of options of package ktable. All option types have the same shape, so a program compiles
+// it once.
+func Gather[T ~Target, O ~func(T)](options []O) *Options { return GatherWith(window.OnUpdate, options) }
 
-func (f OptionFunc) apply(o *Options) { f(o) }
-func (OptionFunc) forAnyTable()       {}
-
-// Apply applies options to o, and returns o.
-func Apply[O GlobalOption](o *Options, options []O) *Options {
+// GatherWith is Gather with another default emit mode.
+func GatherWith[T ~Target, O ~func(T)](emit window.EmitMode, options []O) *Options {
+	o := &Options{Emit: emit}
 	for _, option := range options {
-		option.apply(o)
+		option(T{o})
 	}
 	return o
 }
