@@ -352,7 +352,7 @@ func TestCountWindowsOfAnotherRuleAreRefused(t *testing.T) {
 	at := func(string) state.Backend { return state.Memory() }
 	l := newLives(t, testkit.Rand(t), at, letterTopology(window.Count(4), window.OnClose, concatenations["reduce"]), input)
 	run(l)
-	p, err := letterTopology(window.Count(3), window.OnClose, concatenations["reduce"]).Graph().Build()
+	p, err := plan.GraphOf(letterTopology(window.Count(3), window.OnClose, concatenations["reduce"])).Build()
 	if err != nil {
 		t.Fatal(err)
 	}

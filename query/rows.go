@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -31,13 +32,13 @@ type Rows[K, V any] struct {
 // Table asks app for t, which has a store: an aggregation, a table of a topic, or one that was given a
 // [ktable.Store].
 func Table[K, V any](app *processor.App, t *ktable.KTable[K, V]) Rows[K, V] {
-	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, t.OwnStore(), "Windows or Sessions")
+	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, (*table.Table)(t).OwnStore(), "Windows or Sessions")
 	return Rows[K, V]{s, codec}
 }
 
 // Global asks app for a global table, which each instance has whole.
 func Global[K, V any](app *processor.App, t *ktable.GlobalTable[K, V]) Rows[K, V] {
-	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, t.OwnStore(), "Table")
+	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, (*table.Global)(t).OwnStore(), "Table")
 	return Rows[K, V]{s, codec}
 }
 

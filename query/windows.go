@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -23,7 +24,7 @@ type WindowRows[K, V any] struct {
 
 // Windows asks app for an aggregation over time windows.
 func Windows[K, V any](app *processor.App, t *ktable.KTable[window.Key[K], V]) WindowRows[K, V] {
-	s, codec := sourceOf[*state.WindowStore[K, V]](app, t.OwnStore(), "Table")
+	s, codec := sourceOf[*state.WindowStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
 	return WindowRows[K, V]{timedRows[K, window.Key[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.Key[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Value, err = codec.DecodeRow(place, value)
@@ -49,7 +50,7 @@ type SessionRows[K, V any] struct {
 
 // Sessions asks app for an aggregation over sessions.
 func Sessions[K, V any](app *processor.App, t *ktable.KTable[window.SessionKey[K], V]) SessionRows[K, V] {
-	s, codec := sourceOf[*state.SessionStore[K, V]](app, t.OwnStore(), "Table")
+	s, codec := sourceOf[*state.SessionStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
 	return SessionRows[K, V]{timedRows[K, window.SessionKey[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.SessionKey[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Key.End, row.Value, err = codec.DecodeRow(place, value)

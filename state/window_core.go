@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/state/internal/keyenc"
 	"github.com/millrace/millrace/state/internal/slab"
 	"github.com/millrace/millrace/window"
@@ -46,7 +47,7 @@ type WindowOptions struct {
 
 // End returns the end of the window that begins at start.
 func (w WindowOptions) End(start int64) int64 {
-	if !w.Calendar.IsCalendar() {
+	if !windowspec.Time(w.Calendar).IsCalendar() {
 		return start + w.Size
 	}
 	_, end := w.Calendar.Bounds(start)
@@ -97,8 +98,8 @@ func (s *WindowCore) Serdes() string {
 	if s.options.ByTime {
 		text += ",bytime"
 	}
-	if s.options.Calendar.IsCalendar() {
-		text += "," + s.options.Calendar.CalendarName()
+	if windowspec.Time(s.options.Calendar).IsCalendar() {
+		text += "," + windowspec.Time(s.options.Calendar).CalendarName()
 	}
 	return text
 }

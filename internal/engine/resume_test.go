@@ -86,9 +86,9 @@ func sessionCase(mode window.EmitMode) func(*processor.Topology, *kstream.KStrea
 
 // retained is the least that a store can keep, but where closed windows are still to
 // be found when a record comes that is far ahead.
-func retained(mode window.EmitMode) []ktable.Option {
+func retained(mode window.EmitMode) []ktable.OptionFor[string] {
 	if mode == window.OnClose {
-		return []ktable.Option{ktable.Retention(700 * time.Millisecond)}
+		return []ktable.OptionFor[string]{ktable.Retention(700 * time.Millisecond)}
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func deadLetters(cfg *engine.Config) {
 	cfg.Policies[plan.Decoding] = plan.Policy{Action: plan.DeadLetter, Topic: "dead"}
 }
 
-func countByKey(options ...kstream.SourceOption) func(*processor.Topology) {
+func countByKey(options ...kstream.SourceOptionFor[string, string]) func(*processor.Topology) {
 	return func(top *processor.Topology) {
 		kstream.From(top, plain("in"), options...).GroupByKey().Count("n").To(topic.Of[string, int64]("out"))
 	}

@@ -39,7 +39,7 @@ func windowed(size, retention time.Duration) program {
 	}
 }
 
-func inWindows(spec window.TimeSpec, options ...ktable.Option) program {
+func inWindows(spec window.TimeSpec, options ...ktable.OptionFor[string]) program {
 	return func(t *processor.Topology) {
 		kstream.From(t, in).GroupByKey().Windowed(spec).Reduce("s", tally, options...).To(shown[window.Key[string], string](""))
 	}
@@ -67,7 +67,7 @@ func printed[T any](label string) serde.Serde[T] {
 	}
 }
 
-func folded[T any](from topic.Topic[string, string], add func(*T), options ...ktable.Option) program {
+func folded[T any](from topic.Topic[string, string], add func(*T), options ...ktable.OptionFor[T]) program {
 	return func(t *processor.Topology) {
 		kstream.From(t, from).GroupByKey().Fold("s", func(sum opt.V[T], _ string) opt.V[T] {
 			add(&sum.Value)

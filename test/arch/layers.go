@@ -41,6 +41,8 @@ var rooms = []room{
 	{"internal/encoding/schemabinding", streams, 0},
 	{"internal/dsl/deepcopy", streams, 0},
 	{"internal/dsl/exactsum", streams, 0},
+	{"internal/dsl/aggtraits", streams, 0},
+	{"internal/dsl/windowspec", streams, 0},
 	{"topic", streams, 0},
 	{"window", streams, 0},
 	{"agg", streams, 0},

@@ -49,7 +49,7 @@ func copying(in, out topic.Topic[string, row]) *processor.Topology {
 }
 
 // firsts answers each record with the first one of its key.
-func firsts(in, out topic.Topic[string, row], options ...ktable.Option) *processor.Topology {
+func firsts(in, out topic.Topic[string, row], options ...ktable.OptionFor[row]) *processor.Topology {
 	t := processor.NewTopology("app")
 	kstream.From(t, in).Repartition("again").GroupByKey().Reduce("firsts", func(first, _ row) row { return first }, options...).To(out)
 	return t

@@ -10,13 +10,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/window"
 )
 
 // A Model implements a stream-stream join with slices and loops. It follows the notes that came with the test vectors
 // recorded from Kafka Streams.
 type Model struct {
-	within window.JoinSpec
+	within windowspec.Join
 	kind   string
 	Format string // formats a result from the left and right values
 	// Early makes a late record emit its unmatched result immediately, even though a match may still arrive within the
@@ -40,7 +41,7 @@ type row struct {
 // New returns a join of the kind "inner", "left" or "outer", which passes its results to next.
 func New(kind string, within window.JoinSpec, next func(key *string, value string, at int64)) *Model {
 	return &Model{
-		within: within, kind: kind, Format: "%s+%s", next: next,
+		within: windowspec.Join(within), kind: kind, Format: "%s+%s", next: next,
 		seen: [2]int64{-1, -1}, time: -1, oldest: math.MaxInt64,
 	}
 }

@@ -56,7 +56,7 @@ func rows(t *ktable.KTable[string, int64]) stream {
 	return kstream.FromTable(t).MapValues(func(v opt.V[int64]) int64 { return v.Value })
 }
 
-func mixed(s stream, name string, options ...ktable.Option) stream {
+func mixed(s stream, name string, options ...ktable.OptionFor[int64]) stream {
 	return rows(s.GroupByKey().Reduce(name, mix, options...))
 }
 

@@ -27,7 +27,7 @@ var (
 
 func priced(order value, price opt.V[value]) string { return pair(order.Text, price.Value.Text) }
 
-func pricing(prices topic.Topic[string, value], options ...ktable.Option) *processor.Topology {
+func pricing(prices topic.Topic[string, value], options ...ktable.OptionFor[value]) *processor.Topology {
 	t := processor.NewTopology("app")
 	kstream.From(t, orders).LeftJoinTable(ktable.FromWith(t, "prices", prices, options...), priced).To(results)
 	return t

@@ -98,7 +98,7 @@ func TestRowsThatAreOlderThanTheOptionExpire(t *testing.T) {
 	const n = 100_000
 	cfg := processor.Config{Stores: pebble.At(t.TempDir())}
 	t.Cleanup(func() { cfg.Stores.Close() })
-	start := func(t *testing.T, options ...ktable.Option) *testdriver.Driver {
+	start := func(t *testing.T, options ...ktable.OptionFor[string]) *testdriver.Driver {
 		top := processor.NewTopology("app")
 		ktable.FromWith(top, "rows", named("in"), options...)
 		return testdriver.New(t, top, cfg)

@@ -71,7 +71,7 @@ func source(top *processor.Topology, rnd *rand.Rand, name string) relation {
 	return relation{ktable.From(top, name, named(name)), name, last}
 }
 
-func filtered(a relation, options []ktable.Option) relation {
+func filtered(a relation, options []ktable.OptionFor[string]) relation {
 	return relation{a.Filter(even, options...), fmt.Sprintf("filter%d(%s)", len(options), a.said), func(all []input) rows {
 		kept := a.want(all)
 		maps.DeleteFunc(kept, func(k, v string) bool { return !even(k, v) })
@@ -79,7 +79,7 @@ func filtered(a relation, options []ktable.Option) relation {
 	}}
 }
 
-func joined(a, b relation, kind string, options []ktable.Option) relation {
+func joined(a, b relation, kind string, options []ktable.OptionFor[string]) relation {
 	r := relation{said: fmt.Sprintf("%s%d(%s, %s)", kind, len(options), a.said, b.said), want: func(all []input) rows {
 		as, bs, out := a.want(all), b.want(all), rows{}
 		for key := range strings.SplitSeq("abcde", "") {
@@ -100,7 +100,7 @@ func joined(a, b relation, kind string, options []ktable.Option) relation {
 	return r
 }
 
-func joinedForeign(name string, a, b relation, inner bool, options []ktable.Option) relation {
+func joinedForeign(name string, a, b relation, inner bool, options []ktable.OptionFor[string]) relation {
 	r := relation{said: fmt.Sprintf("foreign%d(inner %v, %s, %s)", len(options), inner, a.said, b.said), want: func(all []input) rows {
 		bs, out := b.want(all), rows{}
 		for key, v := range a.want(all) {
@@ -141,7 +141,7 @@ func TestJoinsAndGroupsAreThoseOfTheirDefinitions(t *testing.T) {
 		operands, results := []relation{source(top, rnd, "l"), source(top, rnd, "r")}, []relation{}
 		for i := range 4 {
 			name, a, b := fmt.Sprint("step", i), operands[rnd.IntN(len(operands))], operands[rnd.IntN(len(operands))]
-			store := []ktable.Option{ktable.Store(name)}
+			store := []ktable.OptionFor[string]{ktable.Store(name)}
 			var r relation
 			switch rnd.IntN(7) {
 			case 0, 1:

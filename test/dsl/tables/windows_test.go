@@ -108,7 +108,7 @@ func onlyProduct(window.Key[string], string) string { return "p" }
 // Each of these keeps windows in stores without a retention.
 func TestStoresOfWindowsNeedAnExpiry(t *testing.T) {
 	const windows = 300
-	type options = []ktable.Option
+	type options = []ktable.OptionFor[string]
 	spec, via := window.Tumbling(ms(10)).Grace(0), topic.Windowed[string, string]("via", ms(10))
 	stored := func(o options) options { return append(o, ktable.Store("s")) }
 	closed := func(top *processor.Topology) windowTable {

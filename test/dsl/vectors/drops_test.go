@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/window"
 )
 
@@ -49,14 +50,14 @@ func (v *vector) countLateOnce() {
 	for _, s := range v.Steps {
 		switch p := s.Pipe; {
 		case p == nil:
-		case p.Key == nil || p.Value == nil && spec.IsSliding():
+		case p.Key == nil || p.Value == nil && windowspec.Time(spec).IsSliding():
 			v.Dropped++
 		default:
-			first, _ := spec.Starts(p.TS)
-			if spec.IsSliding() {
-				first = max(0, p.TS-spec.SizeMs())
+			first, _ := windowspec.Time(spec).Starts(p.TS)
+			if windowspec.Time(spec).IsSliding() {
+				first = max(0, p.TS-windowspec.Time(spec).SizeMs())
 			}
-			if now = max(now, p.TS); first+spec.LengthMs()+spec.GraceMs() <= now {
+			if now = max(now, p.TS); first+windowspec.Time(spec).LengthMs()+windowspec.Time(spec).GraceMs() <= now {
 				v.Dropped++
 			}
 		}

@@ -47,7 +47,7 @@ func joinedLeft(x string, y text) string { return x + "+" + java(y) }
 func joinedOuter(x, y text) string { return java(x) + "+" + java(y) }
 
 // joinedTables are two tables that are joined as kind says.
-func joinedTables(kind string, names [2]string, options ...ktable.Option) func(params) goldenTopology {
+func joinedTables(kind string, names [2]string, options ...ktable.OptionFor[string]) func(params) goldenTopology {
 	return func(params) goldenTopology {
 		t := processor.NewTopology("golden")
 		l, r := table(t, names[0], "l"), table(t, names[1], "r")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -36,13 +37,13 @@ func TestTheGracePeriodIsTwoSecondsUnlessGiven(t *testing.T) {
 		stream = *kstream.KStream[string, string]
 		define = func(stream, func(string))
 	)
-	timed := func(spec window.TimeSpec, options ...ktable.Option) define {
+	timed := func(spec window.TimeSpec, options ...ktable.OptionFor[int64]) define {
 		return func(in stream, report func(string)) {
 			kstream.FromTable(in.GroupByKey().Windowed(spec).Emit(window.OnClose).Count("n", options...)).
 				Foreach(func(r processor.Record[window.Key[string], opt.V[int64]]) { report(r.Key.Key) })
 		}
 	}
-	sessions := func(spec window.SessionSpec, options ...ktable.Option) define {
+	sessions := func(spec window.SessionSpec, options ...ktable.OptionFor[int64]) define {
 		return func(in stream, report func(string)) {
 			kstream.FromTable(in.GroupByKey().Sessions(spec).Emit(window.OnClose).Count("n", options...)).
 				Foreach(func(r processor.Record[window.SessionKey[string], opt.V[int64]]) { report(r.Key.Key) })
@@ -58,7 +59,9 @@ func TestTheGracePeriodIsTwoSecondsUnlessGiven(t *testing.T) {
 	minute, hops, slides := window.Tumbling(time.Minute), window.Hopping(time.Minute, time.Minute), window.Sliding(ms(1))
 	days, session, within := window.Days(time.UTC), window.Session(ms(1)), window.Within(0)
 	for _, spec := range []interface{ GraceMs() int64 }{
-		minute, hops, slides, days, window.Weeks(time.UTC, time.Monday), window.Months(time.UTC), session, within,
+		windowspec.Time(minute), windowspec.Time(hops), windowspec.Time(slides), windowspec.Time(days),
+		windowspec.Time(window.Weeks(time.UTC, time.Monday)), windowspec.Time(window.Months(time.UTC)),
+		windowspec.Session(session), windowspec.Join(within),
 	} {
 		if got := spec.GraceMs(); got != 2000 {
 			t.Errorf("GraceMs of %+v = %d, want 2000", spec, got)

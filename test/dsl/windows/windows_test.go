@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
@@ -106,7 +107,7 @@ func (r *rule) useCalendar(rnd *rand.Rand) {
 	case "months":
 		r.spec, begins = window.Months(begin.Location()), func(t time.Time) bool { return t.Day() == 1 }
 	}
-	r.size, r.begin, r.tick = r.spec.SizeMs(), begin.UnixMilli(), r.spec.SizeMs()/24
+	r.size, r.begin, r.tick = windowspec.Time(r.spec).SizeMs(), begin.UnixMilli(), windowspec.Time(r.spec).SizeMs()/24
 	r.grace *= 3 * r.tick
 	starts := calendarStarts(begin.Add(-4*ms(r.size)), begin.Add(30*ms(r.size)), begins)
 	r.take = func(m *model, e event) bool { return m.calendar(e, starts) }
