@@ -22,7 +22,7 @@ func newConsume(f *cli.Flags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "consume TOPIC", Short: "Measure consumer throughput", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `Measure how fast a topic is consumed from the beginning: --records records, or all records that
-it holds now. Timing starts at the first response that contains records.`,
+it holds now. Timing starts before the first fetch.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if records < 0 {
 				return cli.Usagef("--records %d: must not be negative", records)
@@ -41,8 +41,8 @@ it holds now. Timing starts at the first response that contains records.`,
 	return cmd
 }
 
-// measureConsume consumes the given number of records from a topic, or all if records is 0. Timing starts at the first
-// response, which excludes the client's cluster discovery.
+// measureConsume consumes the given number of records from a topic, or all if records is 0. Timing starts before the
+// first fetch, since the records of that fetch count too.
 func measureConsume(ctx context.Context, f *cli.Flags, topic string, records int64, lines io.Writer) (*meter, error) {
 	ends, begin, err := offsetBounds(ctx, f, topic)
 	if err != nil {
@@ -56,14 +56,11 @@ func measureConsume(ctx context.Context, f *cli.Flags, topic string, records int
 		return nil, err
 	}
 	defer cl.Close()
-	var m *meter
+	m := newMeter(lines)
 	for {
 		fetches := cl.PollFetches(ctx)
 		if err := fetchError(fetches); err != nil {
 			return nil, err
-		}
-		if m == nil {
-			m = newMeter(lines)
 		}
 		n, bytes := int64(0), int64(0)
 		for it := fetches.RecordIter(); !it.Done(); {

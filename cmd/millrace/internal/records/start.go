@@ -139,7 +139,10 @@ func (s start) listSpans(ctx context.Context, adm *kadm.Client, topics []string,
 			continue
 		}
 		end, ok := ends.Lookup(from.Topic, from.Partition)
-		if !ok || end.Err != nil {
+		if !ok {
+			end.Err = kerr.UnknownTopicOrPartition
+		}
+		if end.Err != nil {
 			return nil, fmt.Errorf("end offset of %s:%d: %w", from.Topic, from.Partition, end.Err)
 		}
 		after, _ := times.Lookup(from.Topic, from.Partition)

@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -236,6 +237,9 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 	if err != nil {
 		return s.connectionError(ctx, at, err)
 	}
+	var draining sync.WaitGroup
+	defer draining.Wait()
+	defer cancel(nil)                   // unblocks the draining
 	defer func() { _ = body.Close() }() // ends the snapshot on the instance
 	events := bufio.NewReader(body)
 	var begin struct {
@@ -248,10 +252,10 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 	}
 	watch.Stop()
 	s.busy = nil
-	go func() {
+	draining.Go(func() {
 		_, _ = io.Copy(io.Discard, events) // only comments follow, until the snapshot ends
 		cancel(errors.New("the instance has ended the snapshot"))
-	}()
+	})
 	if s.all = begin.Tasks; len(s.all) == 0 {
 		return fmt.Errorf("application %s has no stores: there is nothing to copy", s.app)
 	}
