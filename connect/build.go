@@ -40,12 +40,19 @@ type ConfigError struct {
 	Problems  []Problem
 }
 
-// A Problem is what is wrong with an option, or with several if its Option is "".
-type Problem = options.Problem
+// A Problem is one mistake in a connector's config.
+type Problem struct {
+	Option string // the option's name, or "" if the mistake concerns several options
+	Err    error
+}
 
 // Error implements error.
 func (e *ConfigError) Error() string {
-	return fmt.Sprintf("connector %s: %v", e.Connector, options.Problems(e.Problems).Err())
+	problems := make(options.Problems, len(e.Problems))
+	for i, p := range e.Problems {
+		problems[i] = options.Problem(p)
+	}
+	return fmt.Sprintf("connector %s: %v", e.Connector, problems.Err())
 }
 
 // Build checks the config of a connector, whose "connector.class" names one of the plugins. It resolves the references
@@ -61,16 +68,17 @@ func (all Plugins) Build(name string, config map[string]string) (*Connector, err
 		return b.c, nil
 	}
 	if len(b.problems) > maxProblems {
-		b.problems = append(b.problems[:maxProblems], Problem{Err: errors.New("further problems are not listed")})
+		b.problems = append(b.problems[:maxProblems], options.Problem{Err: errors.New("further problems are not listed")})
 	}
+	problems := make([]Problem, len(b.problems))
 	for i, p := range b.problems {
 		p.Option, p.Err = shortened(p.Option), options.Hide(p.Err, b.c.secrets)
 		if text := p.Err.Error(); len(text) > maxQuoted {
 			p.Err = errors.New(shortened(text))
 		}
-		b.problems[i] = p
+		problems[i] = Problem(p)
 	}
-	return nil, &ConfigError{shortened(name), b.problems}
+	return nil, &ConfigError{shortened(name), problems}
 }
 
 // These bound the work on a config, and the error about it.

@@ -78,11 +78,37 @@ func (p Plugin) Class() string {
 	return p.Name
 }
 
-// An Option describes a field of a plugin.
-type Option = options.Option
+// An Option describes one configuration option of a plugin, as its struct tags declare it.
+type Option struct {
+	Name    string   // the key in a connector's config
+	Aliases []string // other accepted keys
+	// Type is one of Kafka's config types STRING, PASSWORD, BOOLEAN, LONG, DOUBLE and LIST, or DURATION or MAP.
+	Type     string
+	Default  string   // the default as text, or "" if there is none
+	Doc      string   // the description for users
+	OneOf    []string // the allowed values; empty allows any value
+	Required bool     // the option must be set
+	Secret   bool     // the value is hidden in error messages
+}
+
+// Has reports whether a config key belongs to the option.
+func (o Option) Has(key string) bool { return options.Option(o).Has(key) }
+
+// In returns the option's value in a config, looked up by name and then by alias. An empty value counts as unset.
+func (o Option) In(config map[string]string) (string, bool) { return options.Option(o).In(config) }
+
+// optionsOf lists the options of structs, in the order of their fields.
+func optionsOf(structs ...any) (all []Option) {
+	for _, value := range structs {
+		for _, o := range options.Of(value) {
+			all = append(all, Option(o))
+		}
+	}
+	return all
+}
 
 // Options lists the plugin's own options, in the order of its fields.
-func (p Plugin) Options() []Option { return options.Of(p.Value) }
+func (p Plugin) Options() []Option { return optionsOf(p.Value) }
 
 // Plugins are those that a worker knows.
 type Plugins []Plugin

@@ -54,7 +54,7 @@ func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *
 	r := &runner{
 		w: w, task: task, def: d, log: w.log.With("connector", task.Connector, "task", task.Index), reported: map[string]time.Time{},
 		status: connectstatus.Task{
-			Connector: task.Connector, ID: task.Index, Type: string(d.plugin.Kind()), Class: d.plugin.Class(), Worker: w.cfg.ID, State: Running,
+			Connector: task.Connector, ID: task.Index, Type: string(d.plugin.Kind()), Class: d.plugin.Class(), Worker: w.cfg.ID, State: connectstatus.Running,
 		},
 	}
 	r.ctx, r.stop = context.WithCancelCause(ctx)
@@ -64,7 +64,7 @@ func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *
 func (r *runner) run() {
 	defer r.ended()
 	r.log.Info("task started")
-	r.tell(func(s *connectstatus.Task) { s.State = Running })
+	r.tell(func(s *connectstatus.Task) { s.State = connectstatus.Running })
 	for {
 		began := time.Now()
 		longest, err := r.attempt()
@@ -76,7 +76,9 @@ func (r *runner) run() {
 			return
 		case err == nil:
 			r.log.Info("the source is exhausted", "records", r.records.Load())
-			r.tell(func(s *connectstatus.Task) { s.State, s.Finished, s.Trace, s.RetryAt = Running, true, "", 0 })
+			r.tell(func(s *connectstatus.Task) {
+				s.State, s.Finished, s.Trace, s.RetryAt = connectstatus.Running, true, "", 0
+			})
 			<-r.ctx.Done()
 			return
 		}
@@ -172,7 +174,7 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 		r.failures++
 		pause = backoff.Exponential{First: firstRetryDelay, Max: longest}.Delay(r.failures)
 		text := err.Error()
-		s.State, s.Trace, s.RetryAt = Failed, text[:min(len(text), maxTraceBytes)], time.Now().Add(pause).UnixMilli()
+		s.State, s.Trace, s.RetryAt = connectstatus.Failed, text[:min(len(text), maxTraceBytes)], time.Now().Add(pause).UnixMilli()
 		s.Restarts++
 		s.Resumed = false
 	})
@@ -201,9 +203,9 @@ func (r *runner) committed(n int64, topics map[string]bool) {
 }
 
 func (r *runner) recovered() {
-	if r.current().State == Failed {
+	if r.current().State == connectstatus.Failed {
 		r.log.Info("the task runs again")
-		r.tell(func(s *connectstatus.Task) { s.State, s.Trace, s.RetryAt = Running, "", 0 })
+		r.tell(func(s *connectstatus.Task) { s.State, s.Trace, s.RetryAt = connectstatus.Running, "", 0 })
 	}
 }
 
@@ -216,8 +218,8 @@ func (r *runner) ended() {
 		r.w.statuses.Post(table.Entry{Key: connectstatus.Key(r.task.Connector, r.task.Index)}, r.untold)
 	default:
 		r.tell(func(s *connectstatus.Task) {
-			if s.State, s.Trace, s.RetryAt = d.target, "", 0; d.target == Running {
-				s.State = Unassigned
+			if s.State, s.Trace, s.RetryAt = connectstatus.State(d.target), "", 0; d.target == Running {
+				s.State = connectstatus.Unassigned
 			}
 		})
 	}

@@ -146,9 +146,9 @@ func (s sinkSettings) consumer(own []string) []kgo.Opt {
 func CommonOptions(kind Kind) []Option {
 	switch kind {
 	case KindSource:
-		return slices.Concat(options.Of(settings{}), options.Of(sourceSettings{}))
+		return optionsOf(settings{}, sourceSettings{})
 	case KindSink:
-		return slices.Concat(options.Of(settings{}), options.Of(sinkSettings{}))
+		return optionsOf(settings{}, sinkSettings{})
 	default:
 		return nil
 	}

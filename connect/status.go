@@ -16,20 +16,45 @@ import (
 	"github.com/millrace/millrace/internal/kafka/connectstatus"
 )
 
-// A State is what a connector or a task is doing, in the words of Kafka Connect.
-type State = connectstatus.State
+// A State is the state of a connector or task, named as in Kafka Connect.
+type State string
 
 // The states.
 const (
-	Unassigned = connectstatus.Unassigned // no worker runs the task
-	Running    = connectstatus.Running
-	Failed     = connectstatus.Failed // the task is tried again
-	Paused     = connectstatus.Paused
-	Stopped    = connectstatus.Stopped // the connector has no tasks, and its offsets can be changed
+	Unassigned = State(connectstatus.Unassigned) // no worker runs the task
+	Running    = State(connectstatus.Running)
+	Failed     = State(connectstatus.Failed) // the task is tried again
+	Paused     = State(connectstatus.Paused)
+	Stopped    = State(connectstatus.Stopped) // the connector has no tasks, and its offsets can be changed
 )
 
-// A TaskStatus says where a task runs and how it is doing.
-type TaskStatus = connectstatus.Task
+// A TaskStatus reports where a task runs and its state.
+type TaskStatus struct {
+	Connector string `json:"connector"`
+	ID        int    `json:"id"`    // the task's number, from 0
+	Type      string `json:"type"`  // "source" or "sink"
+	Class     string `json:"class"` // see [Plugin.Class]
+	State     State  `json:"state"`
+	Worker    string `json:"worker_id"`          // see [Worker.ID]
+	Trace     string `json:"trace,omitempty"`    // the error of a failed task
+	Restarts  int64  `json:"restarts"`           // restarts after failures, on this worker
+	RetryAt   int64  `json:"retry_at,omitempty"` // when a failed task is retried, in ms since the Unix epoch
+	Finished  bool   `json:"finished,omitempty"` // the source is exhausted
+	// Resumed reports that a sink has its partitions, and that its group's offsets are not ahead of the target system.
+	Resumed bool `json:"resumed,omitempty"`
+	// Records and Rejected count the records that the task has copied and rejected on its current worker. For a task on
+	// another worker, they are the counts at its last change of State.
+	Records  int64 `json:"records"`
+	Rejected int64 `json:"rejected"`
+}
+
+// taskStatusOf converts a status from the format of the status topic.
+func taskStatusOf(t connectstatus.Task) TaskStatus {
+	return TaskStatus{
+		t.Connector, t.ID, t.Type, t.Class, State(t.State), t.Worker, t.Trace, t.Restarts, t.RetryAt, t.Finished, t.Resumed,
+		t.Records, t.Rejected,
+	}
+}
 
 // A Status is a connector with its tasks.
 type Status struct {
@@ -114,10 +139,10 @@ func (w *Worker) tasksOf(values map[string][]byte) map[group.Task]TaskStatus {
 	others := slices.DeleteFunc(slices.Clone(w.share.Workers), func(id string) bool { return id == w.cfg.ID })
 	tasks := map[group.Task]TaskStatus{}
 	for _, t := range connectstatus.Decode(values, others) {
-		tasks[group.Task{Connector: t.Connector, Index: t.ID}] = t
+		tasks[group.Task{Connector: t.Connector, Index: t.ID}] = taskStatusOf(t)
 	}
 	for task, r := range w.runners {
-		tasks[task] = r.current()
+		tasks[task] = taskStatusOf(r.current())
 	}
 	return tasks
 }

@@ -30,7 +30,7 @@ func TestAResumedTaskWaitsForTheRoundThatDealsItAgain(t *testing.T) {
 		t.Fatalf("%d tasks start after the next round, want 1", len(fresh))
 	}
 	// A task in any other state counts as paused or stopped as soon as its connector is.
-	if state := fresh[0].current().State; state != Running {
+	if state := fresh[0].current().State; State(state) != Running {
 		t.Errorf("a task that is about to run is %s, want %s", state, Running)
 	}
 }

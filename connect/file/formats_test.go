@@ -302,9 +302,9 @@ func read(name, text string, growing bool, from formats.Position) ([]string, for
 		out.values = append(out.values, "!"+cause.Error())
 		return nil
 	}}
-	r := formats.NewReader(task, formats.Of(formats.Auto, name), formats.Options{Text: []string{"*"}, Repeats: "keep", Separator: ",", HeaderLine: 1})
+	r := formats.NewReader(task, formats.Of(formats.Auto, name), file.Reading{Text: []string{"*"}, Repeats: "keep", Separator: ",", HeaderLine: 1})
 	if name == "auto.csv" {
-		r = formats.NewReader(task, formats.Auto, formats.Options{})
+		r = formats.NewReader(task, formats.Auto, file.Reading{})
 	}
 	if err := r.Open(formats.File{Name: name, Content: strings.NewReader(text), Growing: growing}, from, true); err != nil {
 		return nil, from, err

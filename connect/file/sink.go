@@ -15,16 +15,17 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/connect/internal/objects"
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// Layout has the options of a folder's files: Compression, Folders, Metadata, and when a file ends.
-type Layout = objects.Options
+// Layout holds the options for compression, directories and file rotation. See [fileopt.Layout] for its fields.
+type Layout = fileopt.Layout
 
-// Parquet is implemented by parquet.Format of the package connect/s3/parquet.
-type Parquet = objects.Parquet
+// Parquet encodes Parquet files. The type Format of package connect/s3/parquet implements it.
+type Parquet = fileopt.Parquet
 
 // A Sink writes the values of records, each once. It appends them to one file, or fills a folder with files that never
 // change. Its tasks must see the same file system.

@@ -19,13 +19,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Reading has the options of formats: the fields Key, Encoding, Replaced, BlankLines, Separator, HeaderLine, Columns, Text, Null,
-// Decimal, QuotedNumbers, Repeats and ShortRows, which the manual describes.
-type Reading = formats.Options
+// Reading holds the options for parsing files. See [fileopt.Reading] for its fields.
+type Reading = fileopt.Reading
 
 // A Source reads files. A line is sent as it is, a row of CSV as a JSON object.
 type Source struct {

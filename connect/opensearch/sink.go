@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/httpopt"
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
@@ -24,8 +25,8 @@ func Plugins() connect.Plugins {
 	}}
 }
 
-// Client has the options of requests: User, Password, Token, Headers, CA, Cert, Key, Timeout, Retries and Backoff.
-type Client = httpclient.Options
+// Client holds the authentication, TLS, timeout and retry options of requests. See [httpopt.Client] for its fields.
+type Client = httpopt.Client
 
 // A Sink keeps an index equal to a topic: the last value of each key, or the rows of a table whose changes the topic has.
 type Sink struct {

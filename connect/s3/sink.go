@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/internal/objects"
 	"github.com/millrace/millrace/connect/s3/parquet"
 )
 
-// Layout has the options of the objects: Compression, Folders, Metadata, and when one ends.
-type Layout = objects.Options
+// Layout holds the options for compression, directories and file rotation. See [fileopt.Layout] for its fields.
+type Layout = fileopt.Layout
 
 // A Sink writes the values of records to objects, each once, and keeps its offsets in the bucket.
 type Sink struct {
@@ -48,7 +49,7 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 		b.close()
 		return nil, b.failure("reach", "", err)
 	}
-	var format objects.Parquet
+	var format fileopt.Parquet
 	if s.Format == "parquet" {
 		format = parquet.Format{}
 	}

@@ -13,13 +13,14 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Reading has the options of formats, which are those of package connect/file.
-type Reading = formats.Options
+// Reading holds the options for parsing files. See [fileopt.Reading] for its fields.
+type Reading = fileopt.Reading
 
 // A Source reads the objects whose names begin with a prefix. A row of CSV or Parquet is sent as a JSON object.
 type Source struct {

@@ -6,12 +6,11 @@ package web
 
 import (
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/httpclient"
+	"github.com/millrace/millrace/connect/httpopt"
 )
 
-// Client has the options of the connectors that send requests: User, Password, Token, Headers, CA, Cert, Key, Timeout,
-// Retries and Backoff.
-type Client = httpclient.Options
+// Client holds the authentication, TLS, timeout and retry options of requests. See [httpopt.Client] for its fields.
+type Client = httpopt.Client
 
 // Plugins returns the sources "http" and "http-poll", and the sink "http".
 func Plugins() connect.Plugins {

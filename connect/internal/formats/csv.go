@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/connect/fileopt"
 )
 
 // A Table is what the start of a CSV file has told about all its rows.
@@ -62,7 +64,7 @@ func (r *Reader) useTable(t Table) error {
 	for i, column := range t.Columns {
 		name, _ := jsontext.AppendQuote(nil, column) // what is not UTF-8 is replaced
 		r.rows.names = append(r.rows.names, append(name, ':'))
-		if r.options.keepsText(column) {
+		if keepsText(r.options, column) {
 			r.rows.kinds[i] = byte(kindText)
 		}
 	}
@@ -70,7 +72,7 @@ func (r *Reader) useTable(t Table) error {
 	return nil
 }
 
-func (o Options) keepsText(column string) bool {
+func keepsText(o fileopt.Reading, column string) bool {
 	return slices.Contains(o.Text, column) || slices.Contains(o.Text, "*")
 }
 

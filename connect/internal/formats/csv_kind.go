@@ -5,6 +5,8 @@ package formats
 import (
 	"bytes"
 	"slices"
+
+	"github.com/millrace/millrace/connect/fileopt"
 )
 
 // A kind is the JSON type of a column, or of a cell. Positions keep it as its letter.
@@ -42,7 +44,7 @@ type spelling struct {
 	separator  byte
 }
 
-func spellingOf(o Options, separator byte) spelling {
+func spellingOf(o fileopt.Reading, separator byte) spelling {
 	s := spelling{nulls: o.Null, quotedText: !o.QuotedNumbers, separator: separator}
 	switch o.Decimal {
 	case "point":

@@ -45,7 +45,7 @@ func (r *Reader) findKinds(s sample, t Table) string {
 			} else {
 				k = was.with(k)
 			}
-		} else if k == kindText && e.numerals > e.words && !r.options.keepsText(t.Columns[i]) {
+		} else if k == kindText && e.numerals > e.words && !keepsText(r.options, t.Columns[i]) {
 			r.explainText(t.Columns[i], e, allQuoted)
 		}
 		kinds[i] = byte(k)

@@ -6,6 +6,8 @@ import (
 	"bytes"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/millrace/millrace/connect/fileopt"
 )
 
 // lineLength returns the index of the first CR or LF, or len(data). It searches piece by piece, so that a file without
@@ -58,7 +60,7 @@ const endOfDOSFile = 0x1a
 
 // Beginning returns a hash of a file's first line, or for CSV of its first two. The hash stays the same when the file
 // grows, is renamed or is compressed. ok is false if the file does not have those lines yet.
-func Beginning(f File, format string, o Options) (hash uint64, ok bool, _ error) {
+func Beginning(f File, format string, o fileopt.Reading) (hash uint64, ok bool, _ error) {
 	t, err := openText(f, o.Encoding)
 	if err != nil {
 		return 0, false, err

@@ -16,6 +16,8 @@ import (
 	"strings"
 
 	"golang.org/x/text/encoding/htmlindex"
+
+	"github.com/millrace/millrace/connect/fileopt"
 )
 
 // The formats.
@@ -34,25 +36,8 @@ const (
 	Restart = "restart"
 )
 
-// Options say how files are read. Sources embed them, and have the option "format" themselves.
-type Options struct {
-	Key           []string `connect:"key" doc:"The columns or fields that make the key, a JSON object."`
-	Encoding      string   `connect:"encoding" doc:"The character set, such as windows-1252. Without it: UTF-8, or what a byte-order mark says."`
-	Replaced      string   `connect:"replaced.files" default:"stop" oneof:"stop,resume,restart" doc:"For a replaced file that may repeat what was sent: stop with an error, resume after the sent text if it is still there, or restart."`
-	BlankLines    bool     `connect:"lines.keep.blank" doc:"Send blank lines too, in the format lines."`
-	Separator     string   `connect:"csv.separator" doc:"One character, or tab. Without it: the comma, semicolon, tab or bar that fits."`
-	HeaderLine    int      `connect:"csv.header.line" doc:"The line of the column names, from 1. Without it: the first below any title."`
-	Columns       []string `connect:"csv.columns" doc:"The column names of files that have none."`
-	Text          []string `connect:"csv.text" doc:"Columns that stay text even if they look like numbers, or * for all."`
-	Null          []string `connect:"csv.null" doc:"Cells that mean null, besides empty ones."`
-	Decimal       string   `connect:"csv.decimal" oneof:"point,comma" doc:"The decimal mark. With it, numbers may have marks between thousands."`
-	QuotedNumbers bool     `connect:"csv.quoted.numbers" doc:"Read cells in quotes as numbers and booleans too, for files that quote every cell."`
-	Repeats       string   `connect:"csv.header.repeats" oneof:"skip,keep" doc:"What becomes of a row that equals the header of a table of text. Without it: an error."`
-	ShortRows     bool     `connect:"csv.short.rows" doc:"Fill rows that have too few cells with nulls."`
-}
-
 // Check returns what is wrong with the options for a format.
-func Check(format string, o Options) error {
+func Check(format string, o fileopt.Reading) error {
 	var errs []error
 	if _, err := htmlindex.Get(cmp.Or(o.Encoding, "utf-8")); err != nil {
 		errs = append(errs, fmt.Errorf("encoding: %q is unknown: try a name such as utf-8, windows-1250 or shift_jis", o.Encoding))

@@ -10,11 +10,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 )
 
 // A Reader sends the records of one file after another. It allocates nothing per record.
 type Reader struct {
-	options Options
+	options fileopt.Reading
 	option  string // the format that was asked for
 	task    *connect.Task
 	keys    *Keys
@@ -32,7 +33,7 @@ type Reader struct {
 }
 
 // NewReader returns a reader for a task. [Check] must have passed.
-func NewReader(task *connect.Task, format string, o Options) *Reader {
+func NewReader(task *connect.Task, format string, o fileopt.Reading) *Reader {
 	return &Reader{options: o, option: format, task: task, keys: NewKeys(o.Key), kinds: map[string]string{}}
 }
 

@@ -18,6 +18,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/connect/httpopt"
 )
 
 // maxAnswerBytes bounds the body of an answer, after decompression.
@@ -26,19 +28,19 @@ const maxAnswerBytes = 256 << 20
 // A Client may be used by several goroutines. It follows no redirect: that would turn a POST into a GET, or take
 // credentials elsewhere. It must be closed.
 type Client struct {
-	options   Options
+	options   httpopt.Client
 	header    http.Header
 	transport *http.Transport
 	log       *slog.Logger
 }
 
 // Open reads the files of TLS. The client keeps up to that many connections to a server.
-func Open(o Options, connections int, log *slog.Logger) (*Client, error) {
+func Open(o httpopt.Client, connections int, log *slog.Logger) (*Client, error) {
 	secure, err := TLS(o.CA, o.Cert, o.Key)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{options: o, header: o.header(), log: log, transport: &http.Transport{
+	return &Client{options: o, header: headerOf(o), log: log, transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: connections, IdleConnTimeout: time.Minute,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // else retries share a dead connection

@@ -14,11 +14,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millrace/millrace/connect/httpopt"
 )
 
 func TestPausesGrowAndFollowRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // whose clock begins in the year 2000
-		c := &Client{options: Options{Retries: 5, Backoff: time.Second}, log: slog.New(slog.DiscardHandler)}
+		c := &Client{options: httpopt.Client{Retries: 5, Backoff: time.Second}, log: slog.New(slog.DiscardHandler)}
 		asked := []string{"", "nonsense", "60", "Sat, 01 Jan 2000 00:10:00 GMT", "999999", ""}
 		var seconds []int
 		began := time.Now()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
@@ -35,9 +36,9 @@ func folderOf(r *connect.Record, by string) folder {
 // An object is the records of one partition and one folder that are not committed yet, as JSON lines.
 type object struct {
 	folder
-	first  int64    // offset
-	schema Schema   // nil unless it becomes Parquet
-	chunks [][]byte // of whole lines; they never move, so memory is what add has counted
+	first  int64          // offset
+	schema fileopt.Schema // nil unless it becomes Parquet
+	chunks [][]byte       // of whole lines; they never move, so memory is what add has counted
 	size   int
 	count  int
 }

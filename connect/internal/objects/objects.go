@@ -6,29 +6,16 @@ package objects
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"iter"
-	"time"
-)
 
-// Options are those that the sinks share.
-type Options struct {
-	Compression string        `connect:"compression" alias:"s3.compression.type,parquet.codec" oneof:"none,gzip,snappy,zstd" doc:"For JSON lines none or gzip. Without it: none for JSON lines, snappy for Parquet."`
-	Folders     string        `connect:"folders" default:"partition" oneof:"partition,month,day,hour" doc:"The folders below each topic's: by partition, or by the records' timestamps in UTC."`
-	Metadata    bool          `connect:"metadata" doc:"Add __key, __partition, __offset and __timestamp to each row, and write tombstones too."`
-	Bytes       int           `connect:"rotate.bytes" default:"67108864" doc:"A file in the folders ends at so many bytes of JSON, before compression."`
-	Records     int           `connect:"rotate.records" alias:"flush.size" doc:"A file in the folders ends at so many records."`
-	Interval    time.Duration `connect:"rotate.interval.ms" alias:"rotate.schedule.interval.ms" default:"1m" doc:"All files in the folders end so often."`
-	Buffer      int           `connect:"buffer.bytes" default:"268435456" doc:"When a task holds so many bytes, its largest files end."`
-}
+	"github.com/millrace/millrace/connect/fileopt"
+)
 
 const largestObject = 1 << 30 // well below the 5 GiB of one request to S3
 
 // Check returns what is wrong with the options of a format, jsonl or parquet.
-func Check(format string, o Options) error {
+func Check(format string, o fileopt.Layout) error {
 	var errs []error
 	if format != "parquet" && (o.Compression == "snappy" || o.Compression == "zstd") {
 		errs = append(errs, fmt.Errorf("compression: JSON lines take none or gzip, not %s", o.Compression))
@@ -63,26 +50,3 @@ type Store interface {
 
 // ErrChanged says that somebody else has written an object.
 var ErrChanged = errors.New("it has changed")
-
-// Parquet is the format of that name, whose library the main module does not depend on.
-type Parquet interface {
-	// NewSchemas returns those of a task that begins.
-	NewSchemas() Schemas
-}
-
-// Schemas are the present schemas of a task's topics.
-type Schemas interface {
-	// Fit returns the topic's schema, changed so that it holds a row. It returns another one if the rows before can't
-	// share an object with this row. declared is the member "columns" of a change event, or nil.
-	Fit(topic string, declared, row []byte) (Schema, error)
-	// Restore sets a topic's schema to what [Schema.Inferred] has returned, unless it has one.
-	Restore(topic string, inferred json.RawMessage) error
-}
-
-// A Schema is the columns of an object.
-type Schema interface {
-	// Write writes rows that have been fitted to it.
-	Write(out io.Writer, rows iter.Seq[[]byte], compression string) error
-	// Inferred returns the columns, or nil if change events have declared them.
-	Inferred() json.RawMessage
-}

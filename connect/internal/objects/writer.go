@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
@@ -22,13 +23,13 @@ const (
 
 // A writer is one run of a sink's task.
 type writer struct {
-	Options
+	fileopt.Layout
 	task       *connect.Task
 	store      Store
 	prefix     string // of all keys
 	partitions map[connect.Partition]*partition
 	shaper     shaper
-	schemas    Schemas           // nil for JSON lines
+	schemas    fileopt.Schemas   // nil for JSON lines
 	prefixes   map[string]string // of the labels of each topic's folders
 	members    formats.Members
 	held       int // bytes of memory, in all objects
@@ -45,9 +46,9 @@ type partition struct {
 
 // NewWriter returns a writer that is a [connect.Resumer], and closes the store. All its keys begin with prefix. It writes
 // JSON lines if parquet is nil.
-func NewWriter(task *connect.Task, store Store, prefix string, o Options, parquet Parquet) connect.Writer {
+func NewWriter(task *connect.Task, store Store, prefix string, o fileopt.Layout, parquet fileopt.Parquet) connect.Writer {
 	w := &writer{
-		Options: o, task: task, store: store, prefix: prefix, partitions: map[connect.Partition]*partition{},
+		Layout: o, task: task, store: store, prefix: prefix, partitions: map[connect.Partition]*partition{},
 		prefixes: map[string]string{}, shaper: shaper{table: parquet != nil, metadata: o.Metadata},
 	}
 	if parquet != nil {
@@ -139,7 +140,7 @@ func (w *writer) add(p *partition, r *connect.Record) (full bool, _ error) {
 	if err != nil || row == nil {
 		return false, err
 	}
-	var schema Schema
+	var schema fileopt.Schema
 	if w.shaper.table {
 		if schema, err = w.schemas.Fit(r.Topic, declared, row); err != nil {
 			return false, err

@@ -25,8 +25,12 @@ type Option struct {
 	OneOf    []string // none: any value
 	Required bool
 	Secret   bool // errors hide it
+}
 
-	field []int
+// A field is an option and its position in the struct.
+type field struct {
+	Option
+	index []int
 }
 
 // Has reports whether a key of a config belongs to the option.
@@ -39,6 +43,13 @@ func (o Option) Has(key string) bool {
 
 // Of lists the options of a struct, or of the one that value points to. Other values have none.
 func Of(value any) (all []Option) {
+	for _, f := range fieldsOf(value) {
+		all = append(all, f.Option)
+	}
+	return all
+}
+
+func fieldsOf(value any) (all []field) {
 	t := reflect.TypeOf(value)
 	if t != nil && t.Kind() == reflect.Pointer && !reflect.ValueOf(value).IsNil() {
 		t = t.Elem()
@@ -54,12 +65,12 @@ func Of(value any) (all []Option) {
 		words := strings.Split(tag, ",")
 		o := Option{
 			Name: words[0], Aliases: List(f.Tag.Get("alias")), Type: typeOf(f.Type), Default: f.Tag.Get("default"), Doc: f.Tag.Get("doc"),
-			OneOf: List(f.Tag.Get("oneof")), Required: slices.Contains(words[1:], "required"), field: f.Index,
+			OneOf: List(f.Tag.Get("oneof")), Required: slices.Contains(words[1:], "required"),
 		}
 		if o.Secret = slices.Contains(words[1:], "secret"); o.Secret && o.Type == "STRING" {
 			o.Type = "PASSWORD"
 		}
-		all = append(all, o)
+		all = append(all, field{o, f.Index})
 	}
 	return all
 }
@@ -124,12 +135,12 @@ func (p Problems) Err() error {
 // Decode returns a copy of a struct with the options that config has, and with the defaults of the other fields that
 // are zero. It ignores unknown keys.
 func Decode(value any, config map[string]string) (_ any, problems Problems) {
-	if all := Of(value); len(all) > 0 {
+	if all := fieldsOf(value); len(all) > 0 {
 		given := reflect.ValueOf(value)
 		filled := reflect.New(reflect.Indirect(given).Type()).Elem()
 		filled.Set(reflect.Indirect(given))
 		for _, o := range all {
-			problems.Add(o.Name, o.fill(filled.FieldByIndex(o.field), config))
+			problems.Add(o.Name, o.fill(filled.FieldByIndex(o.index), config))
 		}
 		if value = filled.Interface(); given.Kind() == reflect.Pointer {
 			value = filled.Addr().Interface()

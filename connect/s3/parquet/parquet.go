@@ -10,7 +10,7 @@ package parquet
 import (
 	"encoding/json"
 
-	"github.com/millrace/millrace/connect/internal/objects"
+	"github.com/millrace/millrace/connect/fileopt"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
 )
 
@@ -18,11 +18,11 @@ import (
 type Format struct{}
 
 // NewSchemas is for the sinks, which call it once for each task.
-func (Format) NewSchemas() objects.Schemas { return new(schemas) }
+func (Format) NewSchemas() fileopt.Schemas { return new(schemas) }
 
 type schemas struct{ all columnar.Schemas }
 
-func (s *schemas) Fit(topic string, declared, row []byte) (objects.Schema, error) {
+func (s *schemas) Fit(topic string, declared, row []byte) (fileopt.Schema, error) {
 	fitted, err := s.all.Fit(topic, declared, row)
 	return schema{fitted}, err
 }
