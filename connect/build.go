@@ -17,15 +17,15 @@ import (
 	"github.com/millrace/millrace/internal/app/suggest"
 )
 
-// A Connector is a config that has been checked, with its secrets as they were then.
+// A Connector is a validated connector config. Its secrets were resolved when it was built.
 type Connector struct {
 	Name   string
 	Plugin Plugin
-	Source SourceConnector // one of the two is set
+	Source SourceConnector // exactly one of Source and Sink is set
 	Sink   SinkConnector
 	Tasks  int
-	Topic  string   // of a source's records that name none
-	Topics []string // of a sink, unless it has "topics.regex"
+	Topic  string   // a source's default topic, for records without one
+	Topics []string // a sink's topics, unless it uses "topics.regex"
 
 	settings settings
 	source   sourceSettings
@@ -34,7 +34,7 @@ type Connector struct {
 	secrets  []string
 }
 
-// A ConfigError is all that is wrong with a connector's config.
+// A ConfigError lists the mistakes in a connector's config.
 type ConfigError struct {
 	Connector string
 	Problems  []Problem
@@ -55,8 +55,8 @@ func (e *ConfigError) Error() string {
 	return fmt.Sprintf("connector %s: %v", e.Connector, problems.Err())
 }
 
-// Build checks the config of a connector, whose "connector.class" names one of the plugins. It resolves the references
-// to secrets and connects to nothing. Its error is a [*ConfigError].
+// Build validates the config of a connector, whose "connector.class" names one of the plugins. It resolves references
+// to secrets and opens no connection. Its error is a [*ConfigError].
 func (all Plugins) Build(name string, config map[string]string) (*Connector, error) {
 	b := builder{plugins: all, c: &Connector{Name: name}}
 	if len(config) > maxOptions {
@@ -97,8 +97,8 @@ func shortened(text string) string {
 	return strings.ToValidUTF8(text[:maxQuoted/2]+"..."+text[len(text)-maxQuoted/2:], "")
 }
 
-// Of returns the plugin of a connector's config. If a source and a sink have its name, a config with topics to read is
-// a sink's.
+// Of returns the plugin that a connector's config names. If a source and a sink share that name, Of returns the sink
+// when the config has "topics" or "topics.regex", and the source otherwise.
 func (all Plugins) Of(config map[string]string) (Plugin, error) {
 	class, likely := strings.TrimSpace(config["connector.class"]), KindSource
 	if config["topics"] != "" || config["topics.regex"] != "" {

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/connectstatus"
 )
 
-// Errors of changes. Any worker of a group takes them. If two change one connector at the same time, the later holds.
+// Errors of the methods that change connectors. Any worker of a group accepts changes. If two workers change one
+// connector concurrently, the later change wins.
 var (
 	ErrExists = errors.New("already exists")
 	ErrFixed  = errors.New("the worker's connectors are fixed")
@@ -73,7 +74,7 @@ func targetEntry(name string, state State) (table.Entry, error) {
 	return table.Entry{Key: targetKey + name, Value: encode(targetValue{state})}, nil
 }
 
-// Create adds a connector in a state. The errors are [ErrExists] and [*ConfigError].
+// Create adds a connector with the given initial state. It may return [ErrExists] or a [*ConfigError].
 func (w *Worker) Create(ctx context.Context, name string, config map[string]string, state State) error {
 	return w.change(ctx, name, "created", func(d *definition) ([]table.Entry, error) {
 		if d != nil {
@@ -100,7 +101,7 @@ func (w *Worker) Put(ctx context.Context, name string, config map[string]string)
 	return created, err
 }
 
-// Patch changes some options of a connector. A nil text removes one.
+// Patch changes some options of a connector. A nil value removes the option.
 func (w *Worker) Patch(ctx context.Context, name string, patch map[string]*string) error {
 	return w.changeExisting(ctx, name, "configured", func(d *definition) ([]table.Entry, error) {
 		config := map[string]string{}
@@ -115,7 +116,7 @@ func (w *Worker) Patch(ctx context.Context, name string, patch map[string]*strin
 	})
 }
 
-// SetState has a connector run, pause or stop. Its tasks follow within a second.
+// SetState runs, pauses or stops a connector. Its tasks follow within a second.
 func (w *Worker) SetState(ctx context.Context, name string, state State) error {
 	return w.changeExisting(ctx, name, string(state), func(*definition) ([]table.Entry, error) {
 		entry, err := targetEntry(name, state)
@@ -123,8 +124,8 @@ func (w *Worker) SetState(ctx context.Context, name string, state State) error {
 	})
 }
 
-// Restart has tasks of a connector start anew, wherever they run: failed ones without their pause, exhausted ones from
-// their positions.
+// Restart restarts tasks of a connector, on whichever worker they run. Failed tasks skip their backoff, and exhausted
+// sources resume from their positions.
 func (w *Worker) Restart(ctx context.Context, name string, tasks ...int) error {
 	return w.changeExisting(ctx, name, "restarted", func(d *definition) (entries []table.Entry, _ error) {
 		for _, task := range tasks {
@@ -137,7 +138,7 @@ func (w *Worker) Restart(ctx context.Context, name string, tasks ...int) error {
 	})
 }
 
-// Delete removes a connector. Its offsets stay, and a new connector of the same name goes on from them.
+// Delete removes a connector. Its offsets stay, and a new connector with the same name resumes from them.
 func (w *Worker) Delete(ctx context.Context, name string) error {
 	var statuses []table.Entry
 	err := w.changeExisting(ctx, name, "deleted", func(d *definition) ([]table.Entry, error) {

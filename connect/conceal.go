@@ -10,9 +10,10 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A Concealer is a [Transform] that masks or removes fields. Dead letters and errors don't show their values either.
+// A Concealer is a [Transform] that masks or removes fields. The worker hides those fields in dead letters and error
+// messages too.
 type Concealer interface {
-	// Conceals returns the names of the fields, in the key and in the value.
+	// Conceals returns the names of the hidden fields of the key and of the value.
 	Conceals() (key, value []string)
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Drain waits until all sources are exhausted, and until all sinks have flushed what their topics held then. It
-// returns the failure of a task, although the worker tries that again.
+// Drain waits until all sources are exhausted and all sinks have flushed the records that their topics held at that
+// point. If a task fails, Drain returns its error, although the worker retries the task.
 func (w *Worker) Drain(ctx context.Context) error {
 	if err := w.await(ctx, func(all []Status) (bool, error) {
 		return !slices.ContainsFunc(all, func(s Status) bool {

@@ -12,10 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// An OffsetStore reads and changes the offsets of the fixed connectors of a [Config], without running them. It must be closed.
+// An OffsetStore reads and changes the offsets of the connectors in [Config].Connectors, without running them. It must
+// be closed.
 type OffsetStore struct{ w *Worker }
 
-// OpenOffsets connects as [Start] does, but joins no group: a worker that runs the connectors is not disturbed.
+// OpenOffsets connects like [Start] but joins no group, so it does not disturb a worker that runs the connectors.
 func OpenOffsets(ctx context.Context, cfg Config) (*OffsetStore, error) {
 	access, err := cfg.link()
 	if err != nil {
@@ -37,12 +38,13 @@ func OpenOffsets(ctx context.Context, cfg Config) (*OffsetStore, error) {
 	return &OffsetStore{w}, nil
 }
 
-// Offsets returns what a connector has committed.
+// Offsets returns a connector's committed offsets.
 func (s *OffsetStore) Offsets(ctx context.Context, name string) (Offsets, error) {
 	return s.w.Offsets(ctx, name)
 }
 
-// Reset has a connector begin anew. It returns [ErrNotStopped] while a worker runs the connectors.
+// Reset deletes a connector's offsets, so that it starts over. It returns [ErrNotStopped] while a worker runs the
+// connectors.
 func (s *OffsetStore) Reset(ctx context.Context, name string) error {
 	if err := s.awaitStopped(ctx); err != nil {
 		return err

@@ -20,16 +20,16 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Offsets say how far a connector is.
+// Offsets holds the progress of a connector.
 type Offsets struct {
-	Source map[Part][]byte     // positions as JSON; in a change, nil forgets one
-	Sink   map[Partition]int64 // of the next record; in a change, -1 forgets one
+	Source map[Part][]byte     // positions as JSON; when altering offsets, nil deletes one
+	Sink   map[Partition]int64 // offsets of the next records; when altering offsets, -1 deletes one
 }
 
-// ErrNotStopped says that the offsets of a connector can't be changed, because it is not [Stopped].
+// ErrNotStopped means that a connector's offsets cannot be changed because it is not [Stopped].
 var ErrNotStopped = errors.New("a connector must be stopped before its offsets are changed")
 
-// Offsets returns what a connector has committed.
+// Offsets returns a connector's committed offsets.
 func (w *Worker) Offsets(ctx context.Context, name string) (o Offsets, err error) {
 	d, err := w.find(ctx, name)
 	if err != nil {
@@ -57,12 +57,13 @@ func (w *Worker) sinkOffsets(ctx context.Context, name string) (map[Partition]in
 	return offsets, nil
 }
 
-// ResetOffsets has a stopped connector begin anew.
+// ResetOffsets deletes the offsets of a stopped connector, so that it starts over.
 func (w *Worker) ResetOffsets(ctx context.Context, name string) error {
 	return w.alterOffsets(ctx, name, Offsets{}, true)
 }
 
-// AlterOffsets changes some offsets of a stopped connector. Those that a [Resumer] keeps in its target move along.
+// AlterOffsets changes some offsets of a stopped connector, including the offsets that a [Resumer] stores in its
+// target.
 func (w *Worker) AlterOffsets(ctx context.Context, name string, o Offsets) error {
 	return w.alterOffsets(ctx, name, o, false)
 }

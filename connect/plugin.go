@@ -10,38 +10,38 @@ import (
 	"github.com/millrace/millrace/connect/internal/options"
 )
 
-// A Plugin makes a connector, transform, predicate or converter known by name.
+// A Plugin registers a connector, transform, predicate or converter under a name.
 //
-// Its options are the exported fields of a struct, or of structs embedded in it:
+// Its options are the tagged exported fields of a struct, including the fields of embedded structs:
 //
 //	type Source struct {
-//		URL      string        `connect:"url,required" doc:"The address to ask."`
+//		URL      string        `connect:"url,required" doc:"The address to poll."`
 //		Password string        `connect:"password,secret" alias:"connection.password" doc:"..."`
 //		Every    time.Duration `connect:"poll.interval.ms" default:"1s" doc:"..."`
 //		Format   string        `connect:"format" default:"lines" oneof:"lines,csv" doc:"..."`
 //	}
 //
-// A field is a string, a bool, a number, a time.Duration (milliseconds, or with a unit), a []string (separated by
-// commas), or a map[string]string (all options that begin with its name and a dot). A field that is zero gets its
-// default, also where the struct is written in Go. If the struct has a method Check() error, it is called then: it
-// must not block, and its error names the option.
+// A field may be a string, a bool, a number, a time.Duration (in milliseconds, or with a unit), a []string
+// (comma-separated), or a map[string]string (all options that start with its name and a dot). A zero field gets its
+// default, even in a struct literal written in Go. If the struct has a method Check() error, it is called after the
+// defaults are set. Check must not block, and its error should name the option.
 type Plugin struct {
-	Name    string   // for "connector.class" or "type": "file"; a source and a sink are also "file-source" and "file-sink"
+	Name    string   // the value of "connector.class" or "type", such as "file"; see also [Plugin.Class]
 	Aliases []string // other names, such as Java classes that have the same options
 	Doc     string   // one sentence
 	// Value is the zero value of the struct: a [SourceConnector], [SinkConnector], [Transform], [Predicate] or
-	// [Converter]. A connector may have these methods too:
+	// [Converter]. A connector may also have these methods:
 	//
-	//	MaxTasks() int                 // lowers "tasks.max"
-	//	FlushInterval() time.Duration  // a sink's default of "offset.flush.interval.ms", in place of 1 s
-	//	Compression() string           // a source's default of "producer.override.compression.type", in place of none
-	//	KeepsHistory() bool            // readers need a source's topics from their start, so they are created without retention
-	//	Consumes() bool                // reading changes the source, so a dry run must not
-	//	Preview(context.Context, *Task, Output) error // a dry run calls it in place of Read; it changes nothing
+	//	MaxTasks() int                 // caps "tasks.max"
+	//	FlushInterval() time.Duration  // a sink's default for "offset.flush.interval.ms", instead of 1 s
+	//	Compression() string           // a source's default for "producer.override.compression.type", instead of none
+	//	KeepsHistory() bool            // consumers need the source's topics from the start: create them with unlimited retention
+	//	Consumes() bool                // reading changes the source, so a dry run must not call Read
+	//	Preview(context.Context, *Task, Output) error // replaces Read in a dry run; must change nothing
 	Value any
 }
 
-// A Kind is what a plugin is for, in the words of Kafka Connect.
+// A Kind is the type of a plugin, named as in Kafka Connect.
 type Kind string
 
 // The kinds of plugins.
@@ -53,7 +53,7 @@ const (
 	KindConverter Kind = "converter"
 )
 
-// Kind returns what the plugin's value implements, or "".
+// Kind returns the kind of interface that the plugin's Value implements, or "" if it implements none.
 func (p Plugin) Kind() Kind {
 	switch p.Value.(type) {
 	case SourceConnector:
@@ -70,7 +70,7 @@ func (p Plugin) Kind() Kind {
 	return ""
 }
 
-// Class returns the name that tells the plugin from all others: "file-source", "MaskField$Value".
+// Class returns the plugin's unique name, such as "file-source", "file-sink" or "MaskField$Value".
 func (p Plugin) Class() string {
 	if k := p.Kind(); k == KindSource || k == KindSink {
 		return p.Name + "-" + string(k)
@@ -110,11 +110,11 @@ func optionsOf(structs ...any) (all []Option) {
 // Options lists the plugin's own options, in the order of its fields.
 func (p Plugin) Options() []Option { return optionsOf(p.Value) }
 
-// Plugins are those that a worker knows.
+// Plugins lists the plugins available to a worker.
 type Plugins []Plugin
 
-// Find returns the one plugin of these kinds that has a name, class or alias. The package of a Java class may be left
-// out, and case does not matter.
+// Find returns the plugin of the given kinds whose name, class or alias matches name, ignoring case. The package of a
+// Java class may be omitted. It fails unless exactly one plugin matches.
 func (all Plugins) Find(name string, kinds ...Kind) (Plugin, error) {
 	var found Plugins
 	var known []string
@@ -141,8 +141,8 @@ func (all Plugins) Find(name string, kinds ...Kind) (Plugin, error) {
 	return Plugin{}, fmt.Errorf("%q is ambiguous: choose %s or %s", name, found[0].Class(), found[1].Class())
 }
 
-// Complete returns a plugin's struct with the defaults of its zero fields, or all that is wrong with it. A worker does
-// this before each call. It is for those who call a connector's methods themselves.
+// Complete fills the zero fields of a plugin's struct with their defaults and validates the result. A worker does this
+// itself; use Complete when you call a connector's methods directly.
 func Complete[T any](value T) (T, error) {
 	done, problems := options.Decode(value, nil)
 	return done.(T), problems.Err()

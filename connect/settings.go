@@ -142,7 +142,7 @@ func (s sinkSettings) consumer(own []string) []kgo.Opt {
 	return append(opts, kgo.ConsumeStartOffset(start), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 }
 
-// CommonOptions lists the options that a worker takes from the config of each connector of a kind.
+// CommonOptions lists the options that every connector of a kind has, in addition to those of its plugin.
 func CommonOptions(kind Kind) []Option {
 	switch kind {
 	case KindSource:

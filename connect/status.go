@@ -23,7 +23,7 @@ type State string
 const (
 	Unassigned = State(connectstatus.Unassigned) // no worker runs the task
 	Running    = State(connectstatus.Running)
-	Failed     = State(connectstatus.Failed) // the task is tried again
+	Failed     = State(connectstatus.Failed) // the task will be retried
 	Paused     = State(connectstatus.Paused)
 	Stopped    = State(connectstatus.Stopped) // the connector has no tasks, and its offsets can be changed
 )
@@ -60,12 +60,12 @@ func taskStatusOf(t connectstatus.Task) TaskStatus {
 type Status struct {
 	Name   string
 	Kind   Kind              // "" if this worker lacks the plugin
-	Config map[string]string // with its references to secrets unresolved; it must not be changed
-	State  State             // Running, Paused or Stopped, as it was told to be
+	Config map[string]string // with references to secrets unresolved; must not be modified
+	State  State             // the target state: Running, Paused or Stopped
 	Tasks  []TaskStatus
 }
 
-// ErrNotFound says that there is no connector or task of a name.
+// ErrNotFound means that the connector or task does not exist.
 var ErrNotFound = errors.New("not found")
 
 func notFound(connector string) error { return fmt.Errorf("connector %s %w", connector, ErrNotFound) }
@@ -81,7 +81,7 @@ func (w *Worker) find(ctx context.Context, name string) (*definition, error) {
 	return nil, notFound(name)
 }
 
-// Status returns one connector.
+// Status returns the status of one connector.
 func (w *Worker) Status(ctx context.Context, name string) (Status, error) {
 	d, err := w.find(ctx, name)
 	if err != nil {
@@ -94,7 +94,7 @@ func (w *Worker) Status(ctx context.Context, name string) (Status, error) {
 	return all[0], nil
 }
 
-// Statuses returns all connectors, by name.
+// Statuses returns the status of all connectors, sorted by name.
 func (w *Worker) Statuses(ctx context.Context) ([]Status, error) {
 	if err := w.refresh(ctx); err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func (w *Worker) Topics(ctx context.Context, name string) ([]string, error) {
 	return topics, err
 }
 
-// ResetTopics empties a connector's list of topics. Those that it still uses come back within a minute.
+// ResetTopics clears a connector's list of topics. Topics that it still uses reappear within a minute.
 func (w *Worker) ResetTopics(ctx context.Context, name string) error {
 	topics, err := w.Topics(ctx, name)
 	if err != nil {

@@ -39,7 +39,8 @@ type stageError struct {
 func (e *stageError) Error() string { return e.stage.option + ": " + e.err.Error() }
 func (e *stageError) Unwrap() error { return e.err }
 
-// Steps returns the converters and transforms in their order as one step, for one goroutine and as long as ctx lasts.
+// Steps chains the connector's converters and transforms into one Step. The Step is not safe for concurrent use, and is
+// valid until ctx ends.
 func (c *Connector) Steps(ctx context.Context) (Step, error) {
 	var steps []Step
 	var of []*stage

@@ -19,24 +19,24 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Source fills a topic from another system while the topology runs. The connector's keys and values, JSON or text, are
-// encoded with the topic's serdes.
+// Source fills a topic from an external system while the topology runs. The connector's keys and values, JSON or text,
+// are encoded with the topic's serdes.
 //
 //	connect.Source(t, Orders, file.Source{Path: "orders/*.csv", Follow: true})
 //
-// The instances of the application share the connector's tasks. Its name is <application>-<topic>-source, and its
-// guarantee is the application's. The test driver runs no connectors.
+// The application's instances share the connector's tasks. The connector is named <application>-<topic>-source and has
+// the application's processing guarantee. The test driver does not run connectors.
 func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceConnector, settings ...Setting) {
 	plan.GraphOf(t).Schemas.Add(schemabinding.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
 	attach(t, KindSource, from, to.Err(), settings, serdes{to.Name(), textOf(to.KeySerde()), textOf(to.ValueSerde())})
 }
 
-// Sink writes the records of a topic to another system while the topology runs. The connector gets strings and bytes
-// as they are, and other types as JSON.
+// Sink writes the records of a topic to an external system while the topology runs. The connector receives strings and
+// bytes unchanged, and other types as JSON.
 //
 //	connect.Sink(t, Totals, sqldb.Sink{URL: os.Getenv("DATABASE_URL")})
 //
-// The connector's name is <application>-<topic>-sink. See [Source].
+// The connector is named <application>-<topic>-sink. See [Source].
 func Sink[K, V any](t *processor.Topology, from topic.Topic[K, V], to SinkConnector, settings ...Setting) {
 	plan.GraphOf(t).Schemas.Add(schemabinding.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
 	attach(t, KindSink, to, from.Err(), settings, serdes{from.Name(), textOf(from.KeySerde()), textOf(from.ValueSerde())})

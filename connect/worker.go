@@ -29,31 +29,33 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Config says where a worker runs, and what. The comment of a field begins with its default.
+// Config configures a worker.
 type Config struct {
-	Brokers       []string  // host:port of brokers to begin with; needed unless ClientOptions name some
-	ClientOptions []kgo.Opt // none: TLS, SASL or a dialer for the brokers
+	Brokers       []string  // seed brokers, as host:port. Required, unless ClientOptions set them.
+	ClientOptions []kgo.Opt // TLS, SASL or a dialer for the brokers. Default: none.
 
-	// Group is "millrace-connect": workers of one group share their tasks. Their topics are <Group>-configs,
-	// <Group>-offsets and <Group>-status.
+	// Group names the workers that share their tasks. They keep their state in the topics <Group>-configs,
+	// <Group>-offsets and <Group>-status. Default: "millrace-connect".
 	Group string
-	// ID is the host's name, with a hash of the names of Connectors: it tells the worker from the others, and should be
-	// the same after a restart. Of two workers with one ID the older fails with [ErrReplaced].
-	ID      string
+	// ID identifies the worker in its group, and should stay the same across restarts. If two workers have the same ID,
+	// the older one fails with [ErrReplaced]. Default: the host name, with a hash of the names in Connectors.
+	ID string
+	// Plugins are the connectors, transforms, predicates and converters that configs may name. Default: none.
 	Plugins Plugins
-	// Connectors is nil: the worker runs those of the group's config topic, which [Worker.Put] changes. Otherwise it
-	// runs these configs, by name, and shares their tasks with the workers that have the same.
+	// Connectors maps connector names to configs. If it is set, the worker runs exactly these connectors, and shares
+	// their tasks with the workers that have the same ones. Default: nil; the worker runs the connectors in the group's
+	// config topic, which [Worker.Put] changes.
 	Connectors map[string]map[string]string
 
-	AtLeastOnce       bool          // false: sources write in transactions
-	ReplicationFactor int16         // 3, or what a smaller cluster allows: of the workers' topics, if they are created
-	Session           time.Duration // 10s: the tasks of a worker that is silent for so long go to the others
+	AtLeastOnce       bool          // sources write without transactions. Default: false.
+	ReplicationFactor int16         // of the group's topics, if created. Default: 3, or less on a smaller cluster.
+	Session           time.Duration // the session timeout, after which a silent worker loses its tasks. Default: 10s.
 
-	Logger  *slog.Logger          // slog.Default()
-	Metrics prometheus.Registerer // none
+	Logger  *slog.Logger          // Default: slog.Default().
+	Metrics prometheus.Registerer // Default: no metrics.
 }
 
-// ErrReplaced says that another process has started with the worker's [Config].ID.
+// ErrReplaced means that another process has started with the worker's [Config].ID.
 var ErrReplaced = group.ErrReplaced
 
 // A Worker runs tasks of connectors. Its methods may be called concurrently. It must be closed.
@@ -83,8 +85,8 @@ type Worker struct {
 	err  error // set before done is closed
 }
 
-// Start creates the workers' topics if they are missing, and joins the group. It waits for brokers as long as ctx
-// allows, which bounds only the start. A fixed connector's bad config is a [*ConfigError].
+// Start creates the group's topics if they are missing, and joins the group. It waits for the brokers until ctx ends;
+// ctx bounds only the start. If a config in cfg.Connectors is invalid, the error is a [*ConfigError].
 func Start(ctx context.Context, cfg Config) (*Worker, error) {
 	access, err := cfg.link()
 	if err != nil {
@@ -282,16 +284,17 @@ func (w *Worker) release() {
 // ID returns the worker's id in its group.
 func (w *Worker) ID() string { return w.cfg.ID }
 
-// Plugins returns those of the worker's [Config].
+// Plugins returns the plugins in the worker's [Config].
 func (w *Worker) Plugins() Plugins { return w.cfg.Plugins }
 
 // ClusterID returns the id of the Kafka cluster.
 func (w *Worker) ClusterID(ctx context.Context) (string, error) { return w.cluster.ID(ctx) }
 
-// Done is closed when the worker has been closed or has failed, and its tasks have ended. A task's failure is not the worker's.
+// Done returns a channel that is closed when the worker has been closed or has failed, and its tasks have ended. A
+// failed task does not fail the worker.
 func (w *Worker) Done() <-chan struct{} { return w.done }
 
-// Err returns what the worker has failed with, or nil.
+// Err returns the error that stopped the worker, or nil.
 func (w *Worker) Err() error {
 	select {
 	case <-w.done:
@@ -311,7 +314,8 @@ func (w *Worker) Ready() error {
 	return w.Err()
 }
 
-// Close lets the tasks commit, leaves the group, and returns what the worker had failed with. A second call waits as well.
+// Close lets the tasks commit, leaves the group, and returns the worker's error, if any. A second call also waits for
+// the shutdown.
 func (w *Worker) Close() error {
 	w.stop(context.Canceled)
 	<-w.done

@@ -27,7 +27,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A Console is an [http.Handler]. It must be closed.
+// A Console is the [http.Handler] that serves the web pages and the JSON API. It must be closed.
 type Console struct {
 	handler  http.Handler
 	requests *requests
@@ -38,13 +38,13 @@ type Console struct {
 	control  bool
 }
 
-// An Option changes what a console does.
+// An Option configures a Console.
 type Option func(*Console)
 
-// Control lets who reaches the console replay dead letters. All instances of an application need it.
+// Control allows the console's clients to replay dead letters. Set it on every instance of the application.
 func Control() Option { return func(c *Console) { c.control = true } }
 
-// New serves an application.
+// New returns the console of a running application.
 func New(app *processor.App, options ...Option) (*Console, error) {
 	c, mux := newConsole()
 	for _, o := range options {
@@ -63,8 +63,8 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 	return c, nil
 }
 
-// ForCluster serves the topics and groups of a cluster, by clients with some options. With a token only who has it is
-// answered.
+// ForCluster returns a console for the topics and groups of a Kafka cluster. The options configure its Kafka clients.
+// If token is not empty, requests must present it.
 func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 	c, mux := newConsole()
 	newClient := watchdog.Clients(nil, append([]kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), decompress.Limit()}, options...)...)
@@ -172,7 +172,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.handler.ServeHTTP(w, r)
 }
 
-// Close ends what the Console does beside answering.
+// Close stops the Console's background work and closes its Kafka clients.
 func (c *Console) Close() {
 	c.stop()
 	if c.copies != nil {

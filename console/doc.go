@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package console serves what an operator and other programs ask of a running application: pages for a browser, a JSON
-// API under /api with its description at /openapi.json, and the answers to other instances of package query.
+// Package console serves a running application over HTTP: web pages, a JSON API under /api that /openapi.json
+// describes, and the endpoints through which instances forward the queries of package query to each other.
 //
 //	app, err := processor.Start(ctx, t, processor.Config{Queries: processor.Queries{Address: "127.0.0.1:8092"}, …})
 //	…
@@ -10,12 +10,18 @@
 //	defer c.Close()
 //	err = http.ListenAndServe("127.0.0.1:8092", c)
 //
-// [github.com/millrace/millrace.Start] does that with Config.HTTP. [ForCluster] shows topics and groups of any Kafka
-// cluster.
+// [github.com/millrace/millrace.Start] does this when Config.HTTP is set. [ForCluster] shows the topics and groups of
+// any Kafka cluster.
 //
-// It also works under a path: mux.Handle("/admin/", http.StripPrefix("/admin", c)). Other instances ask for /peers/
-// at the root of the address for queries.
+// A console can be mounted under a path. Instances call each other at the root of [processor.Queries].Address, however.
+// An application with several instances must therefore also serve these paths at the root:
 //
-// Nothing can be changed through it, unless [Control] lets dead letters be replayed. Whoever reaches it can read the tables and topics: with a token, of
-// [processor.Queries], only who has that.
+//	mux.Handle("/admin/", http.StripPrefix("/admin", c))
+//	mux.Handle("/peers/", c)        // queries and crash detection
+//	mux.Handle("/api/instance", c)  // status
+//	mux.Handle("/api/instance/", c) // history and snapshots
+//	mux.Handle("/api/replay", c)    // replay of dead letters, with Control
+//
+// The console is read-only, unless [Control] allows the replay of dead letters. Anyone who can reach it can read the
+// application's tables and topics. To restrict access, set a token in [processor.Queries].
 package console

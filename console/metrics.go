@@ -52,7 +52,7 @@ func (w *statusWriter) WriteHeader(status int) {
 // Unwrap lets an [http.ResponseController] find the writer.
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// Collector gives the Console's metrics to a Prometheus registry.
+// Collector returns the Console's request metrics, for a Prometheus registry.
 func (c *Console) Collector() prometheus.Collector { return c.requests }
 
 // Describe implements [prometheus.Collector].

@@ -15,72 +15,75 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Config says what a process mirrors.
+// Config configures the flows that one process runs.
 type Config struct {
-	Flows   []Flow
-	Logger  *slog.Logger          // nil: slog.Default()
-	Metrics prometheus.Registerer // nil: none
+	Flows   []Flow                // Required.
+	Logger  *slog.Logger          // Default: slog.Default().
+	Metrics prometheus.Registerer // Default: no metrics.
 }
 
 // A Cluster is one end of a flow.
 type Cluster struct {
-	// Alias is the cluster's name in topics and checkpoints. All mirrors must give a cluster the same alias.
+	// Alias is the cluster's name in topic names and checkpoints. All mirrors must use the same alias for a cluster.
+	// Required.
 	Alias         string
-	Brokers       string    // host:port, separated by commas
-	ClientOptions []kgo.Opt // for TLS and SASL; hooks are not told the bytes of batches
+	Brokers       string    // comma-separated host:port. Required, unless ClientOptions set seed brokers.
+	ClientOptions []kgo.Opt // for TLS and SASL; hooks do not see the byte counts of batches. Default: none.
 }
 
-// Off is the interval of something that a flow does not do.
+// Off, as an interval, disables checkpoints or heartbeats.
 const Off time.Duration = -1
 
 // Transactions says whether a flow writes in transactions.
 type Transactions int
 
 const (
-	// IfAllowed uses transactions unless the target refuses the flow's transactional id or has no transactions.
+	// IfAllowed uses transactions, unless the target rejects the flow's transactional id or does not support them.
 	IfAllowed Transactions = iota
-	// Always copies nothing while the target refuses transactions.
+	// Always requires transactions. The flow copies nothing while the target rejects them.
 	Always
-	// Never writes without transactions. A crash repeats the records since the last commit.
+	// Never writes without transactions. After a crash, the records since the last commit are copied again.
 	Never
 )
 
-// A Flow copies topics from one cluster to another. The zero value of a field means the default in its comment.
-// Lists of names hold regular expressions that must match a whole name.
+// A Flow copies topics from one cluster to another. Its lists hold regular expressions, which must match a whole name.
 type Flow struct {
-	Source, Target Cluster
+	Source, Target Cluster // Required.
 
-	Topics         []string // nil: all
-	ExcludeTopics  []string // nil: .*\.replica. Internal topics of Kafka and of mirrors are never copied.
-	Groups         []string // nil: all
-	ExcludeGroups  []string // nil: console-consumer-.*, connect-.*, __.*
-	ExcludeConfigs []string // nil: those about replicas and timestamps
+	Topics         []string // Default (nil): all.
+	ExcludeTopics  []string // Default (nil): .*\.replica. Internal topics of Kafka and of mirrors are never copied.
+	Groups         []string // Default (nil): all.
+	ExcludeGroups  []string // Default (nil): console-consumer-.*, connect-.*, __.*
+	ExcludeConfigs []string // Default (nil): the topic configs about replicas and timestamps.
 
-	// Separator stands between the source's alias and a topic's name in the name of the copy; ".".
+	// Separator joins the source's alias and a topic's name to form the name of the copy. Default: ".".
 	Separator string
-	// IdentityNames gives a copy the name of its topic. A header on each record then prevents loops.
+	// IdentityNames gives each copy the name of its source topic. A header on each record then prevents loops. Default:
+	// false.
 	IdentityNames bool
-	// NoLoopHeader leaves that header out. It is for flows whose copies are never mirrored back.
+	// NoLoopHeader omits that header. Use it only if the copies are never mirrored back. Default: false.
 	NoLoopHeader bool
 
-	// SyncGroups writes translated offsets to the groups of the target that have no members.
+	// SyncGroups commits translated offsets for the target's consumer groups that have no members. Default: false.
 	SyncGroups bool
-	NoConfigs  bool // a copy gets its topic's configs when it is created, and no later changes
-	// SourceDefaults also copies the configs that a topic has from the brokers of the source, such as their retention.
+	NoConfigs  bool // copy topic configs only when the copy is created, and no later changes. Default: false.
+	// SourceDefaults also copies the configs that a topic inherits from the source's brokers, such as their retention.
+	// Default: false.
 	SourceDefaults bool
-	NoACLs         bool // ACLs are not copied
+	NoACLs         bool // do not copy ACLs. Default: false.
 
-	NoOffsetSyncs       bool // MirrorMaker 2's offset syncs are not written; this package does not need them
-	OffsetSyncsOnTarget bool // they are written to the target instead of the source
+	NoOffsetSyncs       bool // do not write MirrorMaker 2's offset syncs, which only its tools need. Default: false.
+	OffsetSyncsOnTarget bool // write offset syncs to the target. Default: to the source.
 
-	Transactions      Transactions
-	ReplicationFactor int16 // of the topics that the flow creates; 3, or what a smaller cluster allows
+	Transactions      Transactions // Default: IfAllowed.
+	ReplicationFactor int16        // of topics that the flow creates. Default: 3, or less on a smaller cluster.
 
-	CommitInterval     time.Duration // 500ms; at most 30s
-	RefreshInterval    time.Duration // 10s: topics, partitions, configs and ACLs
-	CheckpointInterval time.Duration // 5s, or Off: offsets of groups
-	HeartbeatInterval  time.Duration // 1s, or Off
-	// TakeoverAfter is how long a process that stands by waits for a commit of the active one; 15s.
+	CommitInterval     time.Duration // at most 30s. Default: 500ms.
+	RefreshInterval    time.Duration // for topics, partitions, configs and ACLs. Default: 10s.
+	CheckpointInterval time.Duration // for the offsets of groups; may be Off. Default: 5s.
+	HeartbeatInterval  time.Duration // may be Off. Default: 1s.
+	// TakeoverAfter is how long a standby process waits for a commit by the active process before it takes over.
+	// Default: 15s.
 	TakeoverAfter time.Duration
 }
 
@@ -99,7 +102,7 @@ func (s *settings) copies(topic string) bool {
 	return (s.topics.selects(topic) || s.isHeartbeats(topic) && s.HeartbeatInterval > 0) && !s.isInternal(topic) && !s.cameFromTarget(topic)
 }
 
-// Check returns all mistakes in the config. It connects to no cluster.
+// Check validates the config and returns all mistakes. It does not connect to any cluster.
 func (c Config) Check() error {
 	_, err := c.settle()
 	return err

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mirror copies topics between any two Kafka clusters, with the names, heartbeats and checkpoints of
-// MirrorMaker 2 (KIP-382). It is what "millrace mirror" runs; docs/guide/mirror.md is its manual.
+// Package mirror copies topics between any two Kafka clusters, with the topic names, heartbeats and checkpoints of
+// MirrorMaker 2 (KIP-382). The command "millrace mirror" runs it; docs/guide/mirror.md is the manual.
 //
-// A [Flow] copies the committed records of its source to the same partitions of its target. It commits the copies, its
-// positions and the offsets that the copies got in one transaction. Offsets of groups are translated with that list.
+// A [Flow] copies the committed records of its source to the same partitions of its target. One transaction commits the
+// copies, the flow's source positions, and a mapping from source offsets to target offsets. That mapping translates the
+// offsets of consumer groups.
 //
-// A flow works in sessions. Any failure that a retry can't mend ends the session, and the next one starts from the last
-// commit. Each part of a session is a goroutine:
+// A flow runs in sessions. A failure that a retry cannot fix ends the session, and the next session starts from the
+// last commit. Each part of a session is a goroutine:
 //
-//	follower.go  creates topics and partitions, copies configs and ACLs, and tells the copier its routes
-//	copier.go    fetches (fetch.go), sends and commits (producer.go)
-//	groups.go    translates the offsets of groups, writes checkpoints and moves idle groups
+//	follower.go  creates topics and partitions, copies configs and ACLs, and gives the copier its routes
+//	copier.go    fetches (fetch.go), produces and commits (producer.go)
+//	groups.go    translates group offsets, writes checkpoints and commits offsets for idle groups
 //	chores.go    writes heartbeats and offset syncs
-//	session.go   starts them, and stands by while another process has the flow
+//	session.go   starts these parts, and stands by while another process owns the flow
 package mirror

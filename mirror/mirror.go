@@ -11,11 +11,11 @@ import (
 	"sync"
 )
 
-// Run mirrors until ctx ends, commits what it has copied, and returns nil. It logs failures and tries again, also while
-// a cluster can't be reached. It returns an error for a mistake in cfg, if both ends of a flow are one cluster, and
-// if a login or a certificate is refused before the flow has begun.
+// Run mirrors until ctx ends, then commits the records it has copied and returns nil. It logs failures and retries,
+// even while a cluster is unreachable. It returns an error only if cfg is invalid, if both ends of a flow are the same
+// cluster, or if a login or certificate is rejected before the flow has started.
 //
-// Several processes may run the same flow. The one that started last works, and the others stand by.
+// Several processes may run the same flow. The process that started last is active, and the others stand by.
 func Run(ctx context.Context, cfg Config) error {
 	all, err := cfg.settle()
 	if err != nil {

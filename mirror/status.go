@@ -15,34 +15,34 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// A Status is how far a flow has come, as its last commit on the target says.
+// A Status is the progress of a flow, according to its last commit on the target.
 type Status struct {
 	Source    string    `json:"source"`
 	Target    string    `json:"target"`
-	Owner     string    `json:"owner"`              // host, process id and a random text; "" after an orderly stop
+	Owner     string    `json:"owner"`              // host, process id and a random suffix; "" after a graceful stop
 	Committed time.Time `json:"committed,omitzero"` // zero if the flow has never run
-	Heartbeat time.Time `json:"heartbeat,omitzero"` // the source's newest that is on the target
-	// SourceError says why the source could not be asked. All lags are unknown then.
+	Heartbeat time.Time `json:"heartbeat,omitzero"` // the source's newest heartbeat on the target
+	// SourceError is set if the request to the source failed. All lags are then unknown.
 	SourceError string            `json:"source_error,omitempty"`
 	Partitions  []PartitionStatus `json:"partitions"`
 }
 
-// A PartitionStatus is how far a partition has been copied.
+// A PartitionStatus is the progress of copying one partition.
 type PartitionStatus struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Copy      string `json:"copy"`     // the topic on the target
 	Position  int64  `json:"position"` // the source's next offset to copy
-	// Lag is the offsets from Position to the source's last stable offset, or -1 if that is unknown.
+	// Lag is the number of offsets from Position to the source's last stable offset, or -1 if it is unknown.
 	Lag     int64  `json:"lag"`
 	Lost    int64  `json:"lost"`              // offsets that the source deleted before they were copied
-	Resets  int64  `json:"resets"`            // how often the topic or its copy was truncated or made anew
-	Problem string `json:"problem,omitempty"` // why copying is held up
+	Resets  int64  `json:"resets"`            // how often the topic or its copy was truncated or recreated
+	Problem string `json:"problem,omitempty"` // why copying is blocked
 }
 
-// ReadStatus asks the clusters of a flow, whether it runs or not. It lists the partitions that the flow selects, also
-// those that it has not begun. It fails if the target can't be asked; if the source does not answer before ctx ends, it
-// returns what the target knows.
+// ReadStatus reads the status of a flow from its clusters, whether or not the flow is running. It lists all partitions
+// that the flow selects, including those not yet started. It fails if the request to the target fails. If the source
+// does not respond before ctx ends, ReadStatus returns the target's data alone.
 func ReadStatus(ctx context.Context, flow Flow) (Status, error) {
 	s, err := settle(flow)
 	if err != nil {

@@ -10,15 +10,15 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A Carrier lets a propagator read and write the headers of a record. A step that calls another service
-// gets the context for it so:
+// A Carrier lets a propagator read and write the headers of a record. An operator that calls another service extracts
+// the trace context like this:
 //
 //	ctx = propagator.Extract(ctx, otel.Carrier{Headers: &r.Headers})
 type Carrier struct{ Headers *[]processor.Header }
 
 var _ propagation.TextMapCarrier = Carrier{}
 
-// Get returns the last value of a header, as Kafka's Headers.lastHeader does, "" if there is none.
+// Get returns the last value of a header, like Kafka's Headers.lastHeader, or "" if there is none.
 func (c Carrier) Get(key string) string {
 	for _, h := range slices.Backward(*c.Headers) {
 		if h.Key == key {
@@ -28,7 +28,7 @@ func (c Carrier) Get(key string) string {
 	return ""
 }
 
-// Set replaces all values of a header by one. Other records may share the headers: it changes a copy.
+// Set replaces all values of a header with one value. It changes a copy, because other records may share the headers.
 func (c Carrier) Set(key, value string) {
 	headers := make([]processor.Header, 0, len(*c.Headers)+1)
 	for _, h := range *c.Headers {

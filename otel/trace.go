@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package otel continues OpenTelemetry traces through a Millrace application. A record that carries a
-// sampled trace context gets a span in each task that processes it, and its results carry the context
-// of that span: a consumer's span is a child of it.
+// Package otel continues OpenTelemetry traces through a Millrace application. A record that carries a sampled trace
+// context gets a span in each task that processes it. Its results carry the context of that span, so a downstream
+// consumer's span becomes its child.
 //
 //	cfg.Trace = otel.Trace()
 //
-// The spans follow the messaging conventions of OpenTelemetry: their name is "process" and the topic,
-// their kind consumer. Records without a sampled context get none, and keep their headers.
+// The spans follow OpenTelemetry's messaging conventions: the name is "process" followed by the topic, and the kind is
+// consumer. Records without a sampled context get no span and keep their headers.
 package otel
 
 import (
@@ -35,19 +35,18 @@ type optionFunc func(*tracing)
 
 func (f optionFunc) apply(t *tracing) { f(t) }
 
-// WithTracerProvider says where spans are made. The default is the global one of OpenTelemetry.
+// WithTracerProvider sets the provider that creates the spans. Default: OpenTelemetry's global provider.
 func WithTracerProvider(p trace.TracerProvider) Option {
 	return optionFunc(func(t *tracing) { t.provider = p })
 }
 
-// WithPropagator says how headers hold a trace context. The default is the global one of
-// OpenTelemetry, which knows no header until the program sets it: [propagation.TraceContext] reads and
-// writes traceparent and tracestate.
+// WithPropagator sets how a trace context is stored in headers. Default: OpenTelemetry's global propagator, which
+// handles no headers until the program sets it. [propagation.TraceContext] reads and writes traceparent and tracestate.
 func WithPropagator(p propagation.TextMapPropagator) Option {
 	return optionFunc(func(t *tracing) { t.propagator = p })
 }
 
-// Trace makes the [processor.Config.Trace] of an application.
+// Trace returns the value for [processor.Config.Trace].
 func Trace(options ...Option) processor.Trace {
 	t := &tracing{provider: otel.GetTracerProvider(), propagator: otel.GetTextMapPropagator()}
 	for _, o := range options {

@@ -13,17 +13,17 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// About returns how many rows there are in all: exactly where no partition has more than ten thousand, else estimated.
+// About returns the approximate number of rows. The count is exact if no partition has more than 10,000 rows.
 func (r Rows[K, V]) About(ctx context.Context, options ...Option) (int64, error) {
 	return r.source.about(ctx, optionsOf(options))
 }
 
-// About returns how many windows or sessions there are in all, as that of [Rows].
+// About returns the approximate number of windows or sessions. See [Rows.About].
 func (r timedRows[K, W, V]) About(ctx context.Context, options ...Option) (int64, error) {
 	return r.source.about(ctx, optionsOf(options))
 }
 
-// About returns how many rows there are in all, as that of [Rows].
+// About returns the approximate number of rows. See [Rows.About].
 func (r JSONRows) About(ctx context.Context, options ...Option) (int64, error) {
 	return r.source.about(ctx, optionsOf(options))
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package query asks a running application for what is in its tables and stores.
+// Package query reads the tables and stores of a running application. Kafka Streams calls this interactive queries.
 //
 //	clicks := kstream.From(t, topic.Of[string, Click]("clicks"))
 //	counts := clicks.GroupByKey().Count("counts")
@@ -8,22 +8,23 @@
 //	…
 //	n, ok, err := query.Table(app, counts).Get(ctx, "alice")
 //
-// Any instance answers for the whole application: it asks those that have the other tasks, at the address of their
-// [processor.Queries], where they serve [Handler]. [github.com/millrace/millrace.Start] does that with Config.HTTP.
+// Any instance can query the whole application. It forwards requests to the instances that own the other tasks, which
+// must serve [Handler] at the address in their [processor.Queries]. [github.com/millrace/millrace.Start] does this when
+// Config.HTTP is set.
 //
-// # What an answer means
+// # Consistency
 //
-// An answer is what is committed: of each partition all of one commit, and never less than an earlier answer had.
-// To see what a record has done that was just written, ask with [After]: the query then waits for the record,
-// and brings the commit on.
+// Queries see only committed state. Within a partition, a result reflects exactly one commit, and never an older commit
+// than an earlier result did. To see the effects of a record that you have just written, pass [After]. The query then
+// waits for the record and triggers an early commit.
 //
-// A key is absent only if an instance says so that has its task and has restored it. While a task moves or is
-// restored a query waits, as long as its context lasts, and then gives an [*UnavailableError] that says what it
-// has waited for. A scan that breaks off ends with an error.
+// A key is reported as absent only by an instance that owns its task and has restored it. While a task is moving or
+// restoring, a query waits. If its context ends first, it returns an [*UnavailableError] with the reason for the wait.
+// An interrupted scan ends with an error.
 //
 // # Keys in other partitions
 //
-// A key is looked for where Kafka's Java clients and this module put it. Other producers hash otherwise, and
-// partitions are added: so in a table of a topic that others write, a key that is not there is looked for in the
-// other partitions too.
+// A query first looks for a key in the partition that Kafka's Java client and this module choose for it. Other
+// producers may hash differently, and partitions may have been added. So if a table reads a topic that other programs
+// write, a key that is missing from its partition is looked up in the other partitions too.
 package query

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Handler answers the other instances of an application, under /peers/. A program serves it at the address of its
+// Handler serves the requests of the application's other instances, under /peers/. Serve it at the address in
 // [processor.Queries].
 func Handler(app *processor.App) http.Handler {
 	self := instance.Of(app)

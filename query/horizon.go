@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ErrBehind ends a watch that is so far behind that compaction may have removed deletions which it has not read.
+// ErrBehind ends a watch that lags so far that compaction may have removed deletions before the watch read them.
 var ErrBehind = errors.New("the watch is so far behind that it may have missed deletions: discard its rows and begin a new watch")
 
 // A horizon tells whether a reader of a changelog may have missed tombstones. Compaction removes one no sooner than the

@@ -20,32 +20,32 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// ErrNoStore says that an application has no store of a name that can be asked.
+// ErrNoStore means that the application has no queryable store with the given name.
 var ErrNoStore = errors.New("there is no such store")
 
-// JSONRows is a store as it is asked by a program that knows its name only: keys and values are JSON, see
-// [serde.Text]. Its methods may be called concurrently.
+// JSONRows queries a store by name, without its Go types. Keys and values are JSON, see [serde.Text]. It is safe for
+// concurrent use.
 type JSONRows struct {
 	source       *source
 	codec        state.Readable
 	keys, values serde.Text
 }
 
-// A JSONKey is the key of a row, with the times of its window or session, ms since the Unix epoch.
+// A JSONKey is the key of a row. Start and End bound its window or session, in ms since the Unix epoch.
 type JSONKey struct {
 	Key        jsontext.Value
 	Start, End int64
 }
 
-// A Selection says which rows are wanted. The zero Selection wants all.
+// A Selection selects rows. Keys are given as text. The zero Selection selects all rows.
 type Selection struct {
 	Key         opt.V[string] // only the rows of this key
-	First, Last opt.V[string] // the rows from a key to another one, both included
-	Prefix      opt.V[string] // the rows whose encoded keys begin with that of a text; not for windows and sessions
-	From, To    time.Time     // of windows and sessions, as in [WindowRows] and [SessionRows]
+	First, Last opt.V[string] // a range of keys, both ends included
+	Prefix      opt.V[string] // rows whose encoded key starts with the encoded prefix; not for windows or sessions
+	From, To    time.Time     // a time range of windows or sessions, as in [WindowRows] and [SessionRows]
 }
 
-// JSON asks app for a store by its name. An error wraps [ErrNoStore].
+// JSON returns the query handle of the store with the given name. Its error wraps [ErrNoStore].
 func JSON(app *processor.App, store string) (JSONRows, error) {
 	var def *plan.Store
 	p := instance.Of(app).Engine.Plan()
@@ -75,10 +75,10 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 // Kind returns the kind of store, such as [state.KindWindow].
 func (r JSONRows) Kind() string { return r.codec.Kind() }
 
-// Topology returns the name of the store's topology, or "" if it was not made by [processor.Topology.AddTopology].
+// Topology returns the name of the store's topology, or "" if [processor.Topology.AddTopology] did not create it.
 func (r JSONRows) Topology() string { return r.source.sub.Topology }
 
-// Retention is for how long, by stream time, windows and sessions stay; 0: rows stay.
+// Retention returns how long windows and sessions are kept, in stream time. It is 0 if rows do not expire.
 func (r JSONRows) Retention() time.Duration {
 	var ms int64
 	switch s := r.codec.(type) {
@@ -90,11 +90,11 @@ func (r JSONRows) Retention() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// Serdes names the encodings of keys and values.
+// Serdes returns the names of the key and value encodings.
 func (r JSONRows) Serdes() string { return r.codec.Serdes() }
 
-// Get returns the row of a key, written as [Selection] has it; of windows and sessions the last one. ok is false if there
-// is none.
+// Get returns the row of which.Key. If several rows are selected, as with windows and sessions, it returns the last
+// one. ok is false if there is none.
 func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (row Row[JSONKey, jsontext.Value], ok bool, err error) {
 	if r.Kind() != state.KindKeyValue || !which.Key.OK {
 		for row, err := range r.Rows(ctx, which, append(options, Backward())...) {
@@ -114,12 +114,12 @@ func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (
 	return row, err == nil, err
 }
 
-// Rows gives the selected rows, in the order of [Rows.Range], then of their times.
+// Rows yields the selected rows, ordered by key as in [Rows.Range] and then by time.
 func (r JSONRows) Rows(ctx context.Context, which Selection, options ...Option) iter.Seq2[Row[JSONKey, jsontext.Value], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) { return r.want(which) }, r.decode)
 }
 
-// Watch gives what Rows does, and then each change, until ctx ends.
+// Watch yields the selected rows and then every change to them, until ctx ends.
 func (r JSONRows) Watch(ctx context.Context, which Selection, options ...Option) iter.Seq2[Change[JSONKey, jsontext.Value], error] {
 	return watch(ctx, r.source, options, func() (wanted, error) { return r.want(which) }, r.decode)
 }
@@ -134,13 +134,13 @@ func (r JSONRows) want(which Selection) (w wanted, err error) {
 	}
 	switch timed := r.Kind() != state.KindKeyValue; {
 	case !timed && (!which.From.IsZero() || !which.To.IsZero()):
-		return w, fmt.Errorf("%w: rows without windows have no times to choose by", ErrQuestion)
+		return w, fmt.Errorf("%w: rows without windows have no times to choose by", ErrInvalidQuery)
 	case which.Key.OK && (which.First.OK || which.Last.OK || which.Prefix.OK), which.Prefix.OK && (which.First.OK || which.Last.OK):
-		return w, fmt.Errorf("%w: choose by a key, by what keys begin with, or from a key to another one", ErrQuestion)
+		return w, fmt.Errorf("%w: choose by a key, by what keys begin with, or from a key to another one", ErrInvalidQuery)
 	case which.Prefix.OK && timed:
-		return w, fmt.Errorf("%w: the keys of windows and sessions can't be asked for by what they begin with", ErrQuestion)
+		return w, fmt.Errorf("%w: the keys of windows and sessions can't be asked for by what they begin with", ErrInvalidQuery)
 	case r.source.shown != nil && (which.First.OK || which.Last.OK):
-		return w, fmt.Errorf("%w: the rows of this operator have no ranges: choose by a key, or by what keys begin with", ErrQuestion)
+		return w, fmt.Errorf("%w: the rows of this operator have no ranges: choose by a key, or by what keys begin with", ErrInvalidQuery)
 	case r.source.shown != nil && !which.Key.OK && !which.Prefix.OK:
 		w.span.Prefix, w.span.First = true, r.source.shown.Prefix
 		return w, nil
@@ -161,7 +161,7 @@ func (r JSONRows) want(which Selection) (w wanted, err error) {
 func (r JSONRows) key(text string) ([]byte, error) {
 	key, err := r.keys.FromText(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrQuestion, err)
+		return nil, fmt.Errorf("%w: %w", ErrInvalidQuery, err)
 	}
 	if shown := r.source.shown; shown != nil {
 		key = slices.Concat(shown.Prefix, key)

@@ -62,7 +62,7 @@ func (s *source) scanKeys(ctx context.Context, line lookupLine, all []*keyScan) 
 		}
 	}
 	if err := errors.Join(answer.Err(), answer.Close()); err != nil {
-		return fmt.Errorf("%w: %w", ErrAway, err)
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	return nil
 }

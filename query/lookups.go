@@ -60,7 +60,7 @@ func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) err
 		return err
 	}
 	if err := errors.Join(answerLookups(all, rows), rows.Close()); err != nil {
-		return fmt.Errorf("%w: %w", ErrAway, err)
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	return nil
 }

@@ -4,7 +4,7 @@ package query
 
 import "github.com/millrace/millrace/state"
 
-// An Option changes a single query.
+// An Option configures a single query.
 type Option func(*options)
 
 type options struct {
@@ -36,23 +36,23 @@ func optionsOf(all []Option) *options {
 
 var none options
 
-// After has the answer show what a record of a topic has done, at the offset that writing it has returned; also
-// where it reaches the table through other topics of the application, as behind a GroupBy or from another of its
-// topologies. The query waits for the commit, which comes soon.
+// After makes the result include the effects of the record at an offset, as returned by the producer (read your
+// writes). This also works if the record reaches the table through other topics of the application, such as after a
+// GroupBy or from another of its topologies. The query triggers an early commit and waits for it.
 func After(topic string, partition int32, offset int64) Option {
 	return func(o *options) { o.after = append(o.after, position{topic, partition, offset}) }
 }
 
-// CaughtUp has a watch call f when it has given the rows that there were, and before the first change.
+// CaughtUp makes a watch call f after it has yielded the existing rows and before it yields the first change.
 func CaughtUp(f func()) Option { return func(o *options) { o.caughtUp = f } }
 
-// Backward gives the rows of a scan in the opposite order.
+// Backward reverses the order of a scan.
 func Backward() Option { return func(o *options) { o.order = state.Backward } }
 
-// ByEncoding compares and orders keys by their encoded bytes. With it, a Range from the last key of a page continues a
-// scan of keys whose encoding has no order, such as structs.
+// ByEncoding compares and orders keys by their encoded bytes. Use it to page through keys whose encoding does not
+// preserve their order, such as structs: a Range from the last key of one page returns the next page.
 func ByEncoding() Option { return func(o *options) { o.byEncoding = true } }
 
-// Here asks only this instance: a scan gives the rows of its tasks, and a key of another task is an
-// [*UnavailableError].
+// Here restricts a query to this instance. A scan yields only the rows of local tasks, and looking up a key of another
+// task returns an [*UnavailableError].
 func Here() Option { return func(o *options) { o.here = true } }

@@ -119,7 +119,7 @@ func TestSignedKeysOverSeveralInstances(t *testing.T) {
 		}
 	})
 	t.Run("keys without order", func(t *testing.T) {
-		if _, err := listKeys(b.jsonCalls.Range(ctx, some(9), none)); !errors.Is(err, state.ErrUnordered) || !errors.Is(err, query.ErrQuestion) {
+		if _, err := listKeys(b.jsonCalls.Range(ctx, some(9), none)); !errors.Is(err, state.ErrUnordered) || !errors.Is(err, query.ErrInvalidQuery) {
 			t.Errorf("got %v, want ErrUnordered", err)
 		}
 		if got := b.ask(ctx, t, "json-calls/rows?from=9&by=encoding"); !strings.Contains(got, `"end":true`) {
@@ -219,7 +219,7 @@ func TestAQueryFailsBeforeItSkipsAWindowedKey(t *testing.T) {
 		t.Errorf("got %d rows, %v; want %d", len(got), err, len(records)+1)
 	}
 	for row, err := range rows.All(ctx, put(window.Key[string]{Key: "a", Start: 1 << 41})) {
-		if !errors.Is(err, state.ErrUnordered) || !errors.Is(err, query.ErrQuestion) {
+		if !errors.Is(err, state.ErrUnordered) || !errors.Is(err, query.ErrInvalidQuery) {
 			t.Errorf("a scan begins with %#v, %v; want ErrUnordered", row.Key, err)
 		}
 		break

@@ -117,7 +117,7 @@ func (p peers) post(ctx context.Context, addr, path string, what any) (*http.Res
 	case ctx.Err() != nil:
 		return nil, errors.Join(context.Cause(ctx), closeBody(resp))
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", ErrAway, err)
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	case resp.StatusCode != http.StatusOK:
 		return nil, errors.Join(refusal(addr, resp), resp.Body.Close())
 	}
@@ -146,7 +146,7 @@ func refusal(addr string, resp *http.Response) error {
 	}
 	err = fmt.Errorf("instance %s answers %s: %s", addr, resp.Status, why.Text)
 	if resp.StatusCode == http.StatusServiceUnavailable {
-		return fmt.Errorf("%w: %w", ErrAway, err)
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	return err
 }

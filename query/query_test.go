@@ -224,8 +224,8 @@ func TestAGlobalTableIsAskedAnywhere(t *testing.T) {
 			t.Errorf("%s is %q, %v, %v", key, got, ok, err)
 		}
 	}
-	if _, _, err := query.Global(i.App, colours).Get(ctx, "k0", query.After("clicks", 3, 0)); !errors.Is(err, query.ErrQuestion) {
-		t.Errorf("Get after a record of a partition that does not exist = %v, want %v", err, query.ErrQuestion)
+	if _, _, err := query.Global(i.App, colours).Get(ctx, "k0", query.After("clicks", 3, 0)); !errors.Is(err, query.ErrInvalidQuery) {
+		t.Errorf("Get after a record of a partition that does not exist = %v, want %v", err, query.ErrInvalidQuery)
 	}
 	whole := assign.TaskID{Sub: "clicks", Partition: -1} // as another instance could name it
 	if _, unavailable := errors.AsType[*query.UnavailableError](instance.Of(i.App).Engine.AwaitCommitted(ctx, whole, nil)); !unavailable {

@@ -13,21 +13,22 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// An UnavailableError says that nobody can answer for a task now, and why: it moves, it is being restored, or the
-// instance is starting.
+// An UnavailableError means that no instance can serve a task at the moment. It gives the reason: the task is moving or
+// restoring, or the instance is starting.
 type UnavailableError = observe.UnavailableError
 
-// ErrEnded says that the application has ended on the instance that was asked.
+// ErrEnded means that the application has stopped on the queried instance.
 var ErrEnded = errors.New("the application has ended")
 
-// ErrBrokenOff says that a scan has ended before it had all rows, as when a task moves. It can begin anew.
+// ErrBrokenOff means that a scan was interrupted before its last row, for example because a task moved. The caller may
+// start the scan again.
 var ErrBrokenOff = errors.New("the scan has broken off")
 
-// ErrAway says that an instance that has a task does not answer.
-var ErrAway = errors.New("an instance does not answer; if it has died, its tasks move when its session ends, or at once by 'millrace groups remove-member'")
+// ErrUnreachable means that the instance that owns a task does not respond.
+var ErrUnreachable = errors.New("an instance does not answer; if it has died, its tasks move when its session ends, or at once by 'millrace groups remove-member'")
 
-// ErrQuestion says that a question makes no sense for its store or topic.
-var ErrQuestion = errors.New("the question makes no sense")
+// ErrInvalidQuery means that a query is not valid for its store or topic.
+var ErrInvalidQuery = errors.New("the question makes no sense")
 
 // retry tries something until it works, or fails for good.
 func (s *source) retry(ctx context.Context, o *options, what func() error) error {
@@ -87,5 +88,5 @@ func passes(err error) bool {
 	if errors.Is(err, ErrBrokenOff) {
 		return false
 	}
-	return unavailable(err) || errors.Is(err, ErrAway) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
+	return unavailable(err) || errors.Is(err, ErrUnreachable) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
 }

@@ -23,26 +23,26 @@ type Row[K, V any] struct {
 	Timestamp int64 // of the value, ms since the Unix epoch
 }
 
-// Rows is a table of keys, as its application is asked for it. Its methods may be called concurrently.
+// Rows queries a key-value table or store. It is safe for concurrent use.
 type Rows[K, V any] struct {
 	source *source
 	codec  *state.KeyValueStore[K, V] // reads and writes rows, and has none
 }
 
-// Table asks app for t, which has a store: an aggregation, a table of a topic, or one that was given a
-// [ktable.Store].
+// Table returns the query handle of t. The table must have a store: it is an aggregation, a table read from a topic, or
+// a table with the option [ktable.Store].
 func Table[K, V any](app *processor.App, t *ktable.KTable[K, V]) Rows[K, V] {
 	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, (*table.Table)(t).OwnStore(), "Windows or Sessions")
 	return Rows[K, V]{s, codec}
 }
 
-// Global asks app for a global table, which each instance has whole.
+// Global returns the query handle of a global table. Every instance has a full copy, so its queries are local.
 func Global[K, V any](app *processor.App, t *ktable.GlobalTable[K, V]) Rows[K, V] {
 	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, (*table.Global)(t).OwnStore(), "Table")
 	return Rows[K, V]{s, codec}
 }
 
-// Store asks app for a store of low-level steps.
+// Store returns the query handle of a key-value store of the low-level processor API.
 func Store[K, V any](app *processor.App, store *processor.Store[*state.KeyValueStore[K, V]]) Rows[K, V] {
 	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, plan.StoreOf(store), "")
 	return Rows[K, V]{s, codec}
@@ -54,7 +54,7 @@ func (r Rows[K, V]) Get(ctx context.Context, key K, options ...Option) (value V,
 	return row.Value, ok, err
 }
 
-// GetAll returns the rows of those keys that have one, in the order of keys.
+// GetAll returns the rows of the given keys, in the order of keys. It skips keys without a row.
 func (r Rows[K, V]) GetAll(ctx context.Context, keys []K, options ...Option) ([]Row[K, V], error) {
 	o := optionsOf(options)
 	all, there, errs := make([]Row[K, V], len(keys)), make([]bool, len(keys)), make([]error, len(keys))
@@ -102,7 +102,8 @@ func (r Rows[K, V]) get(ctx context.Context, key K, o *options) (row Row[K, V], 
 	return row, err == nil, err
 }
 
-// All gives all rows, in the order of their keys if these are numbers, times or strings, else in that of their encodings.
+// All yields all rows. Keys that are numbers, times or strings come in their natural order, other keys in the order of
+// their encoded bytes.
 //
 //	for row, err := range counts.All(ctx) {
 //		if err != nil {
@@ -114,14 +115,15 @@ func (r Rows[K, V]) All(ctx context.Context, options ...Option) iter.Seq2[Row[K,
 	return r.Range(ctx, opt.None[K](), opt.None[K](), options...)
 }
 
-// Range gives the rows from a key to another one, both included, as All does. None leaves an end open.
-// If the encoding does not keep the order of keys, as with JSON and most structs, the error wraps [state.ErrUnordered].
+// Range yields the rows with keys between from and to, both included, in the order of All. An empty opt.V leaves that
+// end open. If the encoding does not preserve key order, as with JSON and most structs, the error wraps
+// [state.ErrUnordered].
 func (r Rows[K, V]) Range(ctx context.Context, from, to opt.V[K], options ...Option) iter.Seq2[Row[K, V], error] {
 	return scan(ctx, r.source, options, r.between(from, to), r.decode)
 }
 
-// Watch gives the rows from a key to another one, both included, and then each change of them, until ctx ends.
-// While somebody watches, commits come soon.
+// Watch yields the rows with keys between from and to, both included, and then every change to them, until ctx ends.
+// While a watch is open, the application commits early, so changes arrive promptly.
 func (r Rows[K, V]) Watch(ctx context.Context, from, to opt.V[K], options ...Option) iter.Seq2[Change[K, V], error] {
 	return watch(ctx, r.source, options, r.between(from, to), r.decode)
 }
@@ -133,8 +135,8 @@ func (r Rows[K, V]) between(from, to opt.V[K]) func() (wanted, error) {
 	}
 }
 
-// Prefix gives the rows whose encoded keys begin with that of prefix, as All does: for keys that are texts or
-// bytes.
+// Prefix yields the rows whose encoded key starts with the encoded prefix, in the order of All. It is meant for string
+// and byte keys.
 func (r Rows[K, V]) Prefix(ctx context.Context, prefix K, options ...Option) iter.Seq2[Row[K, V], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) {
 		k, err := r.codec.EncodeKey(prefix)

@@ -91,7 +91,7 @@ func unordered(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrQuestion, err)
+	return fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrInvalidQuery, err)
 }
 
 // tryOpen begins to read the rows wanted, of all partitions that may have some.

@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A Change is a row that has a new value, or has none any more.
+// A Change is an update or deletion of a row.
 type Change[K, V any] struct {
-	Row[K, V] // of a row that was deleted: its key, and the time of that
+	Row[K, V] // for a deletion: the key and the time of the deletion
 	Deleted   bool
-	Present   bool // the row was there when the watch began, and this is no change
+	Present   bool // the row existed when the watch began; it has not changed
 }
 
 // watch gives the rows that a query wants, and then their changes: from the changelogs of the store, behind what the

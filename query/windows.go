@@ -16,13 +16,13 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// WindowRows is a table of time windows, as its application is asked for it. Its methods may be called
-// concurrently. Times are those of the windows' starts, both ends included; the zero time leaves an end open. W, in the rows, is a [window.Key] of K.
+// WindowRows queries a table of time windows. It is safe for concurrent use. A time range selects windows by their
+// start, both ends included; the zero time leaves an end open. In the method signatures, W is a [window.Key] of K.
 type WindowRows[K, V any] struct {
 	timedRows[K, window.Key[K], V]
 }
 
-// Windows asks app for an aggregation over time windows.
+// Windows returns the query handle of an aggregation over time windows.
 func Windows[K, V any](app *processor.App, t *ktable.KTable[window.Key[K], V]) WindowRows[K, V] {
 	s, codec := sourceOf[*state.WindowStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
 	return WindowRows[K, V]{timedRows[K, window.Key[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.Key[K], V], err error) {
@@ -33,7 +33,7 @@ func Windows[K, V any](app *processor.App, t *ktable.KTable[window.Key[K], V]) W
 	}}}
 }
 
-// Get returns the value of a key in the window that starts at a time. ok is false if there is none.
+// Get returns the value of a key in the window that begins at start. ok is false if there is none.
 func (r WindowRows[K, V]) Get(ctx context.Context, key K, start time.Time, options ...Option) (value V, ok bool, err error) {
 	for row, err := range r.Fetch(ctx, key, start, start, options...) {
 		return row.Value, err == nil, err
@@ -41,14 +41,14 @@ func (r WindowRows[K, V]) Get(ctx context.Context, key K, start time.Time, optio
 	return value, false, nil
 }
 
-// SessionRows is a table of sessions, as its application is asked for it. Its methods may be called concurrently.
-// Times are those that sessions touch: a session is among them if it ends at from or later and starts at to or
-// earlier. The zero time leaves an end open. W, in the rows, is a [window.SessionKey] of K.
+// SessionRows queries a table of sessions. It is safe for concurrent use. A time range selects the sessions that
+// overlap it: those that end at from or later and start at to or earlier. The zero time leaves an end open. In the
+// method signatures, W is a [window.SessionKey] of K.
 type SessionRows[K, V any] struct {
 	timedRows[K, window.SessionKey[K], V]
 }
 
-// Sessions asks app for an aggregation over sessions.
+// Sessions returns the query handle of an aggregation over sessions.
 func Sessions[K, V any](app *processor.App, t *ktable.KTable[window.SessionKey[K], V]) SessionRows[K, V] {
 	s, codec := sourceOf[*state.SessionStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
 	return SessionRows[K, V]{timedRows[K, window.SessionKey[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.SessionKey[K], V], err error) {
@@ -65,7 +65,7 @@ type timedRows[K, W, V any] struct {
 	decode func(place, value []byte, timestamp int64) (Row[W, V], error)
 }
 
-// Fetch gives the windows or sessions of a key, in the order of their times.
+// Fetch yields the windows or sessions of one key, ordered by time.
 func (r timedRows[K, W, V]) Fetch(ctx context.Context, key K, from, to time.Time, options ...Option) iter.Seq2[Row[W, V], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) {
 		w, err := r.between(opt.Some(key), opt.Some(key), from, to)
@@ -74,8 +74,8 @@ func (r timedRows[K, W, V]) Fetch(ctx context.Context, key K, from, to time.Time
 	}, r.decode)
 }
 
-// Range gives those of the keys from one to another, both included, in the order of [Rows.Range], then of the
-// times. None leaves an end open.
+// Range yields the windows or sessions of a range of keys, both ends included, ordered by key as in [Rows.Range] and
+// then by time. An empty opt.V leaves that end open.
 func (r timedRows[K, W, V]) Range(ctx context.Context, first, last opt.V[K], from, to time.Time, options ...Option) iter.Seq2[Row[W, V], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) { return r.between(first, last, from, to) }, r.decode)
 }
@@ -85,8 +85,8 @@ func (r timedRows[K, W, V]) All(ctx context.Context, options ...Option) iter.Seq
 	return r.Range(ctx, opt.None[K](), opt.None[K](), time.Time{}, time.Time{}, options...)
 }
 
-// Watch gives what Range does, and then each change, until ctx ends. While somebody watches, commits come soon. What
-// expires goes without a change.
+// Watch yields the rows of Range and then every change to them, until ctx ends. While a watch is open, the application
+// commits early. The expiry of a row is not reported as a change.
 func (r timedRows[K, W, V]) Watch(ctx context.Context, first, last opt.V[K], from, to time.Time, options ...Option) iter.Seq2[Change[W, V], error] {
 	return watch(ctx, r.source, options, func() (wanted, error) { return r.between(first, last, from, to) }, r.decode)
 }

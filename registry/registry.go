@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package registry is a schema registry for Avro, Protobuf and JSON Schema, with the HTTP API that
-// Confluent's clients use. It keeps the schemas in a compacted topic of any Kafka cluster, in
-// Confluent's format. Several registries may serve one topic, and each of them takes changes.
+// Package registry is a schema registry for Avro, Protobuf and JSON Schema, with the HTTP API that Confluent's clients
+// use. It keeps the schemas in a compacted topic of any Kafka cluster, in Confluent's format. Several registries may
+// share one topic, and each of them accepts writes.
 //
 // docs/guide/registry.md is the manual.
 package registry
@@ -30,25 +30,25 @@ import (
 	"github.com/millrace/millrace/registry/internal/store"
 )
 
-// Config says where a registry keeps its schemas, and whom it answers. A comment begins with the field's default.
+// Config configures a registry's storage and HTTP server.
 type Config struct {
-	Brokers       []string  // host:port of brokers to begin with; needed unless ClientOptions name some
-	ClientOptions []kgo.Opt // none: TLS, SASL or a dialer for the brokers
+	Brokers       []string  // seed brokers, as host:port. Required, unless ClientOptions set them.
+	ClientOptions []kgo.Opt // TLS, SASL or a dialer for the brokers. Default: none.
 
-	Topic             string        // "_schemas": created if it is missing
-	ReplicationFactor int16         // 3, or what a smaller cluster allows: of a new topic
-	Compatibility     string        // "BACKWARD": the level where no config sets one
-	Timeout           time.Duration // 30s: how long the start or a change waits for the cluster
+	Topic             string        // holds the schemas; created if missing. Default: "_schemas".
+	ReplicationFactor int16         // of a new Topic. Default: 3, or less on a smaller cluster.
+	Compatibility     string        // the level that applies unless the API sets one. Default: "BACKWARD".
+	Timeout           time.Duration // how long the start or a write waits for the cluster. Default: 30s.
 
-	// Listen is the TCP address of the API. Without a host it is one of 127.0.0.1, and port 0 is a free one.
-	// If it is empty, the registry answers only as an [http.Handler].
+	// Listen is the TCP address of the API. An empty host means 127.0.0.1, and port 0 picks a free port. Default: none;
+	// the registry serves only as an [http.Handler].
 	Listen string
-	TLS    *tls.Config // none: encrypts Listen
+	TLS    *tls.Config // encrypts the connections to Listen. Default: no encryption.
 
-	User, Password string // none: clients must send them by basic authentication
+	User, Password string // credentials for basic authentication. Default: no authentication.
 
-	Logger  *slog.Logger          // slog.Default()
-	Metrics prometheus.Registerer // none
+	Logger  *slog.Logger          // Default: slog.Default().
+	Metrics prometheus.Registerer // Default: no metrics.
 }
 
 func (c *Config) complete() (err error) {
@@ -91,7 +91,7 @@ type Registry struct {
 	largeTurn chan struct{} // held by a request with a large body
 }
 
-// Open reads the topic and begins to serve. ctx bounds only the start.
+// Open reads the schemas topic and starts serving. ctx bounds only the start.
 func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	r := &Registry{cfg: cfg, largeTurn: make(chan struct{}, 1)}
 	if err := r.open(ctx); err != nil {
@@ -141,8 +141,8 @@ func (r *Registry) listen() error {
 // URL returns the address to give to clients, or "" without Config.Listen.
 func (r *Registry) URL() string { return r.url }
 
-// Health returns an error if the registry must be restarted to take changes again, because its topic was
-// truncated or created anew. A cluster that is out of reach is no such error.
+// Health returns an error if the registry must be restarted before it accepts writes again, because its topic was
+// truncated or recreated. An unreachable cluster does not cause an error.
 func (r *Registry) Health() error {
 	if err := r.store.Behind(); errors.Is(err, topicreader.ErrLost) {
 		return err
@@ -150,7 +150,7 @@ func (r *Registry) Health() error {
 	return nil
 }
 
-// Close stops the registry. Requests under way get two seconds to end.
+// Close stops the registry. Requests in flight get two seconds to finish.
 func (r *Registry) Close() (err error) {
 	r.closing.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)

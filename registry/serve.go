@@ -26,7 +26,7 @@ const (
 	largeBodyBytes = 256 << 10
 )
 
-// ServeHTTP answers a request of the API.
+// ServeHTTP serves the registry's HTTP API.
 func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	began, pattern, status := time.Now(), "other", http.StatusOK
 	var body []byte

@@ -1,23 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package change is the form in which sources tell of a database's changes, and in which sinks recognise them. A
-// record's key is a JSON object with the columns of the primary key, or null if the table has none. Its value is an
-// [Event], which is Debezium's envelope without a schema, and with the table's columns.
+// Package change defines the change-data-capture events that database sources write and sinks recognise. A record's key
+// is a JSON object with the primary-key columns, or null if the table has no primary key. Its value is an [Event]:
+// Debezium's envelope without a schema, plus the table's columns.
 //
-// A deletion is followed by a tombstone. A change of the key is a deletion of the old row and a creation of the new
-// one. A truncation is an event without a key or a row, in every partition of the topic.
+// A deletion is followed by a tombstone. A change of the primary key is a deletion of the old row and a creation of the
+// new row. A truncation is an event without a key or row, written to every partition of the topic.
 //
-// A table's snapshot is a truncation marked [SnapshotFirst], then its rows, and then a [SnapshotEnd] in every partition,
-// with no change between them. An interrupted snapshot has no end, and begins again. A consumer may empty its copy at
-// the truncation and ignore the end. Or it keeps the copy, lets rows replace rows, and removes the others at the end.
+// A table's snapshot consists of a truncation marked [SnapshotFirst], the rows, and a [SnapshotEnd] in every partition,
+// with no changes in between. An interrupted snapshot has no end and starts again. A consumer may clear its copy at the
+// truncation and ignore the end. Alternatively it may keep its copy, overwrite rows as they arrive, and delete the
+// remaining rows at the end.
 package change
 
 import "encoding/json"
 
-// An Op is what has happened.
+// An Op is the kind of a change.
 type Op string
 
-// The operations, with Debezium's letters. It has none for the end of a snapshot.
+// The operations, with Debezium's letters. Debezium has no equivalent of SnapshotEnd.
 const (
 	Read     Op = "r" // a row of a snapshot
 	Create   Op = "c"
@@ -28,23 +29,23 @@ const (
 	SnapshotEnd Op = "e" // like a truncation, it has neither a key nor a row
 )
 
-// The values of [Origin.Snapshot] in the events around a snapshot's rows.
+// The values of [Origin.Snapshot] in the events that enclose a snapshot's rows.
 const (
-	SnapshotFirst      = "first"      // of the truncation that begins it
-	SnapshotLast       = "last"       // of its end, if it had all rows
-	SnapshotIncomplete = "incomplete" // of its end, if rows were rejected: a row that it lacks may still exist
+	SnapshotFirst      = "first"      // in the truncation that starts the snapshot
+	SnapshotLast       = "last"       // in the end event of a complete snapshot
+	SnapshotIncomplete = "incomplete" // in the end event if rows were rejected: a missing row may still exist
 )
 
 // An Event is one change of a table.
 type Event struct {
-	// Before and After are rows, JSON objects by column name, or null. Before has at least the key of a row that is
-	// deleted, and all columns if the table has no key. A column that After lacks has not changed.
+	// Before and After are rows, as JSON objects keyed by column name, or null. For a deletion, Before has at least the
+	// key columns, or all columns if the table has no key. A column missing from After has not changed.
 	Before json.RawMessage `json:"before"`
 	After  json.RawMessage `json:"after"`
 	Source Origin          `json:"source"`
 	Op     Op              `json:"op"`
 	Time   int64           `json:"ts_ms"` // when the connector read it, ms since the Unix epoch
-	// Columns are those of the table at the time of the change. Debezium's events have none.
+	// Columns describes the table at the time of the change. Debezium's events lack it.
 	Columns []Column `json:"columns,omitempty"`
 }
 
@@ -65,28 +66,29 @@ type Origin struct {
 	GTID string `json:"gtid,omitempty"` // MySQL
 }
 
-// FromDebezium reports whether Debezium has written an event: its "source" has a version, which an [Origin] lacks.
-// source returns the JSON of one of that object's fields, or nil.
+// FromDebezium reports whether Debezium wrote an event. Debezium's "source" object has a version field, which an
+// [Origin] lacks. The function source returns the JSON of one field of that object, or nil.
 func FromDebezium[V ~[]byte](source func(name string) V) bool { return source("version") != nil }
 
 // A Column describes a column of a table.
 type Column struct {
 	Name   string `json:"name"`
 	Type   Type   `json:"type"`
-	Native string `json:"native,omitempty"` // the type as the source's database writes it: "numeric(12,2)"
+	Native string `json:"native,omitempty"` // the type's name in the source database: "numeric(12,2)"
 	Key    bool   `json:"key,omitempty"`    // it is part of the primary key
 }
 
 // A Type says how a column's values are written in JSON. NULL is null.
 type Type string
 
-// The types. A value that its form can't hold, such as NaN or a zero date, is a string in the database's spelling.
+// The column types. A value that the JSON form cannot represent, such as NaN or a zero date, is a string in the
+// database's notation.
 const (
 	Bool      Type = "bool"
 	Int       Type = "int"       // a number with all its digits, also beyond 53 bits
 	Float     Type = "float"     // a number
 	Decimal   Type = "decimal"   // a number with all its digits
-	Text      Type = "text"      // a string; also any type that has no other form, in the database's spelling
+	Text      Type = "text"      // a string; also any type not listed here, in the database's notation
 	Bytes     Type = "bytes"     // a string in base64
 	JSON      Type = "json"      // a string that holds the document, so that JSON's null differs from NULL
 	Date      Type = "date"      // "2024-02-29"
@@ -95,7 +97,7 @@ const (
 	Instant   Type = "instant"   // "2024-02-29T23:59:59.123456Z", in UTC
 )
 
-// What Debezium writes for a large value that has not changed, as JSON: in a column of text, and in one of bytes.
+// Debezium's placeholders for a large unchanged value, as JSON, in a text column and in a bytes column.
 const (
 	UnavailableText  = `"__debezium_unavailable_value"`
 	UnavailableBytes = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`

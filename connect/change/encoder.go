@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// An Encoder sends the events of a source. It allocates nothing per event. Each row that it gets must have as many
-// values as its table has columns.
+// An Encoder encodes and sends the events of a source, without allocating per event. Each row must have one value per
+// column of its table.
 type Encoder struct {
 	out        connect.Output
 	origin     Origin
@@ -29,8 +29,7 @@ func NewEncoder(out connect.Output) *Encoder {
 	return e
 }
 
-// At says where and when the following events happened. Of the origin it takes Time, Snapshot ("" is "false") and the
-// position in the log.
+// At sets the origin of the following events. It uses only Time, Snapshot ("" means "false") and the log position.
 func (e *Encoder) At(o Origin) {
 	e.origin = o
 	p := strconv.AppendInt(append(e.place[:0], `,"ts_ms":`...), o.Time, 10)
@@ -46,8 +45,8 @@ func (e *Encoder) Read(t *Table, row *Row) error { return e.send(t, Read, nil, r
 // Create sends a new row.
 func (e *Encoder) Create(t *Table, row *Row) error { return e.send(t, Create, nil, row, row) }
 
-// Update sends a changed row. before may be nil if the table has a key, and it has not changed. If it has, Update sends
-// a deletion and a creation, and after should have all columns.
+// Update sends a changed row. before may be nil if the table has a key and the key is unchanged. If the key has
+// changed, Update sends a deletion and a creation, and after should have all columns.
 func (e *Encoder) Update(t *Table, before, after *Row) error {
 	if !t.KeyChanged(before, after) {
 		return e.send(t, Update, before, after, after)
@@ -98,8 +97,8 @@ func (e *Encoder) rejections() int64 {
 	return 0
 }
 
-// Truncate sends a truncation to every partition. Two truncations of a topic differ in their time, so that a consumer
-// can match the copies of each.
+// Truncate sends a truncation to every partition. Each truncation of a topic has a distinct time, so that a consumer
+// can match its copies across partitions.
 func (e *Encoder) Truncate(t *Table) error {
 	e.now = max(e.now, e.truncated[t.Topic]+1)
 	value := e.encode(t, Truncate, nil, nil)

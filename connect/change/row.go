@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// A Row holds the values of a row as JSON. Each method but Reset adds the value of the table's next column, and keeps
-// none of its argument. A Row that is reused allocates nothing.
+// A Row holds the values of a row as JSON. Each method except Reset and Value appends the value of the table's next
+// column, and does not retain its argument. A reused Row does not allocate.
 type Row struct {
 	text []byte
 	ends []int
@@ -18,7 +18,7 @@ type Row struct {
 // Reset empties the row.
 func (r *Row) Reset() { r.text, r.ends = r.text[:0], r.ends[:0] }
 
-// Absent adds a column whose value is not known. Events leave it out.
+// Absent adds a column whose value is unknown. Events omit it.
 func (r *Row) Absent() { r.end(r.text) }
 
 // Null adds NULL.
@@ -33,7 +33,7 @@ func (r *Row) Int(v int64) { r.end(strconv.AppendInt(r.text, v, 10)) }
 // Raw adds a value that is valid JSON already.
 func (r *Row) Raw(value []byte) { r.end(append(r.text, value...)) }
 
-// Number adds a number with the digits of text. If text is not a number of JSON, such as NaN, it is added as a string.
+// Number adds text as a number. If text is not a valid JSON number, such as NaN, it is added as a string.
 func (r *Row) Number(text []byte) {
 	if isNumber(text) {
 		r.Raw(text)
@@ -50,7 +50,7 @@ func (r *Row) Bytes(data []byte) {
 	r.end(append(base64.StdEncoding.AppendEncode(append(r.text, '"'), data), '"'))
 }
 
-// Value returns the JSON of column i, until the row is reset. It is empty if the column is absent.
+// Value returns the JSON of column i, which is valid until Reset. It is empty if the column is absent.
 func (r *Row) Value(i int) []byte {
 	if i == 0 {
 		return r.text[:r.ends[0]]

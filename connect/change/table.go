@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A Table holds what all events of a table share, encoded once. Make a new one when the columns change.
+// A Table holds the pre-encoded parts that all events of a table share. Create a new one when the columns change.
 type Table struct {
 	Topic string
 
@@ -21,8 +21,8 @@ type Table struct {
 	columns []byte   // the end of an event
 }
 
-// NewTable prepares the events of a table. Of the origin it takes Connector, Name, Database, Schema and Table. The topic
-// is name.schema.table, or name.database.table if there is no schema.
+// NewTable returns a Table. From the origin it uses Connector, Name, Database, Schema and Table. The topic is
+// name.schema.table, or name.database.table if there is no schema.
 func NewTable(of Origin, columns []Column) *Table {
 	t := &Table{Topic: Topic(of.Name, of.Database, of.Table)}
 	t.source = appendQuote([]byte(`,"source":{"connector":`), of.Connector)
@@ -82,8 +82,8 @@ func (t *Table) appendRow(dst []byte, r *Row, columns []int) []byte {
 
 const maxTopic = 249
 
-// Topic returns prefix.schema.table. In the schema and the table, all characters but ASCII letters, digits, "_" and "-"
-// become "_". A name that was changed or cut ends in "-" and a checksum, so that two tables don't share a topic.
+// Topic returns prefix.schema.table. In schema and table, every character except ASCII letters, digits, "_" and "-"
+// becomes "_". A changed or truncated name gets "-" and a checksum appended, so that two tables never share a topic.
 func Topic(prefix, schema, table string) string {
 	plain := func(r rune) rune {
 		if r == '-' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package convert has the converters of Kafka Connect and Confluent, by their names and with their options.
+// Package convert provides the converters of Kafka Connect and Confluent, with the same names and options.
 //
-// A converter stands between a topic's bytes and the JSON or text that connectors and transforms work on. A null stays
-// a null. The converters are chosen by name in a connector's config. docs/guide/connectors/transforms.md is the manual.
+// A converter translates between a topic's bytes and the JSON or text that connectors and transforms work on. Nulls
+// stay null. A connector's config selects converters by name. docs/guide/connectors/transforms.md is the manual.
 package convert
 
 import (

@@ -9,10 +9,11 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// Plugins returns the connectors named "file", and as "filestream" those of Kafka Connect.
+// Plugins returns the "file" source and sink, and the "filestream" connectors, which are compatible with Kafka
+// Connect's.
 func Plugins() connect.Plugins { return PluginsWith(nil) }
 
-// PluginsWith returns [Plugins] whose sink can write Parquet.
+// PluginsWith is like [Plugins], with a sink that can write Parquet.
 func PluginsWith(parquet Parquet) connect.Plugins {
 	const java = "org.apache.kafka.connect.file."
 	return connect.Plugins{

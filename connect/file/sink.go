@@ -27,8 +27,8 @@ type Layout = fileopt.Layout
 // Parquet encodes Parquet files. The type Format of package connect/s3/parquet implements it.
 type Parquet = fileopt.Parquet
 
-// A Sink writes the values of records, each once. It appends them to one file, or fills a folder with files that never
-// change. Its tasks must see the same file system.
+// A Sink writes each record's value exactly once. It appends to one file, or fills a directory with immutable files.
+// All its tasks must see the same file system.
 type Sink struct {
 	Path      string   `connect:"path,required" alias:"file" doc:"The file, which is made or appended to. With a slash at its end, or for Parquet, a folder."`
 	Format    string   `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,parquet" doc:"The format; auto goes by the ending of the file's name, and is jsonl for a folder."`
@@ -37,7 +37,7 @@ type Sink struct {
 	Formulas  bool     `connect:"csv.formulas" doc:"Write text such as =1+1 as it is, without the apostrophe that keeps a spreadsheet from running it."`
 	Layout
 
-	// Parquet is needed for the format of that name.
+	// Parquet is required for the format "parquet".
 	Parquet Parquet
 
 	disk vfs.FS // nil is the real one
@@ -49,7 +49,7 @@ func (s Sink) toFolder() bool {
 
 func (s Sink) gzipped() bool { return strings.EqualFold(filepath.Ext(s.Path), ".gz") }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Sink) Check() error {
 	if s.toFolder() {
 		return s.checkFolder()
@@ -81,7 +81,7 @@ func (s Sink) checkFolder() error {
 	return objects.Check(s.Format, s.Layout)
 }
 
-// FlushInterval returns Interval for a folder, since each flush ends all its files.
+// FlushInterval returns Interval when the sink writes to a directory, because each flush closes all open files.
 func (s Sink) FlushInterval() time.Duration {
 	if s.toFolder() {
 		return s.Interval

@@ -2,8 +2,8 @@
 
 // Package file connects topics with files of lines, CSV and JSON.
 //
-// [Source] sends each record of a file, a folder or a pattern once, also when files grow, are rotated or are read again
-// later. [Sink] writes each record once, also through kill -9.
+// [Source] sends each record of a file, directory or glob pattern exactly once, even when files grow, are rotated or
+// are read again later. [Sink] writes each record exactly once, even after kill -9.
 //
 // docs/guide/connectors/files.md is the manual.
 package file
@@ -27,7 +27,7 @@ import (
 // Reading holds the options for parsing files. See [fileopt.Reading] for its fields.
 type Reading = fileopt.Reading
 
-// A Source reads files. A line is sent as it is, a row of CSV as a JSON object.
+// A Source reads files. It sends a line unchanged, and a CSV row as a JSON object.
 type Source struct {
 	Path   string `connect:"path,required" alias:"file" doc:"A file, a folder, a pattern such as logs/*.log, or - for standard input."`
 	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json" doc:"The format; auto goes by the ending of each file's name."`
@@ -40,7 +40,7 @@ type Source struct {
 	birth func(*os.File, fs.FileInfo) int64 // nil is the file system's
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Source) Check() error {
 	return formats.Check(s.Format, s.Reading)
 }

@@ -44,7 +44,7 @@ type Source struct {
 	LockTimeout  time.Duration `connect:"snapshot.lock.timeout.ms" default:"10s" doc:"How long to wait for the lock of a table."`
 	Timeout      time.Duration `connect:"database.timeout.ms" alias:"connect.timeout.ms" default:"1m" doc:"How long the server may be silent."`
 
-	// Configs of Debezium have these.
+	// These options are accepted for compatibility with Debezium configs.
 	History       map[string]string `connect:"schema.history.internal" doc:"No effect: the columns are kept with the offsets."`
 	SchemaChanges bool              `connect:"include.schema.changes" doc:"No effect: each event has its table's columns."`
 }
@@ -62,7 +62,7 @@ func Plugins() connect.Plugins {
 // MaxTasks returns 1: a server has one binary log.
 func (Source) MaxTasks() int { return 1 }
 
-// Check returns all that is wrong with the options. It does not connect.
+// Check validates the options without connecting.
 func (s Source) Check() error {
 	to, addressErr := s.address()
 	_, filterErr := s.newFilter(to.database)
@@ -79,7 +79,7 @@ func (s Source) Check() error {
 	return errors.Join(errs...)
 }
 
-// Read sends the snapshots that are due, and then changes until ctx ends.
+// Read sends the pending snapshots, and then changes until ctx ends.
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	s, err := connect.Complete(s)
 	if err != nil {

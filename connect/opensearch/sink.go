@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package opensearch writes records to OpenSearch or Elasticsearch as documents, by the _bulk API that both have.
+// Package opensearch writes records to OpenSearch or Elasticsearch as documents, through the _bulk API.
 //
-// A document's id comes from the record's key, and its version is the record's offset. So a record that comes again, or
-// from a task that has lost its partition, changes nothing. docs/guide/connectors/opensearch.md is the manual.
+// A document's id comes from the record's key, and its version is the record's offset. A redelivered record, or a late
+// write by a task that has lost its partition, therefore changes nothing. docs/guide/connectors/opensearch.md is the
+// manual.
 package opensearch
 
 import (
@@ -17,7 +18,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// Plugins returns the sink "opensearch", which is also "elasticsearch".
+// Plugins returns the sink "opensearch", which has the alias "elasticsearch".
 func Plugins() connect.Plugins {
 	return connect.Plugins{{
 		Name: "opensearch", Aliases: []string{"elasticsearch", "elasticsearch-sink"},
@@ -28,7 +29,8 @@ func Plugins() connect.Plugins {
 // Client holds the authentication, TLS, timeout and retry options of requests. See [httpopt.Client] for its fields.
 type Client = httpopt.Client
 
-// A Sink keeps an index equal to a topic: the last value of each key, or the rows of a table whose changes the topic has.
+// A Sink keeps an index in sync with a topic. The index holds the last value of each key or, for a topic of change
+// events, the rows of the table.
 type Sink struct {
 	URLs       []string `connect:"url,required" alias:"connection.url" doc:"The addresses of nodes. The next is asked when one fails."`
 	Index      string   `connect:"index" default:"${topic}" doc:"The index, alias or data stream. ${topic} is the topic in lower case."`
@@ -42,7 +44,7 @@ type Sink struct {
 	Client
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Sink) Check() error {
 	for _, text := range s.URLs {
 		u, err := httpclient.ParseURL(text)

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// Preview sends the snapshots that a first start would send, for a dry run. It makes no slot and no publication, and
+// Preview sends the snapshots that a first start would send, for a dry run. It creates no slot or publication, and
 // alters no table.
 func (s Source) Preview(ctx context.Context, task *connect.Task, out connect.Output) error {
 	return s.with(ctx, task, out, (*capture).preview)

@@ -75,7 +75,7 @@ var (
 	validSlot   = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
 )
 
-// Check reports what is wrong with the options.
+// Check validates the options.
 func (s Source) Check() error {
 	_, badConfig := s.config()
 	_, badFilter := s.filter()

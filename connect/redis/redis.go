@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package redis connects topics with Redis. [Sink] writes strings, hashes, streams and lists, and [Source] reads
-// streams. Each record takes effect once. Neither works with Redis Cluster.
+// streams. Each record takes effect exactly once. Redis Cluster is not supported.
 //
 // docs/guide/connectors/redis.md is the manual.
 package redis

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// Sink writes records to Redis, and their offsets with them.
+// Sink writes records to Redis, together with their offsets.
 type Sink struct {
 	URL         string        `connect:"url,required,secret" alias:"redis.uri" doc:"redis://user:password@host:6379/0, rediss:// for TLS, or unix:///path."`
 	Password    string        `connect:"password,secret" alias:"redis.password" doc:"Replaces the password of the URL."`
@@ -25,7 +25,7 @@ type Sink struct {
 	Truncations string        `connect:"truncations" default:"apply" oneof:"apply,ignore" doc:"Whether a truncation, and the end of a snapshot, deletes the strings or hashes that change events have written."`
 }
 
-// Check reports what is wrong with the options.
+// Check validates the options.
 func (s Sink) Check() error {
 	switch {
 	case s.TTL < 0, 0 < s.TTL && s.TTL < time.Millisecond:

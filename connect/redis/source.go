@@ -27,7 +27,7 @@ type Source struct {
 	Gaps       string   `connect:"gaps" default:"fail" oneof:"fail,warn" doc:"What happens if entries were removed before they were read."`
 }
 
-// Check reports what is wrong with the options.
+// Check validates the options.
 func (s Source) Check() error {
 	if len(slices.Compact(slices.Sorted(slices.Values(s.Streams)))) < len(s.Streams) {
 		return errors.New("streams: one is named twice")

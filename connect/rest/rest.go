@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rest gives a worker the HTTP API of Kafka Connect, so that its consoles, operators and scripts work. Any
-// worker of a group answers all requests.
+// Package rest serves the HTTP API of Kafka Connect for a worker, so that consoles, Kubernetes operators and scripts
+// written for Kafka Connect work. Any worker of a group can serve any request.
 //
-// Whoever can change connectors can read and write what the worker's process can: its files, its environment, and the
-// hosts of its network.
+// Anyone who can change connectors has the access of the worker's process: to its files, its environment and the hosts
+// on its network.
 package rest
 
 import (
@@ -27,15 +27,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Config says whom the API answers. The comment of a field begins with its default.
+// Config configures the API.
 type Config struct {
-	User, Password string // none: clients must send them by basic authentication, except for /health
-	// AnyHost is false: without a password or TLS, a request to the loopback interface must name it, which a page of
-	// another site can't. A proxy on the same machine needs true.
+	User, Password string // credentials for basic authentication, except of /health. Default: none.
+	// AnyHost accepts any Host header. Otherwise, without a password or TLS, a request that arrives on the loopback
+	// interface must have a loopback Host, which keeps out web pages of other sites (DNS rebinding). Set it behind a
+	// proxy on the same machine. Default: false.
 	AnyHost bool
-	Timeout time.Duration  // 30s: how long a request waits for the cluster
-	Level   *slog.LevelVar // none: the level of the worker's log, for /admin/loggers
-	Logger  *slog.Logger   // slog.Default()
+	Timeout time.Duration  // how long a request waits for the cluster. Default: 30s.
+	Level   *slog.LevelVar // the worker's log level, for /admin/loggers. Default: none.
+	Logger  *slog.Logger   // Default: slog.Default().
 }
 
 const maxBodyBytes = 4 << 20

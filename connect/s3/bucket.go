@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package s3 connects topics with storage that has the API of Amazon S3.
+// Package s3 connects topics with S3-compatible object storage.
 //
-// [Sink] writes objects of Parquet or JSON lines, each record once. [Source] reads the objects under a prefix, each once.
+// [Sink] writes each record exactly once, to objects of Parquet or JSON lines. [Source] reads each object under a
+// prefix exactly once.
 //
 // docs/guide/connectors/s3.md is the manual.
 package s3
@@ -34,7 +35,7 @@ func Plugins() connect.Plugins {
 	}
 }
 
-// A Location says where objects are, and who may reach them.
+// A Location holds the address of the objects and the credentials to access them.
 type Location struct {
 	Bucket       string `connect:"bucket,required" alias:"s3.bucket.name" doc:"The bucket, which must exist."`
 	Prefix       string `connect:"prefix" alias:"topics.dir" doc:"The beginning of the objects' names."`

@@ -17,7 +17,7 @@ import (
 // Layout holds the options for compression, directories and file rotation. See [fileopt.Layout] for its fields.
 type Layout = fileopt.Layout
 
-// A Sink writes the values of records to objects, each once, and keeps its offsets in the bucket.
+// A Sink writes each record's value to an object exactly once, and stores its offsets in the bucket.
 type Sink struct {
 	Location
 	Format string `connect:"format" default:"jsonl" oneof:"jsonl,parquet" doc:"The format of the objects."`
@@ -25,10 +25,10 @@ type Sink struct {
 	Unfenced bool `connect:"unfenced" doc:"Write without If-Match, for servers that refuse it. Then a task that has lost a partition may write records twice."`
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Sink) Check() error { return errors.Join(s.check(), objects.Check(s.Format, s.Layout)) }
 
-// FlushInterval returns Interval, since each flush ends all objects.
+// FlushInterval returns Interval, because each flush closes all open objects.
 func (s Sink) FlushInterval() time.Duration { return s.Interval }
 
 // Open implements [connect.SinkConnector].

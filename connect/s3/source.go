@@ -31,7 +31,7 @@ type Source struct {
 	Poll   time.Duration `connect:"poll.interval.ms" default:"30s" doc:"The pause between two listings, when following."`
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Source) Check() error { return errors.Join(s.check(), formats.Check(s.Format, s.Reading)) }
 
 // A place is how far an object was read. Of Parquet, Line counts the rows.

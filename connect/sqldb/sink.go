@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sqldb writes topics to the tables of any database that has a driver for database/sql. It imports no driver.
+// Package sqldb writes topics to the tables of any database that has a database/sql driver. It imports no driver.
 //
-// Flat JSON rows are inserted, or upserted by their keys. Change events (package connect/change, or Debezium's) keep a
-// table equal to its original. Offsets are kept in the database, in the transaction that writes the rows, so each
-// record takes effect once.
+// Flat JSON rows are inserted, or upserted by key. Change events (of package connect/change, or Debezium's) keep a
+// table in sync with its original. Offsets are stored in the database, in the transaction that writes the rows, so each
+// record takes effect exactly once.
 //
 // docs/guide/connectors/sql.md is the manual.
 package sqldb
@@ -28,8 +28,8 @@ func Plugins() connect.Plugins {
 
 // Sink writes each topic to a table. It needs URL or DB.
 type Sink struct {
-	// DB is the program's own pool, in place of URL. The sink does not close it. With MySQL each task keeps one of
-	// its connections.
+	// DB is the program's own connection pool, used instead of URL. The sink does not close it. With MySQL, each task
+	// holds one of its connections.
 	DB *sql.DB
 
 	URL         string   `connect:"url,secret" alias:"connection.url" doc:"postgres://user@host/db, mysql://user@host/db or sqlite:path. With driver, that driver's data source name."`
@@ -50,7 +50,7 @@ type Sink struct {
 	Offsets     string   `connect:"offsets.table" default:"millrace_offsets" doc:"The table, or schema.table, in which the sink keeps its offsets."`
 }
 
-// Check reports what is wrong with the options.
+// Check validates the options.
 func (s Sink) Check() error {
 	switch {
 	case s.DB == nil && s.URL == "":
@@ -85,7 +85,7 @@ func (s Sink) MaxTasks() int {
 
 const openTimeout = time.Minute
 
-// Open connects, and creates the table of offsets if it is missing. The writer is a [connect.Resumer].
+// Open connects, and creates the offsets table if it is missing. The writer is a [connect.Resumer].
 func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, error) {
 	s, err := connect.Complete(s)
 	if err != nil {

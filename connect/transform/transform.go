@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package transform has the transforms and predicates of Kafka Connect, by their names and with their options, and
+// Package transform provides the transforms and predicates of Kafka Connect, with the same names and options, and
 // Debezium's ExtractNewRecordState.
 //
-// They work on keys and values in JSON, without a schema. Fields keep their order and numbers their digits. A key or
-// value that is not JSON counts as a string, and a string that becomes a whole key or value is written without quotes.
+// They work on JSON keys and values, without a schema. They preserve the order of fields and the digits of numbers. A
+// key or value that is not JSON is treated as a string, and a string that becomes a whole key or value is written
+// without quotes.
 //
-// The transforms are chosen by name in a connector's config. docs/guide/connectors/transforms.md is the manual.
+// A connector's config selects transforms by name. docs/guide/connectors/transforms.md is the manual.
 package transform
 
 import (

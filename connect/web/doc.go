@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package web has the connectors for HTTP: [Source] listens for requests, [Poll] asks a URL at an interval, and [Sink]
-// sends requests. docs/guide/connectors/http.md is the manual.
+// Package web provides the HTTP connectors: [Source] listens for requests, [Poll] polls a URL, and [Sink] sends
+// requests. docs/guide/connectors/http.md is the manual.
 package web
 
 import (

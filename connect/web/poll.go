@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A Poll asks a URL at an interval, follows the pages of the answer, and makes a record of each item. A page is
-// committed together with the position after it. Fields are named with dots for nested ones: "data.orders".
+// A Poll requests a URL at an interval, follows the pagination of the response, and sends each item as a record. A page
+// is committed together with the position after it. Nested fields are named with dots, as in "data.orders".
 type Poll struct {
 	URL           string        `connect:"url,required" doc:"The address to ask by GET."`
 	Every         time.Duration `connect:"poll.interval.ms" default:"1m" doc:"The pause after the last page."`
@@ -38,7 +38,7 @@ type Poll struct {
 	Client
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (p Poll) Check() error {
 	_, err := httpclient.ParseURL(p.URL)
 	switch {
@@ -56,7 +56,7 @@ func (p Poll) Check() error {
 	return p.Client.Check()
 }
 
-// MaxTasks returns 1: pages follow each other.
+// MaxTasks returns 1: pages are read sequentially.
 func (Poll) MaxTasks() int { return 1 }
 
 // A position is where a Poll goes on.

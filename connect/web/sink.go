@@ -31,7 +31,7 @@ type Sink struct {
 	Client
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Sink) Check() error {
 	plain := strings.NewReplacer("${topic}", "%2F", "${key}", "%2F").Replace(s.URL) // which no host may have
 	u, err := httpclient.ParseURL(plain)

@@ -21,14 +21,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// A Source listens for POST and PUT requests, and turns their bodies into records. It answers 200 once all records of a
-// request are committed. Requests that arrive during a commit share the next one.
+// A Source listens for POST and PUT requests, and turns their bodies into records. It responds with 200 once all
+// records of a request are committed. Requests that arrive during a commit share the next one.
 type Source struct {
 	Listen   string `connect:"listen,required" doc:"HOST:PORT. Without a host, the loopback interface."`
 	Path     string `connect:"path" doc:"The only path that is served. By default, all are."`
 	Format   string `connect:"format" default:"auto" oneof:"auto,json,jsonl,lines,whole" doc:"How a body is divided into records. auto goes by its Content-Type."`
 	KeyField string `connect:"key.field" doc:"The field of a JSON record that is its key, with dots for nested ones."`
-	// KeyHeader serves for records that lack KeyField.
+	// KeyHeader supplies the key of records that lack KeyField.
 	KeyHeader   string   `connect:"key.header" doc:"The header of a request that is the key of its records."`
 	CopyHeaders []string `connect:"copy.headers" doc:"Headers of a request that its records get."`
 
@@ -44,7 +44,7 @@ type Source struct {
 	Timeout         time.Duration `connect:"request.timeout.ms" default:"1m" doc:"How long a client may take to send a request, and to read the answer."`
 }
 
-// Check returns what is wrong with the options.
+// Check validates the options.
 func (s Source) Check() error {
 	_, err := s.address()
 	switch {
@@ -67,7 +67,7 @@ func (s Source) Check() error {
 // MaxTasks returns 1: an address has one listener.
 func (Source) MaxTasks() int { return 1 }
 
-// Consumes returns true: a client that gets an answer never sends its data again, so a dry run must not start the source.
+// Consumes returns true: a client never resends data that was acknowledged, so a dry run must not start the source.
 func (Source) Consumes() bool { return true }
 
 func (s Source) address() (string, error) {

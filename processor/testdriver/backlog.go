@@ -13,14 +13,14 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Load puts records into an input topic without processing them: they are a backlog for [Driver.Run]. Each goes to the
-// partition of its key, and those without a key take turns.
+// Load appends records to an input topic without processing them, as a backlog for [Driver.Run]. Each record goes to
+// the partition of its key. Records without a key are distributed round-robin.
 func (d *Driver) Load[K, V any](in topic.Topic[K, V], records ...processor.Record[K, V]) {
 	d.tb.Helper()
 	d.LoadInto(in, task.AnyPartition, records...)
 }
 
-// LoadInto is [Driver.Load] into one partition, for a test of partitions that are quiet or lag.
+// LoadInto is like [Driver.Load] for one given partition. Use it to test idle or lagging partitions.
 func (d *Driver) LoadInto[K, V any](in topic.Topic[K, V], partition int32, records ...processor.Record[K, V]) {
 	d.tb.Helper()
 	d.loaded = true
@@ -33,7 +33,7 @@ func (d *Driver) LoadInto[K, V any](in topic.Topic[K, V], partition int32, recor
 	}
 }
 
-// LoadBytes is [Driver.Load] for the bytes of keys and values; nil is a null.
+// LoadBytes is like [Driver.Load] for encoded keys and values; nil means null.
 func (d *Driver) LoadBytes(in string, records ...processor.Record[[]byte, []byte]) {
 	d.tb.Helper()
 	d.loaded = true
@@ -64,17 +64,17 @@ func (d *Driver) load(topic string, partition int32, r processor.Record[[]byte, 
 	return nil
 }
 
-// Run processes all that was loaded. It always takes the partition whose next record has the oldest event time, and
-// processes that record with all that follows from it. On equal times tables go before streams; then topic and partition
-// decide. Global tables are read first. A failure ends the test.
+// Run processes all loaded records. It repeatedly picks the partition whose next record has the oldest event time, and
+// processes that record and all records derived from it. Ties go to tables before streams, then by topic and partition.
+// Global tables are read first. A failure ends the test.
 //
-// The methods that pipe a record, move a clock or commit call Run first.
+// The methods that pipe a record, advance a clock or commit call Run first.
 func (d *Driver) Run() {
 	d.tb.Helper()
 	d.check("process the backlog", d.TryRun())
 }
 
-// TryRun is [Driver.Run] for a test of failures: it returns them.
+// TryRun is like [Driver.Run], but returns a failure instead of ending the test.
 func (d *Driver) TryRun() error {
 	if err := d.drain(); err != nil {
 		return err

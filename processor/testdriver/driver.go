@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testdriver runs a topology in a test. There is no broker and no goroutine, the clock is turned by hand, and
-// outputs and stores can be looked at. A record that is piped in is processed with all that follows from it before the
-// call returns:
+// Package testdriver runs a topology in a test, without a broker or goroutines. The test advances the clock and
+// inspects outputs and stores. A piped record, and all records derived from it, are processed before the call returns:
 //
 //	d := testdriver.New(t, topology)
 //	d.Pipe(Lines, processor.Record[topic.NoKey, string]{Value: "to be"})
 //	r, ok := d.Read(Counts)
 //
-// Records that are loaded are a backlog, whose partitions are merged by event time:
+// Loaded records form a backlog, whose partitions are merged by event time:
 //
 //	d := testdriver.Partitioned(t, topology, 4)
 //	d.Load(Orders, orders...)
@@ -29,14 +28,14 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// TB is what the driver needs of a *testing.T or *testing.B.
+// TB is the part of *testing.T and *testing.B that the driver uses.
 type TB interface {
 	Helper()
 	Fatalf(format string, args ...any)
 	Cleanup(func())
 }
 
-// A Driver runs one topology. It belongs to one goroutine.
+// A Driver runs one topology. It is not safe for concurrent use.
 type Driver struct {
 	tb      TB
 	cfg     processor.Config
@@ -59,18 +58,20 @@ type Driver struct {
 	finished   bool
 }
 
-// New builds t's tasks, with one partition in every topic. What is wrong with the topology ends the test. Of a
-// configuration, if one is given, Trace, Interceptors and the policies for errors count, and the stores,
-// which are in memory without it; the caller closes those that it gives, and a later
-// driver goes on with what was committed to them. The driver
-// is closed by the test's Cleanup. Its time of day begins at 0. Until then, schema registries are replaced with memory.
+// New returns a driver for t, with one partition per topic. An invalid topology ends the test. The driver's wall clock
+// starts at 0. The test's Cleanup closes the driver; until then, in-memory schema registries replace the real ones.
+//
+// From the optional cfg, the driver uses only Trace, Interceptors, the error policies and Stores. Stores are in memory
+// by default. A caller that passes Stores must close them, and a later driver on the same Stores continues from their
+// committed state.
 func New(tb TB, t *processor.Topology, cfg ...processor.Config) *Driver {
 	tb.Helper()
 	return Partitioned(tb, t, 1, cfg...)
 }
 
-// Partitioned is [New] with so many partitions in each topic, and a task with its own stores for each partition. Keys are
-// placed as by the Java client. If there is more than one partition, repartition topics get as many as in an application.
+// Partitioned is like [New] with the given number of partitions per topic. Each partition gets a task with its own
+// stores. Keys are partitioned as by the Java client. With more than one partition, repartition topics get the same
+// partition counts as in a real application.
 func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processor.Config) *Driver {
 	tb.Helper()
 	d := &Driver{tb: tb, partitions: partitions, topics: map[string]*log{}, subs: map[*plan.Sub][]*task.Task{}, instant: plan.Instant{Time: plan.NoTime}}
@@ -191,8 +192,7 @@ func (d *Driver) check(doing string, err error) {
 	}
 }
 
-// Commit does what a commit of a running application does: results that wait
-// for it are sent on and processed.
+// Commit commits as a running application does: results that are held until a commit are emitted and processed.
 func (d *Driver) Commit() {
 	d.tb.Helper()
 	d.Run()
@@ -210,8 +210,8 @@ func commit(t *task.Task) error {
 	return t.Commit(sealed, func(state.Core) state.Header { return state.Header{} })
 }
 
-// ReadBytes gives the next record of a topic as bytes, false if there is none.
-// Each record of a topic is given once, by whichever Read.
+// ReadBytes returns the next record of a topic in encoded form, or false if there is none. All Read methods share one
+// position per topic, so each record is returned once.
 func (d *Driver) ReadBytes(out string) (processor.Record[[]byte, []byte], bool) {
 	d.tb.Helper()
 	d.pause()
@@ -224,8 +224,8 @@ func (d *Driver) ReadBytes(out string) (processor.Record[[]byte, []byte], bool) 
 	return processor.Record[[]byte, []byte]{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Headers: r.Headers}, true
 }
 
-// Read gives the next record of a topic, false if there is none. A null that K
-// or V cannot carry ends the test: read tombstones with a topic of opt.V values.
+// Read returns the next record of a topic, or false if there is none. A null that K or V cannot represent ends the
+// test. To read tombstones, use a topic with opt.V values.
 func (d *Driver) Read[K, V any](out topic.Topic[K, V]) (r processor.Record[K, V], ok bool) {
 	d.tb.Helper()
 	b, ok := d.ReadBytes(out.Name())
@@ -245,7 +245,7 @@ func (d *Driver) Read[K, V any](out topic.Topic[K, V]) (r processor.Record[K, V]
 	return r, true
 }
 
-// ReadAll gives all records of a topic that were not read yet.
+// ReadAll returns all unread records of a topic.
 func (d *Driver) ReadAll[K, V any](out topic.Topic[K, V]) []processor.Record[K, V] {
 	d.tb.Helper()
 	var all []processor.Record[K, V]
@@ -255,8 +255,7 @@ func (d *Driver) ReadAll[K, V any](out topic.Topic[K, V]) []processor.Record[K, 
 	return all
 }
 
-// Dropped gives the number of records that operators dropped by their rules, by
-// reason.
+// Dropped returns the number of records that operators have dropped, by reason.
 func (d *Driver) Dropped() map[string]int64 {
 	d.tb.Helper()
 	d.pause()

@@ -4,8 +4,7 @@ package testdriver
 
 import "fmt"
 
-// Panics is a TB for where there is no test, as in an example: it panics where a
-// test would fail.
+// Panics is a [TB] for use outside of a test, as in an example. It panics where a test would fail.
 //
 //	var tb testdriver.Panics
 //	defer tb.Done()
@@ -18,10 +17,10 @@ func (p *Panics) Helper() {}
 // Fatalf panics.
 func (p *Panics) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
-// Cleanup notes f for Done.
+// Cleanup registers f to be called by Done.
 func (p *Panics) Cleanup(f func()) { p.cleanups = append(p.cleanups, f) }
 
-// Done runs what was noted, the last first.
+// Done calls the registered functions in reverse order.
 func (p *Panics) Done() {
 	for len(p.cleanups) > 0 {
 		f := p.cleanups[len(p.cleanups)-1]

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Pipe puts a record into an input topic and processes it with all that follows
-// from it, through repartition topics too. A failure ends the test.
+// Pipe writes a record to an input topic and processes it and all records derived from it, including those that pass
+// through repartition topics. A failure ends the test.
 func (d *Driver) Pipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) {
 	d.tb.Helper()
 	if err := d.TryPipe(in, r); err != nil {
@@ -21,8 +21,7 @@ func (d *Driver) Pipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) 
 	}
 }
 
-// TryPipe is Pipe for a test of failures: it returns them. After one the
-// topology has failed and is of no more use.
+// TryPipe is like Pipe, but returns a failure instead of ending the test. After a failure the driver is unusable.
 func (d *Driver) TryPipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) error {
 	b, err := encode(in, r)
 	if err != nil {
@@ -31,7 +30,7 @@ func (d *Driver) TryPipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V
 	return d.PipeBytes(in.Name(), b)
 }
 
-// PipeBytes pipes a record as the bytes of its key and value; nil is a null.
+// PipeBytes is like TryPipe for an encoded key and value; nil means null.
 func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error {
 	to, err := d.wayInto(in)
 	if err == nil {

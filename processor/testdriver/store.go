@@ -11,7 +11,8 @@ type Entry[K, V any] struct {
 	Timestamp int64 // ms since the Unix epoch
 }
 
-// Get reads a key of a store, in the first partition that has it. The handle's types must be the store's.
+// Get returns the value of a key from the first partition of the store that has it. The handle's types must match the
+// store's.
 func (d *Driver) Get[K, V any](h state.KV[K, V], key K) (value V, ok bool) {
 	d.tb.Helper()
 	for _, s := range storesOf[*state.KeyValueStore[K, V]](d, h.Name()) {
@@ -36,7 +37,7 @@ func (d *Driver) All[K, V any](h state.KV[K, V]) (all []Entry[K, V]) {
 	return all
 }
 
-// AsOf reads what a key of a versioned store had at a time, in ms since the Unix epoch.
+// AsOf returns the version that a key of a versioned store had at a time, given in ms since the Unix epoch.
 func (d *Driver) AsOf[K, V any](h state.Versioned[K, V], key K, at int64) (v state.Version[V], ok bool) {
 	d.tb.Helper()
 	latest, past := storesOf[*state.KeyValueStore[K, V]](d, h.Latest().Name()), d.cores(h.Past().Name())
@@ -56,7 +57,7 @@ type WindowEntry[K, V any] struct {
 	Timestamp  int64
 }
 
-// AllWindows returns the rows of a window store, partition by partition, in the order of its All.
+// AllWindows returns the rows of a window store, partition by partition, in the order of the store's All method.
 func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
 	for _, s := range storesOf[*state.WindowStore[K, V]](d, h.Name()) {
@@ -68,7 +69,7 @@ func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) (all []WindowEntry[
 	return all
 }
 
-// AllSessions returns the rows of a session store, partition by partition, in the order of its All.
+// AllSessions returns the rows of a session store, partition by partition, in the order of the store's All method.
 func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
 	for _, s := range storesOf[*state.SessionStore[K, V]](d, h.Name()) {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// AdvanceWallClock lets the time of day pass, and runs what is due by it, each
-// punctuation once. The waits of Retry pass by themselves, those of RetryLater by this.
+// AdvanceWallClock advances the wall clock and fires the wall-clock timers that are due, each punctuation at most once.
+// It also advances the waits of RetryLater. The waits of Retry elapse without it.
 func (d *Driver) AdvanceWallClock(by time.Duration) {
 	d.tb.Helper()
 	d.Run()
@@ -31,11 +31,12 @@ func (d *Driver) AdvanceWallClock(by time.Duration) {
 	}
 }
 
-// AdvanceStreamTime moves the event time of all inputs to a time, in ms since the Unix epoch, without a record. Windows
-// close, joins and patterns stop waiting, rows expire and punctuations run, as far as they are due by then.
+// AdvanceStreamTime advances the event time of all inputs to a time, in ms since the Unix epoch, without a record.
+// Everything due by then happens: windows close, joins and patterns stop waiting, rows expire and punctuations run.
 //
-// Behind a step that sends its results later, time is earlier by as much as they can be delayed. So windows of a
-// minute that are sent on close are never late for an hourly sum of them, which closes a minute after its own end.
+// Downstream of an operator that delays its results, event time lags by the largest possible delay. For example,
+// one-minute windows that emit on close are never late for an hourly sum of them, because the hourly window closes one
+// minute after its own end.
 func (d *Driver) AdvanceStreamTime(to int64) {
 	d.tb.Helper()
 	d.check("advance stream time", plan.CheckTime(to))
@@ -51,9 +52,9 @@ func (d *Driver) AdvanceStreamTime(to int64) {
 	}
 }
 
-// Finish ends the input: all windows close, and all results that wait for event time or for a commit are sent on. Each
-// punctuation by stream time runs once more. Rows of tables stay, and what waits for the wall clock goes on waiting.
-// After Finish the driver takes no more records.
+// Finish ends the input: all windows close, and all results that wait for event time or for a commit are emitted. Each
+// stream-time punctuation runs once more. Table rows stay, and wall-clock timers do not fire. After Finish the driver
+// accepts no more records.
 func (d *Driver) Finish() {
 	d.tb.Helper()
 	d.Run()
@@ -111,8 +112,8 @@ func (d *Driver) inEachTask(n *plan.Node, doing string, run func(*task.Task) err
 	d.check(doing, d.drain())
 }
 
-// StreamTime is the highest time of the records that the tasks reading a topic have
-// seen, in ms since the Unix epoch, false before the first one.
+// StreamTime returns the highest record timestamp seen by the tasks that read a topic, in ms since the Unix epoch. ok
+// is false before the first record.
 func (d *Driver) StreamTime(in string) (ms int64, ok bool) {
 	for _, p := range d.log(in).inputs {
 		if at := p.task.StreamTime(); at != plan.NoTime {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topodiff tells what a new version of a program does to the stores and topics of the old one, before it is
-// deployed. It compares the descriptions of two topologies and needs no broker. "millrace topology diff" prints its
-// [Report], and [Check] guards a program in a test.
+// Package topodiff reports, before a deployment, how a new version of a program affects the stores and topics of the
+// old version. It compares the descriptions of two topologies and needs no broker. "millrace topology diff" prints the
+// [Report], and [Check] runs the comparison in a test.
 package topodiff
 
 import (
@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Check compares t with the description in a file, which the deployed version has printed with --describe=json. It
-// returns an error if something would be lost, or if t would be refused at its start.
+// Check compares t with the file named by deployed, which holds the --describe=json output of the deployed version. It
+// returns an error if state or records would be lost, or if t would fail to start.
 func Check(deployed string, t *processor.Topology) error {
 	f, err := os.Open(deployed)
 	if err != nil {
@@ -33,7 +33,7 @@ func Check(deployed string, t *processor.Topology) error {
 	return Compare(old, now).Err()
 }
 
-// Compare tells what happens when the program that now describes takes the place of the one that old describes.
+// Compare reports the effects of replacing the topology old with the topology now.
 func Compare(old, now *processor.Description) *Report {
 	c := comparison{old: index(old), now: index(now), detailed: old.Version > 0 && now.Version > 0}
 	c.resegmented = resegmented(c.old, c.now)

@@ -16,8 +16,7 @@ import (
 // maxBytes is the size of the largest description: one of about 200,000 steps.
 const maxBytes = 64 << 20
 
-// Read reads what a program has printed with --describe=json: at most 64 MiB of UTF-8, or of UTF-16 with a
-// byte-order mark.
+// Read parses a program's --describe=json output: at most 64 MiB of UTF-8, or of UTF-16 with a byte-order mark.
 func Read(r io.Reader) (*processor.Description, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
 	if err != nil {

@@ -11,17 +11,18 @@ import (
 	"unicode"
 )
 
-// A Report tells what a new version of a program does to what the old one has left.
+// A Report lists how a new version of a program affects the stores and topics of the old version.
 type Report struct {
 	Application string `json:"application"`
 	// Items are all stores, repartition topics, inputs and outputs of both versions, in that order and then by name.
 	Items []Item `json:"items"`
 	// Loses reports whether any note is a loss.
 	Loses bool `json:"loses"`
-	// SideBySide reports whether instances of both versions may run at the same time. NotSideBySide has the reasons against it.
+	// SideBySide reports whether instances of both versions may run at the same time. If not, NotSideBySide lists the
+	// reasons.
 	SideBySide    bool     `json:"sideBySide"`
 	NotSideBySide []string `json:"notSideBySide,omitempty"`
-	// Unknown lists what the descriptions do not tell.
+	// Unknown lists the changes that cannot be detected from the descriptions.
 	Unknown []string `json:"unknown"`
 }
 
@@ -36,20 +37,20 @@ type Item struct {
 	apart string // why the versions must not run side by side
 }
 
-// A Fate is what happens to an item.
+// A Fate is the effect of the new version on an item.
 type Fate string
 
 // The fates of items.
 const (
-	Kept       Fate = "kept"        // the new version goes on with it
-	Rebuilt    Fate = "rebuilt"     // a store is read again from its changelog
+	Kept       Fate = "kept"        // the new version keeps using it
+	Rebuilt    Fate = "rebuilt"     // the store is restored from its changelog
 	Upgraded   Fate = "upgraded"    // old values go through an upgrade function
-	Refused    Fate = "refused"     // the new version ends with an error
-	New        Fate = "new"         // the old version does not have it; a store begins empty
+	Refused    Fate = "refused"     // the new version stops with an error
+	New        Fate = "new"         // the old version does not have it; a store starts empty
 	LeftBehind Fate = "left behind" // the new version does not use it
 )
 
-// A Note tells of one change of an item.
+// A Note describes one change to an item: What happens, and what the user should Do about it.
 type Note struct {
 	Loss bool   `json:"loss"` // state or records would be lost, or the new version would not run
 	What string `json:"what"`
@@ -74,7 +75,7 @@ func (it *Item) becomes(f Fate) {
 
 func (it *Item) keepsApart(why string) { it.apart = cmp.Or(it.apart, why) }
 
-// Err returns the losses as an error, nil if there are none.
+// Err returns the losses as an error, or nil if there are none.
 func (r *Report) Err() error {
 	var errs []error
 	for _, it := range r.Items {

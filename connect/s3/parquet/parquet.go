@@ -4,7 +4,7 @@
 //
 //	file.Sink{Path: "lake", Format: "parquet", Parquet: parquet.Format{}}
 //
-// It is in this module so that the main one does not depend on a library for Parquet. It links no client of S3.
+// It is in this module so that the main module does not depend on a Parquet library. It does not link an S3 client.
 package parquet
 
 import (
@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
 )
 
-// Format is the value for file.Sink's field Parquet, and for file.PluginsWith.
+// Format is the value for the field Parquet of file.Sink, and for file.PluginsWith.
 type Format struct{}
 
-// NewSchemas is for the sinks, which call it once for each task.
+// NewSchemas implements [fileopt.Parquet].
 func (Format) NewSchemas() fileopt.Schemas { return new(schemas) }
 
 type schemas struct{ all columnar.Schemas }

@@ -340,9 +340,9 @@ func problemOf(err error) reply.Problem {
 		return reply.NewProblem(http.StatusNotFound, "no-such-store", err)
 	case errors.Is(err, query.ErrBrokenOff), errors.Is(err, query.ErrBehind):
 		return reply.NewProblem(http.StatusServiceUnavailable, "broken-off", err)
-	case errors.Is(err, query.ErrQuestion):
+	case errors.Is(err, query.ErrInvalidQuery):
 		return reply.NewProblem(http.StatusBadRequest, "bad-request", err)
-	case away, errors.Is(err, query.ErrEnded), errors.Is(err, query.ErrAway):
+	case away, errors.Is(err, query.ErrEnded), errors.Is(err, query.ErrUnreachable):
 		return reply.NewProblem(http.StatusServiceUnavailable, "unavailable", err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return reply.NewProblem(http.StatusGatewayTimeout, "timeout", err)
