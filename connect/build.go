@@ -207,7 +207,7 @@ func checkName(name string) error {
 	case len(name) > maxNameBytes:
 		return fmt.Errorf("it is longer than %d bytes", maxNameBytes)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || strings.TrimSpace(name) != name:
-		return fmt.Errorf("%q has control characters, or spaces at an end", name)
+		return fmt.Errorf("%q has control characters, or leading or trailing spaces", name)
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func (w *Worker) followConfigs(ctx context.Context) {
 	for w.configs != nil && backoff.Sleep(ctx, configInterval) == nil {
 		if err := w.refresh(ctx); err != nil && ctx.Err() == nil && err.Error() != told {
 			told = err.Error()
-			w.log.Warn("the worker goes on with the configs that it has", "err", err)
+			w.log.Warn("cannot refresh the connector configs; the worker keeps its current ones", "err", err)
 		}
 	}
 }

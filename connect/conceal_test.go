@@ -59,7 +59,7 @@ func TestDeadLettersAndTheLogLackMaskedValues(t *testing.T) {
 	if want := []string{`{"card":null} {"id":1,"card":null,"old":[{"card":null}]}`, " "}; !slices.Equal(got, want) {
 		t.Errorf("dead letters %q, want %q", got, want)
 	}
-	if strings.Contains(told, "4111-") || !strings.Contains(told, "is no int64") {
+	if strings.Contains(told, "4111-") || !strings.Contains(told, "is not a valid int64") {
 		t.Errorf("the log and the headers say:\n%s", told)
 	}
 }

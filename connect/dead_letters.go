@@ -41,7 +41,7 @@ func (d *deadLetters) reject(ctx context.Context, r Record, at string, cause err
 	case errors.Is(cause, ErrUnavailable) || ctx.Err() != nil:
 		return cause
 	case !s.tolerates():
-		return fmt.Errorf("%w (to go on without such records, set errors.deadletterqueue.topic.name)", cause)
+		return fmt.Errorf("%w (to skip such records, set errors.deadletterqueue.topic.name)", cause)
 	}
 	cause = options.Hide(cause, d.c.secrets)
 	d.r.rejected.Add(1)

@@ -64,7 +64,7 @@ func ensure(ctx context.Context, cluster kafkaio.Cluster, t kafkaio.NewTopic, lo
 		if created {
 			err = backoff.Sleep(ctx, 50*time.Millisecond)
 		} else {
-			log.Info("a topic is created for a connector", "topic", t.Name)
+			log.Info("created a topic for a connector", "topic", t.Name)
 		}
 		if err != nil {
 			return 0, err

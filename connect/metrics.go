@@ -24,14 +24,14 @@ func newMetrics(name string) *metrics {
 		return prometheus.NewDesc("millrace_connect_"+name, help, append([]string{"connector", "task"}, more...), group)
 	}
 	return &metrics{
-		workers:  prometheus.NewDesc("millrace_connect_workers", "Members of the group; 0 while this worker is none.", nil, group),
+		workers:  prometheus.NewDesc("millrace_connect_workers", "Members of the group; 0 while this worker is not a member.", nil, group),
 		state:    ofTask("task_state", "1 for the state of each task of this worker.", "state"),
 		records:  ofTask("records_total", "Records that were committed: into topics by a source, into its target by a sink."),
 		rejected: ofTask("rejected_records_total", "Bad records that were tolerated."),
 		filtered: ofTask("filtered_records_total", "Records that a transform has dropped."),
 		commits:  ofTask("commits_total", "Commits of a source, flushes of a sink."),
-		restarts: ofTask("task_restarts_total", "Failures after which the task was started again."),
-		lag:      ofTask("sink_lag_records", "Offsets between what a sink has read and the end of its partitions, at its last fetch."),
+		restarts: ofTask("task_restarts_total", "Restarts of the task after failures."),
+		lag:      ofTask("sink_lag_records", "A sink's lag behind the end of its partitions, in offsets, at its last fetch."),
 	}
 }
 

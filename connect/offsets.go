@@ -144,7 +144,7 @@ func (w *Worker) alterSink(ctx context.Context, d *definition, changes map[Parti
 	}
 	deleted, err := admin.DeleteOffsets(ctx, group, forget)
 	if err = cmp.Or(err, deleted.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return fmt.Errorf("delete the offsets of group %s, which needs the right Delete on it: %w", group, err)
+		return fmt.Errorf("delete the offsets of group %s, which needs the Delete permission on it: %w", group, err)
 	}
 	return nil
 }

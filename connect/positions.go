@@ -122,7 +122,7 @@ func (p *positionWriter) takeOver(ctx context.Context, def *definition) (map[Par
 // These end an attempt that is made again without counting as a failure.
 var (
 	errOutdated  = errors.New("the connector's config has changed")
-	errUndivided = errors.New("task 0 has not yet divided the source anew")
+	errUndivided = errors.New("task 0 has not yet redistributed the source's parts")
 )
 
 func (p *positionWriter) redivide(ctx context.Context, old division, tasks int) error {

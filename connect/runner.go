@@ -30,7 +30,7 @@ const (
 )
 
 // errDropped stops the tasks of a worker that its group has dropped. Others may run them already.
-var errDropped = fmt.Errorf("the worker has lost its place in the group: %w", context.Canceled)
+var errDropped = fmt.Errorf("the worker was removed from its group: %w", context.Canceled)
 
 // A runner runs one task on this worker, and again after each failure, until it is stopped.
 type runner struct {
@@ -178,7 +178,7 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 		s.Restarts++
 		s.Resumed = false
 	})
-	r.log.Error("the task has failed and will be started again", "err", err, "in", pause)
+	r.log.Error("the task has failed and will be restarted", "err", err, "in", pause)
 	return pause
 }
 
@@ -204,7 +204,7 @@ func (r *runner) committed(n int64, topics map[string]bool) {
 
 func (r *runner) recovered() {
 	if r.current().State == connectstatus.Failed {
-		r.log.Info("the task runs again")
+		r.log.Info("the task has recovered")
 		r.tell(func(s *connectstatus.Task) { s.State, s.Trace, s.RetryAt = connectstatus.Running, "", 0 })
 	}
 }
@@ -239,7 +239,7 @@ func (r *runner) post(key string, value any) {
 }
 
 func (r *runner) untold(err error) {
-	r.log.Warn("other workers are not told the task's status", "err", err)
+	r.log.Warn("cannot publish the task's status to the other workers", "err", err)
 }
 
 func (r *runner) current() connectstatus.Task {

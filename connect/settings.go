@@ -24,20 +24,20 @@ type settings struct {
 	Class    string `connect:"connector.class" doc:"The plugin."`
 	MaxTasks int    `connect:"tasks.max" default:"1" doc:"How many tasks share the work, at most."`
 
-	KeyConverter    string   `connect:"key.converter" doc:"The format of the topic's keys; none: as the connector has them."`
-	ValueConverter  string   `connect:"value.converter" doc:"The format of the topic's values; none: as the connector has them."`
+	KeyConverter    string   `connect:"key.converter" doc:"The format of the topic's keys. By default they are not converted."`
+	ValueConverter  string   `connect:"value.converter" doc:"The format of the topic's values. By default they are not converted."`
 	HeaderConverter string   `connect:"header.converter" doc:"Has no effect: headers are bytes."`
 	Transforms      []string `connect:"transforms" doc:"Names of transforms, in their order. Each has transforms.NAME.type."`
 	Predicates      []string `connect:"predicates" doc:"Names of predicates. Each has predicates.NAME.type."`
 
-	Tolerance     string        `connect:"errors.tolerance" oneof:"none,all" doc:"At a bad record, none fails the task, and all goes on. With a dead-letter topic the default is all."`
-	DeadLetters   string        `connect:"errors.deadletterqueue.topic.name" doc:"The topic of bad records."`
-	DeadReplicas  int16         `connect:"errors.deadletterqueue.topic.replication.factor" default:"-1" doc:"Its replicas if it is created; -1: the broker's default."`
-	DeadContext   string        `connect:"errors.deadletterqueue.context.headers.enable" default:"true" oneof:"true,false" doc:"Whether headers tell a dead letter's origin and cause."`
-	LogErrors     bool          `connect:"errors.log.enable" doc:"Log each bad record, not one in ten seconds."`
+	Tolerance     string        `connect:"errors.tolerance" oneof:"none,all" doc:"With none, a bad record fails the task; with all, it is skipped. With a dead-letter topic the default is all."`
+	DeadLetters   string        `connect:"errors.deadletterqueue.topic.name" doc:"The dead-letter topic for bad records."`
+	DeadReplicas  int16         `connect:"errors.deadletterqueue.topic.replication.factor" default:"-1" doc:"The replication factor of the dead-letter topic, if it is created; -1: the broker's default."`
+	DeadContext   string        `connect:"errors.deadletterqueue.context.headers.enable" default:"true" oneof:"true,false" doc:"Whether dead letters get headers with their origin and cause."`
+	LogErrors     bool          `connect:"errors.log.enable" doc:"Log every bad record, instead of one every ten seconds."`
 	LogMessages   bool          `connect:"errors.log.include.messages" doc:"Log the beginning of a bad record's key and value."`
-	RetryTimeout  int64         `connect:"errors.retry.timeout" doc:"Has no effect: a failed task is always tried again."`
-	MaxRetryDelay time.Duration `connect:"errors.retry.delay.max.ms" default:"60000" doc:"The longest pause before a failed task is tried again."`
+	RetryTimeout  int64         `connect:"errors.retry.timeout" doc:"Has no effect: a failed task is always retried."`
+	MaxRetryDelay time.Duration `connect:"errors.retry.delay.max.ms" default:"60000" doc:"The longest pause before a failed task is retried."`
 }
 
 func (s settings) check(problems *options.Problems) {
@@ -55,14 +55,14 @@ func (s settings) tolerates() bool {
 
 // sourceSettings are the options that all sources have.
 type sourceSettings struct {
-	Topic       string            `connect:"topic" alias:"kafka.topic" doc:"The topic of the records for which the connector names none."`
+	Topic       string            `connect:"topic" alias:"kafka.topic" doc:"The topic for records that the connector gives no topic."`
 	Keyless     string            `connect:"keyless.records" default:"ordered" oneof:"ordered,spread" doc:"Records without a key go to one partition for each task, or to all."`
-	ExactlyOnce string            `connect:"exactly.once.support" default:"requested" oneof:"requested,required" doc:"Required refuses a worker that uses no transactions."`
-	Boundary    string            `connect:"transaction.boundary" default:"connector" oneof:"connector,poll,interval" doc:"Has no effect: a transaction ends where the source can go on."`
+	ExactlyOnce string            `connect:"exactly.once.support" default:"requested" oneof:"requested,required" doc:"With required, the connector fails on a worker that does not use transactions."`
+	Boundary    string            `connect:"transaction.boundary" default:"connector" oneof:"connector,poll,interval" doc:"Has no effect: a transaction ends where the source can resume."`
 	Compression string            `connect:"producer.override.compression.type" oneof:"none,gzip,snappy,lz4,zstd" doc:"How records are compressed. The default is none, or the connector's own."`
-	Partitions  int32             `connect:"topic.creation.default.partitions" default:"-1" doc:"Of a topic that is created; -1: the broker's default."`
-	Replicas    int16             `connect:"topic.creation.default.replication.factor" default:"-1" doc:"Of a topic that is created; -1: the broker's default."`
-	Configs     map[string]string `connect:"topic.creation.default" doc:"Configs of a topic that is created, such as topic.creation.default.retention.ms."`
+	Partitions  int32             `connect:"topic.creation.default.partitions" default:"-1" doc:"The partition count of a new topic; -1: the broker's default."`
+	Replicas    int16             `connect:"topic.creation.default.replication.factor" default:"-1" doc:"The replication factor of a new topic; -1: the broker's default."`
+	Configs     map[string]string `connect:"topic.creation.default" doc:"Configs of a new topic, such as topic.creation.default.retention.ms."`
 
 	keepsHistory bool // see [Plugin]
 }
@@ -87,12 +87,12 @@ func (s sourceSettings) codec() kgo.CompressionCodec {
 // sinkSettings are the options that all sinks have.
 type sinkSettings struct {
 	Topics     []string      `connect:"topics" doc:"The topics to read."`
-	Regex      string        `connect:"topics.regex" doc:"In place of topics: all whose whole name matches."`
+	Regex      string        `connect:"topics.regex" doc:"Instead of topics: read all topics whose whole name matches."`
 	FlushEvery time.Duration `connect:"offset.flush.interval.ms" doc:"How long written records may wait for a flush. The default is 1 s, or the connector's own."`
 	Reset      string        `connect:"consumer.override.auto.offset.reset" default:"earliest" oneof:"earliest,latest" doc:"Where a new sink begins."`
 	Gaps       string        `connect:"gaps" default:"fail" oneof:"fail,warn" doc:"What happens if records were deleted before they were read, or the target has lost what was written."`
 	Isolation  string        `connect:"consumer.override.isolation.level" default:"read_committed" oneof:"read_committed,read_uncommitted" doc:"Whether records of open and aborted transactions are left out."`
-	MaxRecords int           `connect:"consumer.override.max.poll.records" default:"5000" doc:"The most records in one write."`
+	MaxRecords int           `connect:"consumer.override.max.poll.records" default:"5000" doc:"The maximum number of records in one write."`
 }
 
 func (s sinkSettings) check(deadLetters string, problems *options.Problems) {

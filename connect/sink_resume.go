@@ -87,7 +87,7 @@ func (s *sinkTask) resumeTarget(gained []Partition, committed map[Partition]int6
 		return nil, err
 	}
 	if len(replaced) > 0 {
-		s.r.log.Warn("the topic was deleted and made anew: the sink reads it from its start", "partitions", replaced)
+		s.r.log.Warn("the topic was deleted and recreated: the sink reads it from its start", "partitions", replaced)
 	}
 	resumed, err := target.Resume(s.ctx, gained)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *sinkTask) resumeTarget(gained []Partition, committed map[Partition]int6
 		}
 	}
 	if len(unknown) > 0 {
-		s.r.log.Warn("the target has no offsets, so the sink goes on from those of its group; to fill a new target, reset them or give the sink another name",
+		s.r.log.Warn("the target has no offsets, so the sink resumes from its group's offsets; to fill a new target, reset them or give the sink another name",
 			"group", connectstatus.SinkGroup(s.c.Name), "partitions", unknown)
 	}
 	return known, s.targetLost(lost, committed)

@@ -177,7 +177,7 @@ func (s *sinkTask) take(fetches kgo.Fetches) error {
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
 		case truncated, kafkaio.UnknownTopic(e.Err) && s.c.sink.Regex != "":
-			s.r.log.Warn("the sink goes on", "topic", e.Topic, "partition", e.Partition, "err", e.Err)
+			s.r.log.Warn("the sink continues", "topic", e.Topic, "partition", e.Partition, "err", e.Err)
 		case e.Topic == "":
 			return fmt.Errorf("read the topics: %w", clientconfig.Needs("READ", e.Err))
 		case errors.Is(e.Err, kgo.ErrMaxDecompress):

@@ -211,7 +211,7 @@ func (o *output) Mark(part Part, position any) error {
 	if position != nil {
 		var err error
 		if text, err = json.Marshal(position); err != nil || text[0] != '{' {
-			return o.fail(fmt.Errorf("the position of %s, a %T, is no JSON object", part, position))
+			return o.fail(fmt.Errorf("the position of %s, a %T, is not a JSON object", part, position))
 		}
 	}
 	o.begin()

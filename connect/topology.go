@@ -78,7 +78,7 @@ func attach(t *processor.Topology, kind Kind, connector any, wrong error, settin
 	case d.err != nil:
 		g.Fail(site, "%w", d.err)
 	case slices.ContainsFunc(all.fixed, func(other *definition) bool { return other.name == d.name }):
-		g.Fail(site, `there is a connector %s already: tell them apart by connect.With("name", ...)`, d.name)
+		g.Fail(site, `a connector %s already exists: name one of them with connect.With("name", ...)`, d.name)
 	default:
 		all.fixed = append(all.fixed, d)
 	}

@@ -74,7 +74,7 @@ func TestAConnectorThatCannotRunIsAnErrorOfItsTopology(t *testing.T) {
 	connect.Sink(top, in, storing{})
 	connect.Sink(top, in, storing{})
 	lines := strings.Split(fmt.Sprint(top.Check()), "\n")
-	for i, want := range []string{"count: it is required", "the connector is nil", "did you mean errors.tolerance?", "there is a connector tally-numbers-sink already"} {
+	for i, want := range []string{"count: it is required", "the connector is nil", "did you mean errors.tolerance?", "a connector tally-numbers-sink already exists"} {
 		if i >= len(lines) || !strings.Contains(lines[i], want) || !strings.Contains(lines[i], "topology_test.go:") {
 			t.Errorf("Check() = %q, want line %d with its place and %q", lines, i, want)
 		}

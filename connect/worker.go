@@ -179,7 +179,7 @@ func (cfg *Config) complete(fixed []string) error {
 	cfg.Group, cfg.Session = cmp.Or(cfg.Group, "millrace-connect"), cmp.Or(cfg.Session, 10*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if err := topic.CheckName(cfg.Group + "-configs"); err != nil {
-		return fmt.Errorf("group %q begins the names of topics: %w", cfg.Group, err)
+		return fmt.Errorf("group %q is used as a prefix of topic names: %w", cfg.Group, err)
 	}
 	if cfg.ID != "" {
 		return nil
@@ -309,7 +309,7 @@ func (w *Worker) Ready() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.share.Workers) == 0 {
-		return cmp.Or(w.Err(), errors.New("the worker is not a member of its group: it starts, or waits for a broker"))
+		return cmp.Or(w.Err(), errors.New("the worker is not a member of its group: it is starting, or waiting for a broker"))
 	}
 	return w.Err()
 }

@@ -91,7 +91,7 @@ func newConsole() (*Console, *http.ServeMux) {
 	mux.HandleFunc("/api/", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			w.Header().Set("Allow", "GET, HEAD")
-			reply.Fail(w, reply.NewProblem(http.StatusMethodNotAllowed, "only-get", errors.New("nothing can be changed here: ask by GET")))
+			reply.Fail(w, reply.NewProblem(http.StatusMethodNotAllowed, "only-get", errors.New("this path is read-only: use GET")))
 			return
 		}
 		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-path", fmt.Errorf("there is no %s %s: see /openapi.json", r.Method, r.URL.Path)))

@@ -19,9 +19,9 @@ type requests struct {
 
 func newRequests() *requests {
 	return &requests{
-		prometheus.NewCounterVec(prometheus.CounterOpts{Name: "millrace_http_requests_total", Help: "Requests that were answered, by route and status."}, []string{"route", "status"}),
-		prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "millrace_http_request_seconds", Help: "How long answers took, but for those that go on.", Buckets: prometheus.ExponentialBuckets(0.0005, 4, 9)}, []string{"route"}),
-		prometheus.NewGauge(prometheus.GaugeOpts{Name: "millrace_http_requests_open", Help: "Requests that are being answered."}),
+		prometheus.NewCounterVec(prometheus.CounterOpts{Name: "millrace_http_requests_total", Help: "Completed requests, by route and status."}, []string{"route", "status"}),
+		prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "millrace_http_request_seconds", Help: "Request duration, excluding streaming responses.", Buckets: prometheus.ExponentialBuckets(0.0005, 4, 9)}, []string{"route"}),
+		prometheus.NewGauge(prometheus.GaugeOpts{Name: "millrace_http_requests_open", Help: "Requests in flight."}),
 	}
 }
 

@@ -47,14 +47,15 @@ const (
 )
 
 // A Flow copies topics from one cluster to another. Its lists hold regular expressions, which must match a whole name.
+// A nil list selects the default; an empty list matches nothing.
 type Flow struct {
 	Source, Target Cluster // Required.
 
-	Topics         []string // Default (nil): all.
-	ExcludeTopics  []string // Default (nil): .*\.replica. Internal topics of Kafka and of mirrors are never copied.
-	Groups         []string // Default (nil): all.
-	ExcludeGroups  []string // Default (nil): console-consumer-.*, connect-.*, __.*
-	ExcludeConfigs []string // Default (nil): the topic configs about replicas and timestamps.
+	Topics         []string // Default: all.
+	ExcludeTopics  []string // Default: .*\.replica. Internal topics of Kafka and of mirrors are never copied.
+	Groups         []string // Default: all.
+	ExcludeGroups  []string // Default: console-consumer-.*, connect-.*, __.*
+	ExcludeConfigs []string // Default: the topic configs about replicas and timestamps.
 
 	// Separator joins the source's alias and a topic's name to form the name of the copy. Default: ".".
 	Separator string
@@ -110,13 +111,13 @@ func (c Config) Check() error {
 
 func (c Config) settle() (all []*settings, err error) {
 	if len(c.Flows) == 0 {
-		return nil, errors.New("there is no flow")
+		return nil, errors.New("no flow is configured")
 	}
 	for _, f := range c.Flows {
 		s, wrong := settle(f)
 		for _, other := range all {
 			if other.String() == f.String() {
-				wrong = errors.Join(wrong, errors.New("it is there twice"))
+				wrong = errors.Join(wrong, errors.New("it is configured twice"))
 			}
 			if other.Source.Alias == f.Target.Alias && other.Target.Alias == f.Source.Alias {
 				s.opposite, other.opposite = other, s
@@ -133,7 +134,7 @@ func (c Config) settle() (all []*settings, err error) {
 func (s *settings) checkPair() error {
 	switch o := s.opposite; {
 	case s.IdentityNames != o.IdentityNames || s.Separator != o.Separator:
-		return fmt.Errorf("it names topics in another way than %s, which would make a loop", o)
+		return fmt.Errorf("it names topics differently from %s, which would create a loop", o)
 	case s.IdentityNames && (s.NoLoopHeader || o.NoLoopHeader):
 		return errors.New("identity names in both directions need the header that prevents loops")
 	}

@@ -168,7 +168,7 @@ func (f *flow) read(ctx context.Context, a *asked, answer *kmsg.FetchResponseTop
 	case answer.ErrorCode == kerr.OffsetOutOfRange.Code:
 		a.outside = true
 		if a.logStart, a.Next, err = f.source.bounds(ctx, a.route.topic, a.partition); err != nil {
-			return fmt.Errorf("%w: ask where the log begins: %w", kerr.OffsetNotAvailable, err)
+			return fmt.Errorf("%w: fetch the log start offset: %w", kerr.OffsetNotAvailable, err)
 		}
 	case answer.ErrorCode != 0:
 		return clientconfig.Needs("READ", kerr.ErrorForCode(answer.ErrorCode))

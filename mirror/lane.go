@@ -76,7 +76,7 @@ func (l *lane) pace(behind int64) {
 	l.behind = behind
 }
 
-const sourceReplaced = "the topic was deleted and made anew: its records are appended to the old ones in the copy"
+const sourceReplaced = "the topic was deleted and recreated: its records are appended to the old ones in the copy"
 
 // witnessDue reports whether the next records of a source without a topic id must wait for a check of the witness.
 func (l *lane) witnessDue(now time.Time) bool {
@@ -89,7 +89,7 @@ func (c *copier) verify(l *lane) {
 	changed := func(old, now [16]byte) bool { return old != now && old != [16]byte{} && now != [16]byte{} }
 	switch r := l.route; {
 	case changed(l.TargetID, r.to.id):
-		c.reset(l, 0, ledger.Point{}, "the copy was deleted and made anew: copying the topic again from its start")
+		c.reset(l, 0, ledger.Point{}, "the copy was deleted and recreated: copying the topic again from its start")
 	case changed(l.SourceID, r.from.id):
 		c.reset(l, 0, ledger.Point{}, sourceReplaced)
 	}
@@ -108,9 +108,9 @@ func (c *copier) relocate(l *lane, end int64, diverged bool) {
 		}
 		l.Next = l.logStart
 	case l.Next > end && diverged:
-		c.reset(l, end, ledger.Point{Up: end, Down: l.End().Down}, "the source has lost records that were copied: going on where its log differs")
+		c.reset(l, end, ledger.Point{Up: end, Down: l.End().Down}, "the source has lost records that were copied: continuing from where its log diverges")
 	case l.Next > end:
-		c.reset(l, l.logStart, ledger.Point{Down: l.End().Down}, "the source's log ends before what was copied: copying it again from its start")
+		c.reset(l, l.logStart, ledger.Point{Down: l.End().Down}, "the source's log ends before the copied position: copying it again from its start")
 	}
 	l.Epoch = -1
 	l.rewind()
@@ -128,7 +128,7 @@ func (c *copier) reset(l *lane, next int64, from ledger.Point, why string) {
 // holdUp pauses a lane that can't go on until something is changed on a cluster.
 func (c *copier) holdUp(l *lane, cause error) {
 	if l.Problem != cause.Error() {
-		c.log.Error("a partition is held up", "topic", l.key.Topic, "partition", l.key.Partition, "offset", l.Next, "error", cause)
+		c.log.Error("a partition is blocked", "topic", l.key.Topic, "partition", l.key.Partition, "offset", l.Next, "error", cause)
 	}
 	pause := c.RefreshInterval
 	if errors.Is(cause, kerr.NotEnoughReplicas) { // a leader that is cut off says so until it is replaced
@@ -141,7 +141,7 @@ func (c *copier) holdUp(l *lane, cause error) {
 // advance notes that everything before an offset has been written.
 func (c *copier) advance(l *lane, next int64, epoch int32) {
 	if l.Problem != "" {
-		c.log.Info("a partition goes on", "topic", l.key.Topic, "partition", l.key.Partition)
+		c.log.Info("a partition has resumed", "topic", l.key.Topic, "partition", l.key.Partition)
 	}
 	l.Next, l.Epoch, l.Problem = next, epoch, ""
 }

@@ -73,14 +73,14 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 
 var (
 	activeMetric    = describe("active", "1 if this process copies the flow, 0 if it stands by or restarts.")
-	restartsMetric  = describe("restarts_total", "Failures after which the flow went on from its last commit.")
+	restartsMetric  = describe("restarts_total", "Failures after which the flow resumed from its last commit.")
 	heartbeatMetric = describe("heartbeat_age_seconds", "Age of the newest heartbeat of the source that is committed on the target.")
 	recordsMetric   = describe("records_total", "Records that this process has copied and committed.", "topic")
-	bytesMetric     = describe("bytes_total", "Bytes of their batches.", "topic")
+	bytesMetric     = describe("bytes_total", "Bytes of the batches that this process has copied and committed.", "topic")
 	lagMetric       = describe("lag", "Offsets from the committed position to the source's last stable offset.", "topic", "partition")
-	heldMetric      = describe("held_up_partitions", "Partitions that a cluster refuses to give or to take.", "topic")
+	heldMetric      = describe("held_up_partitions", "Partitions that are blocked because a cluster rejects reads or writes.", "topic")
 	lostMetric      = describe("lost_offsets_total", "Offsets that the source deleted before they were copied.", "topic")
-	resetsMetric    = describe("resets_total", "Partitions that were truncated or made anew.", "topic")
+	resetsMetric    = describe("resets_total", "Partitions that were truncated or recreated.", "topic")
 )
 
 type collector []*flow

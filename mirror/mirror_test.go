@@ -370,7 +370,7 @@ func TestMistakesInAConfigAreNamed(t *testing.T) {
 		"north has no brokers":  {{Source: mirror.Cluster{Alias: "north"}, Target: east}},
 		"topics: error parsing": {{Source: west, Target: east, Topics: []string{"a)|(b"}}},
 		"twice":                 {{Source: west, Target: east}, {Source: west, Target: east}},
-		"would make a loop":     {{Source: west, Target: east, IdentityNames: true}, {Source: east, Target: west}},
+		"would create a loop":   {{Source: west, Target: east, IdentityNames: true}, {Source: east, Target: west}},
 		"need the header":       both(mirror.Flow{Source: west, Target: east, IdentityNames: true, NoLoopHeader: true}),
 		"commit interval":       {{Source: west, Target: east, CommitInterval: time.Hour}},
 	} {

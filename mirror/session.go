@@ -87,7 +87,7 @@ func (f *flow) run(ctx context.Context) error {
 		}
 		f.fenced = f.fenced || isFenced(err)
 		f.meter.restarts.Add(1)
-		f.log.Warn("interrupted, going on from the last commit", "error", err, "pause", pause)
+		f.log.Warn("interrupted, resuming from the last commit", "error", err, "pause", pause)
 		if backoff.Sleep(ctx, pause) != nil {
 			return nil
 		}

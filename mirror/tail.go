@@ -77,7 +77,7 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, explain(kerr.UnknownTopicOrPartition, new("the answer lacks it"))
+		return nil, explain(kerr.UnknownTopicOrPartition, new("it is missing from the response"))
 	}
 	answer := &resp.Topics[0].Partitions[0]
 	if answer.ErrorCode == kerr.OffsetOutOfRange.Code {

@@ -33,7 +33,7 @@ func Handler(app *processor.App) http.Handler {
 	mux.HandleFunc("POST "+peer.AlivePath, h.alive)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if id := h.app.Plan().App; r.Header.Get(peer.AppHeader) != id {
-			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("application %q answers here", id))
+			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("this address serves application %q", id))
 			return
 		}
 		if self.Peers.Token != "" && !clientconfig.SameSecret(r.Header.Get("Authorization"), h.token) {
@@ -66,7 +66,7 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if h.upgrades()[q.Store] > q.Upgrades {
-		answerProblem(w, http.StatusConflict, fmt.Errorf("store %q was upgraded by a later version of the program: ask an instance of that version", q.Store))
+		answerProblem(w, http.StatusConflict, fmt.Errorf("store %q was upgraded by a later version of the program: query an instance of that version", q.Store))
 		return
 	}
 	var next changelogs

@@ -60,7 +60,7 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 	s := knownSource(app, def)
 	codec, _ := s.codec.(state.Readable)
 	if codec == nil {
-		return JSONRows{}, fmt.Errorf("%w that can be asked: %q holds what a step works with", ErrNoStore, store)
+		return JSONRows{}, fmt.Errorf("%w that can be queried: %q holds an operator's internal state", ErrNoStore, store)
 	}
 	if s.err != nil {
 		return JSONRows{}, s.err
@@ -134,13 +134,13 @@ func (r JSONRows) want(which Selection) (w wanted, err error) {
 	}
 	switch timed := r.Kind() != state.KindKeyValue; {
 	case !timed && (!which.From.IsZero() || !which.To.IsZero()):
-		return w, fmt.Errorf("%w: rows without windows have no times to choose by", ErrInvalidQuery)
+		return w, fmt.Errorf("%w: rows without windows can't be selected by time", ErrInvalidQuery)
 	case which.Key.OK && (which.First.OK || which.Last.OK || which.Prefix.OK), which.Prefix.OK && (which.First.OK || which.Last.OK):
-		return w, fmt.Errorf("%w: choose by a key, by what keys begin with, or from a key to another one", ErrInvalidQuery)
+		return w, fmt.Errorf("%w: select by only one of key, prefix and key range", ErrInvalidQuery)
 	case which.Prefix.OK && timed:
-		return w, fmt.Errorf("%w: the keys of windows and sessions can't be asked for by what they begin with", ErrInvalidQuery)
+		return w, fmt.Errorf("%w: windows and sessions can't be selected by prefix", ErrInvalidQuery)
 	case r.source.shown != nil && (which.First.OK || which.Last.OK):
-		return w, fmt.Errorf("%w: the rows of this operator have no ranges: choose by a key, or by what keys begin with", ErrInvalidQuery)
+		return w, fmt.Errorf("%w: the rows of this operator can't be selected by range: select by key or prefix", ErrInvalidQuery)
 	case r.source.shown != nil && !which.Key.OK && !which.Prefix.OK:
 		w.span.Prefix, w.span.First = true, r.source.shown.Prefix
 		return w, nil

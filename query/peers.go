@@ -81,7 +81,7 @@ func (p peers) ask(ctx context.Context, addr string, q question, next changelogs
 	}
 	if next != nil {
 		if err := json.Unmarshal([]byte(resp.Header.Get(nextHeader)), &next); err != nil {
-			return nil, errors.Join(fmt.Errorf("instance %s does not say where the changes begin: %w", addr, err), resp.Body.Close())
+			return nil, errors.Join(fmt.Errorf("instance %s did not report the start offset of the changes: %w", addr, err), resp.Body.Close())
 		}
 	}
 	return newRowReader(resp.Body), nil
@@ -142,9 +142,9 @@ func refusal(addr string, resp *http.Response) error {
 		why.Text = string(bytes.TrimSpace(text))
 	}
 	if resp.StatusCode == http.StatusUnauthorized {
-		return fmt.Errorf("instance %s refuses the token of this one: all need the same", addr)
+		return fmt.Errorf("instance %s rejects this instance's token: all instances need the same token", addr)
 	}
-	err = fmt.Errorf("instance %s answers %s: %s", addr, resp.Status, why.Text)
+	err = fmt.Errorf("instance %s responded with %s: %s", addr, resp.Status, why.Text)
 	if resp.StatusCode == http.StatusServiceUnavailable {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}

@@ -30,7 +30,7 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 	way, needs := s.way, offsets{}
 	for _, at := range after {
 		if readerOf(way, at.topic) == nil {
-			return fmt.Errorf("%w: store %q has nothing of topic %q", ErrInvalidQuery, s.name, at.topic)
+			return fmt.Errorf("%w: store %q is not fed by topic %q", ErrInvalidQuery, s.name, at.topic)
 		}
 		if err := s.checkPartition(at); err != nil {
 			return err
@@ -142,7 +142,7 @@ func readerOf(way []*plan.Sub, topic string) *plan.Sub {
 func (s *source) checkPartition(at position) error {
 	n, err := s.app.Partitions(at.topic)
 	if err == nil && (at.partition >= n || at.partition < 0) {
-		return fmt.Errorf("%w: topic %q has %d partitions, and no %d", ErrInvalidQuery, at.topic, n, at.partition)
+		return fmt.Errorf("%w: topic %q has %d partitions, so there is no partition %d", ErrInvalidQuery, at.topic, n, at.partition)
 	}
 	return err
 }
@@ -152,7 +152,7 @@ func (s *source) reachGlobal(after []position) error {
 	read := s.app.Progress().Globals
 	for _, at := range after {
 		if at.topic != s.sub.Name {
-			return fmt.Errorf("%w: store %q has nothing of topic %q", ErrInvalidQuery, s.name, at.topic)
+			return fmt.Errorf("%w: store %q is not fed by topic %q", ErrInvalidQuery, s.name, at.topic)
 		}
 		if err := s.checkPartition(at); err != nil {
 			return err

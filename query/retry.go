@@ -22,13 +22,13 @@ var ErrEnded = errors.New("the application has ended")
 
 // ErrBrokenOff means that a scan was interrupted before its last row, for example because a task moved. The caller may
 // start the scan again.
-var ErrBrokenOff = errors.New("the scan has broken off")
+var ErrBrokenOff = errors.New("the scan was interrupted")
 
 // ErrUnreachable means that the instance that owns a task does not respond.
-var ErrUnreachable = errors.New("an instance does not answer; if it has died, its tasks move when its session ends, or at once by 'millrace groups remove-member'")
+var ErrUnreachable = errors.New("an instance does not respond; if it has died, its tasks move when its session times out, or immediately after 'millrace groups remove-member'")
 
 // ErrInvalidQuery means that a query is not valid for its store or topic.
-var ErrInvalidQuery = errors.New("the question makes no sense")
+var ErrInvalidQuery = errors.New("invalid query")
 
 // retry tries something until it works, or fails for good.
 func (s *source) retry(ctx context.Context, o *options, what func() error) error {
@@ -44,7 +44,7 @@ func (s *source) retry(ctx context.Context, o *options, what func() error) error
 }
 
 // errBehind says that a global table has not read a record yet.
-var errBehind = errors.New("the global table is not there yet")
+var errBehind = errors.New("the global table is not loaded yet")
 
 // again waits before the next try, if err may be over by then. Else it returns what the query ends with.
 func (s *source) again(ctx context.Context, try int, o *options, err error) error {

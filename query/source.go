@@ -59,7 +59,7 @@ func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) 
 	}
 	codec, ok := state.As[S](s.codec)
 	if !ok {
-		return &source{err: fmt.Errorf("store %q is one of %ss: ask it by query.%s", def.Name, s.codec.Kind(), right)}, codec
+		return &source{err: fmt.Errorf("store %q is a %s store: use query.%s", def.Name, s.codec.Kind(), right)}, codec
 	}
 	return s, codec
 }
@@ -67,7 +67,7 @@ func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) 
 // knownSource returns the source of a store, which it makes at the first call.
 func knownSource(app *processor.App, def *plan.Store) *source {
 	if app == nil {
-		return &source{err: errors.New("there is no application to ask")}
+		return &source{err: errors.New("there is no application to query")}
 	}
 	known, ok := instance.Of(app).Engine.Sources.Load(def)
 	if !ok {
@@ -177,15 +177,15 @@ func (s *source) owner(id assign.TaskID, here error) (string, error) {
 	addr, ok := known.of[id]
 	switch {
 	case !ok && view != nil && view.Cut:
-		return "", errors.New("the group has so many instances that they are not told who has which task: a query finds the rows of its own instance")
+		return "", errors.New("the group is too large to distribute the owners of its tasks: a query finds only the rows of its own instance")
 	case !ok && !restoring(here):
-		return "", fmt.Errorf("%w: it moves, or its instance has no address for queries", here)
+		return "", fmt.Errorf("%w: it is moving, or its instance has no query address", here)
 	case !ok:
 		return "", here
 	case addr == "":
-		return "", fmt.Errorf("the instance that has task %s can't be asked: it has no address for queries", id)
+		return "", fmt.Errorf("the instance that owns task %s can't be queried: it has no query address", id)
 	case addr == s.peers.self && !restoring(here):
-		return "", fmt.Errorf("%w: if its instance is on another machine, that has the same address for queries, %s: give each one that the others reach", here, addr)
+		return "", fmt.Errorf("%w: if its instance is on another machine, it has the same query address, %s: give each instance an address that the others can reach", here, addr)
 	}
 	return addr, nil
 }

@@ -32,7 +32,7 @@ func appendRow(dst []byte, r state.RawRows) []byte {
 }
 
 // errCut says that an answer has no end.
-var errCut = errors.New("the answer of another instance was cut off")
+var errCut = errors.New("the response of another instance was cut off")
 
 // A rowReader reads rows that another instance sends.
 type rowReader struct {

@@ -30,16 +30,16 @@ func newMetrics(s *store.Store, registerer prometheus.Registerer) (*metrics, err
 	}
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + "requests_total", Help: "Requests answered."}, []string{"route", "status"}),
-		seconds:  prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: prefix + "request_seconds", Help: "Time to answer a request."}, []string{"route"}),
+		seconds:  prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: prefix + "request_seconds", Help: "Request duration."}, []string{"route"}),
 	}
 	m.all = []prometheus.Collector{
 		m.requests, m.seconds,
 		counter("changes_total", "Changes that this registry has written.", s.Written.Load),
-		counter("change_retries_total", "Attempts at a change that were repeated.", s.Retried.Load),
+		counter("change_retries_total", "Retries of writes.", s.Retried.Load),
 		counter("skipped_records_total", "Records of the topic that could not be applied.", s.Skipped.Load),
-		gauge("subjects", "Subjects, softly deleted ones too.", func() int { n, _ := s.Size(); return n }),
-		gauge("versions", "Versions of all subjects, softly deleted ones too.", func() int { _, n := s.Size(); return n }),
-		gauge("topic_readable", "1 if the last reading of the topic has succeeded, else 0.", func() int {
+		gauge("subjects", "Subjects, including soft-deleted ones.", func() int { n, _ := s.Size(); return n }),
+		gauge("versions", "Versions of all subjects, including soft-deleted ones.", func() int { _, n := s.Size(); return n }),
+		gauge("topic_readable", "1 if the last read of the topic succeeded, else 0.", func() int {
 			if s.Behind() != nil {
 				return 0
 			}

@@ -55,7 +55,7 @@ func (c *Config) complete() (err error) {
 	c.Topic, c.Timeout, c.Logger = cmp.Or(c.Topic, subjects.DefaultTopic), cmp.Or(c.Timeout, 30*time.Second), cmp.Or(c.Logger, slog.Default())
 	switch {
 	case len(c.Brokers) == 0 && len(c.ClientOptions) == 0:
-		return errors.New("Brokers names none")
+		return errors.New("Brokers is empty")
 	case c.Timeout < 0 || c.ReplicationFactor < 0:
 		return errors.New("the timeout and the replication factor can't be negative")
 	case (c.User == "") != (c.Password == ""):

@@ -122,7 +122,7 @@ func (r *Registry) answer(req *http.Request, routed *api.Request) ([]byte, error
 func (r *Registry) refusal(req *http.Request, err error) *policy.Error {
 	if e, ok := errors.AsType[*policy.Error](err); ok {
 		if e.Code == policy.Incompatible {
-			r.cfg.Logger.Info("incompatible schema refused", "path", req.URL.Path, "client", req.RemoteAddr)
+			r.cfg.Logger.Info("incompatible schema rejected", "path", req.URL.Path, "client", req.RemoteAddr)
 		}
 		return e
 	}

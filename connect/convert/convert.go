@@ -87,7 +87,7 @@ func (c text) charset() (encoding.Encoding, error) {
 	}
 	e, _ := ianaindex.IANA.Encoding(c.Encoding) // nil if it is unknown, or known without a table
 	if e == nil {
-		return nil, fmt.Errorf("converter.encoding: %q is no encoding that is known by IANA's name", c.Encoding)
+		return nil, fmt.Errorf("converter.encoding: %q is not the IANA name of a known encoding", c.Encoding)
 	}
 	return e, nil
 }

@@ -101,7 +101,7 @@ func TestWhatDoesNotFitAConverterIsNamed(t *testing.T) {
 		{"Short", "70000", "error: it has 5 bytes, and an integer of 16 bits has 2", `error: "70000" is not an integer of 16 bits`},
 		{"JSON", "text", "error: it is not JSON", `"text"`},
 		{"JSON", "null", "<null>", "null"},
-		{"JSON", "\x00\x00\x00\x00\x01\xff", "error: begins like the id of a schema", `"AAAAAAH/"`},
+		{"JSON", "\x00\x00\x00\x00\x01\xff", "error: seems to start with a schema id", `"AAAAAAH/"`},
 		{"JSON schemas.enable=true", `{"a":1}`, "error: set schemas.enable=false", `{"schema":null,"payload":{"a":1}}`},
 		{"String encoding=ISO-8859-1", "€", "â\u0082¬", "error: not supported"},
 	} {
@@ -127,7 +127,7 @@ func TestLogicalTypesOfAnEnvelopeBecomeNumbersAndTimes(t *testing.T) {
 		`{"price":1.10,"by":[[1,1500000],[2,-90000000000]]}`:         `{"price":1.10,"by":[[1,"00:00:01.5"],[2,"-25:00:00"]]}`,
 		`{"any":{"scale":-2,"value":"AQAAAAAAAAAA"},"other":"BOI="}`: `{"any":1844674407370955161600,"other":"BOI="}`,
 		`null`:          "<null>",
-		`{"price":"?"}`: `error: price: "?" is no decimal`,
+		`{"price":"?"}`: `error: price: "?" is not a decimal`,
 		`{"any":{"scale":2000000000,"value":"AQ=="}}`: "error: any: the scale",
 	} {
 		check(t, payload, apply(decode, "", fmt.Sprintf(envelope, payload)), want)

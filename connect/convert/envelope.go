@@ -114,7 +114,7 @@ func (s *schema) convertFields(o jsondoc.Object, defaults bool) (_ jsondoc.Value
 func (c clock) format(v jsondoc.Value) (jsondoc.Value, error) {
 	n, err := strconv.ParseInt(string(v), 10, 64)
 	if err != nil || c.unit == day && int64(int32(n)) != n {
-		return nil, fmt.Errorf("%.60s is no time", v)
+		return nil, fmt.Errorf("%.60s is not a time", v)
 	}
 	t := time.Unix(n*int64(day/time.Second), 0)
 	if perSecond := int64(time.Second / c.unit); perSecond > 0 {
@@ -141,7 +141,7 @@ const maxScale = 16383
 func decimal(v jsondoc.Value, scaleText string) (jsondoc.Value, error) {
 	data, err := base64.StdEncoding.AppendDecode(nil, v.Text())
 	if err != nil || len(data) == 0 {
-		return nil, fmt.Errorf("%.60s is no decimal in base64", v)
+		return nil, fmt.Errorf("%.60s is not a decimal in base64", v)
 	}
 	scale, err := strconv.Atoi(scaleText)
 	if err != nil || scale < -maxScale || scale > maxScale {

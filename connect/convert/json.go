@@ -19,7 +19,7 @@ type jsonText struct {
 	Envelope  bool   `connect:"schemas.enable" doc:"Records are objects of a schema and a payload. In Kafka Connect the default is true."`
 	Defaults  bool   `connect:"replace.null.with.default" doc:"A null in an envelope becomes its schema's default. In Kafka Connect the default is true."`
 	Decimals  string `connect:"decimal.format" oneof:"BASE64,NUMERIC" doc:"Has no effect: both forms are read, and numbers are written."`
-	CacheSize int    `connect:"schemas.cache.size" default:"1000" doc:"How many schemas of envelopes are kept."`
+	CacheSize int    `connect:"schemas.cache.size" default:"1000" doc:"The number of envelope schemas to cache."`
 }
 
 func (c jsonText) Decoder(_ context.Context, key bool) (connect.Step, error) {
@@ -29,7 +29,7 @@ func (c jsonText) Decoder(_ context.Context, key bool) (connect.Step, error) {
 		v, ok := jsondoc.Parse(data)
 		switch {
 		case !ok && schemaclient.Framed(data):
-			return nil, errors.New("it is not JSON, and begins like the id of a schema: the converters Avro, Protobuf and JSONSchema read that")
+			return nil, errors.New("it is not JSON, and seems to start with a schema id: use the converter Avro, Protobuf or JSONSchema")
 		case !ok:
 			return nil, errors.New("it is not JSON: the converter String reads text")
 		case !c.Envelope || v.Kind() == jsondoc.KindNull:

@@ -27,20 +27,20 @@ type registered struct {
 	URL      string `connect:"schema.registry.url,required,secret" doc:"The registry; several addresses are separated by commas."`
 	UserInfo string `connect:"basic.auth.user.info,secret" alias:"schema.registry.basic.auth.user.info" doc:"user:password."`
 	Token    string `connect:"bearer.auth.token,secret" doc:"A token, in place of a user."`
-	CA       string `connect:"schema.registry.tls.ca" doc:"A file of certificates (PEM) to check the registry's by."`
-	Cert     string `connect:"schema.registry.tls.cert" doc:"The file of the client's certificate (PEM)."`
-	Key      string `connect:"schema.registry.tls.key" doc:"The file of its key (PEM)."`
-	Subject  string `connect:"subject" doc:"The subject that a source writes, and by which a sink finds the context of an id. The default is TOPIC-key or TOPIC-value."`
+	CA       string `connect:"schema.registry.tls.ca" doc:"A PEM file of CA certificates that verify the registry."`
+	Cert     string `connect:"schema.registry.tls.cert" doc:"A PEM file with the client certificate."`
+	Key      string `connect:"schema.registry.tls.key" doc:"A PEM file with the client's private key."`
+	Subject  string `connect:"subject" doc:"The subject that a source writes, and from which a sink takes the schema context. The default is TOPIC-key or TOPIC-value."`
 	Message  string `connect:"message" doc:"The full name of the Protobuf message that a source writes. The default is the schema's first."`
-	RawBytes bool   `connect:"raw.bytes" doc:"If the whole Avro schema is bytes, they have no length before them, as with Confluent's serializers."`
+	RawBytes bool   `connect:"raw.bytes" doc:"If the whole Avro schema is bytes, omit the length prefix, as with Confluent's serializers."`
 
-	Cluster string            `connect:"bearer.auth.logical.cluster" doc:"Is sent as the header target-sr-cluster, for Confluent Cloud."`
-	Pool    string            `connect:"bearer.auth.identity.pool.id" doc:"Is sent as the header Confluent-Identity-Pool-Id, for Confluent Cloud."`
+	Cluster string            `connect:"bearer.auth.logical.cluster" doc:"Sent as the header target-sr-cluster, for Confluent Cloud."`
+	Pool    string            `connect:"bearer.auth.identity.pool.id" doc:"Sent as the header Confluent-Identity-Pool-Id, for Confluent Cloud."`
 	Headers map[string]string `connect:"request.header,secret" doc:"Headers of each request to the registry, as request.header.NAME."`
 
 	Register    string `connect:"auto.register.schemas" oneof:"true,false" doc:"Whether a source derives the schema of a new subject, and extends derived schemas. The default is true for change events."`
 	Latest      bool   `connect:"use.latest.version" doc:"Has no effect: a source writes the latest version."`
-	BasicSource string `connect:"basic.auth.credentials.source" oneof:"USER_INFO,URL" doc:"Has no effect: both are used."`
+	BasicSource string `connect:"basic.auth.credentials.source" oneof:"USER_INFO,URL" doc:"Has no effect: credentials in the URL and in basic.auth.user.info are both used."`
 	TokenSource string `connect:"bearer.auth.credentials.source" oneof:"STATIC_TOKEN" doc:"Has no effect."`
 	Enhanced    bool   `connect:"enhanced.avro.schema.support" doc:"Has no effect."`
 	schemaless

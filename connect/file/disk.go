@@ -24,7 +24,7 @@ func lock(ctx context.Context, disk vfs.FS, name string) (io.Closer, error) {
 			return held, err
 		}
 		if backoff.Sleep(ctx, 5*time.Millisecond) != nil {
-			return nil, fmt.Errorf("wait for another writer, which has %s: %w", name, ctx.Err())
+			return nil, fmt.Errorf("wait for another writer to unlock %s: %w", name, ctx.Err())
 		}
 	}
 }

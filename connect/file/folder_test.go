@@ -48,7 +48,7 @@ func TestAFileInGzipIsAppendedTo(t *testing.T) {
 	}
 	s.write("plain.gz", "this is no gzip\n")
 	w, _ := open(s.task.Task, file.Sink{Path: s.path("plain.gz")})
-	if err := flush(w, 0, "x"); err == nil || !strings.Contains(err.Error(), "is not in gzip") {
+	if err := flush(w, 0, "x"); err == nil || !strings.Contains(err.Error(), "is not gzip-compressed") {
 		t.Errorf("an append to plain text gives %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestOptionsThatDoNotSuitThePathAreNamed(t *testing.T) {
 		"take none or gzip":           {Path: s.path("out") + "/", Compression: "zstd"},
 		"if its name ends in .gz":     {Path: s.path("a.csv"), Compression: "gzip"},
 		"end path with a slash":       {Path: s.path("a.jsonl"), Folders: "day"},
-		"is a file: name a folder":    {Path: s.path("taken") + "/"},
+		"is a file: name a directory": {Path: s.path("taken") + "/"},
 	} {
 		sink, err := connect.Complete(sink)
 		if err == nil {

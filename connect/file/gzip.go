@@ -27,7 +27,7 @@ func (t *turn) head(n int64) ([]byte, error) {
 	}
 	unzipped, err := gzip.NewReader(io.NewSectionReader(t.file, 0, t.size))
 	if err != nil {
-		return nil, fmt.Errorf("%s is not in gzip, although its name says so: %w", t.path, err)
+		return nil, fmt.Errorf("%s is not gzip-compressed, despite its name: %w", t.path, err)
 	}
 	return io.ReadAll(io.LimitReader(unzipped, n))
 }

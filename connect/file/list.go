@@ -34,7 +34,7 @@ func stampOf(info fs.FileInfo) stamp {
 	return stamp{Size: info.Size(), Modified: info.ModTime().UnixNano(), Inode: inode(info)}
 }
 
-var errNoFile = errors.New("no file is there")
+var errNoFile = errors.New("no file found")
 
 // list returns the files of an absolute path, the oldest first. If none is named, the error is errNoFile.
 func list(path string) (files []entry, _ error) {

@@ -184,7 +184,7 @@ func (w *watch) resume(f *opened, id identity, thorough, last bool) (found findi
 		case err != nil:
 			return found, err
 		case moved:
-			w.task.Log.Info("a file goes on under another name", "file", f.path, "was", at.Path, "line", at.Line)
+			w.task.Log.Info("a file was renamed; reading continues under its new name", "file", f.path, "was", at.Path, "line", at.Line)
 			if !f.aside || rotatedName(at.Path, f.path) { // and not an editor's backup
 				found.moved = &at
 			}
@@ -207,7 +207,7 @@ func (w *watch) resume(f *opened, id identity, thorough, last bool) (found findi
 	case changed != nil && asks && changed.Format != formats.Lines: // a log often begins with the same line
 		return found, formats.Edited(f.path, changed.Position)
 	case changed != nil:
-		w.task.Log.Warn("a file has changed before the place where it was left, and is read from its start", "file", f.path)
+		w.task.Log.Warn("a file has changed before its stored position; reading it from the start", "file", f.path)
 	}
 	return finding{read: true}, w.reader.Open(f.fromStart(), from, false)
 }

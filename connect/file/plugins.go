@@ -18,7 +18,7 @@ func PluginsWith(parquet Parquet) connect.Plugins {
 	const java = "org.apache.kafka.connect.file."
 	return connect.Plugins{
 		{Name: "file", Doc: "Reads files of lines, CSV or JSON.", Value: Source{}},
-		{Name: "file", Doc: "Writes a file of lines, CSV or JSON lines, or a folder of Parquet, exactly once.", Value: Sink{Parquet: parquet}},
+		{Name: "file", Doc: "Writes a file of lines, CSV or JSON lines, or a directory of Parquet files, exactly once.", Value: Sink{Parquet: parquet}},
 		{
 			Name: "filestream", Aliases: []string{java + "FileStreamSourceConnector", "FileStreamSource"},
 			Doc: "Follows the lines of a file, as Kafka Connect's FileStreamSource does.", Value: streamSource{},
@@ -32,8 +32,8 @@ func PluginsWith(parquet Parquet) connect.Plugins {
 
 type streamSource struct {
 	File     string `connect:"file,required" doc:"The file to follow."`
-	Encoding string `connect:"encoding" doc:"The character set, such as windows-1252. Without it: UTF-8, or what a byte-order mark says."`
-	Replaced string `connect:"replaced.files" default:"stop" oneof:"stop,resume,restart" doc:"As for the source file."`
+	Encoding string `connect:"encoding" doc:"The character set, such as windows-1252. Default: UTF-8, or as given by a byte-order mark."`
+	Replaced string `connect:"replaced.files" default:"stop" oneof:"stop,resume,restart" doc:"As for the file source."`
 	Batch    int    `connect:"batch.size" doc:"Has no effect."`
 }
 

@@ -108,7 +108,7 @@ func (w *watch) findMissed(live entry, aside []*entry) (_ *look, gap error) {
 	}
 	if missed > 0 && !found && !now.sameFile(last) && w.Replaced == formats.Stop && w.task.Owns(connect.PartOf("filename", live.path)) {
 		gap = &formats.FileError{Name: live.path, Err: fmt.Errorf(
-			"it was rotated more often than old files are kept, so records after byte %d may be lost: put the rotated files back, or set replaced.files=resume to go on",
+			"it was rotated more often than old files are kept, so records after byte %d may be lost: put the rotated files back, or set replaced.files=resume to continue",
 			last.Stamp.Size)}
 	}
 	return &now, gap

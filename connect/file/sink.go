@@ -30,10 +30,10 @@ type Parquet = fileopt.Parquet
 // A Sink writes each record's value exactly once. It appends to one file, or fills a directory with immutable files.
 // All its tasks must see the same file system.
 type Sink struct {
-	Path      string   `connect:"path,required" alias:"file" doc:"The file, which is made or appended to. With a slash at its end, or for Parquet, a folder."`
-	Format    string   `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,parquet" doc:"The format; auto goes by the ending of the file's name, and is jsonl for a folder."`
-	Columns   []string `connect:"csv.columns" doc:"The fields to write. Without it: all that the first records have."`
-	Separator string   `connect:"csv.separator" doc:"One character, or tab. Without it: that of the file, a tab for .tsv, or a comma."`
+	Path      string   `connect:"path,required" alias:"file" doc:"The file to create or append to. With a trailing slash, or for Parquet, a directory."`
+	Format    string   `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,parquet" doc:"The format; auto uses the file extension, or jsonl for a directory."`
+	Columns   []string `connect:"csv.columns" doc:"The fields to write. Default: all fields of the first records."`
+	Separator string   `connect:"csv.separator" doc:"One character, or tab. Default: the existing file's separator, a tab for .tsv, or a comma."`
 	Formulas  bool     `connect:"csv.formulas" doc:"Write text such as =1+1 as it is, without the apostrophe that keeps a spreadsheet from running it."`
 	Layout
 
@@ -59,13 +59,13 @@ func (s Sink) Check() error {
 	layout.Compression = ""
 	switch {
 	case ending == ".parquet":
-		return errors.New("path: a file of Parquet can't be appended to: name a folder, and set format=parquet")
+		return errors.New("path: a Parquet file can't be appended to: name a directory, and set format=parquet")
 	case slices.Contains([]string{".zst", ".zip", ".xlsx", ".xls"}, ending):
 		return fmt.Errorf("path: the sink writes lines, CSV or JSON lines, plain or as .gz, and no %s", ending)
 	case s.Compression != "" && s.Compression != map[bool]string{false: "none", true: "gzip"}[s.gzipped()]:
-		return errors.New("compression: a single file has gzip if its name ends in .gz, and otherwise none")
+		return errors.New("compression: a single file is gzip-compressed if its name ends in .gz, and otherwise uncompressed")
 	case layout != defaults && layout != (Layout{}):
-		return errors.New("folders, metadata, rotate.* and buffer.bytes are for a folder: end path with a slash")
+		return errors.New("folders, metadata, rotate.* and buffer.bytes apply only to a directory: end path with a slash")
 	}
 	_, err := formats.ParseSeparator(s.Separator)
 	return err
@@ -74,9 +74,9 @@ func (s Sink) Check() error {
 func (s Sink) checkFolder() error {
 	switch {
 	case s.Format == formats.Lines || s.Format == formats.CSV || len(s.Columns) > 0 || s.Separator != "" || s.Formulas:
-		return errors.New("path: a folder gets JSON lines or Parquet: name a file for lines and CSV")
+		return errors.New("path: a directory takes only JSON lines or Parquet: name a file for lines and CSV")
 	case s.Format == "parquet" && s.Parquet == nil:
-		return errors.New("format: this program has no Parquet: give parquet.Format of the package connect/s3/parquet to Sink.Parquet or to PluginsWith")
+		return errors.New("format: this program has no Parquet support: pass parquet.Format of the package connect/s3/parquet to Sink.Parquet or to PluginsWith")
 	}
 	return objects.Check(s.Format, s.Layout)
 }
@@ -112,7 +112,7 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 		return objects.NewWriter(task, folder, "", s.Layout, s.Parquet), nil
 	}
 	if info, err := s.disk.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("path: %s is a folder, a pipe or a device: name a file, or end a folder with a slash", s.Path)
+		return nil, fmt.Errorf("path: %s is a directory, a pipe or a device: name a file, or end a directory with a slash", s.Path)
 	}
 	if err := s.disk.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err

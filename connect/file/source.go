@@ -29,12 +29,12 @@ type Reading = fileopt.Reading
 
 // A Source reads files. It sends a line unchanged, and a CSV row as a JSON object.
 type Source struct {
-	Path   string `connect:"path,required" alias:"file" doc:"A file, a folder, a pattern such as logs/*.log, or - for standard input."`
-	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json" doc:"The format; auto goes by the ending of each file's name."`
+	Path   string `connect:"path,required" alias:"file" doc:"A file, a directory, a pattern such as logs/*.log, or - for standard input."`
+	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json" doc:"The format; auto uses each file's extension."`
 	Reading
-	Follow   bool          `connect:"follow" doc:"Go on watching for new lines and files."`
-	Poll     time.Duration `connect:"poll.interval.ms" default:"250ms" doc:"The pause between two looks at the files, when following."`
-	LastLine time.Duration `connect:"last.line.wait.ms" doc:"Send a last line without a line end once its file is so old. Without it: 2 s, or never when following."`
+	Follow   bool          `connect:"follow" doc:"Keep watching for new lines and files."`
+	Poll     time.Duration `connect:"poll.interval.ms" default:"250ms" doc:"How often to check the files, when following."`
+	LastLine time.Duration `connect:"last.line.wait.ms" doc:"Send a last line that lacks a newline once its file has been unchanged this long. Default: 2 s, or never when following."`
 
 	stdin *pipe                             // nil is the process's
 	birth func(*os.File, fs.FileInfo) int64 // nil is the file system's
@@ -65,7 +65,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		files, err := list(path)
 		if errors.Is(err, errNoFile) && s.Follow {
 			if err = nil; first {
-				task.Log.Info("no file is there yet", "path", path)
+				task.Log.Info("no file found yet", "path", path)
 			}
 		}
 		if err != nil {

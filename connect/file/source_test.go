@@ -171,7 +171,7 @@ func TestHalfARecordWaits(t *testing.T) {
 }
 
 func TestAPathWithoutFilesIsAnErrorUnlessItIsFollowed(t *testing.T) {
-	for path, want := range map[string]string{"a.csv": "no file is there", "no/*.csv": "no file is there", ".": "no file is there", "a[": "neither a file nor a pattern"} {
+	for path, want := range map[string]string{"a.csv": "no file found", "no/*.csv": "no file found", ".": "no file found", "a[": "neither a file nor a pattern"} {
 		if _, err := newScene(t, file.Source{Path: path}).run(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("path %s: error %v, want %s", path, err, want)
 		}

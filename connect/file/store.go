@@ -27,7 +27,7 @@ func newStore(disk vfs.FS, root string) (store, error) {
 		existing = filepath.Dir(existing)
 	}
 	if err == nil && !info.IsDir() {
-		err = fmt.Errorf("%s is a file: name a folder", existing)
+		err = fmt.Errorf("%s is a file: name a directory", existing)
 	}
 	if err == nil {
 		err = store{disk, existing}.makeFolder(root)

@@ -111,7 +111,7 @@ func (t *turn) load() error {
 		err = json.Unmarshal(text, &t.ledger)
 	}
 	if err != nil {
-		return fmt.Errorf("read %s (without it, the group's offsets count): %w", name, err)
+		return fmt.Errorf("read %s (without this file, the group's offsets are used): %w", name, err)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (t *turn) cutBack(to end) error {
 			return err
 		}
 		if crc32.ChecksumIEEE(tail) == to.Tail {
-			t.task.Log.Info("an append that did not finish is cut off", "file", t.path, "bytes", t.size-to.Length)
+			t.task.Log.Info("truncating an unfinished append", "file", t.path, "bytes", t.size-to.Length)
 			if err := t.file.Truncate(to.Length); err != nil {
 				return err
 			}

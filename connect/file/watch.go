@@ -174,7 +174,7 @@ func (w *watch) tellOfLastLine(f *opened, left, sent bool) {
 // tellOfWait logs once that a line has waited for long, if nothing will end the wait.
 func (w *watch) tellOfWait(e entry) {
 	if w.LastLine == 0 && e.age() > 10*time.Second {
-		w.task.Log.Warn("a file's last line waits for its line end: last.line.wait.ms sends it without", "file", e.path)
+		w.task.Log.Warn("a file's last line has no newline yet and is held back: set last.line.wait.ms to send it anyway", "file", e.path)
 		w.seen[e.path] = visit{stamp: e.stamp}
 	}
 }

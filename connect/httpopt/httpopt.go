@@ -22,15 +22,15 @@ type Client struct {
 	// Headers are added to every request. Default: none.
 	Headers map[string]string `connect:"headers,secret" doc:"Headers of every request, by name."`
 	// CA is a PEM file with the certificate authorities to trust. Default: the system's.
-	CA string `connect:"tls.ca" doc:"A PEM file of the authorities to trust, in place of the system's."`
+	CA string `connect:"tls.ca" doc:"A PEM file of the certificate authorities to trust, instead of the system's."`
 	// Cert is a PEM file with the client certificate. Default: none.
 	Cert string `connect:"tls.cert" doc:"A PEM file with the client's certificate."`
 	// Key is a PEM file with the private key of Cert. Default: none.
 	Key string `connect:"tls.key" doc:"A PEM file with its private key."`
 	// Timeout limits one request, including its response. Default: 1 minute.
-	Timeout time.Duration `connect:"request.timeout.ms" alias:"read.timeout.ms" default:"1m" doc:"How long a request and its answer may take."`
+	Timeout time.Duration `connect:"request.timeout.ms" alias:"read.timeout.ms" default:"1m" doc:"How long a request and its response may take."`
 	// Retries is how often a request is retried before the task fails; -1 disables retries. Default: 10.
-	Retries int `connect:"max.retries" default:"10" doc:"How often a request is repeated before the task fails; -1 for never."`
+	Retries int `connect:"max.retries" default:"10" doc:"How often a request is retried before the task fails; -1 for never."`
 	// Backoff is the pause before the first retry. It doubles with each retry, up to 10 s. Default: 100 ms.
 	Backoff time.Duration `connect:"retry.backoff.ms" default:"100ms" doc:"The first pause before a retry. It doubles up to 10 s."`
 }

@@ -195,7 +195,7 @@ func (b *binlog) skipTorn(ctx context.Context, cause error) (event, error) {
 	if err != nil || i < 0 || i == len(files)-1 {
 		return event{}, errors.Join(fmt.Errorf("read the binary log at %v: %w", b.at, cause), err)
 	}
-	b.server.log.Warn("the binary log ends in half a transaction, as after a crash: going on with the next file", "end", b.at)
+	b.server.log.Warn("the binary log ends in half a transaction, as after a crash: continuing with the next file", "end", b.at)
 	b.rotate(point{files[i+1].File, firstPos}, false)
 	first := &replication.BinlogEvent{Header: &replication.EventHeader{}, Event: &replication.FormatDescriptionEvent{}}
 	return event{first, nil}, b.open(ctx, b.at)

@@ -29,7 +29,7 @@ func (r *reader) checkCascades(only *name) error {
 				"table", n, "constraint", key[2], "on_update", key[3], "on_delete", key[4])
 		default:
 			errs = append(errs, fmt.Errorf("the foreign key %s of %v has ON UPDATE %s ON DELETE %s, and the server does not log the rows that it changes: "+
-				"exclude the table, or set cascading.keys=ignore to go on without these changes", quote(key[2]), n, key[3], key[4]))
+				"exclude the table, or set cascading.keys=ignore to continue without these changes", quote(key[2]), n, key[3], key[4]))
 		}
 	}
 	return errors.Join(errs...)

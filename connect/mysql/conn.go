@@ -169,7 +169,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	}
 	n, err := s.readWithin(p, s.timeout)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		s.err = fmt.Errorf("the server has not answered for %v (database.timeout.ms)", s.timeout)
+		s.err = fmt.Errorf("the server has not responded for %v (database.timeout.ms)", s.timeout)
 	} else if err != nil {
 		s.err = fmt.Errorf("the connection is lost: %w", err)
 	}

@@ -88,7 +88,7 @@ func (r *reader) begin(ctx context.Context) error {
 // resume goes on at the stored position, if the server's log still has all that follows it, and all that was read.
 func (r *reader) resume(ctx context.Context) error {
 	if id := r.server.settings["server_uuid"]; r.at.Server != "" && r.at.Server != id {
-		return fmt.Errorf("the offsets are those of server %s, but this is %q: %w", r.at.Server, id, errGap)
+		return fmt.Errorf("the offsets belong to server %s, but this is %q: %w", r.at.Server, id, errGap)
 	}
 	files, err := r.server.logFiles()
 	if err != nil {

@@ -121,7 +121,7 @@ func TestAServerThatFallsSilentFailsTheTask(t *testing.T) {
 		return false
 	}
 	r.until = logPoint{File: "never"}
-	wantError(t, r.read(), "has not answered for")
+	wantError(t, r.read(), "has not responded for")
 }
 
 func TestTLSVerifiesWhatItsModeSays(t *testing.T) {

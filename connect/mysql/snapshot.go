@@ -16,7 +16,7 @@ import (
 )
 
 // errMoved says that a snapshot must begin again.
-var errMoved = errors.New("the table keeps changing its definition, or the server its position")
+var errMoved = errors.New("the table's definition or the server's log position keeps changing")
 
 // snapshots sends the snapshots that are due. A table stays due until its last row is sent, so a commit may come at any
 // time, and a restart begins again with that table.

@@ -20,17 +20,17 @@ import (
 // Source reads the tables of one server into the topics Prefix.database.table.
 type Source struct {
 	URL      string `connect:"url,secret" doc:"mysql://user:password@host:port/database. With a database, only its tables are read."`
-	Host     string `connect:"database.hostname" doc:"The server, or the path of its socket, in place of the one in url."`
-	Port     uint16 `connect:"database.port" doc:"The port, in place of the one in url or 3306."`
-	User     string `connect:"database.user" doc:"The user, in place of the one in url."`
-	Password string `connect:"database.password,secret" doc:"The password, in place of the one in url."`
+	Host     string `connect:"database.hostname" doc:"The server, or the path of its socket, overriding the one in url."`
+	Port     uint16 `connect:"database.port" doc:"The port, overriding the one in url. The default is 3306."`
+	User     string `connect:"database.user" doc:"The user, overriding the one in url."`
+	Password string `connect:"database.password,secret" doc:"The password, overriding the one in url."`
 	SSLMode  string `connect:"database.ssl.mode" default:"preferred" oneof:"disabled,preferred,required,verify_ca,verify_identity" doc:"Whether to use TLS, and what to verify."`
-	SSLCA    string `connect:"database.ssl.ca" doc:"A PEM file of the authorities to trust, in place of the system's."`
+	SSLCA    string `connect:"database.ssl.ca" doc:"A PEM file of the certificate authorities to trust, instead of the system's."`
 	SSLCert  string `connect:"database.ssl.cert" doc:"A PEM file with the client's certificate."`
 	SSLKey   string `connect:"database.ssl.key" doc:"A PEM file with the key of that certificate."`
 	ServerID uint32 `connect:"database.server.id" doc:"An id that no other replica of the server has. The default is a random one."`
 
-	Prefix           string   `connect:"topic.prefix,required" alias:"database.server.name" doc:"The first part of the topics' names."`
+	Prefix           string   `connect:"topic.prefix,required" alias:"database.server.name" doc:"The prefix of the topic names."`
 	Databases        []string `connect:"database.include.list" doc:"Regular expressions for the databases to read. The default is all but the server's own."`
 	ExcludeDatabases []string `connect:"database.exclude.list" doc:"Regular expressions for the databases to leave out."`
 	Tables           []string `connect:"table.include.list" doc:"Regular expressions for the tables to read, as database.table. The default is all."`
@@ -42,7 +42,7 @@ type Source struct {
 	SchemaChange string        `connect:"schema.change.mode" oneof:"snapshot,ignore" doc:"Whether a table that was altered or renamed gets a new snapshot. The default is snapshot, and ignore with no_data."`
 	Cascades     string        `connect:"cascading.keys" default:"fail" oneof:"fail,ignore" doc:"Whether a foreign key whose changes the server does not log, such as ON DELETE CASCADE, stops the source."`
 	LockTimeout  time.Duration `connect:"snapshot.lock.timeout.ms" default:"10s" doc:"How long to wait for the lock of a table."`
-	Timeout      time.Duration `connect:"database.timeout.ms" alias:"connect.timeout.ms" default:"1m" doc:"How long the server may be silent."`
+	Timeout      time.Duration `connect:"database.timeout.ms" alias:"connect.timeout.ms" default:"1m" doc:"How long to wait for a response from the server."`
 
 	// These options are accepted for compatibility with Debezium configs.
 	History       map[string]string `connect:"schema.history.internal" doc:"No effect: the columns are kept with the offsets."`
@@ -68,7 +68,7 @@ func (s Source) Check() error {
 	_, filterErr := s.newFilter(to.database)
 	errs := []error{addressErr, filterErr}
 	if !regexp.MustCompile(`^[\w.-]{1,200}$`).MatchString(s.Prefix) {
-		errs = append(errs, fmt.Errorf("topic.prefix: %q is not up to 200 letters, digits, dots, _ and -", s.Prefix))
+		errs = append(errs, fmt.Errorf("topic.prefix: %q must be 1 to 200 letters, digits, dots, _ and -", s.Prefix))
 	}
 	if (s.SSLCert == "") != (s.SSLKey == "") {
 		errs = append(errs, errors.New("database.ssl.cert and database.ssl.key: give both or neither"))

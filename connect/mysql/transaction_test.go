@@ -74,7 +74,7 @@ func TestASnapshotOfMariaDBBesideAPreparedTransactionHoldsUpCommits(t *testing.T
 	x := s.session(t, db.name)
 	x.exec("XA START 'x'", "INSERT INTO t VALUES (2)", "XA END 'x'", "XA PREPARE 'x'")
 	defer x.exec("XA ROLLBACK 'x'") // it would wait for a lock that was not given back
-	wantError(t, r.run(), "XA transactions MariaDB needs a short lock, and the user the privilege RELOAD")
+	wantError(t, r.run(), "XA transactions, MariaDB needs a short lock, so the user needs the privilege RELOAD")
 	db.exec("GRANT RELOAD ON *.* TO " + user)
 	r.tells("t t a", "r t {a:1}")
 }

@@ -18,7 +18,7 @@ func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
 	switch {
 	case engine != "InnoDB": // it keeps no versions of rows
 		if err := c.exec("LOCK TABLES " + n.quoted() + " READ"); err != nil {
-			return at, fmt.Errorf("a table of %s needs a lock, and the user the privilege LOCK TABLES: %w", engine, err)
+			return at, fmt.Errorf("a table of %s needs a lock, so the user needs the privilege LOCK TABLES: %w", engine, err)
 		}
 		return r.server.logEnd()
 	case c.mariaDB():
@@ -27,7 +27,7 @@ func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
 		}
 	default: // MySQL does not tell the point of a view, so writers must wait while it is taken
 		if err := r.server.exec("FLUSH TABLES " + n.quoted() + " WITH READ LOCK"); err != nil {
-			return at, fmt.Errorf("MySQL needs a short lock, and the user the privileges RELOAD and LOCK TABLES: %w", err)
+			return at, fmt.Errorf("MySQL needs a short lock, so the user needs the privileges RELOAD and LOCK TABLES: %w", err)
 		}
 		if err = c.exec(openView); err == nil {
 			at, err = r.server.logEnd()
@@ -50,7 +50,7 @@ func (s *server) viewBetweenXACommits(c *conn) error {
 		}
 	}
 	if err := s.exec("BACKUP STAGE START"); err != nil {
-		return fmt.Errorf("beside prepared XA transactions MariaDB needs a short lock, and the user the privilege RELOAD: %w", err)
+		return fmt.Errorf("with prepared XA transactions, MariaDB needs a short lock, so the user needs the privilege RELOAD: %w", err)
 	}
 	err := s.exec("BACKUP STAGE BLOCK_COMMIT")
 	if err == nil {

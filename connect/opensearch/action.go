@@ -126,7 +126,7 @@ func (m *mapper) fill(a *action) (err error) {
 		a.id = httpclient.AppendPlace(nil, r)
 	}
 	if len(a.id) == 0 || len(a.id) > maxIDBytes || !utf8.Valid(a.id) {
-		return fmt.Errorf("the key is no id, which has 1 to %d bytes of UTF-8: set a converter, or key.ignore", maxIDBytes)
+		return fmt.Errorf("the key is not a valid document id (1 to %d bytes of UTF-8): set a converter, or key.ignore", maxIDBytes)
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ func (w *writer) bulk(ctx context.Context, actions []action) ([]item, error) {
 		return nil, err
 	}
 	if len(answer.Items) != len(actions) {
-		return nil, fmt.Errorf("the answer has %d items for %d actions: check url", len(answer.Items), len(actions))
+		return nil, fmt.Errorf("the response has %d items for %d actions: check url", len(answer.Items), len(actions))
 	}
 	return answer.Items, nil
 }
@@ -132,7 +132,7 @@ func (w *writer) noteConflict(a *action) {
 	}
 	w.warned = time.Now()
 	const harmless = "a record is skipped, as its document is not older. That is normal after a restart. "
-	advice := "If the topic was made anew, or a key is in several partitions, use a new index or version.type=internal"
+	advice := "If the topic was recreated, or a key is in several partitions, use a new index or version.type=internal"
 	if !w.sink.versioned() {
 		advice = "write.method=create never changes a document"
 	}

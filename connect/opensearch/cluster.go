@@ -39,7 +39,7 @@ func (c *cluster) call(ctx context.Context, method, path string, body, answer an
 		return err
 	}
 	if err := json.Unmarshal(got.Body, answer, jsontext.AllowInvalidUTF8(true)); err != nil {
-		return fmt.Errorf("the answer is not one of OpenSearch: check url: %w", err)
+		return fmt.Errorf("the response is not from OpenSearch: check url: %w", err)
 	}
 	return nil
 }

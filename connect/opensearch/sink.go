@@ -32,15 +32,15 @@ type Client = httpopt.Client
 // A Sink keeps an index in sync with a topic. The index holds the last value of each key or, for a topic of change
 // events, the rows of the table.
 type Sink struct {
-	URLs       []string `connect:"url,required" alias:"connection.url" doc:"The addresses of nodes. The next is asked when one fails."`
+	URLs       []string `connect:"url,required" alias:"connection.url" doc:"The addresses of nodes. If one fails, the next is tried."`
 	Index      string   `connect:"index" default:"${topic}" doc:"The index, alias or data stream. ${topic} is the topic in lower case."`
 	IgnoreKey  bool     `connect:"key.ignore" doc:"Each record is a document of its own, with the id TOPIC+PARTITION+OFFSET."`
 	Method     string   `connect:"write.method" default:"insert" oneof:"insert,upsert,create" doc:"A record replaces its document, is merged into it, or never changes it."`
 	Versions   string   `connect:"version.type" default:"external" oneof:"external,internal" doc:"With insert: whether offsets are the versions, or the last write wins."`
 	Nulls      string   `connect:"behavior.on.null.values" default:"delete" oneof:"delete,ignore,fail" doc:"Whether a null value deletes its key's document, is skipped, or is rejected."`
-	Truncate   string   `connect:"behavior.on.truncate" default:"delete" oneof:"delete,ignore" doc:"Whether a truncation, and the end of a snapshot, deletes the table's documents. For that they get the field __origin."`
-	BatchSize  int      `connect:"batch.size" default:"2000" doc:"The most records in a request."`
-	BatchBytes int      `connect:"bulk.size.bytes" default:"5242880" doc:"The most bytes of documents in a request with several."`
+	Truncate   string   `connect:"behavior.on.truncate" default:"delete" oneof:"delete,ignore" doc:"Whether a truncation, and the end of a snapshot, deletes the table's documents. For this purpose, documents get the field __origin."`
+	BatchSize  int      `connect:"batch.size" default:"2000" doc:"The maximum number of records in a request."`
+	BatchBytes int      `connect:"bulk.size.bytes" default:"5242880" doc:"The maximum size of the documents in a request that has more than one."`
 	Client
 }
 

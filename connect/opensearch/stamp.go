@@ -50,7 +50,7 @@ func (w *writer) stampIndexes(ctx context.Context, stamps map[connect.Partition]
 		if !known {
 			var err error
 			if is, err = w.identify(ctx, index); httpclient.Status(err) == http.StatusForbidden {
-				w.task.Log.Warn("the sink may not read the settings of the index, and so can't tell if it is deleted", "index", index, "err", err)
+				w.task.Log.Warn("the sink lacks permission to read the index settings, so it can't detect a deleted index", "index", index, "err", err)
 				w.forbidden = true
 				continue
 			} else if err != nil {

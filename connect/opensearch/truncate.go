@@ -116,7 +116,7 @@ func (w *writer) scan(ctx context.Context, event *action, each func([]hit) bool)
 			return err
 		}
 		if scroll = p.Scroll; p.TimedOut || p.Shards.Successful < p.Shards.Total {
-			return httpclient.Temporary(errors.New("not all shards have answered"))
+			return httpclient.Temporary(errors.New("not all shards have responded"))
 		}
 		if len(p.Hits.Hits) == 0 || !each(slices.DeleteFunc(p.Hits.Hits, func(h hit) bool {
 			from, _, _ := strings.Cut(h.origin(), "@")

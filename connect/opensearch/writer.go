@@ -148,7 +148,7 @@ func (w *writer) fetch(ctx context.Context, wanted []address, into map[address][
 		return err
 	}
 	if len(answer.Docs) != len(wanted) {
-		return fmt.Errorf("the answer has %d of %d documents", len(answer.Docs), len(wanted))
+		return fmt.Errorf("the response has %d of %d documents", len(answer.Docs), len(wanted))
 	}
 	for i, d := range answer.Docs {
 		switch {

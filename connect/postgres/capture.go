@@ -82,7 +82,7 @@ func (c *capture) start(ctx context.Context, out connect.Output) error {
 		if c.Snapshot != "when_needed" {
 			return refuse(gap)
 		}
-		c.log.Warn("beginning anew with a snapshot", "reason", gap)
+		c.log.Warn("starting over with a snapshot", "reason", gap)
 		resumed = false
 	}
 	if err := c.forget(func(n name) bool { return !c.includes(n) || !c.snapshots() }); err != nil {

@@ -148,7 +148,7 @@ func (c *conn) silent() bool { return time.Duration(c.silence.Load()) >= c.timeo
 
 func (c *conn) explain(err error) error {
 	if err != nil && c.silent() {
-		return fmt.Errorf("the server has not answered for %v (database.timeout.ms): %w", c.timeout, err)
+		return fmt.Errorf("the server has not responded for %v (database.timeout.ms): %w", c.timeout, err)
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func (c *capture) preparePublication(ctx context.Context, p *publication) error 
 	}
 	switch {
 	case p == nil:
-		return c.alter(ctx, "CREATE PUBLICATION "+identifier(c.Publication)+" WITH ("+options+")", "", "needs the right CREATE on the database")
+		return c.alter(ctx, "CREATE PUBLICATION "+identifier(c.Publication)+" WITH ("+options+")", "", "needs the CREATE privilege on the database")
 	case !p.Complete:
 		c.log.Warn("the publication lacks inserts, updates, deletions or truncations, and so will the topics", "publication", c.Publication)
 	}
@@ -90,7 +90,7 @@ func (c *capture) identify(t *table, alter func(name, uint32, string) (bool, err
 	full := len(lacking) > 0 || slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity })
 	switch {
 	case full && t.Unsent && c.server.Version >= version18:
-		c.warn(t.name, "the table is left out: with REPLICA IDENTITY FULL, PostgreSQL refuses updates of a published table that has unpublished generated columns")
+		c.warn(t.name, "the table is left out: with REPLICA IDENTITY FULL, PostgreSQL rejects updates of a published table that has unpublished generated columns")
 		return false, nil
 	case len(lacking) > 0 && c.Keyless == "skip":
 		c.warn(t.name, "the table is left out: give it a primary key, or REPLICA IDENTITY FULL")
@@ -124,7 +124,7 @@ func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string
 		delete(c.busy, sql)
 		return err == nil, err
 	}
-	c.warn(n, "the table is busy, and is tried again", "error", err)
+	c.warn(n, "the table is busy and will be retried", "error", err)
 	pause := min(max(2*last.pause, c.Poll), time.Minute)
 	c.busy[sql] = retry{time.Now().Add(pause), pause}
 	return false, nil

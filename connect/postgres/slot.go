@@ -103,7 +103,7 @@ func (c *capture) awaitSlot(ctx context.Context) error {
 func (c *capture) gap(s *slot) string {
 	switch {
 	case c.at.System != c.server.System:
-		return "the server is not the one that the position is from"
+		return "the stored position is from another server"
 	case c.server.History.gap(c.at) != "":
 		return c.server.History.gap(c.at)
 	case s == nil:
@@ -111,7 +111,7 @@ func (c *capture) gap(s *slot) string {
 	case s.Lost:
 		return fmt.Sprintf("the server has removed the log that the slot %s needs (max_slot_wal_keep_size)", c.Slot)
 	case s.Confirmed > c.at.LSN:
-		return fmt.Sprintf("the slot %s is at %v, past the position %v: it was made anew, or had another reader", c.Slot, s.Confirmed, c.at.LSN)
+		return fmt.Sprintf("the slot %s is at %v, past the position %v: it was recreated, or had another reader", c.Slot, s.Confirmed, c.at.LSN)
 	case c.at.Number == 0 && !c.server.History.proves(c.at, s):
 		return fmt.Sprintf("the position %[1]v was stored without a timeline, and the server may have failed over or been restored since "+
 			"(if you know that it has not, run SELECT pg_replication_slot_advance(%[2]s, '%[1]v'))", c.at.LSN, literal(c.Slot))
@@ -120,7 +120,7 @@ func (c *capture) gap(s *slot) string {
 }
 
 func refuse(gap string) error {
-	return fmt.Errorf("%s, so changes may be missing: to begin anew with a snapshot, delete the connector's offsets or set snapshot.mode=when_needed", gap)
+	return fmt.Errorf("%s, so changes may be missing: to start over with a snapshot, delete the connector's offsets or set snapshot.mode=when_needed", gap)
 }
 
 // ensureSlot returns the position of the source's slot. It creates the slot if old is nil or lost.

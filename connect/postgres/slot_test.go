@@ -138,13 +138,13 @@ func TestPositionsAndTheSlot(t *testing.T) {
 			s.sql("DELETE FROM items")
 			s.onSend = func(change.Event) error { mute(); return nil }
 			s.start()
-			s.fails("has not answered for 3s")
+			s.fails("has not responded for 3s")
 		}},
 		act{"each missing right is named", items + "CREATE ROLE reader LOGIN", func(s *scene) {
 			s.source.User = "reader"
 			for _, step := range [][2]string{
 				{`ALTER ROLE "reader" REPLICATION`, "ALTER ROLE reader REPLICATION"},
-				{"CREATE on the database", "GRANT CREATE ON DATABASE " + s.source.Prefix + " TO reader"},
+				{"CREATE privilege on the database", "GRANT CREATE ON DATABASE " + s.source.Prefix + " TO reader"},
 				{"must own the table", "ALTER PUBLICATION millrace_" + s.source.Prefix + " ADD TABLE items"},
 				{"SELECT on the table", "GRANT SELECT ON items TO reader; ALTER TABLE items ENABLE ROW LEVEL SECURITY"},
 				{"row-level security", "ALTER ROLE reader BYPASSRLS"},

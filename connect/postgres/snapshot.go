@@ -140,7 +140,7 @@ func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
 			return err
 		}
 	} else {
-		c.log.Info("the table is being changed, and its snapshot is tried again", "table", t.String())
+		c.log.Info("the table is being changed, and its snapshot will be retried", "table", t.String())
 	}
 	return db.exec(ctx, "ROLLBACK TO unlocked")
 }

@@ -37,15 +37,15 @@ type Source struct {
 	URL      string `connect:"url,secret" doc:"The database: postgres://user@host:5432/name. Required unless database.hostname is set."`
 	Host     string `connect:"database.hostname" doc:"The server, in place of url."`
 	Port     uint16 `connect:"database.port" doc:"The port of database.hostname. The default is 5432."`
-	Database string `connect:"database.dbname" doc:"The database, in place of that of url."`
-	User     string `connect:"database.user" doc:"The user, in place of that of url."`
-	Password string `connect:"database.password,secret" doc:"The password, in place of that of url."`
+	Database string `connect:"database.dbname" doc:"The database, overriding the one in url."`
+	User     string `connect:"database.user" doc:"The user, overriding the one in url."`
+	Password string `connect:"database.password,secret" doc:"The password, overriding the one in url."`
 	SSLMode  string `connect:"database.sslmode" oneof:"disable,allow,prefer,require,verify-ca,verify-full" doc:"TLS for database.hostname. The default is prefer."`
 	RootCert string `connect:"database.sslrootcert" doc:"The file of trusted certificates, for database.hostname."`
 	Cert     string `connect:"database.sslcert" doc:"The file of the client's certificate, for database.hostname."`
 	Key      string `connect:"database.sslkey" doc:"The file of the client's key, for database.hostname."`
 
-	Prefix         string   `connect:"topic.prefix,required" doc:"The beginning of the topics' names."`
+	Prefix         string   `connect:"topic.prefix,required" doc:"The prefix of the topic names."`
 	Tables         []string `connect:"table.include.list" doc:"Regular expressions for schema.table. The default is all tables."`
 	ExcludeTables  []string `connect:"table.exclude.list" doc:"Regular expressions for schema.table that are left out."`
 	Schemas        []string `connect:"schema.include.list" doc:"Regular expressions for schemas. The default is all schemas."`
@@ -61,13 +61,13 @@ type Source struct {
 	Keyless     string `connect:"keyless.tables" default:"full" oneof:"full,skip" doc:"Whether a table without a key is given REPLICA IDENTITY FULL, or is left out."`
 	Unlogged    string `connect:"unlogged.tables" default:"fail" oneof:"fail,skip" doc:"Whether an included table or partition that is unlogged stops the source, or is left out."`
 
-	Snapshot     string        `connect:"snapshot.mode" default:"initial" oneof:"initial,when_needed,no_data,never" doc:"when_needed also begins anew if the slot is lost, or after a failover that has lost changes. no_data and never send only changes."`
+	Snapshot     string        `connect:"snapshot.mode" default:"initial" oneof:"initial,when_needed,no_data,never" doc:"when_needed also starts over if the slot is lost, or after a failover that has lost changes. no_data and never send only changes."`
 	SchemaChange string        `connect:"schema.change.mode" default:"snapshot" oneof:"snapshot,ignore" doc:"Whether a table is read again after its columns or partitions have changed."`
 	Poll         time.Duration `connect:"schema.poll.interval.ms" default:"2s" doc:"How often to look for new and altered tables."`
 
 	Heartbeat      time.Duration `connect:"heartbeat.interval.ms" doc:"How often to run the heartbeat query. The default is never."`
 	HeartbeatQuery string        `connect:"heartbeat.action.query" default:"SELECT pg_logical_emit_message(true, 'millrace', '')" doc:"A statement that writes to the log."`
-	Timeout        time.Duration `connect:"database.timeout.ms" default:"1m" doc:"How long the server may be silent."`
+	Timeout        time.Duration `connect:"database.timeout.ms" default:"1m" doc:"How long to wait for a response from the server."`
 }
 
 var (
@@ -81,10 +81,10 @@ func (s Source) Check() error {
 	_, badFilter := s.filter()
 	errs := []error{badConfig, badFilter}
 	if !validPrefix.MatchString(s.Prefix) {
-		errs = append(errs, fmt.Errorf(`topic.prefix: %q is not up to 200 letters, digits, ".", "_" and "-"`, s.Prefix))
+		errs = append(errs, fmt.Errorf(`topic.prefix: %q must be 1 to 200 letters, digits, ".", "_" and "-"`, s.Prefix))
 	}
 	if s.Slot != "" && !validSlot.MatchString(s.Slot) {
-		errs = append(errs, fmt.Errorf(`slot.name: %q is not up to 63 lower-case letters, digits and "_"`, s.Slot))
+		errs = append(errs, fmt.Errorf(`slot.name: %q must be 1 to 63 lower-case letters, digits and "_"`, s.Slot))
 	}
 	if len(s.Publication) > 63 || strings.ContainsRune(s.Publication, 0) {
 		errs = append(errs, fmt.Errorf("publication.name: %q is not a name of up to 63 bytes", s.Publication))

@@ -47,7 +47,7 @@ func (h history) gap(p position) string {
 	case p.Number == 0 || i == len(h)-1:
 		return ""
 	case i < 0:
-		return fmt.Sprintf("the server's timeline %d does not descend from that of the position, %d since %v: it was restored or has failed over",
+		return fmt.Sprintf("the server's timeline %d does not descend from the position's timeline, %d since %v: it was restored or has failed over",
 			h.current().Number, p.Number, p.Fork)
 	case p.LSN > h[i+1].Fork || p.Next >= h[i+1].Fork:
 		return fmt.Sprintf("the server has left timeline %d at %v, before the position %v: it was restored, or has failed over to a standby that lagged",

@@ -33,7 +33,7 @@ func (c *capture) tend(ctx context.Context, now time.Time) error {
 	if beat {
 		c.watch.beat = now.Add(c.Heartbeat)
 		if err := c.db.execAsUser(ctx, c.HeartbeatQuery); hasCode(err, codeLocked) {
-			c.log.Warn("a heartbeat is left out", "error", err)
+			c.log.Warn("skipping a heartbeat", "error", err)
 		} else if err != nil {
 			return fmt.Errorf("heartbeat.action.query: %w", err)
 		}

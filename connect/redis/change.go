@@ -140,7 +140,7 @@ func (w *writer) checkOnlyPartition(ctx context.Context) error {
 	}
 	topic := w.record.Origin().Topic + ":"
 	if slices.ContainsFunc(fields, func(f string) bool { return strings.HasPrefix(f, topic) && f != topic+"0" }) {
-		return refusal{errors.New("Debezium sends a truncation to one partition, and the topic has several: its place in the others is unknown")}
+		return refusal{errors.New("Debezium sends a truncation to one partition, and the topic has several: its position in the other partitions is unknown")}
 	}
 	return nil
 }

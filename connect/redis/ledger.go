@@ -77,7 +77,7 @@ func (l *ledger) take(ctx context.Context, p connect.Partition, offset string) (
 		return nil, fmt.Errorf("take the offset %s in %s: %w", c.field, l.key, err)
 	}
 	if c.hold = " " + owner + " " + reply[1]; reply[2] == "true" {
-		l.task.Log.Warn("the topic was deleted and made anew: its offset in Redis is void", "topic", p.Topic, "partition", p.Number)
+		l.task.Log.Warn("the topic was deleted and recreated: its offset in Redis is discarded", "topic", p.Topic, "partition", p.Number)
 	}
 	return c, nil
 }

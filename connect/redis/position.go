@@ -67,7 +67,7 @@ func (at position) check(p page) (_ position, gap string) {
 	case !p.exists:
 		return at, ""
 	case p.last.before(at.ID), passed && removed < at.Count:
-		return p.start(false), fmt.Sprintf("it no longer has what was read up to %s: it was deleted and made anew, or Redis has lost writes", at.ID)
+		return p.start(false), fmt.Sprintf("it no longer has what was read up to %s: it was deleted and recreated, or Redis has lost writes", at.ID)
 	case at.unknown():
 	case passed && removed > at.Count:
 		return position{at.ID, removed}, fmt.Sprintf("%d entries after %s were trimmed or deleted before they were read", removed-at.Count, at.ID)

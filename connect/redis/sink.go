@@ -18,7 +18,7 @@ type Sink struct {
 	Type        string        `connect:"type" alias:"redis.type" default:"string" oneof:"string,hash,stream,list" doc:"What a Redis key holds. A record replaces a string or hash, and is appended to a stream or list."`
 	Key         string        `connect:"key" alias:"redis.key" doc:"The Redis key, with ${topic}, ${partition}, ${key} and ${key.FIELD}. By default ${topic}:${key}, and ${topic} for a stream or list."`
 	TTL         time.Duration `connect:"ttl.ms" alias:"ttl" doc:"A key expires this long after its last record. By default it never does."`
-	MaxLength   int64         `connect:"max.length" doc:"A stream or list keeps only so many of its newest entries. By default it keeps all."`
+	MaxLength   int64         `connect:"max.length" doc:"A stream or list keeps only this many of its newest entries. By default it keeps all."`
 	KeyField    string        `connect:"key.field" doc:"The field of a stream's entry that gets the record's key."`
 	ValueField  string        `connect:"value.field" doc:"The field of a hash or of a stream's entry that gets the whole value. By default each field of a JSON object becomes a field."`
 	Tombstones  string        `connect:"tombstones" default:"delete" oneof:"delete,ignore" doc:"What a record without a value does to a string or hash."`

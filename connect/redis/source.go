@@ -119,9 +119,9 @@ func (r *reader) take(st *stream, p page) (more bool, err error) {
 		at = p.start(r.Start == "latest")
 	}
 	if gap != "" && r.Gaps == "fail" {
-		return false, fmt.Errorf("stream %q: %s: set gaps=warn to go on, or reset the connector's offsets", st.key, gap)
+		return false, fmt.Errorf("stream %q: %s: set gaps=warn to continue, or reset the connector's offsets", st.key, gap)
 	} else if gap != "" {
-		r.task.Log.Warn("the source goes on after a gap", "stream", st.key, "gap", gap)
+		r.task.Log.Warn("the source continues after a gap", "stream", st.key, "gap", gap)
 	}
 	if more = at.ID != st.position.ID; !more { // else the page was read from another place
 		for _, e := range p.entries {

@@ -129,7 +129,7 @@ func TestAStreamThatIsMadeAnewIsTold(t *testing.T) {
 		d.gives()
 		want := s.fill(from, from+4)
 		d.source.Gaps = "fail"
-		wantError(t, d.run(), "made anew")
+		wantError(t, d.run(), "recreated")
 		d.source.Gaps = "warn"
 		d.gives(want...)
 	}

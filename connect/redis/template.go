@@ -52,7 +52,7 @@ func (t template) fill(parser *rows.Parser, r *connect.Record) (key []byte, err 
 		}
 	}
 	if bytes.HasPrefix(key, []byte(reserved)) {
-		return nil, fmt.Errorf("the Redis key %.200q is among those of the sink's offsets", key)
+		return nil, fmt.Errorf("the Redis key %.200q is reserved for the sink's offsets", key)
 	}
 	return key, nil
 }

@@ -38,9 +38,9 @@ func Plugins() connect.Plugins {
 // A Location holds the address of the objects and the credentials to access them.
 type Location struct {
 	Bucket       string `connect:"bucket,required" alias:"s3.bucket.name" doc:"The bucket, which must exist."`
-	Prefix       string `connect:"prefix" alias:"topics.dir" doc:"The beginning of the objects' names."`
-	Endpoint     string `connect:"endpoint" alias:"store.url" doc:"The server's URL. Without it: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3."`
-	Region       string `connect:"region" alias:"s3.region" doc:"The bucket's region. Without it: AWS_REGION, or what the server says."`
+	Prefix       string `connect:"prefix" alias:"topics.dir" doc:"The prefix of the object names."`
+	Endpoint     string `connect:"endpoint" alias:"store.url" doc:"The server's URL. Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3."`
+	Region       string `connect:"region" alias:"s3.region" doc:"The bucket's region. Default: AWS_REGION, or the region that the server reports."`
 	Addressing   string `connect:"addressing" default:"auto" oneof:"auto,path,host" doc:"Whether the bucket is a part of the path or of the host's name."`
 	Credentials  string `connect:"credentials" default:"keys" oneof:"keys,role,none" doc:"keys: from the options, the environment or AWS's credentials file; role: of the instance, container or pod; none: a public bucket."`
 	AccessKey    string `connect:"access.key" alias:"aws.access.key.id" doc:"The ID of the key."`
@@ -51,14 +51,14 @@ type Location struct {
 func (l Location) check() error {
 	var errs []error
 	if err := s3utils.CheckValidBucketName(l.Bucket); err != nil {
-		errs = append(errs, fmt.Errorf("bucket: %q is no name of a bucket (a path in it belongs in prefix): %w", l.Bucket, err))
+		errs = append(errs, fmt.Errorf("bucket: %q is not a valid bucket name (a path in it belongs in prefix): %w", l.Bucket, err))
 	}
 	if l.Endpoint != "" {
 		_, err := parseEndpoint(l.Endpoint)
 		errs = append(errs, err)
 	}
 	if strings.Contains(l.Prefix, "//") || slices.ContainsFunc(strings.Split(l.Prefix, "/"), dots) {
-		errs = append(errs, fmt.Errorf(`prefix: %q has an empty folder, "." or ".."`, l.Prefix))
+		errs = append(errs, fmt.Errorf(`prefix: %q has an empty path element, "." or ".."`, l.Prefix))
 	}
 	if (l.AccessKey == "") != (l.SecretKey == "") {
 		errs = append(errs, errors.New("access.key and secret.key: set both or neither"))

@@ -22,7 +22,7 @@ type Sink struct {
 	Location
 	Format string `connect:"format" default:"jsonl" oneof:"jsonl,parquet" doc:"The format of the objects."`
 	Layout
-	Unfenced bool `connect:"unfenced" doc:"Write without If-Match, for servers that refuse it. Then a task that has lost a partition may write records twice."`
+	Unfenced bool `connect:"unfenced" doc:"Write without If-Match, for servers that reject it. Then a task that has lost a partition may write records twice."`
 }
 
 // Check validates the options.

@@ -25,9 +25,9 @@ type Reading = fileopt.Reading
 // A Source reads the objects whose names begin with a prefix. A row of CSV or Parquet is sent as a JSON object.
 type Source struct {
 	Location
-	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json,parquet" doc:"The format; auto goes by the ending of each object's name."`
+	Format string `connect:"format" default:"auto" oneof:"auto,lines,csv,jsonl,json,parquet" doc:"The format; auto uses each object's extension."`
 	Reading
-	Follow bool          `connect:"follow" doc:"Go on watching for new objects."`
+	Follow bool          `connect:"follow" doc:"Keep watching for new objects."`
 	Poll   time.Duration `connect:"poll.interval.ms" default:"30s" doc:"The pause between two listings, when following."`
 }
 
@@ -68,7 +68,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		case err != nil:
 			return err
 		case !s.Follow && found == 0:
-			return fmt.Errorf("%s: no object is there", b.url(b.prefix))
+			return fmt.Errorf("%s: no object found", b.url(b.prefix))
 		case !s.Follow:
 			return nil
 		}

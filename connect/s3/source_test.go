@@ -22,7 +22,7 @@ import (
 func TestTheSourceSendsOnlyWhatIsNew(t *testing.T) {
 	s, out := newScene(t), connecttest.NewOutput()
 	source := s3.Source{Location: s3.Location{Prefix: "in/"}}
-	if _, err := s.read(source, out); err == nil || !strings.Contains(err.Error(), "s3://lake/in/: no object is there") {
+	if _, err := s.read(source, out); err == nil || !strings.Contains(err.Error(), "s3://lake/in/: no object found") {
 		t.Errorf("an empty prefix gives %v", err)
 	}
 	for key, content := range map[string]string{

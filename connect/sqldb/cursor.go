@@ -105,7 +105,7 @@ func (w *writer) take(ctx context.Context, p connect.Partition, edit func(*posit
 			return err
 		}
 		if id != "" && at.TopicID != "" && id != at.TopicID {
-			w.task.Log.Warn("the topic was deleted and made anew: its offset in the database is void", "topic", p.Topic, "partition", p.Number)
+			w.task.Log.Warn("the topic was deleted and recreated: its offset in the database is discarded", "topic", p.Topic, "partition", p.Number)
 			at.next, at.cursorState = -1, cursorState{}
 		}
 		at.TopicID = cmp.Or(id, at.TopicID)

@@ -87,7 +87,7 @@ type sieve struct {
 	halt error // why the first op of rest could not be rejected
 }
 
-var errSavepointLost = errors.New("the refusal has ended the transaction")
+var errSavepointLost = errors.New("the database error has ended the transaction")
 
 func (s *sieve) run(ctx context.Context) error {
 	for len(s.rest) > 0 {

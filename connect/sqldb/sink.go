@@ -36,7 +36,7 @@ type Sink struct {
 	User        string   `connect:"user" alias:"connection.user,connection.username" doc:"Replaces the user of a postgres:// or mysql:// URL."`
 	Password    string   `connect:"password,secret" alias:"connection.password" doc:"Replaces the password of a postgres:// or mysql:// URL."`
 	Driver      string   `connect:"driver" doc:"The name of a database/sql driver that the program links."`
-	Dialect     string   `connect:"dialect" oneof:"postgres,mysql,sqlite,plain" doc:"The SQL to speak. By default it follows from the driver."`
+	Dialect     string   `connect:"dialect" oneof:"postgres,mysql,sqlite,plain" doc:"The SQL dialect. By default it follows from the driver."`
 	Placeholder string   `connect:"placeholder" default:"?" oneof:"?,$1,:1,@p1" doc:"How the plain dialect writes a parameter."`
 	Table       string   `connect:"table.name.format" alias:"table" default:"${topic}" doc:"The table, or schema.table. ${topic} is the topic with _ for dots, ${table} the table of a change event."`
 	Mode        string   `connect:"insert.mode" default:"upsert" oneof:"upsert,insert" doc:"With insert, every record is a new row: keys and tombstones are ignored, and change events are stored as they are."`
@@ -46,7 +46,7 @@ type Sink struct {
 	Tombstones  string   `connect:"tombstones" default:"delete" oneof:"delete,ignore" doc:"What a record without a value does."`
 	Truncations string   `connect:"truncations" default:"apply" oneof:"apply,ignore" doc:"Whether a truncation empties the table, and the end of a snapshot deletes the rows that it did not have."`
 	Snapshots   string   `connect:"snapshots" default:"stage" oneof:"stage,truncate" doc:"Whether a table keeps its rows until a snapshot is complete, or is emptied before the snapshot's first row."`
-	BatchSize   int      `connect:"batch.size" default:"5000" doc:"The most records in a transaction."`
+	BatchSize   int      `connect:"batch.size" default:"5000" doc:"The maximum number of records in a transaction."`
 	Offsets     string   `connect:"offsets.table" default:"millrace_offsets" doc:"The table, or schema.table, in which the sink keeps its offsets."`
 }
 

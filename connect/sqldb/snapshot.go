@@ -235,7 +235,7 @@ func (w *writer) conclude(ctx context.Context, t *table, o *op) error {
 		if s.at(standingIn) {
 			if s.Incomplete && w.Snapshots != "truncate" {
 				return fmt.Errorf("rows of the snapshot were rejected, and table %s can't keep its old rows, since its columns or its key have changed: "+
-					"to go on without the rejected rows, set snapshots=truncate", t.name)
+					"to continue without the rejected rows, set snapshots=truncate", t.name)
 			}
 			return unfit{t, []*op{o}} // the offset stays before the end until the swap is done
 		}

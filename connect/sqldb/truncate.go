@@ -90,7 +90,7 @@ func (w *writer) checkPartitions(ctx context.Context, tx session, t *table, o *o
 		if others, err := w.otherPartitions(ctx, tx, o); err != nil {
 			return err
 		} else if len(others) > 0 || o.from.part > 0 {
-			return refusal{errors.New("Debezium sends a truncation to one partition, and the topic has several: its place in the others is unknown")}
+			return refusal{errors.New("Debezium sends a truncation to one partition, and the topic has several: its position in the other partitions is unknown")}
 		}
 	}
 	others, err := w.progressOfOthers(ctx, tx, t, o)

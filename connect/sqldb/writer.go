@@ -93,7 +93,7 @@ type unfit struct {
 }
 
 func (u unfit) Error() string {
-	return fmt.Sprintf("table %s does not get the columns that it is given", u.table.name)
+	return fmt.Sprintf("table %s still lacks columns after they were added", u.table.name)
 }
 
 // commit writes ops in one transaction, after it has made their tables fit.

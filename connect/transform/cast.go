@@ -23,7 +23,7 @@ import (
 type edit = func(jsondoc.Value) (jsondoc.Value, error)
 
 type cast struct {
-	Spec []string `connect:"spec,required" doc:"Pairs field:type, or one type for the whole: int8, int16, int32, int64, float32, float64, boolean or string."`
+	Spec []string `connect:"spec,required" doc:"Pairs field:type, or one type for the whole key or value: int8, int16, int32, int64, float32, float64, boolean or string."`
 	syntax
 	side
 }
@@ -69,7 +69,7 @@ func caster(typeName string) (edit, error) {
 		if result := to(v); result != nil {
 			return result, nil
 		}
-		return nil, fmt.Errorf("%.60s is no %s", v, typeName)
+		return nil, fmt.Errorf("%.60s is not a valid %s", v, typeName)
 	}, nil
 }
 
@@ -133,7 +133,7 @@ func numberText(v jsondoc.Value) string {
 
 type maskField struct {
 	Fields      []string `connect:"fields,required" doc:"The fields to mask."`
-	Replacement string   `connect:"replacement" doc:"The new value of strings and numbers. Without it, a field gets the empty value of its type."`
+	Replacement string   `connect:"replacement" doc:"The new value of strings and numbers. By default, a field gets the empty value of its type."`
 	Unmatched   string   `connect:"unmatched" default:"reject" oneof:"reject,pass" doc:"What happens to a record that has none of the fields."`
 	syntax
 	side
@@ -191,7 +191,7 @@ func (t maskField) maskColumn(c *change.Column, mask edit) (edit, error) {
 	case c.Type == change.Int || c.Type == change.Float || c.Type == change.Decimal:
 		zero := jsondoc.Of([]byte(cmp.Or(t.Replacement, "0")))
 		if zero.Kind() != jsondoc.KindNumber {
-			return nil, fmt.Errorf("the column %q has numbers, and the replacement is none", c.Name)
+			return nil, fmt.Errorf("the column %q has numbers, and the replacement is not a number", c.Name)
 		}
 		return constant(zero), nil
 	case !hasForm:
@@ -241,7 +241,7 @@ func replaceWith(replacement string) edit {
 		case kind != jsondoc.KindNumber:
 			return nil, fmt.Errorf("it is %s, and a replacement is for strings and numbers", kind)
 		case number.Kind() != jsondoc.KindNumber:
-			return nil, errors.New("it is a number, and the replacement is none")
+			return nil, errors.New("it is a number, and the replacement is not")
 		case number.IsWhole() && !v.IsWhole():
 			return slices.Concat(number, []byte(".0")), nil
 		}

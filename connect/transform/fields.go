@@ -76,7 +76,7 @@ func (t valueToKey) Step() (connect.Step, error) {
 }
 
 type replaceField struct {
-	Include []string `connect:"include" alias:"whitelist" doc:"The fields to keep. Without it, all are kept."`
+	Include []string `connect:"include" alias:"whitelist" doc:"The fields to keep. By default, all are kept."`
 	Exclude []string `connect:"exclude" alias:"blacklist" doc:"The fields to remove."`
 	Renames []string `connect:"renames" doc:"Pairs old:new."`
 	side

@@ -102,7 +102,7 @@ func locate(p path, e *envelope.Event, t envelope.Table) (inRow path, _ error) {
 }
 
 func keyError(column string) error {
-	return fmt.Errorf("the column %q is part of the key, which tells rows apart: hash it in a mapping, in the value and in the key", column)
+	return fmt.Errorf("the column %q is part of the key, which identifies rows: hash it in a mapping, in the value and in the key", column)
 }
 
 // A fieldEdit replaces one field.

@@ -15,8 +15,8 @@ import (
 )
 
 type timestampConverter struct {
-	Field     string `connect:"field" doc:"The field with the time. Without it, the whole is the time."`
-	Target    string `connect:"target.type,required" oneof:"string,unix,Date,Time,Timestamp" doc:"The form to write. The last three are strings in ISO 8601."`
+	Field     string `connect:"field" doc:"The field with the time. By default, the whole key or value is the time."`
+	Target    string `connect:"target.type,required" oneof:"string,unix,Date,Time,Timestamp" doc:"The type to write. The last three are strings in ISO 8601."`
 	Format    string `connect:"format" doc:"A pattern of Java's SimpleDateFormat, in UTC, for strings that are read or written."`
 	Precision string `connect:"unix.precision" default:"milliseconds" oneof:"seconds,milliseconds,microseconds,nanoseconds" doc:"The unit of numbers that are read or written."`
 	syntax

@@ -25,14 +25,14 @@ const javaPackage = "org.apache.kafka.connect.transforms."
 func Plugins() connect.Plugins {
 	all := slices.Concat(sided(side{}), sided(side{key: true}), connect.Plugins{
 		{Name: "DropHeaders", Doc: "Removes headers.", Value: dropHeaders{}},
-		{Name: "Filter", Doc: "Drops the records that its predicate chooses.", Value: filter{}},
+		{Name: "Filter", Doc: "Drops the records that its predicate matches.", Value: filter{}},
 		{Name: "InsertHeader", Doc: "Adds a header.", Value: insertHeader{}},
 		{Name: "RegexRouter", Doc: "Renames topics by a regular expression.", Value: regexRouter{}},
 		{Name: "TimestampRouter", Doc: "Puts a record's time into the name of its topic.", Value: timestampRouter{}},
-		{Name: "ValueToKey", Doc: "Makes the key of fields of the value.", Value: valueToKey{}},
-		{Name: "HasHeaderKey", Doc: "Chooses records that have a header.", Value: hasHeaderKey{}},
-		{Name: "RecordIsTombstone", Doc: "Chooses records whose value is null.", Value: recordIsTombstone{}},
-		{Name: "TopicNameMatches", Doc: "Chooses records by their topic.", Value: topicNameMatches{}},
+		{Name: "ValueToKey", Doc: "Builds the key from fields of the value.", Value: valueToKey{}},
+		{Name: "HasHeaderKey", Doc: "Matches records that have a header.", Value: hasHeaderKey{}},
+		{Name: "RecordIsTombstone", Doc: "Matches records whose value is null.", Value: recordIsTombstone{}},
+		{Name: "TopicNameMatches", Doc: "Matches records by their topic.", Value: topicNameMatches{}},
 	})
 	for i, p := range all {
 		if all[i].Aliases = []string{javaPackage + p.Name}; p.Kind() == connect.KindPredicate {
@@ -51,13 +51,13 @@ func sided(s side) connect.Plugins {
 	all := connect.Plugins{
 		{Name: "Cast", Doc: "Changes the type of the %s, or of fields of it.", Value: cast{side: s}},
 		{Name: "ExtractField", Doc: "Replaces the %s with a field of it.", Value: extractField{side: s}},
-		{Name: "Flatten", Doc: "Lifts the nested fields of the %s to its top.", Value: flatten{side: s}},
+		{Name: "Flatten", Doc: "Flattens the nested fields of the %s.", Value: flatten{side: s}},
 		{Name: "HeaderFrom", Doc: "Moves or copies fields of the %s into headers.", Value: headerFrom{side: s}},
 		{Name: "HoistField", Doc: "Wraps the %s in an object of one field.", Value: hoistField{side: s}},
-		{Name: "InsertField", Doc: "Adds a constant, or the record's place or time, to the %s.", Value: insertField{side: s}},
+		{Name: "InsertField", Doc: "Adds a constant, or the record's topic, partition, offset or time, to the %s.", Value: insertField{side: s}},
 		{Name: "MaskField", Doc: "Blanks fields of the %s.", Value: maskField{side: s}},
 		{Name: "ReplaceField", Doc: "Removes and renames fields of the %s.", Value: replaceField{side: s}},
-		{Name: "TimestampConverter", Doc: "Changes the form of a time in the %s.", Value: timestampConverter{side: s}},
+		{Name: "TimestampConverter", Doc: "Converts a timestamp in the %s.", Value: timestampConverter{side: s}},
 	}
 	suffix := "$Value"
 	if s.key {

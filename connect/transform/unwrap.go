@@ -21,9 +21,9 @@ type unwrap struct {
 	Deletes       string   `connect:"delete.handling.mode" oneof:"drop,rewrite,none" doc:"The older option for deletions."`
 	DropTombstone string   `connect:"drop.tombstones" oneof:"true,false" doc:"The older option for tombstones."`
 	Fields        []string `connect:"add.fields" doc:"Fields of the event to add to the row, such as op, table or source.ts_ms; field:name renames one."`
-	FieldPrefix   string   `connect:"add.fields.prefix" default:"__" doc:"The beginning of their names."`
+	FieldPrefix   string   `connect:"add.fields.prefix" default:"__" doc:"The prefix of their names."`
 	Headers       []string `connect:"add.headers" doc:"Fields of the event to add as headers."`
-	HeaderPrefix  string   `connect:"add.headers.prefix" default:"__" doc:"The beginning of their names."`
+	HeaderPrefix  string   `connect:"add.headers.prefix" default:"__" doc:"The prefix of their names."`
 	Route         string   `connect:"route.by.field" doc:"The field of the row that names the new topic."`
 	side
 }

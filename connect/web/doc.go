@@ -16,7 +16,7 @@ type Client = httpopt.Client
 func Plugins() connect.Plugins {
 	return connect.Plugins{
 		{Name: "http", Doc: "Listens for HTTP requests, and turns their bodies into records.", Value: Source{}},
-		{Name: "http-poll", Doc: "Asks a URL at an interval, and turns the items of its answers into records.", Value: Poll{}},
+		{Name: "http-poll", Doc: "Polls a URL, and turns the items of its responses into records.", Value: Poll{}},
 		{Name: "http", Doc: "Sends records to a URL.", Value: Sink{}},
 	}
 }

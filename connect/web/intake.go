@@ -81,7 +81,7 @@ func (in *intake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if minute := time.Now().Unix() / 60; in.warned.Swap(minute) != minute {
-		in.log.Warn("a request is refused (told once a minute)", "client", r.RemoteAddr, "status", refused.status, "reason", refused.reason)
+		in.log.Warn("rejected a request (logged at most once a minute)", "client", r.RemoteAddr, "status", refused.status, "reason", refused.reason)
 	}
 	if refused.status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "1")

@@ -29,7 +29,7 @@ func (p *poller) nextPage(address *url.URL, header http.Header, body []byte) (li
 	}
 	switch {
 	case next == nil:
-		return link{}, errors.New("the next page is no URL of the same scheme and host, and is not asked: if next.field is a token, set next.parameter")
+		return link{}, errors.New("the next page is not a URL with the same scheme and host, so it is not requested: if next.field is a token, set next.parameter")
 	case p.asked[pageID(next)]: // some servers end with the same token again
 		return link{}, nil
 	}

@@ -20,20 +20,20 @@ import (
 // A Poll requests a URL at an interval, follows the pagination of the response, and sends each item as a record. A page
 // is committed together with the position after it. Nested fields are named with dots, as in "data.orders".
 type Poll struct {
-	URL           string        `connect:"url,required" doc:"The address to ask by GET."`
+	URL           string        `connect:"url,required" doc:"The URL to poll with GET."`
 	Every         time.Duration `connect:"poll.interval.ms" default:"1m" doc:"The pause after the last page."`
 	Once          bool          `connect:"once" doc:"End after the last page."`
-	Format        string        `connect:"format" default:"json" oneof:"json,jsonl,lines,whole" doc:"How an answer is divided into items."`
-	Items         string        `connect:"items.field" doc:"The field of the answer that has the items. By default, the answer itself."`
-	ItemsOptional bool          `connect:"items.optional" doc:"An answer that lacks items.field has no items, and is no error."`
+	Format        string        `connect:"format" default:"json" oneof:"json,jsonl,lines,whole" doc:"How a response is divided into items."`
+	Items         string        `connect:"items.field" doc:"The field of the response that has the items. By default, the whole response."`
+	ItemsOptional bool          `connect:"items.optional" doc:"Treat a response without items.field as empty instead of as an error."`
 	KeyField      string        `connect:"key.field" doc:"The field of an item that is its key."`
 
-	NextField     string `connect:"next.field" doc:"The field of the answer with the next page's URL or token. By default, the Link header has the URL."`
+	NextField     string `connect:"next.field" doc:"The field of the response with the next page's URL or token. By default, the Link header has the URL."`
 	NextParameter string `connect:"next.parameter" doc:"The query parameter for next.field, if that is a token."`
 
 	CursorField     string `connect:"cursor.field" doc:"The field of an item that grows with time. Its greatest value is the cursor."`
 	CursorInAnswer  string `connect:"cursor.answer.field" doc:"The field of the last page that is the cursor, in place of cursor.field."`
-	CursorParameter string `connect:"cursor.parameter" doc:"The query parameter that tells the server the cursor."`
+	CursorParameter string `connect:"cursor.parameter" doc:"The query parameter that carries the cursor."`
 	CursorInitial   string `connect:"cursor.initial" doc:"The cursor of the first request."`
 	Client
 }
@@ -244,7 +244,7 @@ func (p *poller) itemsOf(body []byte) ([][]byte, error) {
 	}
 	switch field := p.fields.find(whole[0], p.Items); {
 	case field == nil && !p.ItemsOptional:
-		return nil, fmt.Errorf("the answer has no field %q: check items.field, or set items.optional", p.Items)
+		return nil, fmt.Errorf("the response has no field %q: check items.field, or set items.optional", p.Items)
 	case string(field) == "null":
 		return nil, nil
 	default:

@@ -119,7 +119,7 @@ func expand(address, placeholder string, value []byte) (string, error) {
 	}
 	text := string(value)
 	if text == "" || text == "." || text == ".." { // servers take these for the collection or its parent, escaped or not
-		return "", fmt.Errorf("%q can't stand for %s in a URL", text, placeholder)
+		return "", fmt.Errorf("%q can't replace %s in a URL", text, placeholder)
 	}
 	return strings.ReplaceAll(address, placeholder, strings.ReplaceAll(url.QueryEscape(text), "+", "%20")), nil
 }

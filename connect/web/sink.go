@@ -21,13 +21,13 @@ import (
 type Sink struct {
 	URL         string   `connect:"url,required" alias:"http.api.url" doc:"Where records go. Its path and query may have ${topic} and ${key}."`
 	Method      string   `connect:"request.method" default:"POST" oneof:"POST,PUT,PATCH" doc:"The method of requests."`
-	BatchSize   int      `connect:"batch.max.size" default:"1" doc:"The most records in a request. With 1, the body is the value."`
-	BatchBytes  int      `connect:"batch.max.bytes" default:"1048576" doc:"The most bytes of values in a request with several records."`
+	BatchSize   int      `connect:"batch.max.size" default:"1" doc:"The maximum number of records in a request. With 1, the body is the value."`
+	BatchBytes  int      `connect:"batch.max.bytes" default:"1048576" doc:"The maximum size of the values in a request that has more than one."`
 	BatchFormat string   `connect:"batch.format" default:"array" oneof:"array,jsonl" doc:"The body of a batch: a JSON array, or JSON lines."`
 	Order       string   `connect:"order" default:"partition" oneof:"partition,key" doc:"Which records are sent one after the other."`
-	Parallel    int      `connect:"max.in.flight.requests" default:"8" doc:"The most requests of a task at a time."`
+	Parallel    int      `connect:"max.in.flight.requests" default:"8" doc:"The maximum number of concurrent requests per task."`
 	Nulls       string   `connect:"behavior.on.null.values" default:"ignore" oneof:"ignore,delete,fail" doc:"Whether a null value is skipped, sent as DELETE, or rejected."`
-	RejectCodes []string `connect:"reject.status.codes" default:"400,409,413,414,422" doc:"The statuses by which the server refuses the data of a record."`
+	RejectCodes []string `connect:"reject.status.codes" default:"400,409,413,414,422" doc:"The status codes with which the server rejects a record's data."`
 	Client
 }
 
@@ -37,7 +37,7 @@ func (s Sink) Check() error {
 	u, err := httpclient.ParseURL(plain)
 	switch {
 	case err != nil:
-		return fmt.Errorf("url: %w; ${topic} and ${key} may stand in its path and query", err)
+		return fmt.Errorf("url: %w; ${topic} and ${key} may appear in its path and query", err)
 	case strings.Contains(plain, "${"):
 		return errors.New("url: its only placeholders are ${topic} and ${key}")
 	case u.Fragment != "":

@@ -26,7 +26,7 @@ import (
 type Source struct {
 	Listen   string `connect:"listen,required" doc:"HOST:PORT. Without a host, the loopback interface."`
 	Path     string `connect:"path" doc:"The only path that is served. By default, all are."`
-	Format   string `connect:"format" default:"auto" oneof:"auto,json,jsonl,lines,whole" doc:"How a body is divided into records. auto goes by its Content-Type."`
+	Format   string `connect:"format" default:"auto" oneof:"auto,json,jsonl,lines,whole" doc:"How a body is divided into records. auto uses its Content-Type."`
 	KeyField string `connect:"key.field" doc:"The field of a JSON record that is its key, with dots for nested ones."`
 	// KeyHeader supplies the key of records that lack KeyField.
 	KeyHeader   string   `connect:"key.header" doc:"The header of a request that is the key of its records."`
@@ -37,11 +37,11 @@ type Source struct {
 	Password string `connect:"password,secret" doc:"The user's password."`
 	Cert     string `connect:"tls.cert" doc:"A PEM file with the server's certificate. It switches TLS on."`
 	Key      string `connect:"tls.key" doc:"A PEM file with its private key."`
-	CA       string `connect:"tls.ca" doc:"A PEM file of authorities. Only clients with a certificate of theirs are served."`
+	CA       string `connect:"tls.ca" doc:"A PEM file of certificate authorities. Clients must present a certificate signed by one of them."`
 
 	MaxRequestBytes int64         `connect:"max.request.bytes" default:"33554432" doc:"The largest body, after decompression."`
-	MaxRecordBytes  int           `connect:"max.record.bytes" default:"1000000" doc:"The largest record. The topic must take it."`
-	Timeout         time.Duration `connect:"request.timeout.ms" default:"1m" doc:"How long a client may take to send a request, and to read the answer."`
+	MaxRecordBytes  int           `connect:"max.record.bytes" default:"1000000" doc:"The largest record. It must fit the topic's max.message.bytes."`
+	Timeout         time.Duration `connect:"request.timeout.ms" default:"1m" doc:"How long a client may take to send a request, and to read the response."`
 }
 
 // Check validates the options.

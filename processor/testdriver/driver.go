@@ -234,7 +234,7 @@ func (d *Driver) Read[K, V any](out topic.Topic[K, V]) (r processor.Record[K, V]
 	}
 	keys, values := out.KeySerde(), out.ValueSerde()
 	if b.Key == nil && !keys.Nullable() || b.Value == nil && !values.Nullable() {
-		d.tb.Fatalf("read %q: a null, which a topic of opt.V can read", out.Name())
+		d.tb.Fatalf("read %q: got a null: use a topic of opt.V to read nulls", out.Name())
 	}
 	var err error
 	r.Timestamp, r.Headers = b.Timestamp, b.Headers

@@ -87,7 +87,7 @@ func storesOf[S state.Store](d *Driver, name string) (stores []S) {
 	for _, core := range d.cores(name) {
 		s, ok := state.As[S](core)
 		if !ok {
-			d.tb.Fatalf("store %q is not of the handle's types", name)
+			d.tb.Fatalf("store %q does not have the handle's types", name)
 			return nil
 		}
 		stores = append(stores, s)

@@ -19,7 +19,7 @@ func (d *Driver) AdvanceWallClock(by time.Duration) {
 	d.now += by.Milliseconds()
 	for _, t := range d.tasks { // each knows the time before it gets records of another
 		_, err := t.Run(d.now, 0)
-		d.check("tell the time", err)
+		d.check("advance the wall clock", err)
 	}
 	for _, t := range d.tasks {
 		_, err := t.Punctuate(d.now)

@@ -79,7 +79,7 @@ func items[T any](kind string, old, now map[string]*T, compare func(it *Item, ol
 }
 
 func (c comparison) unknown() []string {
-	all := []string{"what functions compute, such as the key of a GroupBy; Config; the partitions that topics have"}
+	all := []string{"the results of functions, such as the key of a GroupBy; Config; the partition counts of topics"}
 	for i, v := range []*version{c.old, c.now} {
 		if v.Version == 0 {
 			all = append(all, "kinds of stores, types, fields, windows and retention: the "+[]string{"old", "new"}[i]+

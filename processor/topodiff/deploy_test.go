@@ -126,11 +126,11 @@ var pairs = []struct {
 	{name: "a store is added to an old input", old: tallied("s", in), now: func(t *processor.Topology) {
 		tallied("t", in)(t)
 		tallied("s", in)(t)
-	}, says: "does not get the records of in that were read already", results: "xxy y"},
+	}, says: "misses the records of in that were already consumed", results: "xxy y"},
 	{name: "steps move into a named topology", old: byValue("v"), now: func(t *processor.Topology) {
 		byValue("v")(t.AddTopology("part-1"))
 	}, sideBySide: true, results: "y"},
-	{name: "a store is renamed", old: tallied("s", in), now: tallied("t", in), says: "give it its old name", loses: true, results: "y"},
+	{name: "a store is renamed", old: tallied("s", in), now: tallied("t", in), says: "restore its old name", loses: true, results: "y"},
 	{name: "inputs change places", old: tallied("s", in, other), now: tallied("s", other, in), says: "rebuilt      store s", results: "xxoy xxoyp"},
 	{name: "a store is fed by another topic", old: tallied("s", in), now: tallied("s", other), says: "fed by in and is fed by other", results: "xxo xxop"},
 	{name: "a store is fed by another key", old: tallied("s", in), now: byValue("v"), says: "not found under other keys", loses: true, results: "y"},
@@ -151,7 +151,7 @@ var pairs = []struct {
 	{name: "the kind of a store changes", old: tallied("s", in), now: windowed(time.Minute, time.Hour), says: "is a window store now", loses: true},
 	{name: "windows get longer", old: windowed(time.Minute, time.Hour), now: windowed(time.Hour, time.Hour), says: "its windows change", loses: true},
 	{name: "the retention gets longer", old: windowed(time.Minute, time.Hour), now: windowed(time.Minute, 48*time.Hour), says: "rebuilt      store s", results: "xxy"},
-	{name: "the retention gets shorter", old: windowed(time.Minute, time.Hour), now: windowed(time.Minute, time.Minute), says: "older ones go", loses: true, results: "xxy"},
+	{name: "the retention gets shorter", old: windowed(time.Minute, time.Hour), now: windowed(time.Minute, time.Minute), says: "older rows are deleted", loses: true, results: "xxy"},
 	{
 		name: "short windows get the default grace", old: inWindows(window.Tumbling(time.Minute).Grace(0)), now: inWindows(window.Tumbling(time.Minute)),
 		says: "from 0s to 2s", results: "xxy",

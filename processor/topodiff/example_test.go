@@ -35,5 +35,5 @@ func ExampleCheck() {
 	ktable.From(t, "clients", topic.Of[string, string]("customers"))
 	fmt.Println(topodiff.Check("testdata/deployed.json", t))
 	// Output:
-	// store customers: its rows are not used any more, and results that wait in it are never sent; if the store was renamed, give it its old name; else delete the topic shop-customers-changelog when there is no way back
+	// store customers: its rows are no longer used, and results buffered in it are never emitted; if the store was renamed, restore its old name; otherwise delete the topic shop-customers-changelog once you no longer need to roll back
 }

@@ -23,7 +23,7 @@ func Read(r io.Reader) (*processor.Description, error) {
 		return nil, err
 	}
 	if len(text) > maxBytes {
-		return nil, errors.New("it is larger than a description may be, 64 MiB")
+		return nil, errors.New("it exceeds the limit for a description, 64 MiB")
 	}
 	var d processor.Description
 	switch err := json.Unmarshal(charset.Decode(text), &d); {

@@ -17,9 +17,9 @@ import (
 
 // Advice that several notes give.
 const (
-	orRename    = "or give the store another name, which begins it empty"
+	orRename    = "or rename the store, which then starts empty"
 	rebuildOnce = "start once with Config.OnStoreChange = processor.RebuildStore"
-	allowTime   = "allow for a longer start"
+	allowTime   = "expect a longer startup"
 )
 
 func (c comparison) store(it *Item, old, now *store) {
@@ -27,17 +27,17 @@ func (c comparison) store(it *Item, old, now *store) {
 	switch {
 	case now == nil && old.tasks.global:
 	case now == nil:
-		it.lose("its rows are not used any more, and results that wait in it are never sent",
-			"if the store was renamed, give it its old name; else delete the topic "+old.Changelog+" when there is no way back")
+		it.lose("its rows are no longer used, and results buffered in it are never emitted",
+			"if the store was renamed, restore its old name; otherwise delete the topic "+old.Changelog+" once you no longer need to roll back")
 	case old == nil && now.tasks.global:
-		it.note("each instance reads all of "+now.Changelog+" before it begins", allowTime)
+		it.note("each instance reads all of "+now.Changelog+" before it starts", allowTime)
 	case old == nil:
 		c.newStore(it, now)
 	case now.tasks.global:
 		c.globalStore(it, old, now)
 	case old.Changelog != now.Changelog:
 		it.Fate = New
-		it.lose(fmt.Sprintf("it begins empty: its rows are in %s, and its changelog is %s now", old.Changelog, now.Changelog),
+		it.lose(fmt.Sprintf("it starts empty: its rows are in %s, but its changelog is now %s", old.Changelog, now.Changelog),
 			"keep the application id and the kind of table, unless the inputs still have all records")
 	default:
 		c.keptStore(it, old, now)
@@ -48,8 +48,8 @@ func (c comparison) newStore(it *Item, now *store) {
 	read := c.now.feed(now).inputs
 	maps.DeleteFunc(read, func(name string, _ bool) bool { return !c.old.reads(name) })
 	if len(read) > 0 && !c.otherApplication() {
-		it.note(fmt.Sprintf("it begins empty and does not get the records of %v that were read already", read),
-			"if it needs them, begin anew: millrace app reset "+c.now.Application)
+		it.note(fmt.Sprintf("it starts empty and misses the records of %v that were already consumed", read),
+			"if it needs them, reprocess the input: millrace app reset "+c.now.Application)
 		it.keepsApart("would miss the records that old instances process")
 	}
 }
@@ -57,9 +57,9 @@ func (c comparison) newStore(it *Item, now *store) {
 func (c comparison) globalStore(it *Item, old, now *store) {
 	if old.Changelog != now.Changelog || c.otherApplication() || c.detailed && old.Encodings != now.Encodings {
 		it.becomes(Rebuilt)
-		it.note("each instance fills it anew from "+now.Changelog, allowTime)
+		it.note("each instance rebuilds it from "+now.Changelog, allowTime)
 	} else if changes := c.fields(old.Encodings, now.Encodings, ""); len(changes.Lost) > 0 {
-		it.lose(strings.Join(changes.Lost, "; "), "keep the fields, or write the rows in their new form into another topic")
+		it.lose(strings.Join(changes.Lost, "; "), "keep the fields, or write the rows in their new format to another topic")
 	}
 }
 
@@ -84,11 +84,11 @@ func (c comparison) keptStore(it *Item, old, now *store) {
 	c.feed(it, old, now)
 	if old.tasks.name != now.tasks.name {
 		it.becomes(Rebuilt)
-		it.note(fmt.Sprintf("its tasks are named after %s now, not %s, so it is read from its changelog into new folders", now.tasks.name, old.tasks.name),
-			allowTime+"; the old folders can be deleted afterwards")
+		it.note(fmt.Sprintf("its tasks are now named after %s, not %s, so it is restored from its changelog into new directories", now.tasks.name, old.tasks.name),
+			allowTime+"; the old directories can be deleted afterwards")
 	} else if other := c.resegmented[now.tasks]; other != "" {
 		it.becomes(Rebuilt)
-		it.note("its tasks read their changelogs again, for the new retention of "+other, allowTime)
+		it.note("its tasks restore their changelogs again, because of the new retention of "+other, allowTime)
 	}
 }
 
@@ -111,7 +111,7 @@ func (c comparison) form(it *Item, old, now *store) {
 		return
 	}
 	if _, ok := storeformat.Find(storeformat.Hash(was), is); !ok {
-		it.refuse("its retention changes from an unusual one, which the start does not recognize", rebuildOnce)
+		it.refuse("its retention changes from an unusual value, which the format check at startup does not recognize", rebuildOnce)
 		return
 	}
 	if storeformat.Upgrades(is) > storeformat.Upgrades(was) {
@@ -119,8 +119,8 @@ func (c comparison) form(it *Item, old, now *store) {
 	}
 	changes := c.fields(was, is, plan.KeysIn(c.now.allEncodings(), now.Encodings))
 	for _, what := range changes.Lost {
-		it.refuse(what, "keep the old type as it was, under another name, and convert it with serde.Upgrade; or, to give the field up, "+rebuildOnce)
-		it.keepsApart("has other fields")
+		it.refuse(what, "keep the old type as it was, under another name, and convert it with serde.Upgrade; or, to drop the field, "+rebuildOnce)
+		it.keepsApart("has different fields")
 	}
 	if len(changes.Grown) > 0 {
 		it.note(strings.Join(changes.Grown, "; "), "nothing, unless old rows need other values: serde.Upgrade sets them")
@@ -151,7 +151,7 @@ func (c comparison) otherForm(it *Item, old, now *store) {
 	case c.onlyRenamed(old.Encodings, now.Encodings):
 		it.refuse(what+": the type has another name and the same fields", rebuildOnce)
 	case storeformat.Upgrades(now.Encodings) > 0:
-		it.refuse(what, "let the upgrade begin with the encoding that was written: serde.UpgradeWith takes it, and its Name can be set")
+		it.refuse(what, "start the upgrade from the stored encoding: pass that to serde.UpgradeWith, and set its Name if needed")
 	default:
 		it.refuse(what, "keep the keys and convert the values with serde.Upgrade, "+orRename)
 	}
@@ -177,25 +177,25 @@ func stamps(it *Item, old, now processor.StoreRules) {
 
 func windows(it *Item, old, now processor.StoreRules) {
 	if old != now {
-		it.keepsApart("has other windows, patterns or retention")
+		it.keepsApart("has different windows, patterns or retention")
 	}
 	if old.Windows != now.Windows {
-		it.note(windowsChange(old, now)+": old rows stay as they were cut, and new windows lack earlier records", "accept partial results around the change, "+orRename)
+		it.note(windowsChange(old, now)+": old rows keep their old window bounds, and new windows lack earlier records", "accept partial results around the change, "+orRename)
 	}
 	if old.OnClose && !now.OnClose {
-		it.lose("results wait for their windows to close, and are sent now only if another record changes them", "keep window.OnClose, or read the open windows by a query")
+		it.lose("results that are waiting for their windows to close will be emitted only if another record changes them", "keep window.OnClose, or read the open windows with a query")
 	}
 	grace := fmt.Sprintf("its grace period changes from %v to %v", plan.Ms(old.GraceMs), plan.Ms(now.GraceMs))
 	if now.GraceMs > old.GraceMs {
-		it.note(grace+": closed windows open again, unless window.OnClose has sent them, and those whose rows are gone begin anew", "expect partial results for late records around the change")
+		it.note(grace+": closed windows reopen, unless window.OnClose has emitted them, and windows whose rows have expired start empty", "expect partial results for late records around the change")
 	} else if now.GraceMs < old.GraceMs {
 		it.note(grace+": windows close earlier", "expect more late records")
 	}
 	retention := fmt.Sprintf("rows were kept for %s and are kept for %s now", kept(old), kept(now))
 	if was, is := cmp.Or(old.RetentionMs, math.MaxInt64), cmp.Or(now.RetentionMs, math.MaxInt64); is < was {
-		it.lose(retention+": older ones go", "keep the retention if they are needed")
+		it.lose(retention+": older rows are deleted", "keep the retention if they are needed")
 	} else if is > was {
-		it.note(retention, "allow for more disk; deleted rows do not come back")
+		it.note(retention, "expect more disk use; deleted rows do not come back")
 	}
 }
 
@@ -212,21 +212,21 @@ func (c comparison) feed(it *Item, old, now *store) {
 	before := len(it.Notes)
 	if !maps.Equal(was.inputs, is.inputs) {
 		it.note(fmt.Sprintf("it was fed by %v and is fed by %v now: their records add to the old rows", was.inputs, is.inputs),
-			"make sure that the keys mean the same, and that the topics have as many partitions as before, else the start is refused")
+			"make sure that the keys mean the same, and that the topics have as many partitions as before, or the application will not start")
 	}
 	if was.rekeyed != is.rekeyed {
-		keys := map[bool]string{false: "the keys of the input", true: "keys that a step chooses"}
+		keys := map[bool]string{false: "the keys of the input", true: "keys that an operator chooses"}
 		it.lose(fmt.Sprintf("it was fed by %s and is fed by %s now: old rows are not found under other keys", keys[was.rekeyed], keys[is.rekeyed]),
-			"give the store another name, unless the keys are the same")
+			"rename the store, unless the keys are the same")
 	} else if !maps.Equal(was.repartitions, is.repartitions) {
 		it.note(fmt.Sprintf("its records came through [%v] and come through [%v] now", was.repartitions, is.repartitions),
-			"give the store another name if the key or the number of partitions is another")
+			"rename the store if the key or the number of partitions has changed")
 	}
 	if was, is := old.op(), now.op(); was != is && was != "expire" && is != "expire" {
-		it.note(fmt.Sprintf("it was written by %q and is written by %q now, which goes on from the old rows", was, is), "make sure that the values mean the same, "+orRename)
+		it.note(fmt.Sprintf("it was written by %q and is written by %q now, which continues from the old rows", was, is), "make sure that the values mean the same, "+orRename)
 	}
 	if len(it.Notes) > before {
-		it.keepsApart("would be fed in two ways")
+		it.keepsApart("would get different input from the two versions")
 	}
 }
 

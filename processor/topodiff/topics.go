@@ -16,11 +16,11 @@ func (c comparison) drain() string {
 	return "stop the producers, and let the old version run until it has no lag: millrace groups describe " + c.old.Application
 }
 
-const keepPartitions = "keep kstream.Partitions as it was, or give the topic and its stores other names, which begins them empty"
+const keepPartitions = "keep kstream.Partitions as it was, or rename the topic and its stores, which then start empty"
 
 func (c comparison) repartition(it *Item, old, now *topic) {
 	if now == nil {
-		it.lose("records that still wait in it are never processed", "keep its name; or "+c.drain()+"; delete the topic afterwards")
+		it.lose("records that are still in it are never processed", "keep its name; or "+c.drain()+"; delete the topic afterwards")
 		it.keepsApart("is read by old instances only")
 	}
 	if old == nil || now == nil {
@@ -34,7 +34,7 @@ func (c comparison) repartition(it *Item, old, now *topic) {
 	case was > 0 && is > 0:
 		it.refuse(fmt.Sprintf("it has %d partitions, and the new version asks for %d", was, is), keepPartitions)
 	default:
-		it.note("only one version sets its number of partitions", fmt.Sprintf("make sure that its inputs have %d, else the start is refused", max(was, is)))
+		it.note("only one version sets its number of partitions", fmt.Sprintf("make sure that its inputs have %d partitions, or the application will not start", max(was, is)))
 	}
 	sameTasks(it, old, now)
 }
@@ -43,12 +43,12 @@ func (c comparison) repartition(it *Item, old, now *topic) {
 func (c comparison) waiting(it *Item, old, now *topic) {
 	changes := c.records(old, now)
 	if len(changes.Lost) > 0 {
-		it.lose("records that still wait in it are misread or fail: "+strings.Join(changes.Lost, "; "), "give the stream's Values a serde.Upgrade; or "+c.drain())
+		it.lose("records that are still in it are misread or fail: "+strings.Join(changes.Lost, "; "), "give the stream's Values a serde.Upgrade; or "+c.drain())
 	} else if storeformat.Upgrades(now.Values) > storeformat.Upgrades(old.Values) {
 		upgrade(it)
 	}
 	if len(changes.Lost)+len(changes.Grown) > 0 {
-		it.keepsApart("would have records of two forms")
+		it.keepsApart("would have records in two formats")
 	}
 }
 
@@ -79,7 +79,7 @@ func (c comparison) input(it *Item, old, now *topic) {
 		it.Fate = Kept
 		it.keepsApart("is read by its name in one version and by a pattern in the other")
 	case now == nil:
-		it.note("it is not read any more", "if its last records count, "+c.drain())
+		it.note("it is not read any more", "if its remaining records matter, "+c.drain())
 	case now.tasks.global:
 	case old == nil || old.tasks.global:
 		c.newInput(it, now)
@@ -89,7 +89,7 @@ func (c comparison) input(it *Item, old, now *topic) {
 		it.keepsApart("would be processed by both applications")
 	default:
 		if lost := c.records(old, now).Lost; len(lost) > 0 {
-			it.note("it is read in another way: "+strings.Join(lost, "; "), "make sure that the records which are not read yet fit")
+			it.note("it is decoded differently: "+strings.Join(lost, "; "), "make sure that the unread records match the new format")
 		}
 		sameTasks(it, old, now)
 	}
@@ -99,17 +99,17 @@ func (c comparison) newInput(it *Item, now *topic) {
 	it.Fate = New
 	create := "create it first"
 	if len(now.tasks.reads) > 1 {
-		create += ", with as many partitions as the topics whose records it meets"
+		create += ", with as many partitions as the topics that it is joined or merged with"
 	}
 	switch {
 	case c.now.Version == 0:
-		it.note("it is read from where its source says, by default from its beginning", create)
+		it.note("it is read from its source's start position, by default its beginning", create)
 	case now.Begin == "committed":
-		it.refuse("it has no committed offsets, and its source does not begin without them", "set them first: millrace offsets reset "+c.now.Application)
+		it.refuse("it has no committed offsets, and its source requires them", "set them first: millrace offsets reset "+c.now.Application)
 	case now.Begin == "" && now.Pattern != "":
-		it.note("topics that were not read before are read from their beginning", "kstream.Latest skips what they have")
+		it.note("topics that were not read before are read from their beginning", "kstream.Latest skips their existing records")
 	case now.Begin == "":
-		it.note("it is read from its beginning", create+"; kstream.Latest skips what it has")
+		it.note("it is read from its beginning", create+"; kstream.Latest skips its existing records")
 	case now.Begin == "end":
 		it.note("it is read from its end", create)
 	default:
@@ -120,12 +120,12 @@ func (c comparison) newInput(it *Item, now *topic) {
 func (c comparison) output(it *Item, old, now *topic) {
 	switch {
 	case now == nil:
-		it.note("it gets no more records", "tell its readers")
+		it.note("it gets no more records", "inform its consumers")
 	case old == nil:
-		it.note("it gets the results from now on, and none of before", "create it first")
+		it.note("it gets only new results, not earlier ones", "create it first")
 	default:
 		if lost := c.records(old, now).Lost; len(lost) > 0 {
-			it.note("it is written in another way: "+strings.Join(lost, "; "), "let its readers take both forms first")
+			it.note("it is encoded differently: "+strings.Join(lost, "; "), "first make its consumers accept both formats")
 		}
 	}
 }

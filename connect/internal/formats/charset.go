@@ -42,7 +42,7 @@ func (c *recordDecoder) decode(raw []byte) (_ []byte, err error) {
 	}
 	c.buf, _, err = transform.Append(c.decoder, c.buf[:0], raw)
 	if err != nil || bytes.Contains(c.buf, []byte("\ufffd")) { // a decoder's stand-in for invalid bytes
-		return nil, fmt.Errorf("it is not %s: set encoding to that of the file", c.name)
+		return nil, fmt.Errorf("it is not %s: set encoding to the file's character set", c.name)
 	}
 	return c.buf, nil
 }

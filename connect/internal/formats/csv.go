@@ -92,7 +92,7 @@ func (r *rows) appendObject(dst []byte) (_ []byte, err error) {
 	case len(cells) > len(r.columns) && r.row.width() > len(r.columns):
 		return dst, fmt.Errorf("it has %d cells, but the header has %d: a cell with %q in it needs quotes", r.row.width(), len(r.columns), r.separator)
 	case len(cells) < len(r.columns) && !r.short:
-		return dst, fmt.Errorf("it has only %d of %d cells: mend it, or set csv.short.rows=true to fill it with nulls", len(cells), len(r.columns))
+		return dst, fmt.Errorf("it has only %d of %d cells: fix it, or set csv.short.rows=true to fill it with nulls", len(cells), len(r.columns))
 	case r.repeats != "keep" && r.row.repeats(r.columns):
 		return dst, r.repeated()
 	}
@@ -165,5 +165,5 @@ func (r *rows) misfit(column int, c cell) error {
 	if c.quoted && r.spelling.quotedText {
 		return fmt.Errorf("column %q has had %s, and now %.40q in quotes: set csv.text=%[1]s or csv.quoted.numbers=true", r.columns[column], had, c.text)
 	}
-	return fmt.Errorf("column %q has had %s, and now %.40q: mend the cell, or set csv.text=%[1]s, csv.null or csv.decimal", r.columns[column], had, c.text)
+	return fmt.Errorf("column %q has had %s, and now %.40q: fix the cell, or set csv.text=%[1]s, csv.null or csv.decimal", r.columns[column], had, c.text)
 }

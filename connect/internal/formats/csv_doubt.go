@@ -47,7 +47,7 @@ func (r *Reader) reportHeader(t Table, titles, rows []sampled) {
 	case !known && !evidentHeader(rows):
 		log.Warn("the first row is taken for the header: set csv.header.line to confirm that, or csv.columns if it is data")
 	default:
-		log.Info("the header is read")
+		log.Info("read the CSV header")
 	}
 }
 

@@ -46,7 +46,7 @@ func Check(format string, o fileopt.Reading) error {
 		errs = append(errs, err)
 	}
 	if o.HeaderLine < 0 {
-		errs = append(errs, fmt.Errorf("csv.header.line: %d is no line: the first is 1", o.HeaderLine))
+		errs = append(errs, fmt.Errorf("csv.header.line: %d is not a line number: the first line is 1", o.HeaderLine))
 	}
 	if format == Lines && len(o.Key) > 0 {
 		errs = append(errs, errors.New("key: the format lines has no columns"))

@@ -18,6 +18,6 @@ func Replaced(name string, at Position) error {
 
 // Edited returns the error for a table that begins like the one that was sent, and then differs.
 func Edited(name string, at Position) error {
-	return &FileError{Name: name, Err: fmt.Errorf("it has changed before line %d, up to which it was sent: "+
+	return &FileError{Name: name, Err: fmt.Errorf("it has changed before line %d, in text that was already sent: "+
 		"undo the change, or set replaced.files to resume or restart to send all of it again", at.Line)}
 }

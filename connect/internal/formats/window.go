@@ -59,7 +59,7 @@ func (w *window) rest() []byte { return w.buf[w.at.pos:] }
 // more reads on, and drops what is no longer needed.
 func (w *window) more() error {
 	if len(w.rest()) > recordBytes {
-		return &FileError{w.file.Name, w.at.line + 1, fmt.Errorf("a record is longer than %d MiB: is a quote not closed, or the format another?", recordBytes>>20)}
+		return &FileError{w.file.Name, w.at.line + 1, fmt.Errorf("a record is longer than %d MiB: check the format, and look for an unclosed quote", recordBytes>>20)}
 	}
 	if w.at.pos-w.done.pos > readBytes {
 		w.done = w.at

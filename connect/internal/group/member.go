@@ -32,7 +32,7 @@ const (
 )
 
 // ErrReplaced says that another process has joined under the worker's id.
-var ErrReplaced = errors.New("another process has taken the place of this worker, under the same id")
+var ErrReplaced = errors.New("another process with the same id has replaced this worker")
 
 // A Share is a worker's result of a round.
 type Share struct {
@@ -94,7 +94,7 @@ func (m *Member) Run(ctx context.Context) error {
 
 func (m *Member) lose(cause error) {
 	if !m.confirmed.IsZero() {
-		m.Log.Warn("the worker has lost its place in the group and stops its tasks", "err", cause)
+		m.Log.Warn("the worker was removed from its group and is stopping its tasks", "err", cause)
 	}
 	m.confirmed = time.Time{}
 	m.Told(Share{})

@@ -66,7 +66,7 @@ type Answer struct {
 
 // Do sends a request once. An answer other than 2xx is a [*StatusError].
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.options.Timeout, fmt.Errorf("no answer within request.timeout.ms (%v)", c.options.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, c.options.Timeout, fmt.Errorf("no response within request.timeout.ms (%v)", c.options.Timeout))
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, bytes.NewReader(r.Body))
 	if err != nil {
@@ -101,9 +101,9 @@ func (c *Client) exchange(req *http.Request, discard bool) (Answer, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
 	switch {
 	case err != nil:
-		return Answer{}, Temporary(fmt.Errorf("read the answer: %w", err))
+		return Answer{}, Temporary(fmt.Errorf("read the response: %w", err))
 	case len(body) > maxAnswerBytes:
-		return Answer{}, fmt.Errorf("the answer is longer than %d MiB", maxAnswerBytes>>20)
+		return Answer{}, fmt.Errorf("the response is longer than %d MiB", maxAnswerBytes>>20)
 	}
 	return Answer{resp.Header, body}, nil
 }

@@ -58,7 +58,7 @@ func (c *Client) Retry(ctx context.Context, try func() error) error {
 		delay := delays.Delay(tries)
 		pause := max(delay+rand.N(delay/4+1), retryAfter(err))
 		if tries == 1 {
-			c.log.Warn("a request has failed and is repeated", "in", pause.Round(time.Millisecond), "err", err)
+			c.log.Warn("a request failed and will be retried", "in", pause.Round(time.Millisecond), "err", err)
 		}
 		if backoff.Sleep(ctx, pause) != nil {
 			return ctx.Err()

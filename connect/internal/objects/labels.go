@@ -21,7 +21,7 @@ const labelPrefix = "record_"
 func (w *writer) avoidFields(topic string, row []byte) {
 	for w.hidesField(w.prefixes[topic], row) {
 		w.prefixes[topic] += labelPrefix
-		w.task.Log.Warn("the names of the folders would hide a field, and get a prefix", "topic", topic, "prefix", w.prefixes[topic])
+		w.task.Log.Warn("the directory names would hide a field, so they get a prefix", "topic", topic, "prefix", w.prefixes[topic])
 	}
 }
 

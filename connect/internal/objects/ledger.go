@@ -88,7 +88,7 @@ func (l *ledger) take(ctx context.Context, change func(*state)) error {
 		return err
 	}
 	if l.Connector != l.w.task.Connector {
-		return fmt.Errorf("the connector %q writes the topic %s to %s: choose another folder, or that name to go on where it is",
+		return fmt.Errorf("the connector %q writes the topic %s to %s: choose another directory, or use that connector name to resume its work",
 			l.Connector, l.id.Topic, l.w.store.URL(l.w.prefix))
 	}
 	if l.topicID != "" {
@@ -170,7 +170,7 @@ func (l *ledger) publish(ctx context.Context) error {
 		if err := l.w.store.Move(ctx, m.From, m.To); err != nil {
 			return err
 		}
-		l.w.task.Log.Debug("an object is written", "object", l.w.store.URL(m.To))
+		l.w.task.Log.Debug("wrote an object", "object", l.w.store.URL(m.To))
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (w *writer) add(p *partition, r *connect.Record) (full bool, _ error) {
 	o := p.open[in]
 	if o == nil || o.schema != schema {
 		if r.Topic == "." || r.Topic == ".." || r.Topic == stateFolder {
-			return false, fmt.Errorf("the topic %q can't be a folder", r.Topic)
+			return false, fmt.Errorf("the topic %q can't be a directory name", r.Topic)
 		}
 		o = &object{folder: in, first: r.Offset, schema: schema}
 		p.open[in], p.objects = o, append(p.objects, o)

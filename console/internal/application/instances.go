@@ -56,7 +56,7 @@ func each[T any](ctx context.Context, app *processor.App, path string) (answers 
 		}
 		asking.Go(func() {
 			var answer T
-			err := errors.New("it has no address for queries")
+			err := errors.New("it has no query address")
 			if h.QueryAddress != "" {
 				err = ask(ctx, self.Peers, h.QueryAddress+path, &answer)
 			}
@@ -103,7 +103,7 @@ func ask(ctx context.Context, client peer.Client, where string, answer any) (err
 	}
 	defer func() { err = errors.Join(err, resp.Body.Close()) }()
 	if resp.StatusCode == http.StatusUnauthorized {
-		return errors.New("it refuses the token of this one: all need the same")
+		return errors.New("it rejects this instance's token: all instances need the same token")
 	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s answers %s", where, resp.Status)
@@ -118,7 +118,7 @@ func All(ctx context.Context, app *processor.App) Overview {
 	o := Overview{[]Status{own}, silent}
 	for _, other := range others {
 		if other.Application != own.Application { // a loopback address that was told from another machine
-			o.Silent = append(o.Silent, Silent{Address: other.Address, Error: "another application answers there"})
+			o.Silent = append(o.Silent, Silent{Address: other.Address, Error: "another application serves that address"})
 			continue
 		}
 		if !slices.ContainsFunc(o.Instances, func(s Status) bool { return s.Address == other.Address }) {

@@ -39,5 +39,5 @@ func (p places) await(ctx context.Context) bool {
 func (p places) leave() { <-p }
 
 func tooMany(open int, what string) reply.Problem {
-	return reply.NewProblem(http.StatusTooManyRequests, "too-many-scans", fmt.Errorf("%d %s are open, as many as may be", open, what))
+	return reply.NewProblem(http.StatusTooManyRequests, "too-many-scans", fmt.Errorf("%d %s are open, which is the limit", open, what))
 }

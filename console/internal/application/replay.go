@@ -36,7 +36,7 @@ func Replay(app *processor.App) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var at Place
 		if err := json.UnmarshalRead(http.MaxBytesReader(w, r.Body, 64<<10), &at, json.RejectUnknownMembers(true)); err != nil || at.Topic == "" {
-			reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "request", errors.Join(errors.New("want the place of a dead letter as JSON: topic, partition and offset"), err)))
+			reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "request", errors.Join(errors.New("want the position of a dead letter as JSON: topic, partition and offset"), err)))
 			return
 		}
 		err := instance.Of(app).Engine.Replay(r.Context(), kafkaio.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
@@ -90,7 +90,7 @@ func passOn(ctx context.Context, app *processor.App, id processor.TaskID, at Pla
 	req.Header.Set(asked, "1")
 	resp, err := client.HTTP.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask the instance that has task %s: %w", id, err)
+		return nil, fmt.Errorf("contact the instance that owns task %s: %w", id, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return nil, resp.Body.Close()
@@ -98,7 +98,7 @@ func passOn(ctx context.Context, app *processor.App, id processor.TaskID, at Pla
 	var why reply.Problem
 	err = json.UnmarshalRead(resp.Body, &why)
 	if err = errors.Join(err, resp.Body.Close()); err != nil {
-		return nil, fmt.Errorf("the instance that has task %s answers %s", id, resp.Status)
+		return nil, fmt.Errorf("the instance that owns task %s responded with %s", id, resp.Status)
 	}
 	return &why, nil
 }

@@ -81,7 +81,7 @@ func (s *Snapshots) add(id string, snapshot *engine.Snapshot) error {
 		return errors.New("the application is closing")
 	}
 	if len(s.open) >= maxSnapshots {
-		return fmt.Errorf("%d snapshots are open, as many as may be", maxSnapshots)
+		return fmt.Errorf("%d snapshots are open, which is the limit", maxSnapshots)
 	}
 	s.open[id] = snapshot
 	s.using.Add(1)
@@ -101,7 +101,7 @@ func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *engine.Snapsho
 	defer s.mu.Unlock()
 	snapshot := s.open[r.PathValue("snapshot")]
 	if snapshot == nil {
-		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-snapshot", errors.New("the snapshot has ended: it lasts as long as the answer of "+SnapshotPath)))
+		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-snapshot", errors.New("the snapshot has ended: it lasts as long as the response to "+SnapshotPath)))
 	}
 	return snapshot
 }

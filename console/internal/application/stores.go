@@ -131,7 +131,7 @@ func (s *Stores) Get(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !q.which.Key.OK {
-		reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "bad-request", errors.New("which key? Say ?key=...")))
+		reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "bad-request", errors.New("the key is missing: add ?key=...")))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
@@ -142,7 +142,7 @@ func (s *Stores) Get(w http.ResponseWriter, r *http.Request) {
 	case found:
 		reply.JSON(w, rowOf(rows.Kind(), row))
 	default:
-		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-key", fmt.Errorf("store %q has no row of key %q", r.PathValue("store"), q.which.Key.Value)))
+		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-key", fmt.Errorf("store %q has no row with key %q", r.PathValue("store"), q.which.Key.Value)))
 	}
 }
 

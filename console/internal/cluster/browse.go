@@ -180,7 +180,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 		return nil, err
 	}
 	if s.partition >= int32(len(d.Partitions)) {
-		return nil, fmt.Errorf("%w: topic %q has %d partitions, and no %d", errNoPartition, s.topic, len(d.Partitions), s.partition)
+		return nil, fmt.Errorf("%w: topic %q has %d partitions, so there is no partition %d", errNoPartition, s.topic, len(d.Partitions), s.partition)
 	}
 	since := map[int32]int64{}
 	if !s.since.IsZero() {
@@ -198,7 +198,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 			continue
 		}
 		if p.Start < 0 || p.End < 0 {
-			return nil, fmt.Errorf("partition %d has no leader that answers", p.Partition)
+			return nil, fmt.Errorf("partition %d has no reachable leader", p.Partition)
 		}
 		in := span{p.Start, p.End}
 		if at, ok := s.at[p.Partition]; ok && s.forward {

@@ -58,7 +58,7 @@ func Login(w http.ResponseWriter, r *http.Request, status int) {
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	wrong := ""
 	if status == http.StatusForbidden {
-		wrong = "That is not the token."
+		wrong = "Wrong token."
 	}
 	root := "./" + strings.Repeat("../", max(strings.Count(r.URL.EscapedPath(), "/")-1, 0)) // it is shown at any path
 	page(w, status, []byte(strings.NewReplacer("{{wrong}}", wrong, "{{root}}", root).Replace(string(read("login.html")))))

@@ -22,7 +22,7 @@ func getConfig(c *call) (any, error) {
 	if config := c.OwnConfig(c.scope()); config != nil {
 		return config, nil
 	}
-	return nil, policy.Errorf(policy.NoConfig, "Subject '%s' has no config of its own: add ?defaultToGlobal=true for the one that holds", c.scope())
+	return nil, policy.Errorf(policy.NoConfig, "Subject '%s' has no config of its own: add ?defaultToGlobal=true for the effective one", c.scope())
 }
 
 func putConfig(c *call) (any, error) {
@@ -49,7 +49,7 @@ type mode struct {
 
 func getMode(c *call) (any, error) {
 	if !c.inherits() && c.Mode(c.scope()) == "" {
-		return nil, policy.Errorf(policy.NoMode, "Subject '%s' has no mode of its own: add ?defaultToGlobal=true for the one that holds", c.scope())
+		return nil, policy.Errorf(policy.NoMode, "Subject '%s' has no mode of its own: add ?defaultToGlobal=true for the effective one", c.scope())
 	}
 	return mode{c.ModeFor(c.scope())}, nil
 }

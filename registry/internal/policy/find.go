@@ -102,7 +102,7 @@ func checkName(n subjects.Name) error {
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl):
 		return Errorf(InvalidSubject, "The subject %q has a control character or is not UTF-8", text)
 	case subjects.ParseName(text, subjects.DefaultContext) != n:
-		return Errorf(InvalidSubject, "The subject %q in the context %q has a colon too many", n.Subject, n.Context)
+		return Errorf(InvalidSubject, "The subject %q in the context %q has an extra colon", n.Subject, n.Context)
 	case n.Context == subjects.AnyContext, n.Context == subjects.GlobalContext && n.Subject != "", n.Subject == "__GLOBAL", n.Subject == "__EMPTY":
 		return Errorf(InvalidSubject, "The name %q is reserved", text)
 	}

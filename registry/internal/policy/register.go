@@ -86,7 +86,7 @@ func (r Registry) Register(n subjects.Name, req Registration, normalize bool) (*
 	case imports:
 		return r.importVersion(n, req, c)
 	case req.ID >= 0:
-		return nil, Errorf(NotPermitted, "%s is not in import mode, so a schema can't bring its id", describe(n))
+		return nil, Errorf(NotPermitted, "%s is not in import mode, so a request can't set the schema's id", describe(n))
 	}
 	return r.newVersion(n, req, c, latest)
 }

@@ -165,7 +165,7 @@ func (s *Store) refresh(ctx context.Context) {
 	short, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := s.catchUp(short); errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		s.note(fmt.Errorf("read topic %s: no answer within %v", s.cfg.Topic, patience))
+		s.note(fmt.Errorf("read topic %s: no response within %v", s.cfg.Topic, patience))
 	}
 }
 
@@ -219,9 +219,9 @@ func (s *Store) note(err error) {
 	case errors.Is(err, topicreader.ErrLost) && !errors.Is(before, topicreader.ErrLost):
 		s.cfg.Logger.Error("the registry's topic has lost records: save the schemas by GET /schemas, then restart", "err", err)
 	case err != nil && before == nil:
-		s.cfg.Logger.Warn("the registry's topic is out of reach: known schemas are served from memory", "err", err)
+		s.cfg.Logger.Warn("the registry's topic is unreachable: known schemas are served from memory", "err", err)
 	case err == nil && before != nil:
-		s.cfg.Logger.Info("the registry's topic is in reach again")
+		s.cfg.Logger.Info("the registry's topic is reachable again")
 	}
 }
 
@@ -248,7 +248,7 @@ func (s *Store) apply(news topicreader.News) {
 	for _, r := range news.Records {
 		if err := s.state.Apply(subjects.Record{Key: r.Key, Value: r.Value}, r.Timestamp.UnixMilli()); err != nil {
 			s.Skipped.Add(1)
-			s.cfg.Logger.Warn("a record of the registry's topic is skipped", "topic", s.cfg.Topic, "offset", r.Offset, "err", err)
+			s.cfg.Logger.Warn("skipping a record of the registry's topic", "topic", s.cfg.Topic, "offset", r.Offset, "err", err)
 		}
 		s.last.Store(r.Offset)
 		s.awaited.CompareAndSwap(r.Offset, none)

@@ -63,7 +63,7 @@ func (s *Store) createTopic(ctx context.Context) error {
 		Optional: map[string]string{"max.message.bytes": strconv.Itoa(maxMessageBytes), newtopic.MinInSync: "2"},
 	})
 	if len(created) > 0 {
-		s.cfg.Logger.Info("the registry's topic is created", "topic", s.cfg.Topic)
+		s.cfg.Logger.Info("created the registry's topic", "topic", s.cfg.Topic)
 	}
 	return err
 }

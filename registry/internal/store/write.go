@@ -29,7 +29,7 @@ import (
 // ErrTooLarge says that the topic does not take a record of that length.
 var ErrTooLarge = errors.New("the record is longer than the topic's max.message.bytes")
 
-var errOvertaken = errors.New("another writer was first")
+var errOvertaken = errors.New("another registry wrote first")
 
 // A decision is a change on its way into the topic.
 type decision struct {
@@ -85,7 +85,7 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 			return fmt.Errorf("%w after %v: %w", err, s.cfg.Timeout, cause)
 		}
 		s.Retried.Add(1)
-		s.cfg.Logger.Debug("a change of the registry is tried again", "err", err)
+		s.cfg.Logger.Debug("retrying a write to the registry", "err", err)
 	}
 }
 

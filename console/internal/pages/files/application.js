@@ -29,7 +29,7 @@ const Drops = ({instances}) => {
   return drops.length > 0 && html`<h2 id="drops">Records that were not processed</h2>
     <${Table} label="Dropped records" items=${drops} keyOf=${d => `${d.instance} ${d.place} ${d.reason}`} columns=${[
       ['Records', d => number(d.count), 'n'], ['Reason', d => html`${d.reason}${d.failed && html` <a href="#/letters">dead letters</a>`}`, 'text'],
-      ['Step', d => d.place, 'text'], ['Instance', d => d.instance, 'text'],
+      ['Operator', d => d.place, 'text'], ['Instance', d => d.instance, 'text'],
     ]} />`
 }
 
@@ -37,11 +37,11 @@ const Drops = ({instances}) => {
 const Details = ({id, overview, before}) => {
   const kind = id.slice(0, id.indexOf(' ')), name = id.slice(id.indexOf(' ') + 1)
   const f = figuresOf(overview, before).get(id)
-  if (kind === 'store') return html`<div class="sheet"><h2>Store ${name}</h2><a href=${`#/stores/${encodeURIComponent(name)}`}>Look into it</a></div>`
+  if (kind === 'store') return html`<div class="sheet"><h2>Store ${name}</h2><a href=${`#/stores/${encodeURIComponent(name)}`}>Browse rows</a></div>`
   if (kind === 'topic') {
-    return html`<div class="sheet"><h2>Topic ${name}</h2><p>${f ? `${number(f.lag)} records wait.` : ''}</p><a href=${`#/topics/${encodeURIComponent(name)}`}>Its records</a></div>`
+    return html`<div class="sheet"><h2>Topic ${name}</h2><p>${f ? `${number(f.lag)} records of lag.` : ''}</p><a href=${`#/topics/${encodeURIComponent(name)}`}>Browse records</a></div>`
   }
-  return html`<div class="sheet"><h2>Step ${name}</h2><p class="quiet mono">${f?.place}</p>
+  return html`<div class="sheet"><h2>Operator ${name}</h2><p class="quiet mono">${f?.place}</p>
     <${Figures} of=${[['records per second', number(f?.rate)], ['per record', f?.records ? `${number(f.seconds / f.records * 1e6)} µs` : '–'],
       ['busy', f?.busy === undefined ? '–' : `${number(f.busy * 100)} %`], ['dropped', number(f?.dropped), f?.dropped && f.loses && 'bad']]} />
     ${f?.watermark > 0 && html`<p>Watermark: ${time(f.watermark)}</p>`}
@@ -52,7 +52,7 @@ const Details = ({id, overview, before}) => {
 const spilled = n => n > 0 && html` <span class="warn" title="a buffer of Suppress or EmitEvery has outgrown its share of MemoryLimit, so each of its rows takes a second entry in store and changelog">${
   number(n)} ${n === 1 ? 'buffer' : 'buffers'} spilled</span>`
 
-const portions = n => n > 0 && html` <span class="warn" title="many windows or rows are due at once, and the task's records wait until they are sent on">sending due rows</span>`
+const portions = n => n > 0 && html` <span class="warn" title="many windows or rows are due at once, and the task's records wait until they are emitted">sending due rows</span>`
 
 const state = t => t.running ? html`<span class="good">running</span>${spilled(t.spilledBuffers)}${portions(t.portions)}`
   : t.toRestore > t.restored ? html`<progress max=${t.toRestore} value=${t.restored} aria-label="restored" /> ${number(t.toRestore - t.restored)} records left${t.restoreLeft ? `, ${number(t.restoreLeft)} s` : ''}`
@@ -93,14 +93,14 @@ export const Application = ({topology}) => {
       ['Standbys', i => `${number(i.standbys?.length ?? 0)}${sum(i.standbys ?? [], s => s.lag) ? `, ${number(sum(i.standbys, s => s.lag))} records behind` : ''}`, 'n'], ['Processed/s', i => number(rateOf(i, before)), 'n'], ['Lag', i => number(i.lag), 'n'],
       ['Memory', i => `${bytes(i.memory.uncommitted + i.memory.cached + i.memory.queued)} of ${bytes(i.memory.limit)}`, 'n'],
     ]} />
-    ${data?.silent.map(s => html`<p key=${s.address + s.instance} class="warn">${s.address || s.instance || 'An instance'} does not answer: ${s.error}</p>`)}
+    ${data?.silent.map(s => html`<p key=${s.address + s.instance} class="warn">${s.address || s.instance || 'An instance'} does not respond: ${s.error}</p>`)}
     <${Drops} instances=${instances} />
     <${Watermarks} instances=${instances} />
     <h2>Tasks</h2>
     <${Table} label="Tasks" items=${tasks.slice(0, 500)} keyOf=${t => `${t.subTopology} ${t.partition}`} columns=${[
       ...topologies.size ? [['Topology', t => topologies.get(t.subTopology) ?? '–', 'text']] : [],
       ['Task', t => `${t.subTopology}-${t.partition}`, 'text'], ['Instance', t => t.instance, 'text'], ['State', state], ['Lag', t => number(t.lag), 'n'],
-      ['Records', t => number(t.records), 'n'], ['Stream time', t => t.streamTime === undefined ? '–' : html`<span class=${t.streamTime > t.now + 5000 && 'warn'} title=${t.streamTime > t.now + 5000 ? 'ahead of the clock: what comes until then is late for windows' : null}>${time(t.streamTime)}</span>`, 'n'], ['On disk', t => bytes(t.stateBytes), 'n'],
+      ['Records', t => number(t.records), 'n'], ['Stream time', t => t.streamTime === undefined ? '–' : html`<span class=${t.streamTime > t.now + 5000 && 'warn'} title=${t.streamTime > t.now + 5000 ? 'ahead of the wall clock: records with earlier timestamps may be late for their windows' : null}>${time(t.streamTime)}</span>`, 'n'], ['On disk', t => bytes(t.stateBytes), 'n'],
       ['Cold reads', t => number(t.coldReads ?? 0), 'n'],
     ]} />
     ${tasks.length > 500 && html`<p class="quiet">The first 500 of ${number(tasks.length)} tasks.</p>`}`

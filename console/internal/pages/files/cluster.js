@@ -16,7 +16,7 @@ const Partitions = ({label, list, none, columns, children}) => html`<h2>${label}
   ${list.total > list.items.length && html`<p class="quiet">The first ${number(list.items.length)} of ${number(list.total)}: <span class="mono">millrace partitions list</span> has all.</p>`}`
 
 const Quorum = ({of}) => html`<h2>Quorum</h2>
-  <p class="quiet">The log of the metadata is in epoch ${number(of.epoch)}, and committed up to offset ${number(of.committed)}.</p>
+  <p class="quiet">The metadata log is in epoch ${number(of.epoch)}, and committed up to offset ${number(of.committed)}.</p>
   <${Table} label="Quorum" items=${of.members} keyOf=${m => `${m.id} ${m.role}`} columns=${[
     ['Node', m => m.id, 'n'], ['Role', m => m.role], ['Behind by', m => html`<span class=${m.lag > 0 && 'warn'}>${number(m.lag)}</span>`, 'n'],
     ['Last heard', m => m.last_heard > 0 ? time(m.last_heard) : '–', 'n'],
@@ -30,7 +30,7 @@ const Overview = ({of}) => {
       ['Partitions', number(of.partitions)], ['Offline', number(of.offline.total), of.offline.total > 0 && 'bad'],
       ['Under-replicated', number(of.under_replicated.total), of.under_replicated.total > 0 && 'warn'], ['Moving', number(of.moving.total)],
     ]} />
-    ${of.error && html`<p class="warn">Not all is known: ${of.error}</p>`}
+    ${of.error && html`<p class="warn">Some data is missing: ${of.error}</p>`}
     <h2>Brokers</h2>
     <${Table} label="Brokers" items=${of.brokers} keyOf=${b => b.id} columns=${[
       ['Broker', b => b.id, 'n'], ['Address', b => b.address || '–', 'text'], ['Rack', b => b.rack || '–', 'text'], ['State', state], ['Role', b => b.role || '–'],

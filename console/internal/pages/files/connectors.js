@@ -47,7 +47,7 @@ const List = ({of, search, setSearch}) => html`
     ['Unassigned', number(of.unassigned), of.unassigned > 0 && 'warn'],
   ]} />`}
   <form class="ask" onSubmit=${e => e.preventDefault()}><${Field} label="Search" type="search" value=${search} onInput=${e => setSearch(e.target.value)} /></form>
-  ${of && html`<${Table} label="Connectors" items=${of.items} keyOf=${c => `${c.group} ${c.name}`} none="No connector has such a name." columns=${[
+  ${of && html`<${Table} label="Connectors" items=${of.items} keyOf=${c => `${c.group} ${c.name}`} none="No connector matches." columns=${[
     ['Connector', c => c.name, 'text'], ['Type', c => c.type], ['Class', c => c.class, 'text'], ['Workers’ group', c => c.group, 'text'], ['Tasks', states], ['Lag', lag, 'n'],
   ]} />
   ${of.total > of.items.length && html`<p class="quiet">The first ${number(of.items.length)} of ${number(of.total)} connectors: search for others.</p>`}

@@ -129,5 +129,5 @@ export const Graph = ({topology, figures, caption, wide, chosen, choose}) => {
       ${subs.map(s => html`<text key=${s.name} class="small name" x=${s.x + s.width / 2} y=${s.y + 14}>${short(s.caption, Math.floor(s.width / 6))}</text>`)}
     </svg>`}
   </div>
-  <p><button type="button" onClick=${() => setZoom(scale * 1.25)} aria-label="Larger">+</button> <button type="button" onClick=${() => setZoom(scale / 1.25)} aria-label="Smaller">−</button> <button type="button" onClick=${() => setZoom(undefined)}>Fit</button></p>`
+  <p><button type="button" onClick=${() => setZoom(scale * 1.25)} aria-label="Zoom in">+</button> <button type="button" onClick=${() => setZoom(scale / 1.25)} aria-label="Zoom out">−</button> <button type="button" onClick=${() => setZoom(undefined)}>Fit</button></p>`
 }

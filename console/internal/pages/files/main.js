@@ -64,7 +64,7 @@ const Console = () => {
   if (!data) return html`<main><${Failure} error=${error} /></main>`
   const Page = page[2]
   return html`
-    <a class="skip" href="#content" onClick=${e => { e.preventDefault(); document.getElementById('content').focus() }}>To the content</a>
+    <a class="skip" href="#content" onClick=${e => { e.preventDefault(); document.getElementById('content').focus() }}>Skip to content</a>
     <header>
       <a class="name" href="#/"><img src="./files/icon.svg" alt="" />${app}</a>
       <nav aria-label="Pages">${shown.map(([id, title]) => html`<a key=${id} href=${`#/${id}`} aria-current=${id === page[0] ? 'page' : null}>${title}</a>`)}</nav>

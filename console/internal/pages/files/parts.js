@@ -65,7 +65,7 @@ export const Value = ({of}) => {
   return html`<${Toggle} open=${open} set=${set} />${open ? html`<pre>${typeof of === 'string' ? of : write(of, 2)}</pre>` : html` <span class="mono">${text.length > long ? `${text.slice(0, long)}…` : text}</span>`}`
 }
 
-const Toggle = ({open, set}) => html`<button type="button" aria-expanded=${String(open)} aria-label=${open ? 'less' : 'all of it'} onClick=${() => set(!open)}>${open ? '−' : '+'}</button>`
+const Toggle = ({open, set}) => html`<button type="button" aria-expanded=${String(open)} aria-label=${open ? 'Show less' : 'Show all'} onClick=${() => set(!open)}>${open ? '−' : '+'}</button>`
 
 export const Field = ({label, ...rest}) => html`<label>${label}<input ...${rest} /></label>`
 

@@ -68,7 +68,7 @@ export const Records = ({topic, letters, replays}) => {
   const columns = [
     ['Partition', r => r.partition, 'n'], ['Offset', r => String(r.offset), 'n'], ['Time', r => time(r.timestamp), 'n'], ['Key', r => html`<${Value} of=${r.key} />`, 'text'],
     ...(letters ? [['Cause', r => html`<${Cause} of=${r} />`, 'text']] : []),
-    ...(replays ? [['Again', r => html`<${Replay} topic=${topic} of=${r} />`]] : []),
+    ...(replays ? [['Replay', r => html`<${Replay} topic=${topic} of=${r} />`]] : []),
     ['Value', r => html`<${Value} of=${r.value} />${r.error && html`<p class="warn">${r.error}</p>`}`, 'text'],
     ['Headers', r => html`<${Headers} of=${letters ? r.headers?.filter(h => !h.name.startsWith(cause)) : r.headers} />`, 'text'], ['Size', r => bytes(r.bytes), 'n'],
   ]
@@ -82,5 +82,5 @@ export const Records = ({topic, letters, replays}) => {
     <${Failure} error=${error} />
     ${!records && !error && html`<p class="quiet">Reading…</p>`}
     ${records && html`<${Table} label="Records" items=${records} keyOf=${idOf} columns=${columns} none=${live ? 'Waiting for records…' : 'No record was found.'} />`}
-    ${records && !live && html`<p class="quiet">${number(records.length)} found, ${number(searched)} looked at. ${more && html`<button type="button" onClick=${further}>${forward ? 'Newer' : 'Older'}</button>`}</p>`}`
+    ${records && !live && html`<p class="quiet">${number(records.length)} found, ${number(searched)} searched. ${more && html`<button type="button" onClick=${further}>${forward ? 'Newer' : 'Older'}</button>`}</p>`}`
 }

@@ -72,14 +72,14 @@ const Store = ({store}) => {
       ${timed ? html`<${Field} label="Since" name="since" type="datetime-local" step="1" /><${Field} label="Until" name="until" type="datetime-local" step="1" />`
         : html`<${Field} label="Prefix" name="prefix" />`}
       ${!live && html`<label>Order<select name="order"><option value="">by key</option><option value="backward">backward</option></select></label>`}
-      <button>Look</button>
+      <button>Query</button>
       <button type="button" aria-pressed=${String(live)} onClick=${() => setLive(!live)}>Live</button>
     </form>
     ${count && html`<p class="quiet">About ${counted(count.rows, 'row')} in all.</p>`}
     <${Failure} error=${error} />
     ${!rows && !error && html`<p class="quiet">Asking…</p>`}
     ${timed && question.key && rows?.length > 1 && html`<${TimeLine} rows=${rows} />`}
-    ${rows && html`<${Table} label="Rows" items=${shown} keyOf=${idOf} none="No row is there. Changes show once they are committed." columns=${[
+    ${rows && html`<${Table} label="Rows" items=${shown} keyOf=${idOf} none="No rows found. Changes show once they are committed." columns=${[
       ['Key', r => html`<${Value} of=${r.key} />`, 'text'], ...(timed ? [['Window', r => span(r.window.start, r.window.end), 'n']] : []),
       ['Value', r => html`<${Value} of=${r.value} />`, 'text'], ['Timestamp', r => time(r.timestamp), 'n'],
     ]} />`}
@@ -95,6 +95,6 @@ export const Stores = ({place: [name]}) => {
     ${data && !store && html`<p class="quiet">${name ? html`There is no store ${name}. <a href="#/stores">All stores</a>` : 'The topology has no stores.'}</p>`}
     ${store && html`<form class="ask"><label>Store<select value=${store.name} onChange=${e => { location.hash = `#/stores/${encodeURIComponent(e.target.value)}` }}>
         ${stores.map(s => html`<option key=${s.name} value=${s.name} selected=${s === store}>${s.name}</option>`)}</select></label>
-      <span class="quiet">${{keyvalue: 'keys', window: 'windows', session: 'sessions'}[store.kind]}, ${store.encodings}${store.topology && `, in topology ${store.topology}`}${store.retention && `, kept for ${duration(store.retention)} of the records' time (ktable.Retention)`}</span></form>
+      <span class="quiet">${{keyvalue: 'keys', window: 'windows', session: 'sessions'}[store.kind]}, ${store.encodings}${store.topology && `, in topology ${store.topology}`}${store.retention && `, kept for ${duration(store.retention)} of event time (ktable.Retention)`}</span></form>
       <${Store} key=${store.name} store=${store} />`}`
 }

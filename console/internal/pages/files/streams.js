@@ -14,7 +14,7 @@ const lagsOf = group => {
   return lags
 }
 
-const Members = ({members, sub, label}) => html`<${Table} label=${label} items=${members.slice(0, 1000)} keyOf=${m => m.member} none="No instance runs." columns=${[
+const Members = ({members, sub, label}) => html`<${Table} label=${label} items=${members.slice(0, 1000)} keyOf=${m => m.member} none="No instance is running." columns=${[
   ['Member', m => html`${m.instance || m.client}${m.thread.stale && html` <span class="warn">older topology</span>`}${m.epoch === stopped && html` <span class="warn">stopped</span>`}`, 'text'],
   ['Address', m => m.thread.endpoint ?? m.host, 'text'],
   ...[['Active', 'active'], ['Standby', 'standby'], ['Warming up', 'warmup']].map(([title, role]) => [title, m => within(m.thread[role], sub).join(' ') || '–', 'text']),
@@ -23,10 +23,10 @@ const Members = ({members, sub, label}) => html`<${Table} label=${label} items=$
 // Details tell of the node that was chosen in the graph: of a step or a store, which members have it.
 const Details = ({id, group}) => {
   const kind = id.slice(0, id.indexOf(' ')), name = id.slice(id.indexOf(' ') + 1)
-  if (kind === 'topic') return html`<div class="sheet"><h2>Topic ${name}</h2><a href=${`#/topics/${encodeURIComponent(name)}`}>Its records</a></div>`
+  if (kind === 'topic') return html`<div class="sheet"><h2>Topic ${name}</h2><a href=${`#/topics/${encodeURIComponent(name)}`}>Browse records</a></div>`
   const sub = group.topology.subTopologies.find(s => s.nodes.some(n => kind === 'step' ? n.name === name : n.stores?.includes(name)))
-  return sub && html`<div class="sheet"><h2>${kind === 'step' ? 'Step' : 'Store'} ${name}</h2>
-    ${sub.global ? html`<p>Every instance has all of it.</p>` : html`<${Members} label="Its tasks" members=${group.members} sub=${sub} />`}</div>`
+  return sub && html`<div class="sheet"><h2>${kind === 'step' ? 'Operator' : 'Store'} ${name}</h2>
+    ${sub.global ? html`<p>Every instance has a full copy.</p>` : html`<${Members} label="Its tasks" members=${group.members} sub=${sub} />`}</div>`
 }
 
 export const StreamsGroup = ({group}) => {
@@ -35,7 +35,7 @@ export const StreamsGroup = ({group}) => {
   const active = group.members.flatMap(m => m.thread.active)
   const caption = sub => sub.global ? 'global store' : `${sub.name}: ${counted(within(active, sub).length, 'task')}`
   return html`${group.state === 'NotReady' && html`<p class="warn">A topic is missing or has the wrong number of partitions. The application's log names it.</p>`}
-    ${!topology.described && html`<p class="quiet">The broker has no description of the processors, so each sub-topology is one step.</p>`}
+    ${!topology.described && html`<p class="quiet">The broker has no description of the processors, so each sub-topology is shown as one node.</p>`}
     ${topology.subTopologies.length > 0 && html`<${Graph} key=${JSON.stringify(topology)} topology=${topology} figures=${lagsOf(group)} caption=${caption} chosen=${chosen} choose=${choose} />`}
     ${chosen && html`<${Details} id=${chosen} group=${group} />`}
     <h2>Members</h2><${Members} label="Members" members=${group.members} />

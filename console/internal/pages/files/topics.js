@@ -24,7 +24,7 @@ export const Topics = ({place: [name]}) => {
   return html`<h1>Topics</h1>
     <form class="ask" onSubmit=${e => e.preventDefault()}><${Field} label="Search" type="search" value=${search} onInput=${e => set(e.target.value)} /></form>
     <${Failure} error=${error} />
-    ${data && html`<${Table} label="Topics" items=${data.items} keyOf=${t => t.name} none="No topic has such a name." columns=${[
+    ${data && html`<${Table} label="Topics" items=${data.items} keyOf=${t => t.name} none="No topic matches." columns=${[
       ['Topic', t => html`<a href=${`#/topics/${encodeURIComponent(t.name)}`}>${t.name}</a>${t.error && html` <span class="bad">${t.error}</span>`}`, 'text'],
       ['Partitions', t => number(t.partitions), 'n'], ['Replicas', t => number(t.replication), 'n'], ['Offsets', t => t.records < 0 ? '–' : number(t.records), 'n'],
     ]} />

@@ -5,7 +5,7 @@ import {Failure, html, number, Table, time} from './parts.js'
 export const Transactions = () => {
   const {data, error} = usePoll('./api/transactions', 5000)
   return html`<h1>Open transactions</h1>
-    <p class="quiet">Readers of committed records wait where a transaction began. <span class="mono">millrace txns abort ID</span> ends one.</p>
+    <p class="quiet">Consumers with read_committed wait at the first offset of an open transaction. <span class="mono">millrace txns abort ID</span> ends one.</p>
     <${Failure} error=${error} />
     ${data && html`<${Table} label="Transactions" items=${data.items} keyOf=${t => `${t.topic} ${t.partition} ${t.producer_id}`} none="No transaction is open." columns=${[
       ['Transactional id', t => t.transactional_id || html`<span class="bad">none: it hangs. See millrace txns find-hanging</span>`, 'text'],
