@@ -263,7 +263,7 @@ func TestRulesAndFieldsAreCompared(t *testing.T) {
 		{with(rules{Stamps: "pattern a"}, ""), with(rules{Stamps: "pattern b"}, ""), "refused"},
 		{with(rules{Stamps: "pattern a"}, ""), with(rules{Stamps: "pattern b;pattern a"}, ""), "store s\nkept"},
 		{with(rules{Stamps: "pattern a"}, ""), with(rules{DropsOthers: true}, ""), "LOSS: the partial matches"},
-		{with(rules{OnClose: true}, ""), with(rules{}, ""), "LOSS: results wait"},
+		{with(rules{OnClose: true}, ""), with(rules{}, ""), "LOSS: results that are waiting"},
 		{with(rules{}, ""), with(rules{GraceMs: 1000}, ""), "note: its grace period changes from 0s to 1s"},
 		{described(first()), must(elsewhere.Describe()), "LOSS: its offsets belong to the application id"},
 	} {

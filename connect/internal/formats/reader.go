@@ -208,7 +208,7 @@ func (r *Reader) wholeWithoutEnd(text []byte) bool {
 }
 
 var errGrown = errors.New("it was sent before its writer had finished it, so that record is cut short: " +
-	"set errors.tolerance=all to go on without the rest, and follow=true for files that are being written")
+	"set errors.tolerance=all to skip the rest, and follow=true for files that are being written")
 
 func (r *Reader) send(out connect.Output, raw []byte, line int64) error {
 	if r.grown {
