@@ -150,7 +150,7 @@ func TestCheckTellsAllThatIsWrongWithFileAndLine(t *testing.T) {
 		`application id "a b"`,
 		`bad keys`,
 		`map[string]int`,
-		`store "counts": the name is taken by the store of `,
+		`store "counts": the name is taken by the store at `,
 		`needs a name`,
 		`func()`,
 		`another type`,

@@ -33,11 +33,11 @@ var wrong = map[string]struct {
 	"two steps with one repartition topic": {func(_ *processor.Topology, s stringStream) {
 		s.GroupBy("g", func(k, _ string) string { return k }).Count("one")
 		s.GroupBy("g", func(_, v string) string { return v }).Count("two")
-	}, `repartition topic "app-g-repartition": the name is taken by the step of`},
+	}, `repartition topic "app-g-repartition": the name is taken by the operator at`},
 	"two stores of one name": {func(_ *processor.Topology, s stringStream) {
 		s.GroupByKey().Count("st")
 		s.GroupByKey().Count("st")
-	}, `store "st": the name is taken by the store of`},
+	}, `store "st": the name is taken by the store at`},
 	"a store without a name": {func(_ *processor.Topology, s stringStream) { s.GroupByKey().Count("") }, "a name is needed"},
 	"a store without an encoding": {func(t *processor.Topology, _ stringStream) {
 		processor.AddStore(t, state.KeyValue[string, func()]("st"))
@@ -74,7 +74,7 @@ var wrong = map[string]struct {
 	}, "Only was given a"},
 	"two beginnings of a topic": {func(t *processor.Topology, _ stringStream) {
 		kstream.From(t, words, kstream.Latest())
-	}, "they begin at different places"},
+	}, "with different start offsets"},
 	"a beginning in the future": {func(t *processor.Topology, _ stringStream) {
 		kstream.From(t, lower, kstream.Since(-time.Hour))
 	}, "Since was given a negative time"},

@@ -89,7 +89,7 @@ func TestTheLogSaysThatAPortMayWantSASL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the cause in the log", func() bool { return logs.count("it may want SASL") > 0 })
+	waitFor(t, "the cause in the log", func() bool { return logs.count("it may require SASL") > 0 })
 	if s := a.State(); s != engine.WaitingForBroker {
 		t.Errorf("the application is %v", s)
 	}

@@ -225,7 +225,7 @@ func TestATopicThatMatchesAndDoesNotFit(t *testing.T) {
 		c.Create("in-b", 3, nil)
 		time.Sleep(30 * time.Second)
 		<-a.Done()
-		said(t, a.Err(), `topic "in-b" has 3 partitions and topic "in-a", whose records it meets, has 2`)
+		said(t, a.Err(), `topic "in-b" has 3 partitions and topic "in-a", which it is joined or aggregated with, has 2`)
 	})
 }
 

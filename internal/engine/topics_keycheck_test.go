@@ -123,9 +123,9 @@ func TestJoinedKeysMeetOrTheApplicationStops(t *testing.T) {
 		"a custom partitioner":             {byKey(""), custom, custom, "PartitionedBy(topic.Custom)"},
 		"a custom one that is declared":    {byKey(topic.Custom), custom, custom, ""},
 		"another than is declared":         {byKey(topic.FNV1a), crc, crc, "declared to be partitioned by fnv1a"},
-		"a table behind SelectKey":         {selected, crc, crc, `meets repartition topic "app-by-repartition"`},
+		"a table behind SelectKey":         {selected, crc, crc, `co-partitioned with repartition topic "app-by-repartition"`},
 		"a stream before SelectKey":        {selected, custom, murmur2, ""},
-		"the right table of a foreign key": {foreign, crc, crc, `meets repartition topic "app-f-subscription-repartition"`},
+		"the right table of a foreign key": {foreign, crc, crc, `co-partitioned with repartition topic "app-f-subscription-repartition"`},
 		"the left table of a foreign key":  {foreign, crc, murmur2, ""},
 		"a repartitioned table":            {repartitioned, murmur2, crc, ""},
 	} {

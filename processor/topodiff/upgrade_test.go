@@ -188,7 +188,7 @@ func TestAnUpgradeIsNeverIgnored(t *testing.T) {
 	type total struct{ N int64 }
 	totals := serde.Upgrade(func(n int64) total { return total{n} })
 	for says, p := range map[string]program{
-		"keys have no upgrades":          tallied("s", in.Keys(v2)),
+		"keys cannot have upgrades":      tallied("s", in.Keys(v2)),
 		"a global table has no upgrades": func(t *processor.Topology) { ktable.Global(t, "s", in.Values(v2)) },
 		`store "b" holds msgpack(topodiff_test.total) without the upgrade`: func(t *processor.Topology) {
 			ktable.From(t, "a", topic.Of[string, total]("a").Values(totals))

@@ -123,7 +123,7 @@ func (s *secured) wrongLoginsEnd(t *testing.T, program string) {
 		{"SASL_SSL", "--user hello --password not-this", "SASL_AUTHENTICATION_FAILED"},
 		{"SASL_SSL", "--user hello --password not-this --sasl-mechanism SCRAM-SHA-256", "SASL_AUTHENTICATION_FAILED"},
 		{"SASL_SSL", "--user hello --password not-this --token-url " + s.Provider.TokenURL, "invalid_client"},
-		{"SASL_SSL", "--password not-this --sasl-mechanism OAUTHBEARER", "refuses the token"},
+		{"SASL_SSL", "--password not-this --sasl-mechanism OAUTHBEARER", "rejects the token"},
 		{"SSL", "", "certificate"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)

@@ -121,7 +121,7 @@ func TestTransactionsGoOnWhileABrokerAcceptsConnectionsAndServesNone(t *testing.
 						c.Start(id)
 						commit()
 					}
-					if !c.logged("the cluster goes on without it") {
+					if !c.logged("the cluster continues without it") {
 						t.Error("the log tells of no broker")
 					}
 				})
@@ -143,7 +143,7 @@ func TestABrokerThatTheClusterListsIsWaitedFor(t *testing.T) {
 		l.Barrier(func(err error) { acked <- err })
 		brokertest.Await(t, "the log names the broker", func() bool { return c.logged("waiting for a broker") && c.logged("broker=b2:9092") })
 		c.setSick("")
-		if err := <-acked; err != nil || c.logged("goes on without it") {
+		if err := <-acked; err != nil || c.logged("continues without it") {
 			t.Errorf("%v, or the broker was abandoned", err)
 		}
 	})

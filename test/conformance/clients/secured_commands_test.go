@@ -49,7 +49,7 @@ func (c commands) test(t *testing.T) {
 
 	c.ends(t, "topics list --user shop --password wrong"+sasl, 1, "SASL_AUTHENTICATION_FAILED")
 	c.ends(t, "topics list --user shop --password wrong"+sasl+byProvider, 1, "invalid_client")
-	c.ends(t, "topics list --sasl-mechanism OAUTHBEARER --password wrong"+sasl, 1, "refuses the token")
+	c.ends(t, "topics list --sasl-mechanism OAUTHBEARER --password wrong"+sasl, 1, "rejects the token")
 	c.ends(t, "topics list"+sasl, 3, "--user")
 	c.ends(t, "topics list"+ssl, 3, "--cert")
 	c.ends(t, "topics list -b "+c.addrs["SASL_SSL"]+password, 3, "add --tls")

@@ -72,14 +72,14 @@ func TestLookAsksAStoreAgain(t *testing.T) {
 	top := processor.NewTopology("notes")
 	kstream.From(top, orders).Filter(func(customer string, _ order) bool { return customer == "dora" }).GroupByKey().Count("of-dora")
 	s, b := openWith(t, top, ""), openBrowser(t)
-	b.show(s.ConsoleURL()+"#/stores", `document.body.innerText.includes("No row is there")`, 1280, "no-rows")
+	b.show(s.ConsoleURL()+"#/stores", `document.body.innerText.includes("No rows found")`, 1280, "no-rows")
 	r := record(0, time.Now())
 	r.Key = []byte("dora")
 	if err := s.client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitCommit(t, "of-dora", query.After(r.Topic, r.Partition, r.Offset))
-	b.run(chromedp.Evaluate[chromedp.Void](`[...document.querySelectorAll("button")].find(b => b.textContent == "Look").click()`))
+	b.run(chromedp.Evaluate[chromedp.Void](`[...document.querySelectorAll("button")].find(b => b.textContent == "Query").click()`))
 	b.await(`document.querySelector("tbody")?.innerText.includes("dora")`)
 	b.check()
 }
@@ -168,7 +168,7 @@ func TestAGraphOfManyStepsStaysUsable(t *testing.T) {
 		b.show(s.ConsoleURL(), `document.querySelectorAll(".graph g[role=button]").length > 200`, width, "large")
 		b.run(chromedp.Evaluate[chromedp.Void](`document.querySelector(".graph g.step").focus()`))
 		b.run(chromedp.KeyEvent("\r"))
-		b.await(`document.querySelector(".sheet h2").innerText.startsWith("Step source")`)
+		b.await(`document.querySelector(".sheet h2").innerText.startsWith("Operator source")`)
 	}
 	b.check()
 }

@@ -124,9 +124,9 @@ func TestARecordThatCannotWaitMeetsThePolicyAtOnce(t *testing.T) {
 	r.start()
 	large := strings.Repeat("x", 100)
 	equal(t, "dead letters", r.process(large+" a1 a2 a3 b1"), large+" a3 b1")
-	says(t, told[0], "the changelog takes 100")
+	says(t, told[0], "the changelog accepts at most 100")
 	says(t, told[1], "an earlier record of its key has failed")
-	says(t, told[2], "down; RetryLater cannot keep the record: 2 records wait already")
+	says(t, told[2], "down; RetryLater cannot keep the record: 2 records are already waiting")
 }
 
 func TestRetriesLeaveTheWorkerTimeAndABusyKeyCatchesUp(t *testing.T) {

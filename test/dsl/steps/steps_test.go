@@ -90,22 +90,22 @@ func TestWrongArgumentsAreErrorsOfTheTopology(t *testing.T) {
 		return func(s stream) stream { return s.TryMapValues(fails).OnError(p) }
 	}
 	for want, build := range map[string]func(stream) stream{
-		"source: RetryLater is for the steps":     func(s stream) stream { return s.OnError(later) },
-		"map-values: RetryLater is for the steps": func(s stream) stream { return s.MapValues(strings.ToUpper).OnError(later) },
-		"sink: RetryLater is for the steps":       func(s stream) stream { s.To(dead, kstream.OnError(later)); return s },
-		"another one, by StoredIn":                func(s stream) stream { return with(later)(with(later)(s)) },
-		"with RetryLater already":                 func(s stream) stream { return with(later)(s).OnError(processor.Skip()) },
-		"at least one wait":                       with(processor.Skip().RetryLater()),
-		"are options of it":                       with(processor.Skip().Unordered()),
-		"the wait 0s":                             with(later.RetryLater(ms, 0)),
-		"MaxWaiting is 0":                         with(later.MaxWaiting(0)),
-		"a name is needed":                        with(later.StoredIn("")),
-		"the time 0s":                             func(s stream) stream { return s.DropDuplicates("d", 0, value) },
-		"the function is nil":                     func(s stream) stream { return s.DropDuplicates[string]("d", ms, nil) },
-		"0 records per period":                    func(s stream) stream { return s.Throttle("t", 0, ms) },
-		"the time 1.5ms":                          func(s stream) stream { return s.Throttle("t", 1, 3*ms/2) },
-		"the share is 10":                         func(s stream) stream { return s.Sample(10) },
-		"the share is NaN":                        func(s stream) stream { return s.SampleBy(math.NaN(), value) },
+		"source: RetryLater supports only":     func(s stream) stream { return s.OnError(later) },
+		"map-values: RetryLater supports only": func(s stream) stream { return s.MapValues(strings.ToUpper).OnError(later) },
+		"sink: RetryLater supports only":       func(s stream) stream { s.To(dead, kstream.OnError(later)); return s },
+		"another store with StoredIn":          func(s stream) stream { return with(later)(with(later)(s)) },
+		"already has a policy with RetryLater": func(s stream) stream { return with(later)(s).OnError(processor.Skip()) },
+		"at least one wait":                    with(processor.Skip().RetryLater()),
+		"are options of it":                    with(processor.Skip().Unordered()),
+		"the wait 0s":                          with(later.RetryLater(ms, 0)),
+		"MaxWaiting is 0":                      with(later.MaxWaiting(0)),
+		"a name is needed":                     with(later.StoredIn("")),
+		"the time 0s":                          func(s stream) stream { return s.DropDuplicates("d", 0, value) },
+		"the function is nil":                  func(s stream) stream { return s.DropDuplicates[string]("d", ms, nil) },
+		"0 records per period":                 func(s stream) stream { return s.Throttle("t", 0, ms) },
+		"the time 1.5ms":                       func(s stream) stream { return s.Throttle("t", 1, 3*ms/2) },
+		"the share is 10":                      func(s stream) stream { return s.Sample(10) },
+		"the share is NaN":                     func(s stream) stream { return s.SampleBy(math.NaN(), value) },
 	} {
 		err := topology(build).Check()
 		says(t, err, want)

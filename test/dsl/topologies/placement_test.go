@@ -149,17 +149,17 @@ func TestKeysThatCannotMeetAreFoundBeforeTheStart(t *testing.T) {
 		partitions int32
 		finding    string
 	}{
-		"by type and JSON":     {joined(serde.Serde[account]{}), 2, `as msgpack-key({Name string}) and topic "accounts", whose records it meets, as json`},
+		"by type and JSON":     {joined(serde.Serde[account]{}), 2, `as msgpack-key({Name string}) and topic "accounts", which it is joined or aggregated with, as json`},
 		"one partition":        {joined(serde.Serde[account]{}), 1, ""},
 		"the topic's encoding": {joined(accounts.KeySerde()), 2, ""},
 		"the same bytes":       {joined(renamed), 2, ""},
 		"windows by type": {func(t *processor.Topology) {
 			from(t, "asks").SelectKey(firstHour).JoinTable(countHours(from(t, "rows").GroupByKey()), func(string, int64) int { return 0 }, kstream.Named("by"))
-		}, 2, `topic "rows", whose records it meets, as string`},
+		}, 2, `topic "rows", which it is joined or aggregated with, as string`},
 		"two repartition topics": {func(t *processor.Topology) {
 			other := from(t, "rows").SelectKey(toAccount).Keys(accounts.KeySerde())
 			from(t, "asks").SelectKey(toAccount).Join("by", other, window.Within(time.Second), concat)
-		}, 2, `topic "app-by-left-repartition", whose records it meets`},
+		}, 2, `topic "app-by-left-repartition", which it is joined or aggregated with`},
 		"optional keys": {func(t *processor.Topology) {
 			optional := topic.Of[opt.V[account], string]("accounts").Keys(opt.Serde(accounts.KeySerde()))
 			from(t, "asks").SelectKey(func(_, name string) opt.V[account] { return opt.Some(account{name}) }).
@@ -202,7 +202,7 @@ func TestAnApplicationThatHasRunDoesNotGoOnWithKeysThatCannotMeet(t *testing.T) 
 	check(t, err)
 	findings, err := top.Preflight(c.ctx, processor.Config{Brokers: []string{c.broker.Addr()}, Logger: c.log})
 	check(t, err)
-	i := slices.IndexFunc(findings, func(f processor.Finding) bool { return strings.Contains(f.Problem, "whose records it meets") })
+	i := slices.IndexFunc(findings, func(f processor.Finding) bool { return strings.Contains(f.Problem, "which it is joined or aggregated with") })
 	if i < 0 || !findings[i].Fatal {
 		t.Errorf("found %+v, want the keys to be rejected", findings)
 	}
