@@ -2,143 +2,65 @@
 
 package serde
 
-import (
-	"reflect"
-	"unsafe"
+import "github.com/millrace/millrace/internal/encoding/serdecore"
 
-	"github.com/millrace/millrace/internal/encoding/nullable"
-)
-
-// For finds the serde for values of T by its type. The first line that fits
-// holds:
+// For returns the default serde for values of type T. The first matching row applies:
 //
-//	a Provider                        what it brings along
-//	string, []byte, bool, numbers,    the serde of that name here; int is Int64
+//	T                                   encoding
+//	a Provider                          the serde that it provides
+//	string, []byte, bool, a number,     the built-in serde of that name; int is encoded as Int64
 //	uuid.UUID, time.Time
-//	a protobuf message (a pointer)    protobuf; a nil pointer is null
-//	encoding.BinaryMarshaler or       its own bytes; a nil pointer is null
-//	BinaryAppender, with
-//	BinaryUnmarshaler, also on *T
-//	a type of one of those kinds,     as the kind
+//	a pointer to a protobuf message     protobuf; a nil pointer is null
+//	an encoding.BinaryMarshaler or      the type's own bytes; a nil pointer is null
+//	BinaryAppender that is also a
+//	BinaryUnmarshaler, as T or *T
+//	a type defined on a basic type,     that of the underlying type
 //	such as type UserID string
-//	struct, array, slice, map         MessagePack
-//	a pointer to a struct             as the struct; nil is null
+//	a struct, array, slice or map       MessagePack
+//	a pointer to a struct               that of the struct; a nil pointer is null
 //
-// MessagePack writes a struct as a map with the names of its exported fields,
-// or those in their `msgpack` tags: fields can be added later, and are zero in
-// what was written before. Equal values have equal bytes, maps included. A number
-// that does not fit its field is an error. Values must be trees: a cycle of
-// pointers does not end.
+// MessagePack encodes a struct as a map from the names of its exported fields, or from their `msgpack` tags. You can add
+// fields later: they are zero in older data. Equal values, including maps, have equal bytes. Decoding a number that does not
+// fit its field is an error. A value must not contain a pointer cycle, or encoding never ends.
 //
-// In a topic, a time.Time inside a struct is the standard's timestamp, which has
-// no zone: it is read in time.Local. Stores and repartition topics keep the zone.
-// They reject a struct with an unexported field, unless the tag `msgpack:"-"` says
-// that the field need not be kept.
+// In a topic, a time.Time inside a struct is a MessagePack timestamp. That has no zone, and is decoded in time.Local. Stores
+// and repartition topics keep the zone. They reject a struct with an unexported field, unless the field has the tag
+// `msgpack:"-"`.
 //
-// A channel, a function, an interface, a complex number or a uintptr has no
-// encoding, also deep inside T, and so has a type that the encoding would lose
-// part of without a word: a struct that only unexported fields fill, or one
-// that has its marshalling from an embedded field and others besides. The error
-// wraps [ErrNone] and names the place.
+// T has no encoding if it is or contains a channel, a function, an interface, a complex number or a uintptr. The same holds
+// for a type whose encoding would silently lose data: a struct that has only unexported fields, or a struct that inherits
+// its marshaling methods from an embedded field and has other fields too. The error then wraps [ErrNone] and names the field.
 func For[T any]() (Serde[T], error) {
-	u, err := Find(TypeOf[T](), false)
-	return Restore[T](u), err
+	u, err := serdecore.Find(serdecore.TypeOf[T](), false)
+	return restore[T](u), err
 }
 
-// ForKey finds the serde for keys of T by its type. The engine knows a key by
-// its bytes, so that only canonical encodings will do, where equal keys have
-// equal bytes. It is as [For], with these differences:
+// ForKey returns the default serde for keys of type T. The engine compares keys by their bytes, so the encoding must be
+// canonical: equal keys must have equal bytes. The rules of [For] apply, with these differences:
 //
-//   - A [KeyProvider] takes the place of a Provider.
-//   - A struct or array is a MessagePack array of its fields in their order,
-//     without names: a field more is another encoding, with another Name. It may
-//     hold what Go can compare by value: strings, booleans, integers, arrays,
-//     structs, time.Time and types that marshal themselves. All fields must be
-//     exported. What is not in the one form that Append writes is an error to
-//     Decode.
-//   - Floats have no canonical encoding (-0, NaN), nor have maps, slices other
-//     than []byte, pointers and protobuf messages.
-//   - A type that marshals itself has to be canonical on its own word.
+//   - A type supplies its own serde as a [KeyProvider], not as a Provider.
+//   - A struct or an array is a MessagePack array of its fields, in order and without names. Adding a field changes the
+//     encoding and its Name. All fields must be exported, and may be strings, booleans, integers, arrays, structs, time.Time
+//     and types that marshal themselves. Decode accepts only the exact form that Append writes.
+//   - Floats (because of -0 and NaN), maps, slices other than []byte, pointers and protobuf messages are rejected.
+//   - A type that marshals itself is trusted to be canonical.
 //
-// Where a refused type is wanted all the same, a topic takes any serde by its
-// method Keys.
+// To use a rejected type anyway, pass a serde to the Keys method of the topic.
 func ForKey[T any]() (Serde[T], error) {
-	u, err := Find(TypeOf[T](), true)
-	return Restore[T](u), err
+	u, err := serdecore.Find(serdecore.TypeOf[T](), true)
+	return restore[T](u), err
 }
 
-// Find is [For], or [ForKey], without a type parameter. It is for the packages of this module.
-func Find(t Type, key bool) (Untyped, error) { return find(t, key, packed) }
-
-// find looks for a serde by type. last makes that of a type that no other line fits.
-func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Untyped, error) {
-	t := of.Reflect()
-	got, ok, err := provided(t, key)
-	if o, isOptional := got.(optional); isOptional && nullable.IsOpt(t) {
-		return o.find(of, key)
-	}
-	if ok {
-		if s := erase(of, got); s.Valid() {
-			return s, nil
-		}
-		err = none(t, "its method returns %T, want a valid serde.Serde[%v]", got, t)
-	}
-	if err != nil {
-		return Untyped{}, err
-	}
-	switch builtin, m, err := knownEncoding(t, key); {
-	case err != nil:
-		return Untyped{}, err
-	case builtin != nil:
-		return erase(of, builtin), nil
-	case m != nil:
-		return m.serde(of), nil
-	}
-	return last(of, key)
+// A Provider is a type that supplies its own serde. [For] calls Serde on the zero value of T, and the result must be a
+// Serde[T]. A generic type can use this to build its serde from the serdes of its type arguments.
+type Provider interface {
+	// Serde returns a Serde of the receiver's type.
+	Serde() (any, error)
 }
 
-// knownEncoding returns the built-in serde that fits t, or its marshaler, or neither.
-func knownEncoding(t reflect.Type, key bool) (builtin unsafe.Pointer, m *marshaler, err error) {
-	if key {
-		if err := keyKind(t); err != nil {
-			return nil, nil, err
-		}
-	}
-	if s := exact(t); s != nil {
-		return s, nil, nil
-	}
-	if err := pointerKind(t); err != nil {
-		return nil, nil, err
-	}
-	if m, err := protobuf(t, key); m != nil || err != nil {
-		return nil, m, err
-	}
-	if m, err := binaryOwn(t); m != nil || err != nil {
-		return nil, m, err
-	}
-	return byKind(t), nil, nil
-}
-
-// keyKind refuses what cannot be a key, whatever it holds and marshals.
-func keyKind(t reflect.Type) error {
-	switch t.Kind() {
-	case reflect.Float32, reflect.Float64:
-		return none(t, "a float is not canonical as a key")
-	case reflect.Map:
-		return none(t, "a map is not canonical as a key")
-	}
-	return nil
-}
-
-// pointerKind refuses a pointer to what a serde here writes by its kind: opt.V
-// says the same, and says it.
-func pointerKind(t reflect.Type) error {
-	if t.Kind() != reflect.Pointer {
-		return nil
-	}
-	e := t.Elem()
-	if e == timeType || e == uuidType {
-		return none(t, "a value that can be absent is an opt.V[%v]", e)
-	}
-	return nil
+// A KeyProvider is a type that supplies its own serde to [ForKey], as a [Provider] does to [For]. The serde must encode equal
+// keys as equal bytes. ForKey rejects a Provider that is not also a KeyProvider.
+type KeyProvider interface {
+	// KeySerde returns a Serde of the receiver's type.
+	KeySerde() (any, error)
 }

@@ -3,174 +3,44 @@
 package serde
 
 import (
-	"bytes"
-	jsonv1 "encoding/json"
-	"encoding/json/jsontext"
-	"encoding/json/v2"
-	"errors"
-	"fmt"
-	"reflect"
 	"slices"
-	"sync"
 
-	"github.com/millrace/millrace/internal/encoding/nullable"
-	"github.com/millrace/millrace/serde/internal/quickjson"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 )
 
-// A JSONOption changes how [JSON] reads.
+// A JSONOption changes how [JSON] decodes.
 type JSONOption int
 
-// OnlyKnownFields refuses records with fields that the type has no place for. Without it
-// they are ignored.
+// OnlyKnownFields rejects a record that has a field which the Go type lacks. By default such fields are ignored.
 const OnlyKnownFields JSONOption = 1
 
-// JSON returns the serde of T as JSON. It writes and reads what package encoding/json
-// does, with the `json` tags and the methods of T, and differs where a value would change
-// on its way:
+// JSON returns a serde that encodes T as JSON. It follows package encoding/json, including `json` tags and the marshaling
+// methods of T, except where that package would silently change a value:
 //
-//   - A number in an any is a [json.Number], so that integers beyond 2^53 stay whole.
-//   - Text that is not UTF-8, an array of another length, and a null for a T that has
-//     none are errors.
-//   - The characters <, > and & are written as they are.
+//   - A number in an any is decoded as a [json.Number], so integers above 2^53 stay exact.
+//   - Invalid UTF-8, an array of the wrong length, and a null for a T that cannot represent null are errors.
+//   - The characters <, > and & are not escaped.
 //
-// Fields that T does not have are ignored, refused with [OnlyKnownFields], or kept in a
-// field `json:",embed"` of type map[string]any. An absent opt.V and a nil pointer are
-// a null of Kafka, a tombstone. The text null is read as that too.
+// Unknown fields are ignored. To reject them, pass [OnlyKnownFields]. To keep them, give T a field of type map[string]any
+// with the tag `json:",embed"`.
 //
-// A T that JSON cannot carry makes a serde with the reason in Err.
+// An absent opt.V and a nil pointer are encoded as a Kafka null, that is, a tombstone. The JSON text null decodes to the same
+// values.
+//
+// If JSON cannot represent T, the Err field of the result has the reason.
 //
 // [json.Number]: https://pkg.go.dev/encoding/json#Number
 func JSON[T any](options ...JSONOption) Serde[T] {
-	return Restore[T](JSONOf(TypeOf[T](), options))
+	return restore[T](jsonOf(serdecore.TypeOf[T](), options))
 }
 
-// JSONOf is [JSON] without a type parameter. It is for the packages of this module.
-func JSONOf(t Type, options []JSONOption) Untyped {
-	return newJSONType(t.Reflect(), false, slices.Contains(options, OnlyKnownFields)).serde(t).noted(jsonFormat)
+func jsonOf(t serdecore.Type, options []JSONOption) serdecore.Untyped {
+	return serdecore.JSONOf(t, slices.Contains(options, OnlyKnownFields))
 }
 
-func (j *jsonType) serde(t Type) Untyped {
-	s := codec{append: j.append, decode: j.decode}.serde(t, j.name)
-	s.Err = j.err
-	return s
-}
-
-// A jsonType is what the JSON serde knows of its type.
-type jsonType struct {
-	name    string
-	kind    reflect.Kind
-	err     error // why there is no JSON of the type
-	reading json.Options
-	quick   *quickjson.Codec
-	isOpt   bool     // the type is an opt.V, and the text is that of its Value
-	times   keyTimes // of a key
-}
-
-func newJSONType(t reflect.Type, key, onlyKnown bool) *jsonType {
-	j := &jsonType{
-		kind: t.Kind(), name: "json(" + pointee(t).String() + ")", err: jsonShape(t, key), isOpt: nullable.IsOpt(t),
-		reading: json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnown)),
-	}
-	if j.isOpt {
-		t = nullable.Present(t)
-	}
-	j.quick = quickjson.For(t, onlyKnown)
-	return j
-}
-
-// present returns p, or for an opt.V the pointer to its Value.
-func (j *jsonType) present(p any) any {
-	if !j.isOpt {
-		return p
-	}
-	return present(p)
-}
-
-// read reads a text that is not null into the zero value that p points to.
-func (j *jsonType) read(text []byte, p any) (err error) {
-	if to := j.present(p); !j.quick.Read(text, to) {
-		reflect.ValueOf(to).Elem().SetZero()
-		err = json.Unmarshal(text, to, j.reading)
-	}
-	j.times.toUTC(p)
-	return err
-}
-
-// The way of encoding/json, but for what the comment of JSON lists.
-var (
-	writing = quickjson.Writing
-	reading = json.JoinOptions(jsonv1.DefaultOptionsV1(),
-		jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false), jsonv1.UnmarshalArrayFromAnyLength(false),
-		json.WithUnmarshalers(json.UnmarshalFromFunc(wholeNumber)))
-)
-
-// wholeNumber reads a number into an any as it is written.
-func wholeNumber(d *jsontext.Decoder, v *any) error {
-	if d.PeekKind() != '0' {
-		return errors.ErrUnsupported
-	}
-	number, err := d.ReadValue()
-	*v = jsonv1.Number(number)
-	return err
-}
-
-// outputs holds buffers, each without memory of its own between two uses.
-var outputs = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-func (j *jsonType) append(dst []byte, p any) ([]byte, error) {
-	if j.err != nil {
-		return dst, j.err
-	}
-	j.times.toUTC(p)
-	written, err := appendJSON(dst, j.present(p), j.quick)
-	if err != nil {
-		return dst, fmt.Errorf("%s: %w", j.name, jsonError{err, nil})
-	}
-	return written, nil
-}
-
-// appendJSON appends what p points to.
-func appendJSON(dst []byte, p any, quick *quickjson.Codec) (written []byte, err error) {
-	out := outputs.Get().(*bytes.Buffer)
-	*out = *bytes.NewBuffer(dst)
-	if !quick.Write(out, p) {
-		out.Truncate(len(dst))
-		err = json.MarshalWrite(out, p, writing)
-	}
-	written = out.Bytes()
-	*out = bytes.Buffer{}
-	outputs.Put(out)
-	return written, err
-}
-
-var (
-	byteOrderMark = []byte("\xEF\xBB\xBF")
-	null          = []byte("null")
-)
-
-func (j *jsonType) decode(p any, src []byte) error {
-	if j.err != nil {
-		return j.err
-	}
-	text := bytes.TrimPrefix(src, byteOrderMark)
-	if src == nil || bytes.Equal(bytes.TrimSpace(text), null) {
-		return j.noNull(src == nil)
-	}
-	if err := j.read(text, p); err != nil {
-		return fmt.Errorf("%s: %w", j.name, jsonError{err, text})
-	}
-	return nil
-}
-
-// noNull is the error for a null, of Kafka or as JSON text, if the type has no value for it.
-func (j *jsonType) noNull(kafka bool) error {
-	switch {
-	case j.isOpt, j.kind == reflect.Pointer:
-		return nil
-	case j.kind == reflect.Map, j.kind == reflect.Slice, j.kind == reflect.Interface: // a nil one is written as null
-		if !kafka {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s: %w", j.name, ErrNull)
+// JSONKey is like [ForKey], but encodes structs and arrays as JSON. A struct is an object with its fields in order, and no
+// field may be omitted. Times are encoded and decoded in UTC, so one instant is one key in every zone.
+func JSONKey[T any]() (Serde[T], error) {
+	u, err := serdecore.JSONKeyOf(serdecore.TypeOf[T]())
+	return restore[T](u), err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 	_ "time/tzdata"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -17,7 +18,7 @@ func TestAStoreKeepsALocalTimeOfJSONWhoseOffsetIsZero(t *testing.T) {
 	}
 	defer func(was *time.Location) { time.Local = was }(time.Local)
 	time.Local = london
-	s, winter := serde.Lossless(serde.JSON[[]time.Time]()), time.Date(2027, 1, 5, 12, 0, 0, 0, time.Local)
+	s, winter := serdeconv.Lossless(serde.JSON[[]time.Time]()), time.Date(2027, 1, 5, 12, 0, 0, 0, time.Local)
 	b, err := s.Encode([]time.Time{winter})
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
@@ -23,7 +24,7 @@ import (
 // stored returns what a store reads after it has written v.
 func stored[T any](t *testing.T, s serde.Serde[T], v T) T {
 	t.Helper()
-	s = serde.Lossless(s)
+	s = serdeconv.Lossless(s)
 	b, err := s.Encode(v)
 	if err = errors.Join(s.Err, err); err == nil {
 		v, err = s.Decode(b)
@@ -72,8 +73,8 @@ func TestStoredTimesKeepTheirZones(t *testing.T) {
 				same(s.Name, got.Also[i], times[i])
 			}
 		}
-		old, _ := serde.Lossless(serde.Time).Encode(at)
-		got, _ := serde.Lossless(upgraded).Decode(old)
+		old, _ := serdeconv.Lossless(serde.Time).Encode(at)
+		got, _ := serdeconv.Lossless(upgraded).Decode(old)
 		same("before an upgrade", got.At, at)
 	}
 }
@@ -87,18 +88,18 @@ func TestTopicsGetPlainBytesAndStoresReadThem(t *testing.T) {
 		want  string
 	}{
 		{s, plain},
-		{asPlain(serde.Lossless(s)), plain},
-		{serde.Lossless(serde.Lossless(s)), "\xc1\x01\x03f\xa0\x38\x00" + plain},
+		{asPlain(serdeconv.Lossless(s)), plain},
+		{serdeconv.Lossless(serdeconv.Lossless(s)), "\xc1\x01\x03f\xa0\x38\x00" + plain},
 	} {
 		if b, err := tt.serde.Encode(v); string(b) != tt.want {
 			t.Errorf("got %q, %v; want %q", b, err, tt.want)
 		}
 	}
-	if got, err := serde.Lossless(s).Decode([]byte(plain)); err != nil || !got.At.Equal(v.At) {
+	if got, err := serdeconv.Lossless(s).Decode([]byte(plain)); err != nil || !got.At.Equal(v.At) {
 		t.Errorf("a row without notes: %v, %v", got, err)
 	}
 	v.At = v.At.UTC()
-	if b, _ := serde.Lossless(serde.JSON[visit]()).Encode(v); !json.Valid(b) {
+	if b, _ := serdeconv.Lossless(serde.JSON[visit]()).Encode(v); !json.Valid(b) {
 		t.Errorf("JSON that loses nothing has notes: %q", b)
 	}
 }
@@ -107,18 +108,18 @@ func TestNotesOutliveAChangeOfTheType(t *testing.T) {
 	type before struct{ A, B time.Time }
 	type after struct{ New, B, A time.Time }
 	v := before{time.Unix(1, 0).UTC(), time.Unix(1, 0).In(time.FixedZone("JST", 9*3600))}
-	b, _ := serde.Lossless(mustFor[before](t)).Encode(v)
-	got, err := serde.Lossless(mustFor[after](t)).Decode(b)
+	b, _ := serdeconv.Lossless(mustFor[before](t)).Encode(v)
+	got, err := serdeconv.Lossless(mustFor[after](t)).Decode(b)
 	if err != nil || got.A.String() != v.A.String() || got.B.String() != v.B.String() || !got.New.IsZero() {
 		t.Errorf("%v, %v", got, err)
 	}
-	if _, err := serde.Lossless(mustFor[struct{ N int }](t)).Decode(b); err != nil {
+	if _, err := serdeconv.Lossless(mustFor[struct{ N int }](t)).Decode(b); err != nil {
 		t.Errorf("without the times: %v", err)
 	}
 }
 
 func TestATimeInAStoreCostsNoAllocation(t *testing.T) {
-	s, v := serde.Lossless(mustFor[visit](t)), visit{At: time.Unix(1, 0).In(zone(t, "Asia/Tokyo"))}
+	s, v := serdeconv.Lossless(mustFor[visit](t)), visit{At: time.Unix(1, 0).In(zone(t, "Asia/Tokyo"))}
 	var b []byte
 	least := 1.0
 	for range 200 { // under the race detector, a pool drops a quarter of what it gets
@@ -150,17 +151,17 @@ func TestStoresRejectTypesThatWouldLoseData(t *testing.T) {
 		err  error
 		want string
 	}{
-		{serde.Lossless(mustFor[stats](t)).Err, "stats.sum is not exported and would be lost: export it, or tag it `msgpack:\"-\"`"},
-		{serde.Lossless(mustFor[opt.V[map[string][]*stats]](t)).Err, "[][].sum is not exported"},
-		{serde.Lossless(serde.Upgrade(func(int) stats { return stats{} })).Err, "stats.sum is not exported"},
-		{serde.Lossless(mustFor[shadowed](t)).Err, `two fields named "ID"`},
-		{serde.Lossless(serde.JSON[opt.V[stats]]()).Err, "tag it `json:\"-\"`"},
-		{serde.Lossless(serde.JSON[shadowed]()).Err, `two fields named "ID"`},
-		{serde.Lossless(serde.JSON[stamped]()).Err, "marshalled by a field embedded in it"},
-		{serde.Lossless(serde.JSON[struct{ *base }]()).Err, "base is not exported"},
-		{serde.Lossless(serde.JSON[struct{ Err error }]()).Err, "Err is an interface with methods"},
-		{serde.Lossless(serde.JSON[[]weekday]()).Err, "has no UnmarshalJSON"},
-		{serde.Lossless(serde.JSON[map[string]big.Int]()).Err, "use *big.Int"},
+		{serdeconv.Lossless(mustFor[stats](t)).Err, "stats.sum is not exported and would be lost: export it, or tag it `msgpack:\"-\"`"},
+		{serdeconv.Lossless(mustFor[opt.V[map[string][]*stats]](t)).Err, "[][].sum is not exported"},
+		{serdeconv.Lossless(serde.Upgrade(func(int) stats { return stats{} })).Err, "stats.sum is not exported"},
+		{serdeconv.Lossless(mustFor[shadowed](t)).Err, `two fields named "ID"`},
+		{serdeconv.Lossless(serde.JSON[opt.V[stats]]()).Err, "tag it `json:\"-\"`"},
+		{serdeconv.Lossless(serde.JSON[shadowed]()).Err, `two fields named "ID"`},
+		{serdeconv.Lossless(serde.JSON[stamped]()).Err, "marshalled by a field embedded in it"},
+		{serdeconv.Lossless(serde.JSON[struct{ *base }]()).Err, "base is not exported"},
+		{serdeconv.Lossless(serde.JSON[struct{ Err error }]()).Err, "Err is an interface with methods"},
+		{serdeconv.Lossless(serde.JSON[[]weekday]()).Err, "has no UnmarshalJSON"},
+		{serdeconv.Lossless(serde.JSON[map[string]big.Int]()).Err, "use *big.Int"},
 	} {
 		if !errors.Is(tt.err, serde.ErrNone) || !strings.Contains(tt.err.Error(), tt.want) {
 			t.Errorf("%d: got %v, want %q", i, tt.err, tt.want)
@@ -180,9 +181,9 @@ func TestStoresTakeUnexportedFieldsThatHoldNothingToKeep(t *testing.T) {
 	}
 	_, _ = &new(fine).mu, new(fine).cache
 	if err := errors.Join(
-		serde.Lossless(mustFor[*fine](t)).Err, serde.Lossless(serde.JSON[*fine]()).Err,
-		serde.Lossless(mustFor[*wrapperspb.StringValue](t)).Err, serde.Lossless(serde.JSON[*wrapperspb.StringValue]()).Err,
-		serde.Lossless(serde.Upgrade(func(old stats) int64 { return old.Mean })).Err,
+		serdeconv.Lossless(mustFor[*fine](t)).Err, serdeconv.Lossless(serde.JSON[*fine]()).Err,
+		serdeconv.Lossless(mustFor[*wrapperspb.StringValue](t)).Err, serdeconv.Lossless(serde.JSON[*wrapperspb.StringValue]()).Err,
+		serdeconv.Lossless(serde.Upgrade(func(old stats) int64 { return old.Mean })).Err,
 	); err != nil {
 		t.Error(err)
 	}
@@ -200,7 +201,7 @@ func TestAnAnyKeepsItsTypeOrIsAnError(t *testing.T) {
 	cycle := map[string]any{}
 	cycle["self"] = cycle
 	for want, v := range map[string]map[string]any{"an any holds a serde_test.base": {"a": base{}}, "contains itself": cycle} {
-		if _, err := serde.Lossless(s).Encode(v); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := serdeconv.Lossless(s).Encode(v); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -213,7 +214,7 @@ func TestAMapFindsItsTimesAgainOrIsAnError(t *testing.T) {
 			t.Errorf("%s: %v", s.Name, got)
 		}
 		for want, v := range map[string]map[time.Time]int{"use its UTC()": {at.In(zone(t, "Asia/Tokyo")): 1}, "would become one": {at: 1, at.UTC(): 2}} {
-			if _, err := serde.Lossless(s).Encode(v); err == nil || !strings.Contains(err.Error(), want) {
+			if _, err := serdeconv.Lossless(s).Encode(v); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", s.Name, err, want)
 			}
 		}
@@ -237,7 +238,7 @@ func FuzzNotes(f *testing.F) {
 		visit
 		Rest map[string]any `json:",omitempty"`
 	}
-	s := serde.Lossless(serde.JSON[row]())
+	s := serdeconv.Lossless(serde.JSON[row]())
 	b, _ := s.Encode(row{visit{At: time.Unix(1, 0).In(time.FixedZone("X", 1))}, map[string]any{"a": []int{1}}})
 	for n := range len(b) + 1 {
 		f.Add(b[:n])
@@ -250,4 +251,6 @@ func FuzzNotes(f *testing.F) {
 	})
 }
 
-func asPlain[T any](s serde.Serde[T]) serde.Serde[T] { return serde.Restore[T](serde.Erase(s).Plain()) }
+func asPlain[T any](s serde.Serde[T]) serde.Serde[T] {
+	return serdeconv.Restore[T](serdeconv.Erase(s).Plain())
+}

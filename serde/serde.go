@@ -1,78 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package serde turns keys and values into bytes and back.
+// Package serde serializes and deserializes keys and values.
 //
-// A [Serde] is two functions and a name. [For] and [ForKey] find one by type,
-// so that a program seldom names one; see [For] for the table. A type with
-// bytes of its own can bring its serde along, see [Provider].
+// A [Serde] is a name and a pair of functions. [For] and [ForKey] choose a serde by type, so a program rarely has to name one.
+// A type can supply its own serde by implementing [Provider].
 //
 // # Null
 //
-// Kafka tells a null from an empty key or value, and so does this package: in
-// bytes, null is a nil slice and everything else, the empty string included,
-// is a slice that is not nil. Append writes only what is not null; the caller
-// asks IsNull first and writes a null itself, as [Serde.Encode] does. A serde
-// without IsNull has no null: [Serde.Decode] of a nil slice is then [ErrNull].
-// Absence is opt.V, or a nil pointer; all other zero values are values.
+// Kafka distinguishes a null key or value from an empty one, and so does this package. In encoded form, null is a nil slice.
+// Every other value, including the empty string, is a non-nil slice.
+//
+// Append is never called for a null: the caller checks IsNull first, as [Serde.Encode] does. A serde without IsNull has no
+// null, and its Decode returns [ErrNull] for a nil slice. To represent null in Go, use an opt.V or a pointer. All other zero
+// values are ordinary values.
 package serde
 
 import (
-	"errors"
-	"fmt"
-	"strings"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 )
 
-// ErrNone is wrapped by the errors of [For] and [ForKey] for a type that has
-// no encoding. The text says which type, and why.
-var ErrNone = errors.New("no encoding")
+// ErrNone is wrapped by the error that [For] and [ForKey] return for a type that has no encoding. The message names the type
+// and the reason.
+var ErrNone = serdecore.ErrNone
 
-// ErrNull is what decoding a null gives for a type that has no null.
-var ErrNull = errors.New("null for a type that has none")
+// ErrNull is wrapped by the error for decoding a null into a type that cannot represent null.
+var ErrNull = serdecore.ErrNull
 
-// A Serde writes and reads values of T. The zero Serde is not valid. Its
-// functions may be called by several goroutines at the same time.
+// A Serde encodes and decodes values of type T. Its functions must be safe for concurrent use. The zero Serde is not valid.
 type Serde[T any] struct {
-	// Name names the encoding. It is part of a store's fingerprint: it changes
-	// when bytes that are already written could no longer be read as they were
-	// meant, and only then.
+	// Name identifies the encoding, and is part of the format fingerprint of a store. Change it if, and only if, existing
+	// data can no longer be decoded correctly. Required.
 	Name string
 
-	// Append appends the bytes of v to dst, which it may grow, and returns the
-	// result. It keeps neither. It is not called with a v that IsNull.
+	// Append appends the encoding of v to dst and returns the extended slice. It must not retain dst or v. It is never
+	// called with a value for which IsNull returns true. Required.
 	Append func(dst []byte, v T) ([]byte, error)
 
-	// Decode reads a value from the whole of src. It should copy strings and slices:
-	// for a value that points into src, the engine has to give up that memory or copy
-	// it. A nil src is a null, see the package comment.
-	// Bytes that are not an encoding of T give an error, never a panic.
+	// Decode decodes a value from all of src. A nil src is a null. For invalid input, Decode must return an error and not
+	// panic. It should copy strings and slices: if a value points into src, the engine has to copy src or stop reusing its
+	// memory. Required.
 	Decode func(src []byte) (T, error)
 
-	// IsNull tells whether v is the null of its type. It is nil for a type that
-	// has none.
+	// IsNull reports whether v represents null. Default: nil, which means that T has no null.
 	IsNull func(v T) bool
 
-	// Suffix is how many bytes at the end of an encoded key say nothing about its
-	// partition: those of a window, so that all windows of a key come into one partition
-	// of a topic. 0: all bytes count.
+	// Suffix is the number of bytes at the end of an encoded key that the partitioner ignores. Windowed keys use it to put
+	// all windows of a key into the same partition. Default: 0, the whole key is hashed.
 	Suffix int
 
-	// Err says why the serde is of no use, where nothing could be returned instead: the
-	// check of a topology tells it, and so do Append and Decode.
+	// Err is the reason why the serde is unusable. Constructors that return no error, such as [JSON], set it. The check of
+	// a topology reports it, and Append and Decode return it. Default: nil.
 	Err error
 
-	extras extras
+	extras serdecore.Extras
 }
 
-// Valid tells whether s is more than the zero Serde: it has a name and both its functions.
+// Valid reports whether s has a Name, an Append and a Decode.
 func (s Serde[T]) Valid() bool {
 	return s.Name != "" && s.Append != nil && s.Decode != nil
 }
 
-// Nullable tells whether T has a value that stands for null.
+// Nullable reports whether a value of T can represent null.
 func (s Serde[T]) Nullable() bool { return s.IsNull != nil }
 
-// Encode returns the bytes of v in a slice of their own: nil for a null, and
-// not nil for everything else.
+// Encode returns the encoding of v in a new slice. The slice is nil if, and only if, v represents null.
 func (s Serde[T]) Encode(v T) ([]byte, error) {
 	if s.IsNull != nil && s.IsNull(v) {
 		return nil, nil
@@ -80,18 +73,19 @@ func (s Serde[T]) Encode(v T) ([]byte, error) {
 	return s.Append([]byte{}, v)
 }
 
-// none is an ErrNone for the type named typ.
-func none(typ any, format string, args ...any) error {
-	return fmt.Errorf("serde: %w for %v: %s", ErrNone, typ, fmt.Sprintf(format, args...))
+// Wrap returns wrap(inner). Use it to build a serde from another one, because the inner serde depends on where it is used:
+// in a store it also keeps the zones of times, and with a schema registry it derives its subject from the topic. wrap is
+// therefore called again for each topic and store that uses the result.
+//
+// If inner uses a schema registry, the bytes of the result should begin with the bytes of inner. The engine can then fetch
+// schemas before it processes the records.
+func Wrap[T, U any](inner Serde[T], wrap func(Serde[T]) Serde[U]) Serde[U] {
+	return restore[U](erase(inner).Wrap(func(inner serdecore.Untyped) serdecore.Untyped { return erase(wrap(restore[T](inner))) }))
 }
 
-// badLength says that src has another length than every encoding of name.
-func badLength(name string, src []byte, want int) error {
-	if src == nil {
-		return fmt.Errorf("%s: %w", name, ErrNull)
-	}
-	if len(src) > 0 && strings.Trim(string(src), "+-.0123456789") == "" {
-		return fmt.Errorf("%s: length %d, want %d: it looks like a number as text, which the type string reads", name, len(src), want)
-	}
-	return fmt.Errorf("%s: length %d, want %d", name, len(src), want)
-}
+func erase[T any](s Serde[T]) serdecore.Untyped { return serdecore.Erase(serdecore.TypeOf[T](), s) }
+
+func restore[T any](u serdecore.Untyped) Serde[T] { return public(serdecore.Restore[T](u)) }
+
+// public converts between two structs with the same fields. Go has no conversion for them, because one field is unexported.
+func public[T any](s serdecore.Serde[T]) Serde[T] { return *(*Serde[T])(unsafe.Pointer(&s)) }

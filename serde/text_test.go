@@ -10,6 +10,8 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -54,26 +56,26 @@ func shown[T any](t *testing.T, s serde.Serde[T], v T, want, text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.Text().ToJSON(b); string(got) != want || err != nil {
+	if got, err := serdeconv.Text(s).ToJSON(b); string(got) != want || err != nil {
 		t.Errorf("%s: ToJSON(%q) = %s, %v, want %s", s.Name, b, got, err, want)
 	}
-	if got, err := s.Text().FromText(text); string(got) != string(b) || err != nil {
+	if got, err := serdeconv.Text(s).FromText(text); string(got) != string(b) || err != nil {
 		t.Errorf("%s: FromText(%q) = %q, %v, want %q", s.Name, text, got, err, b)
 	}
 }
 
 func TestTextsThatAreNoValuesAreRefused(t *testing.T) {
-	for text, s := range map[string]serde.Text{
-		"twelve":         serde.Int64.Text(),
-		"300":            serde.Int8.Text(),
-		`{"town":"Ulm"}`: of[place](t).Text(),
-		"":               serde.UUID.Text(),
+	for text, s := range map[string]serdecore.Text{
+		"twelve":         serdeconv.Text(serde.Int64),
+		"300":            serdeconv.Text(serde.Int8),
+		`{"town":"Ulm"}`: serdeconv.Text(of[place](t)),
+		"":               serdeconv.Text(serde.UUID),
 	} {
 		if b, err := s.FromText(text); err == nil {
 			t.Errorf("FromText(%q) = %q, and no error", text, b)
 		}
 	}
-	if got, err := serde.Int64.Text().ToJSON([]byte("abc")); err == nil {
+	if got, err := serdeconv.Text(serde.Int64).ToJSON([]byte("abc")); err == nil {
 		t.Errorf("three bytes are the number %s", got)
 	}
 }
@@ -91,11 +93,11 @@ func TestBytesOfAnUnknownEncodingAreGuessed(t *testing.T) {
 	for src, want := range map[string]string{
 		`{"a": 1}`: `{"a":1}`, "12": "12", "hello": `"hello"`, "": `""`, "\x00\x01": `{"$bytes":"AAE="}`,
 	} {
-		if got, err := serde.Guess.ToJSON([]byte(src)); string(got) != want || err != nil {
+		if got, err := serdecore.Guess.ToJSON([]byte(src)); string(got) != want || err != nil {
 			t.Errorf("ToJSON(%q) = %s, %v, want %s", src, got, err, want)
 		}
 	}
-	if got, err := serde.Guess.ToJSON(nil); string(got) != "null" || err != nil {
+	if got, err := serdecore.Guess.ToJSON(nil); string(got) != "null" || err != nil {
 		t.Errorf("ToJSON(nil) = %s, %v", got, err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -21,19 +23,19 @@ func TestAReplacedFunctionLosesItsTraits(t *testing.T) {
 	nullable.IsNull = func(v string) bool { return v == "" }
 	json, changedJSON := serde.JSON[[]byte](), serde.JSON[[]byte]()
 	changedJSON.Decode = reads.Decode
-	all := serde.Traits{AppendsVerbatim: true, DecodesVerbatim: true, Copies: true}
-	for what, c := range map[string]struct{ got, want serde.Traits }{
-		"string":                   {serde.Erase(serde.String).Traits(), all},
-		"bytes":                    {serde.Erase(serde.Bytes).Traits(), all},
-		"a named string":           {serde.Erase(named).Traits(), all},
-		"its own Append":           {serde.Erase(writes).Traits(), serde.Traits{DecodesVerbatim: true, Copies: true}},
-		"its own Decode":           {serde.Erase(reads).Traits(), serde.Traits{AppendsVerbatim: true}},
-		"with a null":              {serde.Erase(nullable).Traits(), serde.Traits{Copies: true}},
-		"borrowed":                 {serde.Erase(serde.Borrowed()).Traits(), serde.Traits{AppendsVerbatim: true, Borrows: true}},
-		"JSON":                     {serde.Erase(json).Traits(), serde.Traits{Copies: true}},
-		"JSON with its own Decode": {serde.Erase(changedJSON).Traits(), serde.Traits{}},
-		"a number":                 {serde.Erase(serde.Int64).Traits(), serde.Traits{}},
-		"no serde":                 {serde.Erase(serde.Serde[string]{}).Traits(), serde.Traits{}},
+	all := serdecore.Traits{AppendsVerbatim: true, DecodesVerbatim: true, Copies: true}
+	for what, c := range map[string]struct{ got, want serdecore.Traits }{
+		"string":                   {serdeconv.Erase(serde.String).Traits(), all},
+		"bytes":                    {serdeconv.Erase(serde.Bytes).Traits(), all},
+		"a named string":           {serdeconv.Erase(named).Traits(), all},
+		"its own Append":           {serdeconv.Erase(writes).Traits(), serdecore.Traits{DecodesVerbatim: true, Copies: true}},
+		"its own Decode":           {serdeconv.Erase(reads).Traits(), serdecore.Traits{AppendsVerbatim: true}},
+		"with a null":              {serdeconv.Erase(nullable).Traits(), serdecore.Traits{Copies: true}},
+		"borrowed":                 {serdeconv.Erase(serdeconv.Borrowed()).Traits(), serdecore.Traits{AppendsVerbatim: true, Borrows: true}},
+		"JSON":                     {serdeconv.Erase(json).Traits(), serdecore.Traits{Copies: true}},
+		"JSON with its own Decode": {serdeconv.Erase(changedJSON).Traits(), serdecore.Traits{}},
+		"a number":                 {serdeconv.Erase(serde.Int64).Traits(), serdecore.Traits{}},
+		"no serde":                 {serdeconv.Erase(serde.Serde[string]{}).Traits(), serdecore.Traits{}},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s has %+v, want %+v", what, c.got, c.want)

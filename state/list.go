@@ -3,278 +3,83 @@
 package state
 
 import (
-	"encoding/binary"
-	"fmt"
-	"math"
-	"reflect"
-
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state/internal/keyenc"
-	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// KindList is the [Core.Kind] of a [ListStore].
-const KindList = "list"
+// A Lists is the handle of a list store: its name and its serdes. Declare it once, and use it in the topology and in tests.
+// It is immutable and cheap to copy.
+type Lists[K, V any] struct{ handle }
 
-// A ListStore holds a list of values of each key, each with a timestamp. Values are added at the end
-// and dropped at the front. Values given to it are frozen: neither the caller nor readers may change
-// what they refer to. It belongs to one worker.
-//
-// The values of a list are numbered rows, starting at 1. A further row after them holds the numbers at
-// which the list begins and ends. Adding, dropping and Len read only this row. An empty list has no
-// rows.
-type ListStore[K, V any] struct {
-	c    *listCore
-	keys typedKeys[K]
-	head []byte // the escaped key of the current list
+// List returns the handle of the list store with the given name. Default serdes: [serde.ForKey] and [serde.For].
+func List[K, V any](name string) Lists[K, V] {
+	return Lists[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
+		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+			s := statestore.OpenList(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), base, opt)
+			return statestore.Bind(s, (*ListStore[K, V])(s))
+		})}
 }
 
-// A listCore is the [Core] of a [ListStore].
-type listCore struct{ core }
+// Name returns the name of the store.
+func (h Lists[K, V]) Name() string { return nameOf(h.handle) }
 
-// Kind implements [Core].
-func (s *listCore) Kind() string { return KindList }
-
-// Serdes implements [Core]: the names of the serdes of key and value.
-func (s *listCore) Serdes() string { return s.keys.name + "," + s.values.name }
-
-// listRow is a row of a list store: a value, or the ends of a list.
-type listRow[V any] struct {
-	value      V
-	head, tail uint64 // numbers of the first value and after the last one; 0 in the row of a value
+// Keys returns a copy of h that uses s for keys.
+func (h Lists[K, V]) Keys(s serde.Serde[K]) Lists[K, V] {
+	return Lists[K, V]{withKeys(h.handle, serdeconv.Erase(s))}
 }
 
-// listLast is the number of the row with the ends: a commit writes it after the values, and removes it
-// before them.
-const listLast = math.MaxUint64
-
-// OpenList makes the store called name on base. It reads nothing yet. The caller checks the header of
-// the base to see whether its data are those of the store.
-func OpenList[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *ListStore[K, V] {
-	c, rows := &listCore{}, CodecOf(listSerde(values))
-	if slab.IsText(reflect.TypeFor[V]()) {
-		rows.length = textLength // a row begins with its value
-	}
-	c.init(name, CodecOf(keys), rows, base, opt)
-	return Typed[*ListStore[K, V]](c)
+// Values returns a copy of h that uses s for values.
+func (h Lists[K, V]) Values(s serde.Serde[V]) Lists[K, V] {
+	return Lists[K, V]{withValues(h.handle, serdeconv.Erase(s))}
 }
 
-func (s *ListStore[K, V]) core() Core { return s.c }
+func (Lists[K, V]) declares(*ListStore[K, V]) {}
 
-func (*ListStore[K, V]) on(c Core) Store {
-	lists, ok := c.(*listCore)
-	if !ok || !lists.has(reflect.TypeFor[K](), reflect.TypeFor[listRow[V]]()) {
-		return nil
-	}
-	return &ListStore[K, V]{c: lists, keys: typedKeys[K]{c: &lists.core}}
-}
+// A ListStore holds a list of values for each key, each value with a timestamp. Values are appended at the end and dropped from
+// the front. Each value is stored separately, so Append and Len do not get slower as a list grows. The package comment has the
+// rules for all stores.
+type ListStore[K, V any] statestore.ListStore[K, V]
 
-// Name implements [Store].
-func (s *ListStore[K, V]) Name() string { return s.c.name }
+func (*ListStore[K, V]) isStore() {}
 
-// The first byte of an encoded row.
-const (
-	listValue = 0 // the value's bytes follow
-	listNull  = 1 // the null of its type
-	listEnds  = 2 // head uint64 | tail uint64 follow
-)
+// Name returns the name of the store.
+func (s *ListStore[K, V]) Name() string { return (*statestore.ListStore[K, V])(s).Name() }
 
-func listSerde[V any](values serde.Serde[V]) serde.Serde[listRow[V]] {
-	return serde.Serde[listRow[V]]{
-		Name: values.Name,
-		Append: func(dst []byte, r listRow[V]) ([]byte, error) {
-			switch {
-			case r.tail > 0:
-				dst = binary.BigEndian.AppendUint64(append(dst, listEnds), r.head)
-				return binary.BigEndian.AppendUint64(dst, r.tail), nil
-			case values.IsNull != nil && values.IsNull(r.value):
-				return append(dst, listNull), nil
-			default:
-				return values.Append(append(dst, listValue), r.value)
-			}
-		},
-		Decode: func(b []byte) (r listRow[V], err error) {
-			switch {
-			case len(b) == 17 && b[0] == listEnds:
-				r.head, r.tail = binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:])
-				if r.head == 0 || r.head >= r.tail {
-					err = fmt.Errorf("list from %d to %d: %w", r.head, r.tail, ErrDamaged)
-				}
-			case len(b) == 1 && b[0] == listNull:
-				r.value, err = values.Decode(nil)
-			case len(b) > 0 && b[0] == listValue:
-				r.value, err = values.Decode(b[1:])
-			default:
-				err = fmt.Errorf("row of a list, %d bytes: %w", len(b), ErrDamaged)
-			}
-			return r, err
-		},
-	}
-}
-
-// Append adds v at the end of the list of key. It reads only the ends of the list, if they are not in
-// the cache.
+// Append adds v to the end of the list of key.
 func (s *ListStore[K, V]) Append(key K, v V, timestamp int64) error {
-	ends, err := s.ends(key)
-	if err != nil {
-		return err
-	}
-	row := ends.Value
-	if row.tail == 0 {
-		row = listRow[V]{head: 1, tail: 1}
-	}
-	at := row.tail
-	row.tail++
-	s.set(ends, row, timestamp)
-	s.seek(at)
-	e, err := s.c.cellUnread(cellBlind)
-	if err == nil {
-		s.set(cellAt[listRow[V]](e), listRow[V]{value: v}, timestamp)
-	}
-	return err
+	return (*statestore.ListStore[K, V])(s).Append(key, v, timestamp)
 }
 
 // Len returns the number of values in the list of key.
 func (s *ListStore[K, V]) Len(key K) (int, error) {
-	ends, err := s.ends(key)
-	if err != nil {
-		return 0, err
-	}
-	return int(ends.Value.tail - ends.Value.head), nil
+	return (*statestore.ListStore[K, V])(s).Len(key)
 }
 
-// At returns value i of the list of key, starting at 0. ok is false if there is none.
+// At returns the value at index i of the list of key. The first index is 0. ok is false if i is out of range.
 func (s *ListStore[K, V]) At(key K, i int) (v V, timestamp int64, ok bool, err error) {
-	ends, err := s.ends(key)
-	if err != nil || i < 0 || uint64(i) >= ends.Value.tail-ends.Value.head {
-		return v, 0, false, err
-	}
-	c, err := s.value(ends.Value.head + uint64(i))
-	if err != nil {
-		return v, 0, false, err
-	}
-	return c.Value.value, c.Timestamp, true, nil
+	return (*statestore.ListStore[K, V])(s).At(key, i)
 }
 
-// Each calls fn for the values in the list of key, in order, until fn fails. Values that are not in the
-// cache are read from the base in one call. fn calls no method of the store.
+// Each calls fn for each value in the list of key, in order, and stops at the first error. fn must not use the store.
 func (s *ListStore[K, V]) Each(key K, fn func(v V, timestamp int64) error) error {
-	ends, err := s.ends(key)
-	if err != nil {
-		return err
-	}
-	row := ends.Value
-	if _, err := s.c.readTogether(int(row.tail-row.head), func(i int) { s.seek(row.head + uint64(i)) }); err != nil {
-		return err
-	}
-	for at := row.head; at < row.tail; at++ {
-		c, err := s.value(at)
-		if err != nil {
-			return err
-		}
-		if err := fn(c.Value.value, c.Timestamp); err != nil {
-			return err
-		}
-	}
-	return nil
+	return (*statestore.ListStore[K, V])(s).Each(key, fn)
 }
 
-// DropFront removes the first n values of the list of key, or all if there are fewer, without reading
-// them. The tombstones in the changelog have the timestamp of the last value that was added.
+// DropFront deletes the first n values of the list of key, or all if there are fewer, without reading them. The tombstones in
+// the changelog get the timestamp of the value that was appended last.
 func (s *ListStore[K, V]) DropFront(key K, n int) error {
-	ends, err := s.ends(key)
-	if err != nil || n <= 0 || !ends.OK {
-		return err
-	}
-	row, timestamp := ends.Value, ends.Timestamp
-	from := row.head
-	row.head += min(uint64(n), row.tail-row.head)
-	if row.head == row.tail {
-		s.c.unset((*entry)(&ends.cellHead), timestamp)
-	} else {
-		s.set(ends, row, timestamp)
-	}
-	for at := from; at < row.head; at++ {
-		s.seek(at)
-		c, err := s.c.cellUnread(cellBlind)
-		if err != nil {
-			return err
-		}
-		s.c.unset(c, timestamp)
-	}
-	return nil
+	return (*statestore.ListStore[K, V])(s).DropFront(key, n)
 }
 
-// Clear removes the list of key.
+// Clear deletes the list of key.
 func (s *ListStore[K, V]) Clear(key K) error {
-	n, err := s.Len(key)
-	if err != nil {
-		return err
-	}
-	return s.DropFront(key, n)
+	return (*statestore.ListStore[K, V])(s).Clear(key)
 }
 
-// EachKey calls fn for each key that has a list, with its length, in order of the encoded keys, until
-// fn fails. It reads all rows of the store.
+// EachKey calls fn with each key and the length of its list, in the order of the encoded keys, and stops at the first error.
+// It reads the whole store.
 func (s *ListStore[K, V]) EachKey(fn func(key K, n int) error) error {
-	sc := s.c.openScan(span{ranges: []keyRange{{}}}, Forward)
-	defer sc.close() //nolint:errcheck // the scan is at its end, or another error is returned
-	for sc.next() {
-		row := slab.As[listRow[V]](sc.value)
-		if row.tail == 0 {
-			continue
-		}
-		k, _, err := keyenc.ParseList(nil, sc.key)
-		if err != nil {
-			return s.c.failed(fmt.Errorf("key %x: %w: %w", sc.key, ErrDamaged, err))
-		}
-		key, err := s.keys.decode(k)
-		if err != nil {
-			return err
-		}
-		if err := fn(key, int(row.tail-row.head)); err != nil {
-			return err
-		}
-	}
-	return sc.err
-}
-
-// ends returns the cell with the ends of the list of key, and makes it the current list.
-func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
-	b, err := s.keys.encode(key)
-	if err != nil {
-		return nil, err
-	}
-	s.head = keyenc.Escape(append(s.head[:0], b...), 0)
-	c, err := s.row(listLast)
-	if err == nil && c.OK && c.Value.tail == 0 {
-		err = s.c.failed(fmt.Errorf("ends of list %x: %w", s.head, ErrDamaged))
-	}
-	return c, err
-}
-
-// row returns the cell of a row of the current list.
-func (s *ListStore[K, V]) row(seq uint64) (*Cell[listRow[V]], error) {
-	s.seek(seq)
-	e, err := s.c.cell(s.c.keyBuf)
-	return cellAt[listRow[V]](e), err
-}
-
-func (s *ListStore[K, V]) set(c *Cell[listRow[V]], row listRow[V], timestamp int64) {
-	c.Value = row
-	s.c.set((*entry)(&c.cellHead), timestamp)
-}
-
-// value returns the cell of a value of the current list.
-func (s *ListStore[K, V]) value(seq uint64) (*Cell[listRow[V]], error) {
-	c, err := s.row(seq)
-	if err == nil && (!c.OK || c.Value.tail > 0) {
-		err = s.c.failed(fmt.Errorf("list %x has no value %d: %w", s.head, seq, ErrDamaged))
-	}
-	return c, err
-}
-
-// seek sets keyBuf to a row of the current list.
-func (s *ListStore[K, V]) seek(seq uint64) {
-	s.c.keyBuf = binary.BigEndian.AppendUint64(append(s.c.keyBuf[:0], s.head...), seq)
+	return (*statestore.ListStore[K, V])(s).EachKey(fn)
 }

@@ -5,41 +5,20 @@ package state
 import (
 	"iter"
 
-	"github.com/millrace/millrace/state/internal/slab"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A keyScan is the common part of the scans of all kinds of store.
-type keyScan[K, V any] struct {
-	rows  *rowScan
-	store *core
-	key   K
-	value V
-}
+// An Order is the direction of a scan.
+type Order bool
 
-// take decodes the key of the row that the scan has moved to.
-func (sc *keyScan[K, V]) take(key []byte) bool {
-	sc.value = *slab.As[V](sc.rows.value)
-	err := sc.store.DecodeKey(&sc.key, key)
-	sc.rows.fail(err)
-	return err == nil
-}
+// The directions of a scan.
+const (
+	Forward  Order = false // ascending
+	Backward Order = true  // descending
+)
 
-// Key returns the key of the entry.
-func (sc *keyScan[K, V]) Key() K { return sc.key }
-
-// Value returns the value of the entry.
-func (sc *keyScan[K, V]) Value() V { return sc.value }
-
-// Timestamp returns that of the value, ms since the Unix epoch.
-func (sc *keyScan[K, V]) Timestamp() int64 { return sc.rows.timestamp }
-
-// Err returns the error that ended the scan early, if any.
-func (sc *keyScan[K, V]) Err() error { return sc.rows.err }
-
-// Close frees the scan's resources. A second call does nothing.
-func (sc *keyScan[K, V]) Close() error { return sc.rows.close() }
-
-// A Scan reads entries of a store in the order of [KeyValueStore.Range]. It belongs to one goroutine.
+// A Scan iterates over a snapshot of the rows of a [KeyValueStore]. It is not safe for concurrent use. Close it, unless you read
+// it to its end: an open scan keeps a store on disk from closing.
 //
 //	sc := store.All(state.Forward)
 //	defer sc.Close()
@@ -47,85 +26,78 @@ func (sc *keyScan[K, V]) Close() error { return sc.rows.close() }
 //		use(sc.Key(), sc.Value())
 //	}
 //	return sc.Err()
-type Scan[K, V any] struct{ keyScan[K, V] }
+type Scan[K, V any] statestore.Scan[K, V]
 
-// Next moves to the next entry. It returns false at the end or after an error, which Err returns; the
-// scan has then freed its resources.
-func (sc *Scan[K, V]) Next() bool { return sc.rows.nextByKey() && sc.take(sc.rows.key) }
+// Next advances to the next row. It returns false at the end or after an error, and then closes the scan.
+func (s *Scan[K, V]) Next() bool { return (*statestore.Scan[K, V])(s).Next() }
 
-// Seq returns the scan for a range clause, which closes it at its end. Check Err afterwards.
-func (sc *Scan[K, V]) Seq() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		defer sc.Close()
-		for sc.Next() && yield(sc.key, sc.value) {
-		}
-	}
+// Key returns the key of the current row.
+func (s *Scan[K, V]) Key() K { return (*statestore.Scan[K, V])(s).Key() }
+
+// Value returns the value of the current row.
+func (s *Scan[K, V]) Value() V { return (*statestore.Scan[K, V])(s).Value() }
+
+// Timestamp returns the timestamp of the current value.
+func (s *Scan[K, V]) Timestamp() int64 { return (*statestore.Scan[K, V])(s).Timestamp() }
+
+// Err returns the error that ended the scan early, or nil.
+func (s *Scan[K, V]) Err() error { return (*statestore.Scan[K, V])(s).Err() }
+
+// Close frees the resources of the scan. It may be called more than once.
+func (s *Scan[K, V]) Close() error { return (*statestore.Scan[K, V])(s).Close() }
+
+// Seq returns the rows for a range loop, and closes the scan when the loop ends. Check Err afterwards.
+func (s *Scan[K, V]) Seq() iter.Seq2[K, V] {
+	return (*statestore.Scan[K, V])(s).Seq()
 }
 
-// timedScan is the common part of the scans of windows and sessions.
-type timedScan struct {
-	store      *timedCore
-	time, rest int64 // of the row, as in [rowLayout]
-	started    bool
-}
+// A WindowScan iterates over a snapshot of the rows of a [WindowStore]. Use it like a [Scan].
+type WindowScan[K, V any] statestore.WindowScan[K, V]
 
-// next moves rows to the next row, and returns its encoded key. same reports that the last row had this key.
-func (t *timedScan) next(rows *rowScan) (key []byte, same, ok bool) {
-	if r := rows.nextHeld(); r != nil {
-		t.time, t.rest, same, t.started = r.time, r.rest, t.started, true
-		return rows.key, same, true
-	}
-	if !rows.next() {
-		return nil, false, false
-	}
-	var err error
-	key, t.time, t.rest, err = t.store.parseRow(rows.key)
-	rows.fail(err)
-	return key, false, err == nil
-}
+// Next advances to the next row. It returns false at the end or after an error, and then closes the scan.
+func (s *WindowScan[K, V]) Next() bool { return (*statestore.WindowScan[K, V])(s).Next() }
 
-// nextTimed is Next for windows and sessions.
-func nextTimed[K, V any](sc *keyScan[K, V], t *timedScan) bool {
-	key, same, ok := t.next(sc.rows)
-	if same {
-		sc.value = *slab.As[V](sc.rows.value)
-		return true
-	}
-	return ok && sc.take(key)
-}
+// Key returns the key of the current row.
+func (s *WindowScan[K, V]) Key() K { return (*statestore.WindowScan[K, V])(s).Key() }
 
-// A WindowScan reads rows of a window store. It belongs to one goroutine.
-//
-//	sc := store.Fetch(key, from, to, state.Forward)
-//	defer sc.Close()
-//	for sc.Next() {
-//		use(sc.Start(), sc.Value())
-//	}
-//	return sc.Err()
-type WindowScan[K, V any] struct {
-	keyScan[K, V]
-	at timedScan
-}
+// Value returns the value of the current row.
+func (s *WindowScan[K, V]) Value() V { return (*statestore.WindowScan[K, V])(s).Value() }
 
-// Next moves to the next row. It returns false at the end or after an error, which Err returns; the
-// scan has then freed its resources.
-func (sc *WindowScan[K, V]) Next() bool { return nextTimed(&sc.keyScan, &sc.at) }
+// Start returns the start of the window of the current row.
+func (s *WindowScan[K, V]) Start() int64 { return (*statestore.WindowScan[K, V])(s).Start() }
 
-// Start returns the start of the row's window, ms since the Unix epoch.
-func (sc *WindowScan[K, V]) Start() int64 { return sc.at.time }
+// Timestamp returns the timestamp of the current value.
+func (s *WindowScan[K, V]) Timestamp() int64 { return (*statestore.WindowScan[K, V])(s).Timestamp() }
 
-// A SessionScan reads sessions of a store. It belongs to one goroutine. Use it like a [WindowScan].
-type SessionScan[K, V any] struct {
-	keyScan[K, V]
-	at timedScan
-}
+// Err returns the error that ended the scan early, or nil.
+func (s *WindowScan[K, V]) Err() error { return (*statestore.WindowScan[K, V])(s).Err() }
 
-// Next moves to the next session. It returns false at the end or after an error, which Err returns; the
-// scan has then freed its resources.
-func (sc *SessionScan[K, V]) Next() bool { return nextTimed(&sc.keyScan, &sc.at) }
+// Close frees the resources of the scan. It may be called more than once.
+func (s *WindowScan[K, V]) Close() error { return (*statestore.WindowScan[K, V])(s).Close() }
 
-// Start returns the session's first ms since the Unix epoch.
-func (sc *SessionScan[K, V]) Start() int64 { return sc.at.rest }
+// A SessionScan iterates over a snapshot of the sessions of a [SessionStore]. Use it like a [Scan].
+type SessionScan[K, V any] statestore.SessionScan[K, V]
 
-// End returns the session's last ms since the Unix epoch, which is part of the session.
-func (sc *SessionScan[K, V]) End() int64 { return sc.at.time }
+// Next advances to the next session. It returns false at the end or after an error, and then closes the scan.
+func (s *SessionScan[K, V]) Next() bool { return (*statestore.SessionScan[K, V])(s).Next() }
+
+// Key returns the key of the current session.
+func (s *SessionScan[K, V]) Key() K { return (*statestore.SessionScan[K, V])(s).Key() }
+
+// Value returns the value of the current session.
+func (s *SessionScan[K, V]) Value() V { return (*statestore.SessionScan[K, V])(s).Value() }
+
+// Start returns the start of the current session.
+func (s *SessionScan[K, V]) Start() int64 { return (*statestore.SessionScan[K, V])(s).Start() }
+
+// End returns the end of the current session, which is inclusive.
+func (s *SessionScan[K, V]) End() int64 { return (*statestore.SessionScan[K, V])(s).End() }
+
+// Timestamp returns the timestamp of the current value.
+func (s *SessionScan[K, V]) Timestamp() int64 { return (*statestore.SessionScan[K, V])(s).Timestamp() }
+
+// Err returns the error that ended the scan early, or nil.
+func (s *SessionScan[K, V]) Err() error { return (*statestore.SessionScan[K, V])(s).Err() }
+
+// Close frees the resources of the scan. It may be called more than once.
+func (s *SessionScan[K, V]) Close() error { return (*statestore.SessionScan[K, V])(s).Close() }

@@ -3,142 +3,106 @@
 package state
 
 import (
-	"reflect"
-
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// A SessionStore holds the latest value of each key, session start and session end, with its timestamp.
-// The end is the last ms of the session. Sessions expire by their end, see [Timed]. Values given to it
-// are frozen: neither the caller nor readers may change what they refer to.
-//
-// It belongs to one worker, except for the view that Committed returns.
-type SessionStore[K, V any] struct {
-	c    *SessionCore
-	keys typedKeys[K]
+// SessionOptions configure a session store.
+type SessionOptions struct {
+	// Gap is the inactivity gap in milliseconds. The store does not enforce it, but it is part of the store's format
+	// fingerprint. Default: 0.
+	Gap int64
+	// Retention is how long sessions are kept, in milliseconds. A session expires once the observed time is at least Retention
+	// after its end. Default: 0, sessions never expire.
+	Retention int64
 }
 
-// OpenSession makes the store called name on base. It reads nothing yet. The caller checks the header
-// of the base to see whether its data are those of the store.
-func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], o SessionOptions, base Base, opt Options) *SessionStore[K, V] {
-	return Typed[*SessionStore[K, V]](newSessionCore(name, CodecOf(keys), CodecOf(values), slab.TypeOf[typedRow[V]](), o, base, opt))
+// A Sessions is the handle of a session store: its name and its serdes. Declare it once, and use it in the topology and in tests.
+// It is immutable and cheap to copy.
+type Sessions[K, V any] struct{ handle }
+
+// Session returns the handle of the session store with the given name. Default serdes: [serde.ForKey] and [serde.For].
+func Session[K, V any](name string, o SessionOptions) Sessions[K, V] {
+	return Sessions[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
+		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+			s := statestore.OpenSession(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values),
+				statestore.SessionOptions{Gap: o.Gap, Retention: o.Retention}, base, opt)
+			return statestore.Bind(s, (*SessionStore[K, V])(s))
+		})}
 }
 
-func (s *SessionStore[K, V]) core() Core { return s.c }
+// Name returns the name of the store.
+func (h Sessions[K, V]) Name() string { return nameOf(h.handle) }
 
-func (*SessionStore[K, V]) on(c Core) Store {
-	kind, ok := c.(interface{ sessions() *SessionCore })
-	if !ok {
-		return nil
-	}
-	core := kind.sessions()
-	if !core.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
-		return nil
-	}
-	return &SessionStore[K, V]{core, typedKeys[K]{c: &core.core}}
+// Keys returns a copy of h that uses s for keys.
+func (h Sessions[K, V]) Keys(s serde.Serde[K]) Sessions[K, V] {
+	return Sessions[K, V]{withKeys(h.handle, serdeconv.Erase(s))}
 }
 
-// Name implements [Store].
-func (s *SessionStore[K, V]) Name() string { return s.c.name }
-
-// Options returns the options that the store was opened with.
-func (s *SessionStore[K, V]) Options() SessionOptions { return s.c.options }
-
-// ObservedTime is [Timed.ObservedTime].
-func (s *SessionStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
-
-// Observe is [Timed.Observe].
-func (s *SessionStore[K, V]) Observe(t int64) { s.c.Observe(t) }
-
-// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
-// It returns false, and only counts the refusal, if the row has expired.
-func (s *SessionStore[K, V]) Set(c *Cell[V], v V, timestamp int64) bool {
-	e := (*entry)(&c.cellHead)
-	if !s.c.admit(e) {
-		return false
-	}
-	c.Value = v
-	s.c.set(e, timestamp)
-	return true
+// Values returns a copy of h that uses s for values.
+func (h Sessions[K, V]) Values(s serde.Serde[V]) Sessions[K, V] {
+	return Sessions[K, V]{withValues(h.handle, serdeconv.Erase(s))}
 }
 
-// Unset removes the row of c, which Cell returned. It returns false if the row has expired. The
-// changelog gets a tombstone with the timestamp, even if there was no value.
-func (s *SessionStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
-	return s.c.remove((*entry)(&c.cellHead), timestamp)
-}
+func (Sessions[K, V]) declares(*SessionStore[K, V]) {}
 
-// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
-// unchanged row that is the value of c. c stays valid.
-func (s *SessionStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
-	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
-	return *slab.As[V](old), timestamp, ok, err
-}
+// A SessionStore holds the latest value of each session, with its timestamp. A session is identified by its key, start and end.
+// The end is inclusive. Sessions expire after [SessionOptions.Retention]. The package comment has the rules for all stores.
+type SessionStore[K, V any] statestore.SessionStore[K, V]
 
-// Cell returns the cell of a session. If the session is not in the cache, its value is read from the
-// layers and the base. The cell is valid until the next call on the store. The cell of an expired
-// session is empty, and Set refuses it.
-func (s *SessionStore[K, V]) Cell(key K, start, end int64) (*Cell[V], error) {
-	k, err := s.keys.encode(key)
-	e, err := s.c.cellOf(k, err, start, end)
-	return cellAt[V](e), err
-}
+func (*SessionStore[K, V]) isStore() {}
+
+// Name returns the name of the store.
+func (s *SessionStore[K, V]) Name() string { return (*statestore.SessionStore[K, V])(s).Name() }
 
 // Get returns the value of a session. ok is false if there is none.
 func (s *SessionStore[K, V]) Get(key K, start, end int64) (v V, timestamp int64, ok bool, err error) {
-	k, err := s.keys.encode(key)
-	value, timestamp, ok, err := s.c.get(s.c.cellOf(k, err, start, end))
-	return *slab.As[V](value), timestamp, ok, err
+	return (*statestore.SessionStore[K, V])(s).Get(key, start, end)
 }
 
-// Put sets a session to v without reading its old value. If v is the null of its type, Put removes the
-// session. It returns false if the session has expired.
+// Put sets the value of a session, without reading the old value. If v represents null, Put deletes the session. It returns
+// false if the session has expired.
 func (s *SessionStore[K, V]) Put(key K, start, end int64, v V, timestamp int64) (bool, error) {
-	k, err := s.keys.encode(key)
-	*slab.As[V](s.c.passed) = v
-	return s.c.put(k, err, start, end, true, timestamp)
+	return (*statestore.SessionStore[K, V])(s).Put(key, start, end, v, timestamp)
 }
 
-// Remove removes a session without reading its old value. It returns false if the session has expired.
+// Remove deletes a session, without reading the old value. It returns false if the session has expired.
 func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, error) {
-	k, err := s.keys.encode(key)
-	return s.c.put(k, err, start, end, false, timestamp)
+	return (*statestore.SessionStore[K, V])(s).Remove(key, start, end, timestamp)
 }
 
-// EachDirty calls fn for each session that the open layer has changed, in order of the first change,
-// until fn fails. Sessions that have expired since are included. c is valid during the call. fn calls
-// no method of the store except OldOf.
-func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[V]) error) error {
-	return s.c.eachDirtyRow(func(k []byte, end, start int64, e *entry) error {
-		key, err := s.keys.decode(k)
-		if err != nil {
-			return err
-		}
-		return fn(key, start, end, cellAt[V](e))
-	})
+// FindSessions scans the sessions of key that end at or after earliestEnd and start at or before latestStart, in order of end,
+// then start. To find the sessions that a record at time t merges, pass t-gap and t+gap.
+func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
+	return (*SessionScan[K, V])((*statestore.SessionStore[K, V])(s).FindSessions(key, earliestEnd, latestStart, statestore.Order(o)))
 }
 
-// Released is [WindowStore.Released].
-func (s *SessionStore[K, V]) Released(t int64) { s.c.Released(t) }
-
-// NextRelease is [WindowStore.NextRelease].
-func (s *SessionStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
-
-// Await tells the store that a new session of key begins at the time at, one that joins no other.
-// Release finds it by that time, however long it grows. It is for stores with UntilReleased.
-func (s *SessionStore[K, V]) Await(key K, at int64) error {
-	k, err := s.keys.encode(key)
-	return s.c.await(k, err, at)
+// Fetch scans all sessions of key, in the order of FindSessions.
+func (s *SessionStore[K, V]) Fetch(key K, o Order) *SessionScan[K, V] {
+	return (*SessionScan[K, V])((*statestore.SessionStore[K, V])(s).Fetch(key, statestore.Order(o)))
 }
 
-// Release is [WindowStore.Release] by the ends of sessions.
-func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, v V, timestamp int64) error) error {
-	return s.c.release(to, func(k []byte, end, start int64, v slab.Ref, timestamp int64) error {
-		key, err := s.keys.decode(k)
-		if err != nil {
-			return err
-		}
-		return fn(key, start, end, *slab.As[V](v), timestamp)
-	})
+// FindRange is like FindSessions, for the keys between first and last, inclusive. An absent bound leaves that end open. Keys
+// compare as in [KeyValueStore.Range]. Sessions are sorted by the time segment of their end, then by encoded key, end and
+// start. A segment is half the retention, but at least one minute.
+func (s *SessionStore[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
+	return (*SessionScan[K, V])((*statestore.SessionStore[K, V])(s).FindRange(first, last, earliestEnd, latestStart, statestore.Order(o)))
+}
+
+// All scans the whole store, in the order of FindRange.
+func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
+	return (*SessionScan[K, V])((*statestore.SessionStore[K, V])(s).All(statestore.Order(o)))
+}
+
+// ObservedTime returns the time by which the store's rows expire: the highest time that it has seen.
+func (s *SessionStore[K, V]) ObservedTime() int64 {
+	return (*statestore.SessionStore[K, V])(s).ObservedTime()
+}
+
+// Observe advances the observed time to t, if t is later.
+func (s *SessionStore[K, V]) Observe(t int64) {
+	(*statestore.SessionStore[K, V])(s).Observe(t)
 }

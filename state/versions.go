@@ -4,102 +4,56 @@ package state
 
 import (
 	"math"
-	"reflect"
 	"time"
 
-	"github.com/millrace/millrace/internal/encoding/schemabinding"
-	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// A Versioned names a store of versions and its encodings: a handle as [KV] is.
-type Versioned[K, V any] struct {
-	handle[K, V]
-	history time.Duration
-}
+// A Versioned is the handle of a versioned store: its name, its serdes and the length of its history. Add it to a topology with
+// processor.AddVersions. It is immutable and cheap to copy.
+type Versioned[K, V any] struct{ handle }
 
-// Versions makes the handle of the versioned store called name, which keeps earlier values for as long as history
-// says. Its serdes are those of serde.ForKey and serde.For, if no others are given.
+// Versions returns the handle of the versioned store with the given name, which keeps earlier values for the duration of
+// history. They are kept in a second store, <name>-history. Default serdes: [serde.ForKey] and [serde.For].
 func Versions[K, V any](name string, history time.Duration) Versioned[K, V] {
-	return Versioned[K, V]{handle: handle[K, V]{name: name}, history: history}
+	d := statestore.DefinitionOf(KeyValue[K, V](name).handle)
+	d.History = history
+	return Versioned[K, V]{d.Handle()}
 }
 
-// Keys is h with another serde for keys.
+// Name returns the name of the store.
+func (h Versioned[K, V]) Name() string { return nameOf(h.handle) }
+
+// Keys returns a copy of h that uses s for keys.
 func (h Versioned[K, V]) Keys(s serde.Serde[K]) Versioned[K, V] {
-	h.keys = s
-	return h
+	return Versioned[K, V]{withKeys(h.handle, serdeconv.Erase(s))}
 }
 
-// Values is h with another serde for values.
+// Values returns a copy of h that uses s for values.
 func (h Versioned[K, V]) Values(s serde.Serde[V]) Versioned[K, V] {
-	h.values = s
-	return h
+	return Versioned[K, V]{withValues(h.handle, serdeconv.Erase(s))}
 }
 
-// History is how long earlier values are kept.
-func (h Versioned[K, V]) History() time.Duration { return h.history }
+// History returns how long earlier values are kept.
+func (h Versioned[K, V]) History() time.Duration { return statestore.DefinitionOf(h.handle).History }
 
-// Latest is the store of the latest values, which has the name of the versioned store.
-func (h Versioned[K, V]) Latest() KV[K, V] { return KV[K, V]{h.handle} }
+// Latest returns the handle of the key-value store that holds the latest values. It has the name of the versioned store.
+func (h Versioned[K, V]) Latest() KV[K, V] { return KV[K, V](h) }
 
-// Past is the store of the earlier values: <name>-history. [VersionsIn] reads it.
-func (h Versioned[K, V]) Past() Past { return h.PastIn(nil) }
+// A VersionedStore holds the latest value of each key, and its earlier values for the duration of the history. Values may be put
+// in any order of time. The history is measured back from the highest timestamp that the store has seen. A value that is older
+// is rejected, even if its key has no later value. The package comment has the rules for all stores.
+type VersionedStore[K, V any] statestore.VersionedStore[K, V]
 
-// PastIn is Past for the store of an application. It is for the packages of this module.
-func (h Versioned[K, V]) PastIn(app *schemabinding.Uses) Past {
-	keys, values, _ := keptSerdes(h.handle, Options{Schemas: app}) // Latest tells the error
-	return PastOf(h.name, CodecOf(keys), CodecOf(values), h.history)
-}
-
-// A Past is the handle of the earlier values of a versioned store.
-type Past struct {
-	name         string
-	keys, values Codec
-	history      time.Duration
-}
-
-// Name is the name of the store.
-func (h Past) Name() string { return h.name + "-history" }
-
-// History is how long earlier values are kept.
-func (h Past) History() time.Duration { return h.history }
-
-// PastOf returns the handle of the earlier values of the versioned store called name. It is for the packages of this module.
-func PastOf(name string, keys, values Codec, history time.Duration) Past {
-	return Past{name, keys, values, history}
-}
-
-// Open makes the store on base.
-func (h Past) Open(base Base, opt Options) Core { return openPast(h, base, opt) }
-
-// A VersionedStore keeps the latest value of each key, and the earlier ones for a time: the history. Values may be put
-// in any order of their timestamps. Timestamps count from the highest one that the store has seen; a value that is
-// older than the history is refused, even if its key has no later one. It belongs to one worker.
-type VersionedStore[K, V any] struct {
-	c *VersionedCore
-	// These are on their way to or from c.
-	key        K
-	value, old V
-}
-
-// VersionsIn returns the versioned store that the open stores of [Versioned.Latest] and [Versioned.Past] make up.
-// refused, if not nil, is told by how many ms a value is older than the history.
-func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
-	c := NewVersionedCore(latest, past, refused)
-	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
-		panic(otherTypes(latest))
-	}
-	return &VersionedStore[K, V]{c: c}
-}
-
-// A Version is a value with the time for which it holds, in ms since the Unix epoch: from From on, and before To.
+// A Version is a value and the interval in which it is valid.
 type Version[V any] struct {
 	Value    V
-	From, To int64 // To is Latest if no later value is known
+	From, To int64 // From is inclusive. To is exclusive, and is Latest if no later value is known.
 }
 
-// Latest is the end of a value that still holds.
+// Latest is the end of the interval of a value that is still valid.
 const Latest = math.MaxInt64
 
 // Get returns the latest value of key. ok is false if there is none.
@@ -107,54 +61,25 @@ func (s *VersionedStore[K, V]) Get(key K) (v Version[V], ok bool, err error) {
 	return s.GetAsOf(key, Latest)
 }
 
-// GetAsOf returns the value that key had at a time. ok is false if it had none, or if the time is before the history.
+// GetAsOf returns the value that key had at the given time. ok is false if it had none, or if the time is before the history.
 func (s *VersionedStore[K, V]) GetAsOf(key K, at int64) (v Version[V], ok bool, err error) {
-	s.key = key
-	found, ok, err := s.c.asOf(&s.key, at)
-	if v.From, v.To = found.from, found.to; ok {
-		v.Value = *slab.As[V](found.value)
-	}
-	return v, ok, err
+	found, ok, err := (*statestore.VersionedStore[K, V])(s).GetAsOf(key, at)
+	return Version[V](found), ok, err
 }
 
-// ChangedAfter reports whether key was set or deleted after a time within the history.
-func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
-	s.key = key
-	return s.c.ChangedAfter(&s.key, at)
-}
-
-// Put sets the value that key has from a time on, until the time of the next one. That time is returned: [Latest] if
-// there is none. kept is false if the value is refused, because it is older than the history.
-func (s *VersionedStore[K, V]) Put(key K, v V, from int64) (to int64, kept bool, err error) {
-	w, err := s.Write(key, opt.Some(v), from)
-	return w.To, !w.Refused, err
-}
-
-// Delete ends the value of key at a time, and returns that value. ok is false if there was none.
+// Delete ends the validity of the value that key has at the given time, and returns that value. ok is false if there was none.
 func (s *VersionedStore[K, V]) Delete(key K, at int64) (v Version[V], ok bool, err error) {
-	if v, ok, err = s.GetAsOf(key, at); err == nil {
-		_, err = s.Write(key, opt.None[V](), at)
-	}
-	return v, ok, err
+	found, ok, err := (*statestore.VersionedStore[K, V])(s).Delete(key, at)
+	return Version[V](found), ok, err
 }
 
-// A Written says what Write has done.
-type Written[V any] struct {
-	Refused bool     // the value is older than the history
-	To      int64    // when the value ends
-	Old     opt.V[V] // what the latest value was
+// Put sets the value of key from the given time until the time of its next value. It returns that end, or [Latest] if there is
+// no later value. kept is false if the value is rejected because it is older than the history.
+func (s *VersionedStore[K, V]) Put(key K, v V, from int64) (to int64, kept bool, err error) {
+	return (*statestore.VersionedStore[K, V])(s).Put(key, v, from)
 }
 
-// Write is Put and Delete in one: none ends the value of key.
-func (s *VersionedStore[K, V]) Write(key K, row opt.V[V], from int64) (Written[V], error) {
-	var value any
-	if s.key, s.value = key, row.Value; row.OK {
-		value = &s.value
-	}
-	w, err := s.c.Write(&s.key, value, from, &s.old)
-	written := Written[V]{Refused: w.Refused, To: w.To}
-	if w.Old {
-		written.Old = opt.V[V]{Value: s.old, OK: true}
-	}
-	return written, err
+// ChangedAfter reports whether key was set or deleted after the given time, which must be within the history.
+func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
+	return (*statestore.VersionedStore[K, V])(s).ChangedAfter(key, at)
 }

@@ -3,156 +3,122 @@
 package state
 
 import (
-	"reflect"
-
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state/internal/slab"
 )
 
-// A WindowStore holds the latest value of each key and window start, with its timestamp. With
-// Duplicates it holds every value. Rows expire, see [Timed]. Values given to it are frozen: neither the
-// caller nor readers may change what they refer to.
-//
-// It belongs to one worker, except for the view that Committed returns.
-type WindowStore[K, V any] struct {
-	c    *WindowCore
-	keys typedKeys[K]
+// WindowOptions configure a window store.
+type WindowOptions struct {
+	// Size is the length of a window in milliseconds. The store does not enforce it, but it is part of the store's format
+	// fingerprint. Default: 0.
+	Size int64
+	// Retention is how long rows are kept, in milliseconds. A row expires once the observed time is at least Retention after
+	// the start of its window. Default: 0, rows never expire.
+	Retention int64
+	// Duplicates allows several rows with the same key and start. They are kept in the order in which they were put.
+	// Default: false.
+	Duplicates bool
+	// ByTime sorts rows by start, then by key. That speeds up FetchAll for a time range, but Fetch then has to read the rows
+	// of all keys in its range. Default: false, rows are sorted by time segment, key and start.
+	ByTime bool
+	// Listed caches the recent rows of each key together, for an operator that calls Fetch for each record. Duplicates implies
+	// it. It does not affect stored data. Default: false, the store enables this cache at a commit once Fetch is frequent.
+	Listed bool
 }
 
-// OpenWindow makes the store called name on base. It reads nothing yet. The caller checks the header of
-// the base to see whether its data are those of the store.
-func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], w WindowOptions, base Base, opt Options) *WindowStore[K, V] {
-	return Typed[*WindowStore[K, V]](newWindowCore(name, CodecOf(keys), CodecOf(values), slab.TypeOf[typedRow[V]](), w, base, opt))
+func (o WindowOptions) internal() statestore.WindowOptions {
+	return statestore.WindowOptions{Size: o.Size, Retention: o.Retention, Duplicates: o.Duplicates, ByTime: o.ByTime, Listed: o.Listed}
 }
 
-func (s *WindowStore[K, V]) core() Core { return s.c }
+// A Windows is the handle of a window store: its name and its serdes. Declare it once, and use it in the topology and in tests.
+// It is immutable and cheap to copy.
+type Windows[K, V any] struct{ handle }
 
-func (*WindowStore[K, V]) on(c Core) Store {
-	kind, ok := c.(interface{ windows() *WindowCore })
-	if !ok {
-		return nil
-	}
-	core := kind.windows()
-	if !core.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
-		return nil
-	}
-	return &WindowStore[K, V]{core, typedKeys[K]{c: &core.core}}
+// Window returns the handle of the window store with the given name. Default serdes: [serde.ForKey] and [serde.For].
+func Window[K, V any](name string, o WindowOptions) Windows[K, V] {
+	return Windows[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
+		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+			s := statestore.OpenWindow(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), o.internal(), base, opt)
+			return statestore.Bind(s, (*WindowStore[K, V])(s))
+		})}
 }
 
-// Name implements [Store].
-func (s *WindowStore[K, V]) Name() string { return s.c.name }
+// Name returns the name of the store.
+func (h Windows[K, V]) Name() string { return nameOf(h.handle) }
 
-// Options returns the options that the store was opened with.
-func (s *WindowStore[K, V]) Options() WindowOptions { return s.c.options }
-
-// ObservedTime is [Timed.ObservedTime].
-func (s *WindowStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
-
-// Observe is [Timed.Observe].
-func (s *WindowStore[K, V]) Observe(t int64) { s.c.Observe(t) }
-
-// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
-// It returns false, and only counts the refusal, if the row has expired.
-func (s *WindowStore[K, V]) Set(c *Cell[V], v V, timestamp int64) bool {
-	e := (*entry)(&c.cellHead)
-	if !s.c.admit(e) {
-		return false
-	}
-	c.Value = v
-	s.c.set(e, timestamp)
-	return true
+// Keys returns a copy of h that uses s for keys.
+func (h Windows[K, V]) Keys(s serde.Serde[K]) Windows[K, V] {
+	return Windows[K, V]{withKeys(h.handle, serdeconv.Erase(s))}
 }
 
-// Unset removes the row of c, which Cell returned. It returns false if the row has expired. The
-// changelog gets a tombstone with the timestamp, even if there was no value.
-func (s *WindowStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
-	return s.c.remove((*entry)(&c.cellHead), timestamp)
+// Values returns a copy of h that uses s for values.
+func (h Windows[K, V]) Values(s serde.Serde[V]) Windows[K, V] {
+	return Windows[K, V]{withValues(h.handle, serdeconv.Erase(s))}
 }
 
-// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
-// unchanged row that is the value of c. c stays valid.
-func (s *WindowStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
-	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
-	return *slab.As[V](old), timestamp, ok, err
-}
+func (Windows[K, V]) declares(*WindowStore[K, V]) {}
 
-// Cell returns the cell of the row of key and start. If the row is not in the cache, its value is read
-// from the layers and the base. Cell allocates nothing for a row in the cache. The cell is valid until
-// the next call on the store. The cell of an expired row is empty, and Set refuses it. Not for stores
+// A WindowStore holds the latest value of each pair of key and window start, with its timestamp. With
+// [WindowOptions.Duplicates], it holds all values of the pair. Rows expire after [WindowOptions.Retention]. The package comment
+// has the rules for all stores.
+type WindowStore[K, V any] statestore.WindowStore[K, V]
+
+func (*WindowStore[K, V]) isStore() {}
+
+// Name returns the name of the store.
+func (s *WindowStore[K, V]) Name() string { return (*statestore.WindowStore[K, V])(s).Name() }
+
+// Get returns the value of key in the window that begins at start. ok is false if there is none. Do not call it on a store
 // with Duplicates.
-func (s *WindowStore[K, V]) Cell(key K, start int64) (*Cell[V], error) {
-	k, err := s.keys.encode(key)
-	e, err := s.c.cellOf(k, err, start)
-	return cellAt[V](e), err
-}
-
-// Get returns the value of the row of key and start. ok is false if there is none. Not for stores with
-// Duplicates.
 func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bool, err error) {
-	k, err := s.keys.encode(key)
-	value, timestamp, ok, err := s.c.get(s.c.cellOf(k, err, start))
-	return *slab.As[V](value), timestamp, ok, err
+	return (*statestore.WindowStore[K, V])(s).Get(key, start)
 }
 
-// CellIfAny is Cell for a row that seldom exists. If there is none, it returns nil: the cache does not keep that, and
-// cells stay valid. Not for stores with Duplicates.
-func (s *WindowStore[K, V]) CellIfAny(key K, start int64) (*Cell[V], error) {
-	k, err := s.keys.encode(key)
-	e, err := s.c.existing(k, err, start)
-	return cellAt[V](e), err
-}
-
-// Put sets the row of key and start to v without reading its old value. With Duplicates it adds a row.
-// If v is the null of its type, Put removes the row, or with Duplicates does nothing. It returns false
-// if the row has expired.
+// Put sets the value of key in the window that begins at start, without reading the old value. If v represents null, Put
+// deletes the row. With Duplicates, Put adds a row and ignores a null. It returns false if the window has expired.
 func (s *WindowStore[K, V]) Put(key K, start int64, v V, timestamp int64) (bool, error) {
-	k, err := s.keys.encode(key)
-	*slab.As[V](s.c.passed) = v
-	return s.c.put(k, err, start, timestamp)
+	return (*statestore.WindowStore[K, V])(s).Put(key, start, v, timestamp)
 }
 
-// Delete removes the row of key and start without reading its old value. With Duplicates it scans for
-// all such rows. It returns false if they have expired.
+// Delete deletes the row of key in the window that begins at start. With Duplicates, it scans for all such rows and deletes
+// them. It returns false if the window has expired.
 func (s *WindowStore[K, V]) Delete(key K, start, timestamp int64) (bool, error) {
-	k, err := s.keys.encode(key)
-	return s.c.delete(k, err, start, timestamp)
+	return (*statestore.WindowStore[K, V])(s).Delete(key, start, timestamp)
 }
 
-// EachDirty calls fn for each row that the open layer has changed, in order of the first change, until
-// fn fails. Rows that have expired since are included. c is valid during the call. fn calls no method
-// of the store except OldOf.
-func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) error) error {
-	return s.c.eachDirtyRow(func(k []byte, start, _ int64, e *entry) error {
-		key, err := s.keys.decode(k)
-		if err != nil {
-			return err
-		}
-		return fn(key, start, cellAt[V](e))
-	})
+// Fetch scans the rows of key whose start is between from and to, inclusive, in order of start. Duplicates are in the order in
+// which they were put. If the store is Listed or often fetched, up to 256 recent rows come from memory, at a tenth of the cost.
+func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K, V] {
+	return (*WindowScan[K, V])((*statestore.WindowStore[K, V])(s).Fetch(key, from, to, statestore.Order(o)))
 }
 
-// Released tells the store up to which time Release returned all rows before the store was opened;
-// [NoTime] if it never did. Stores with UntilReleased need the call before any use.
-func (s *WindowStore[K, V]) Released(t int64) { s.c.Released(t) }
-
-// NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
-func (s *WindowStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
-
-// Await tells the store that the row of key and start is new, so that Release finds it. It is for
-// stores with UntilReleased. Cells stay valid.
-func (s *WindowStore[K, V]) Await(key K, start int64) error {
-	k, err := s.keys.encode(key)
-	return s.c.await(k, err, start)
+// FetchAll scans the rows of all keys whose start is between from and to, inclusive. They are sorted by time segment, encoded
+// key and start, as in Kafka Streams on RocksDB. A segment is half the retention, but at least one minute. With ByTime, they
+// are sorted by start and encoded key.
+func (s *WindowStore[K, V]) FetchAll(from, to int64, o Order) *WindowScan[K, V] {
+	return (*WindowScan[K, V])((*statestore.WindowStore[K, V])(s).FetchAll(from, to, statestore.Order(o)))
 }
 
-// Release calls fn once for each row whose start is not after to, until fn fails. These rows may expire
-// from then on. It is for stores with UntilReleased. fn must not change the store.
-func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, timestamp int64) error) error {
-	return s.c.release(to, func(k []byte, start, _ int64, v slab.Ref, timestamp int64) error {
-		key, err := s.keys.decode(k)
-		if err != nil {
-			return err
-		}
-		return fn(key, start, *slab.As[V](v), timestamp)
-	})
+// FetchRange is like FetchAll, for the keys between first and last, inclusive. An absent bound leaves that end open. Keys
+// compare as in [KeyValueStore.Range].
+func (s *WindowStore[K, V]) FetchRange(first, last opt.V[K], from, to int64, o Order) *WindowScan[K, V] {
+	return (*WindowScan[K, V])((*statestore.WindowStore[K, V])(s).FetchRange(first, last, from, to, statestore.Order(o)))
+}
+
+// All scans the whole store, in the order of FetchAll.
+func (s *WindowStore[K, V]) All(o Order) *WindowScan[K, V] {
+	return (*WindowScan[K, V])((*statestore.WindowStore[K, V])(s).All(statestore.Order(o)))
+}
+
+// ObservedTime returns the time by which the store's rows expire: the highest time that it has seen.
+func (s *WindowStore[K, V]) ObservedTime() int64 {
+	return (*statestore.WindowStore[K, V])(s).ObservedTime()
+}
+
+// Observe advances the observed time to t, if t is later.
+func (s *WindowStore[K, V]) Observe(t int64) {
+	(*statestore.WindowStore[K, V])(s).Observe(t)
 }

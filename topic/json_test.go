@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -68,7 +69,7 @@ func TestTopicsWithoutAnEncodingInJSON(t *testing.T) {
 			t.Errorf("got %v\nwant %s", tt.err, tt.want)
 		}
 	}
-	if site := topic.JSON[string, int]("t").Site(); !strings.Contains(site, "json_test.go:") {
+	if site := topicdef.Erase(topic.JSON[string, int]("t")).Site(); !strings.Contains(site, "json_test.go:") {
 		t.Error(site)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"runtime"
 	"strconv"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -26,10 +26,7 @@ type Pattern[K, V any] struct {
 // serdes are found by type, as in [Of]. It does not fail: what is wrong is told by Err,
 // and with it by the check of the topology that uses the pattern.
 func Matching[K, V any](expr string) Pattern[K, V] {
-	p := Pattern[K, V]{expr: expr, of: Of[K, V]("")}
-	var pcs [1]uintptr
-	runtime.Callers(2, pcs[:])
-	p.of.of.pc = pcs[0]
+	p := Pattern[K, V]{expr: expr, of: Topic[K, V](topicdef.Erase(Of[K, V]("")).WithPC(topicdef.Caller()).Ref())}
 	if expr == "" {
 		p.exprErr = errors.New("it is empty")
 		return p
@@ -61,10 +58,7 @@ func (p Pattern[K, V]) Matches(name string) bool { return p.re != nil && p.re.Ma
 // Topic returns the topic of that name with the pattern's serdes, for tests and
 // clients that write to one.
 func (p Pattern[K, V]) Topic(name string) Topic[K, V] {
-	t := p.of.of.clone()
-	t.Name = name
-	t.place()
-	return Topic[K, V]{t}
+	return Topic[K, V](topicdef.Erase(p.of).WithName(name).Ref())
 }
 
 // KeySerde returns the serde of the keys. It is not valid if Err is not nil because of
@@ -84,13 +78,10 @@ func (p Pattern[K, V]) Err() error {
 			errs = append(errs, fmt.Errorf("pattern %s%s: %w", strconv.Quote(p.expr), what, err))
 		}
 	}
+	of := topicdef.Erase(p.of)
 	add("", p.exprErr)
-	add(": keys", Erase(p.of).keyErr)
-	add(": values", Erase(p.of).valueErr)
-	add("", Erase(p.of).Time.err)
+	add(": keys", of.KeyErr)
+	add(": values", of.ValueErr)
+	add("", of.Time.Invalid)
 	return errors.Join(errs...)
 }
-
-// Site returns where Matching was called, as "file:line". It is empty for the zero
-// Pattern.
-func (p Pattern[K, V]) Site() string { return p.of.Site() }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 )
@@ -48,8 +49,8 @@ func TestAPatternTellsAllThatIsWrong(t *testing.T) {
 			t.Errorf("%q is not said in\n%v", want, err)
 		}
 	}
-	if !strings.Contains(p.Site(), "pattern_test.go:") {
-		t.Errorf("Site() = %q", p.Site())
+	if !strings.Contains(topicdef.Erase(p.Topic("")).Site(), "pattern_test.go:") {
+		t.Errorf("Site() = %q", topicdef.Erase(p.Topic("")).Site())
 	}
 	// Brackets that only ours would close are not taken.
 	for _, expr := range []string{"a)|(b", ""} {

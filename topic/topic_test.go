@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
@@ -32,7 +33,7 @@ func TestCheckName(t *testing.T) {
 		{"a\x00", `the name has '\x00'`},
 		{"a\xff", "the name has"},
 	} {
-		err := topic.CheckName(tt.name)
+		err := topicdef.CheckName(tt.name)
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("CheckName(%q) = %v, want %q", tt.name, err, tt.want)
 		}
@@ -106,13 +107,13 @@ var global = topic.Of[string, string]("global")
 func TestSiteIsTheCallOfOf(t *testing.T) {
 	_, file, line, _ := runtime.Caller(0)
 	local := topic.Of[string, int64]("local").Values(serde.Int64)
-	if want := file + ":" + strconv.Itoa(line+1); local.Site() != want {
-		t.Errorf("Site = %q, want %q", local.Site(), want)
+	if want := file + ":" + strconv.Itoa(line+1); topicdef.Erase(local).Site() != want {
+		t.Errorf("Site = %q, want %q", topicdef.Erase(local).Site(), want)
 	}
-	if got := filepath.Base(global.Site()); !strings.HasPrefix(got, "topic_test.go:") {
+	if got := filepath.Base(topicdef.Erase(global).Site()); !strings.HasPrefix(got, "topic_test.go:") {
 		t.Errorf("Site of a package variable = %q, want topic_test.go", got)
 	}
-	if got := (topic.Topic[string, string]{}).Site(); got != "" {
+	if got := topicdef.Erase(topic.Topic[string, string]{}).Site(); got != "" {
 		t.Errorf("Site of the zero Topic = %q, want none", got)
 	}
 }

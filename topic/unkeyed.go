@@ -2,35 +2,31 @@
 
 package topic
 
-import "github.com/millrace/millrace/serde"
+import (
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/serde"
+)
 
-// NoKey is the key type of a topic whose keys do not matter: it reads any key,
-// also none, and writes none. It is a null: grouping needs another key.
+// NoKey is the key type of a topic whose keys are irrelevant. Any key, including null, is read as a NoKey, and a NoKey is
+// written as null. Such records need a new key before they can be grouped.
 //
-// Only [Of] and [Matching] treat it as one key that all records share. They write that
-// key, so all records go to one partition, and a table of them has one row there.
+// The exceptions are [Of] and [Matching], which treat NoKey as one key that all records share. They write that key, so all
+// records go to one partition, and a table of these records has one row.
 type NoKey struct{}
 
-// Unkeyed is the topic of that name whose keys do not matter; V is encoded as
-// in [Of].
+// Unkeyed returns the topic with the given name, whose keys are ignored. Values are encoded as in [Of].
 func Unkeyed[V any](name string) Topic[NoKey, V] {
-	t := Of[NoKey, V](name).Keys(noKey)
-	t.of.pc = caller()
-	return t
+	return Topic[NoKey, V](topicdef.Erase(Of[NoKey, V](name).Keys(noKey)).WithPC(topicdef.Caller()).Ref())
 }
 
-// nullForNoKey gives t null keys if they are of the type NoKey.
-func (t *Untyped) nullForNoKey() {
-	if t.Keys.Type == serde.TypeOf[NoKey]() {
-		t.Keys, t.keyErr = serde.Erase(noKey), nil
-	}
-}
-
-// readingAnyKey lets keys read any key and a null. Its name and its bytes stay, because stores and topics hold them.
-func readingAnyKey(keys serde.Untyped) serde.Untyped {
-	s := serde.Restore[NoKey](keys)
+// readingAnyKey returns keys with a Decode that accepts any key, including null. The name and the encoding stay the same,
+// because existing stores and topics contain them.
+func readingAnyKey(keys serdecore.Untyped) serdecore.Untyped {
+	s := serdeconv.Restore[NoKey](keys)
 	s.Decode, s.IsNull = noKey.Decode, func(NoKey) bool { return false }
-	return serde.Erase(s)
+	return serdeconv.Erase(s)
 }
 
 var noKey = serde.Serde[NoKey]{

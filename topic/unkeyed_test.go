@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 )
@@ -17,8 +18,8 @@ func TestUnkeyedReadsAnyKeyAndWritesNone(t *testing.T) {
 	if err := lines.Err(); err != nil {
 		t.Fatal(err)
 	}
-	if want := file + ":" + strconv.Itoa(line+1); lines.Site() != want {
-		t.Errorf("Site = %q, want %q", lines.Site(), want)
+	if want := file + ":" + strconv.Itoa(line+1); topicdef.Erase(lines).Site() != want {
+		t.Errorf("Site = %q, want %q", topicdef.Erase(lines).Site(), want)
 	}
 	for _, key := range [][]byte{nil, {}, []byte("any")} {
 		if _, err := lines.KeySerde().Decode(key); err != nil {

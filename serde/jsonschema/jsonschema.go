@@ -11,115 +11,22 @@
 package jsonschema
 
 import (
-	"bytes"
-	"cmp"
-	"errors"
-	"reflect"
-	"strings"
-
-	"github.com/santhosh-tekuri/jsonschema/v6"
-	"github.com/twmb/franz-go/pkg/sr"
-
-	"github.com/millrace/millrace/internal/encoding/nullable"
-	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/encoding/jsonschemacodec"
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/serde/internal/quickschema"
 	"github.com/millrace/millrace/serde/schema"
 	"github.com/millrace/millrace/topic"
 )
 
-// Topic returns the topic of that name with values in JSON. Its keys are those of [topic.Of], or any with
-// [topic.NoKey]. For keys in JSON, add .Keys(jsonschema.Serde[K](registry)).
+// Topic returns the topic with the given name and JSON values. Keys are encoded as in [topic.Of]; with [topic.NoKey] they
+// are ignored. For JSON keys, add .Keys(jsonschema.Serde[K](registry)).
 func Topic[K, V any](registry *schema.Registry, name string, options ...schema.Option) topic.Topic[K, V] {
-	return topic.At[K, V](schemabinding.Place{Topic: name}).Values(Serde[V](registry, options...))
+	return schemaclient.Topic[K](name, Serde[V](registry, options...), topicdef.Caller())
 }
 
-// Serde returns the serde of T for the keys or values of a topic or a store, from which it learns its subject. If T
-// or the options are wrong, its Err says why.
+// Serde returns the JSON serde of T, for the keys or values of a topic or a store. The subject follows from that topic or
+// store. If T or the options are invalid, the Err field of the result has the reason.
 func Serde[T any](registry *schema.Registry, options ...schema.Option) serde.Serde[T] {
-	return schemaclient.Serde("json", (*schemaclient.Client)(registry), schemaclient.Gather(options), format[T])
-}
-
-func format[T any](o *schemaclient.Options) (f schemaclient.Format[T], err error) {
-	c, t := codec[T]{plain: serde.JSON[T]()}, nullable.Present(reflect.TypeFor[T]())
-	if c.plain.Err != nil {
-		return f, c.plain.Err
-	}
-	name := cmp.Or(o.Name, t.Name(), t.Kind().String())
-	if c.derived, err = derive(t, name); err != nil {
-		return f, err
-	}
-	if c.goType, err = compile(c.derived); err != nil {
-		return f, err
-	}
-	doc := c.derived
-	if o.Given != nil {
-		doc = o.Given(sr.TypeJSON)
-	}
-	own, err := c.fit(doc)
-	if err != nil {
-		return f, err
-	}
-	return schemaclient.Format[T]{
-		Record: cmp.Or(own.Title, name), Own: doc, IsNull: c.plain.IsNull, Plain: c.plain,
-		Reader: c.reader, Writer: c.writer, Shape: shape,
-	}, nil
-}
-
-type codec[T any] struct {
-	plain   serde.Serde[T]
-	derived *schemaclient.Doc
-	goType  *jsonschema.Schema // derived, compiled
-}
-
-// fit compiles a schema and compares it with the Go type.
-func (c codec[T]) fit(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
-	s, err := compile(doc)
-	if err != nil {
-		return nil, err
-	}
-	return s, checkTypes(s, c.goType, map[[2]*jsonschema.Schema]bool{})
-}
-
-// reader also takes a schema that can't be compiled here, such as one with Java's regular expressions: JSON can be read
-// without it.
-func (c codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
-	if s, err := c.fit(doc); s != nil && err != nil {
-		return nil, err
-	}
-	return c.plain.Decode, nil
-}
-
-func (c codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error) {
-	if doc == c.derived {
-		return c.plain.Append, nil
-	}
-	s, err := c.fit(doc)
-	if err != nil {
-		return nil, err
-	}
-	quick := quickschema.Of(s)
-	return func(dst []byte, v T) ([]byte, error) {
-		out, err := c.plain.Append(dst, v)
-		if err != nil {
-			return dst, err
-		}
-		if quick.Accepts(out[len(dst):]) {
-			return out, nil
-		}
-		return out, validate(s, out[len(dst):])
-	}, nil
-}
-
-func validate(s *jsonschema.Schema, text []byte) error {
-	v, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
-	if err != nil {
-		return err
-	}
-	if err := s.Validate(v); err != nil {
-		_, causes, _ := strings.Cut(err.Error(), "\n- ")
-		return errors.New("the value breaks its schema: " + strings.Join(strings.Fields(cmp.Or(causes, err.Error())), " "))
-	}
-	return nil
+	return schemaclient.Serde("json", (*schemaclient.Client)(registry), schemaclient.Gather(options), jsonschemacodec.Format[T])
 }

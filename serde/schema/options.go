@@ -11,24 +11,30 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// An Option changes a serde. Without options, the schema is derived from the Go type and registered under the subject
+// An Option configures a serde. By default, the schema is derived from the Go type and registered under the subject
 // <topic>-value or <topic>-key.
-type Option func(*schemaclient.Options)
+type Option schemaclient.Option
 
-// A Reference is a schema with a subject of its own, which another schema uses.
+func option(apply func(*schemaclient.Options)) Option { return Option(schemaclient.NewOption(apply)) }
+
+// A Reference is a schema that another schema refers to. It is registered under its own subject.
 type Reference struct {
-	Name       string // the full name of an Avro type, or the "$ref" of a JSON Schema
-	Subject    string // default: Name
-	Text       string
+	// Name is the full name of an Avro type, or the "$ref" of a JSON Schema. Required.
+	Name string
+	// Subject is the subject of the schema in the registry. Default: Name.
+	Subject string
+	// Text is the schema. Required.
+	Text string
+	// References are the schemas that this schema refers to. Default: none.
 	References []Reference
 }
 
-// Text gives the schema, in Avro or JSON Schema, and those that it refers to.
+// Text sets the schema, in Avro or JSON Schema, and the schemas that it refers to.
 func Text(text string, references ...Reference) Option {
-	return func(o *schemaclient.Options) {
+	return option(func(o *schemaclient.Options) {
 		o.Once("schema")
 		o.Given = func(t sr.SchemaType) *schemaclient.Doc { return docOf(t, text, references) }
-	}
+	})
 }
 
 func docOf(t sr.SchemaType, text string, references []Reference) *schemaclient.Doc {
@@ -39,63 +45,63 @@ func docOf(t sr.SchemaType, text string, references []Reference) *schemaclient.D
 	return doc
 }
 
-// Name gives a derived schema its full name, such as "com.example.Order". The default is the name of the Go type.
+// Name sets the full name of a derived schema, such as "com.example.Order". Default: the name of the Go type.
 func Name(full string) Option {
-	return func(o *schemaclient.Options) {
+	return option(func(o *schemaclient.Options) {
 		o.Once("schema")
 		o.Name = full
-	}
+	})
 }
 
-// StoredAs sets the name by which stores know the values. The default is the record's name without its namespace.
-// After a record was renamed, StoredAs with the old name keeps the stores.
+// StoredAs sets the name that stores record for the format of the values. After you rename a record, pass its old name to
+// keep the existing stores. Default: the name of the record without its namespace.
 func StoredAs(name string) Option {
-	return func(o *schemaclient.Options) {
+	return option(func(o *schemaclient.Options) {
 		o.Once("stored name")
 		o.StoredAs = name
-	}
+	})
 }
 
-// RawBytes leaves out the length that Avro puts before bytes if the whole schema is "bytes", as Confluent's serializers
-// do. All writers and readers of a topic must agree on it. Stored values don't depend on it; stored keys do.
-func RawBytes() Option { return func(o *schemaclient.Options) { o.RawBytes = true } }
+// RawBytes omits Avro's length prefix if the whole schema is "bytes", as Confluent's serializers do. All producers and
+// consumers of a topic must agree on it. It changes the format of stored keys, but not of stored values.
+func RawBytes() Option { return option(func(o *schemaclient.Options) { o.RawBytes = true }) }
 
-// ByRecord takes the full name of the record as the subject, as Confluent's RecordNameStrategy does.
+// ByRecord uses the full name of the record as the subject, like Confluent's RecordNameStrategy.
 func ByRecord() Option { return strategy(func(_, record, _ string) string { return record }) }
 
-// ByTopicAndRecord takes <topic>-<record> as the subject, as Confluent's TopicRecordNameStrategy does.
+// ByTopicAndRecord uses <topic>-<record> as the subject, like Confluent's TopicRecordNameStrategy.
 func ByTopicAndRecord() Option {
 	return strategy(func(topic, record, _ string) string { return schemaclient.OfTopic(topic, record) })
 }
 
-// Subject names the subject.
+// Subject uses name as the subject. The name must not include a context: put that into [Config.URL].
 func Subject(name string) Option {
 	if name == "" || name == "." || name == ".." || strings.HasPrefix(name, ":.") {
-		return func(o *schemaclient.Options) {
+		return option(func(o *schemaclient.Options) {
 			o.Fail("subject %q: want a name without a context, which belongs in the URL as /contexts/.name", name)
-		}
+		})
 	}
 	return strategy(func(_, _, _ string) string { return name })
 }
 
 func strategy(s schemaclient.Strategy) Option {
-	return func(o *schemaclient.Options) {
+	return option(func(o *schemaclient.Options) {
 		o.Once("subject")
 		o.Strategy = s
-	}
+	})
 }
 
-// LookUpOnly registers nothing, like auto.register.schemas=false. The subject must have a version that encodes values
-// as the program's schema does; comments and defaults may differ.
+// LookUpOnly never registers a schema, like auto.register.schemas=false. The subject must already have a version that encodes
+// values in the same way as the program's schema. Comments and defaults may differ.
 func LookUpOnly() Option { return mode(schemaclient.LookUp) }
 
-// Latest registers nothing and writes the version that is the subject's latest at the start, like
-// use.latest.version=true. It is not for keys.
+// Latest never registers a schema, and writes with the subject's latest version as of the start of the application, like
+// use.latest.version=true. It cannot be used for keys.
 func Latest() Option { return mode(schemaclient.Latest) }
 
 func mode(m schemaclient.Mode) Option {
-	return func(o *schemaclient.Options) {
+	return option(func(o *schemaclient.Options) {
 		o.Once("version to write")
 		o.Mode = m
-	}
+	})
 }

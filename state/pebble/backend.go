@@ -24,8 +24,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/storedir"
 	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/folder"
 )
 
 const kind = "pebble"
@@ -49,11 +50,11 @@ func WriteBuffer(bytes int64) Option {
 	return option(func(b *backend) { b.memtableBytes, b.chosen = bytes, true })
 }
 
-// Budget sets both by the parts of b. What tasks have in their write buffers Pebble
+// budgetLimits sets both by the parts of b. What tasks have in their write buffers Pebble
 // takes off the cache of blocks, so that this one has both parts, but for what malloc may
 // lose: blocks that come and go leave holes. A single buffer gets no more than a sixteenth
 // of its own.
-func Budget(b *state.Budget) Option {
+func budgetLimits(b *statestore.Budget) Option {
 	return option(func(to *backend) {
 		to.cacheBytes = (b.BlockCache() + b.WriteBuffers()) / 8 * 5
 		to.memtableBytes = min(max(b.WriteBuffers()/16, 256<<10), 16<<20)
@@ -64,7 +65,7 @@ func Budget(b *state.Budget) Option {
 // At makes a backend whose DBs lie in folders below dir. Nothing is touched before
 // the first Open.
 func At(dir string, opts ...Option) state.Backend {
-	b := &backend{root: folder.At(dir, kind), cacheBytes: 64 << 20, memtableBytes: 16 << 20}
+	b := &backend{root: storedir.At(dir, kind), cacheBytes: 64 << 20, memtableBytes: 16 << 20}
 	for _, o := range opts {
 		o.apply(b)
 	}
@@ -72,7 +73,7 @@ func At(dir string, opts ...Option) state.Backend {
 }
 
 type backend struct {
-	root                      *folder.Root
+	root                      *storedir.Root
 	cacheBytes, memtableBytes int64
 	chosen                    bool // by options: UseBudget leaves them
 
@@ -83,12 +84,12 @@ type backend struct {
 func (b *backend) String() string { return kind }
 func (b *backend) Dir() string    { return b.root.Dir() }
 
-// UseBudget implements [state.Budgeted].
-func (b *backend) UseBudget(to *state.Budget, dbs int) {
+// UseBudget implements [statestore.Budgeted].
+func (b *backend) UseBudget(to *statestore.Budget, dbs int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.cache == nil && !b.chosen {
-		Budget(to).apply(b)
+		budgetLimits(to).apply(b)
 		// One that is written, and one that is filled meanwhile.
 		b.memtableBytes = min(b.memtableBytes, max(to.WriteBuffers()/2/int64(max(dbs, 1)), 128<<10))
 	}
@@ -104,7 +105,7 @@ func (b *backend) blocks() *pebble.Cache {
 	return b.cache
 }
 
-func (b *backend) Open(path string) (state.DB, error) {
+func (b *backend) Open(path string) (statestore.DB, error) {
 	full, err := b.root.Take(path)
 	if err != nil {
 		return nil, fmt.Errorf("open pebble: %w", err)
@@ -173,7 +174,7 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 // classify marks the errors that a rebuild heals: damage, and files that are gone.
 func classify(err error) error {
 	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) || os.IsNotExist(err) {
-		return fmt.Errorf("%w: %w", state.ErrUnusable, err)
+		return fmt.Errorf("%w: %w", statestore.ErrUnusable, err)
 	}
 	return err
 }
@@ -192,7 +193,7 @@ func (d *db) prepareFolder() error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(files, func(name string) bool { return name != folder.KindFile }) {
+	if !slices.ContainsFunc(files, func(name string) bool { return name != storedir.KindFile }) {
 		return d.markFormat()
 	}
 	for _, file := range files {

@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/folder"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/storedir"
 )
 
 // base is the base of one store.
@@ -45,10 +45,10 @@ func (b *base) appendKey(dst []byte, kind byte, key []byte) []byte {
 // keys holds buffers for the keys of readers.
 var keys = sync.Pool{New: func() any { return new([]byte) }}
 
-// AppendGet implements [state.Base].
+// AppendGet implements [statestore.Base].
 func (b *base) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	if !b.db.gate.Enter() {
-		return dst, false, state.ErrClosed
+		return dst, false, statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	return b.get(dst, dataKey, key)
@@ -72,10 +72,10 @@ func (b *base) get(dst []byte, kind byte, key []byte) ([]byte, bool, error) {
 	return dst, true, nil
 }
 
-// MultiGet implements [state.Base].
+// MultiGet implements [statestore.Base].
 func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	it, err := b.db.p.NewIter(nil) // ascending keys find it at the right index, and often at the right block
@@ -101,7 +101,7 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	return nil
 }
 
-// About implements [state.Counted] by the tables on disk: what is in memory only is not counted.
+// About implements [statestore.Counted] by the tables on disk: what is in memory only is not counted.
 func (b *base) About() int64 {
 	if !b.db.gate.Enter() {
 		return 0
@@ -120,10 +120,10 @@ func (b *base) About() int64 {
 	return max(0, n)
 }
 
-// Iterate implements [state.Base].
-func (b *base) Iterate(lower, upper []byte, o state.Order) (state.Iterator, error) {
+// Iterate implements [statestore.Base].
+func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if !b.db.gate.Enter() {
-		return nil, state.ErrClosed
+		return nil, statestore.ErrClosed
 	}
 	opts := &pebble.IterOptions{LowerBound: b.appendKey(nil, dataKey, lower)}
 	if upper == nil {
@@ -139,16 +139,16 @@ func (b *base) Iterate(lower, upper []byte, o state.Order) (state.Iterator, erro
 	return &iterator{db: b.db, it: it, order: o}, nil
 }
 
-// Apply implements [state.Base].
-func (b *base) Apply(w *state.Writes, h state.Header) error {
+// Apply implements [statestore.Base].
+func (b *base) Apply(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	return b.apply(w, h)
 }
 
-func (b *base) apply(w *state.Writes, h state.Header) error {
+func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	batch := b.db.p.NewBatchWithSize(int(w.Bytes()) + 16*w.Len() + 256)
 	defer batch.Close()
 	var key []byte
@@ -177,11 +177,11 @@ func (b *base) apply(w *state.Writes, h state.Header) error {
 	return nil
 }
 
-// Load implements [state.Base]. A big load becomes one table, header included, that
+// Load implements [statestore.Base]. A big load becomes one table, header included, that
 // is put into the tree as a whole.
-func (b *base) Load(w *state.Writes, h state.Header) error {
+func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	if w.Ranges() {
@@ -205,7 +205,7 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	return nil
 }
 
-func (b *base) writeTable(w *state.Writes, h state.Header) (err error) {
+func (b *base) writeTable(w *statestore.Writes, h statestore.Header) (err error) {
 	f, err := b.db.fs.Create(b.db.loadFile(b.number), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -233,19 +233,19 @@ func (b *base) writeTable(w *state.Writes, h state.Header) (err error) {
 	return nil
 }
 
-// Header implements [state.Base].
-func (b *base) Header() (state.Header, bool, error) {
+// Header implements [statestore.Base].
+func (b *base) Header() (statestore.Header, bool, error) {
 	if !b.db.gate.Enter() {
-		return state.Header{}, false, state.ErrClosed
+		return statestore.Header{}, false, statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
-	return folder.Header(b.get(nil, headerKey, nil))
+	return storedir.Header(b.get(nil, headerKey, nil))
 }
 
-// Flush implements [state.Base]. It makes all stores of the task durable.
+// Flush implements [statestore.Base]. It makes all stores of the task durable.
 func (b *base) Flush() error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	if err := b.db.flush(); err != nil {
@@ -254,13 +254,13 @@ func (b *base) Flush() error {
 	return nil
 }
 
-// Unflushed implements [state.Base].
+// Unflushed implements [statestore.Base].
 func (b *base) Unflushed() int64 { return b.unflushed.Load() }
 
-// Checkpoint implements [state.Base].
+// Checkpoint implements [statestore.Base].
 func (b *base) Checkpoint(dir string) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	if err := b.db.flush(); err != nil {
@@ -279,7 +279,7 @@ func (b *base) Checkpoint(dir string) error {
 type iterator struct {
 	db    *db
 	it    *pebble.Iterator // nil after Close
-	order state.Order
+	order statestore.Order
 	begun bool
 	value []byte
 	err   error
@@ -297,11 +297,11 @@ func (i *iterator) move() bool {
 	begun := i.begun
 	i.begun = true
 	switch {
-	case begun && i.order == state.Backward:
+	case begun && i.order == statestore.Backward:
 		return i.it.Prev()
 	case begun:
 		return i.it.Next()
-	case i.order == state.Backward:
+	case i.order == statestore.Backward:
 		return i.it.Last()
 	default:
 		return i.it.First()

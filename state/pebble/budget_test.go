@@ -5,11 +5,11 @@ package pebble
 import (
 	"testing"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 func TestABudgetSetsTheCacheUnlessOptionsDo(t *testing.T) {
-	budget := state.NewBudget(8 << 20)
+	budget := statestore.NewBudget(8 << 20)
 	tests := []struct {
 		name string
 		opts []Option
@@ -22,7 +22,7 @@ func TestABudgetSetsTheCacheUnlessOptionsDo(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			at := At(t.TempDir(), tt.opts...)
+			at := statestore.BackendOf(At(t.TempDir(), tt.opts...))
 			open := func() {
 				db, err := at.Open("task")
 				if err != nil {
@@ -35,7 +35,7 @@ func TestABudgetSetsTheCacheUnlessOptionsDo(t *testing.T) {
 			if tt.late {
 				open()
 			}
-			at.(state.Budgeted).UseBudget(budget, 4)
+			at.(statestore.Budgeted).UseBudget(budget, 4)
 			open()
 			if got := at.(*backend).blocks().MaxSize(); got != tt.want {
 				t.Errorf("the cache takes %d bytes, want %d", got, tt.want)

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // TestPowerFailure drops what was not synced, in any subset, at any moment: what
@@ -60,7 +60,7 @@ func writeStore(t *testing.T, rnd *rand.Rand, d *db, name string, flushed map[st
 		t.Fatal(err)
 	}
 	h.Position++
-	var w state.Writes
+	var w statestore.Writes
 	size := 5000
 	if rnd.IntN(8) == 0 {
 		size = ingestBytes

@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/folder"
-	"github.com/millrace/millrace/state/internal/gate"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/gate"
+	"github.com/millrace/millrace/internal/statestore/storedir"
 )
 
 // db is the DB of one task. Its keys:
@@ -55,7 +55,7 @@ func (d *db) readDirectory() error {
 	for ok := it.First(); ok; ok = it.Next() {
 		value, err := it.ValueAndErr()
 		if err == nil && len(value) != 4 {
-			err = fmt.Errorf("number of store %q: %w: %w", it.Key()[4:], state.ErrDamaged, state.ErrUnusable)
+			err = fmt.Errorf("number of store %q: %w: %w", it.Key()[4:], statestore.ErrDamaged, statestore.ErrUnusable)
 		}
 		if err != nil {
 			return errors.Join(classify(err), it.Close())
@@ -68,10 +68,10 @@ func (d *db) readDirectory() error {
 	return nil
 }
 
-// Base implements [state.DB].
-func (d *db) Base(name string) (state.Base, error) {
+// Base implements [statestore.DB].
+func (d *db) Base(name string) (statestore.Base, error) {
 	if !d.gate.Enter() {
-		return nil, fmt.Errorf("store %s: %w", name, state.ErrClosed)
+		return nil, fmt.Errorf("store %s: %w", name, statestore.ErrClosed)
 	}
 	defer d.gate.Leave()
 	if b := d.bases[name]; b != nil {
@@ -141,11 +141,11 @@ func (d *db) applied() map[*base]int64 {
 
 // markCheckpoint writes into the folder of a checkpoint whose files these are, as in that of the DB.
 func (d *db) markCheckpoint(dir string) error {
-	f, err := d.fs.Create(filepath.Join(dir, folder.KindFile), vfs.WriteCategoryUnspecified)
+	f, err := d.fs.Create(filepath.Join(dir, storedir.KindFile), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(folder.Kind(kind))
+	_, err = f.Write(storedir.Kind(kind))
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (d *db) flushEnd(info pebble.FlushInfo) {
 	}
 }
 
-// Close implements [state.DB].
+// Close implements [statestore.DB].
 func (d *db) Close() error {
 	if !d.gate.Close() {
 		return nil

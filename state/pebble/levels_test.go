@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/state"
 )
 
 // A loaded is a base whose loads are tables of 4 MiB that compress well.
@@ -48,11 +48,11 @@ func (l loaded) must(err error) {
 
 // load loads the rows of table n, whose keys lie between those of the others.
 func (l loaded) load(n int) {
-	var w state.Writes
+	var w statestore.Writes
 	for i := range loadedBytes >> 10 {
 		w.Put(fmt.Appendf(nil, "%05d %02d", i, n), bytes.Repeat([]byte{byte(n)}, 1<<10))
 	}
-	l.must(l.Load(&w, state.Header{}))
+	l.must(l.Load(&w, statestore.Header{}))
 }
 
 func TestTablesWaitForTheirCompaction(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 func check(t testing.TB, err error) {
@@ -35,7 +35,7 @@ func openIn(t *testing.T, fs vfs.FS) *db {
 	return d
 }
 
-func baseOf(t testing.TB, d state.DB, name string) state.Base {
+func baseOf(t testing.TB, d statestore.DB, name string) statestore.Base {
 	t.Helper()
 	b, err := d.Base(name)
 	check(t, err)
@@ -45,10 +45,10 @@ func baseOf(t testing.TB, d state.DB, name string) state.Base {
 // load loads a table that is ingested, with the store's name under "name".
 func load(t *testing.T, d *db, name string) {
 	t.Helper()
-	var w state.Writes
+	var w statestore.Writes
 	w.Put([]byte("fill"), make([]byte, ingestBytes))
 	w.Put([]byte("name"), []byte(name))
-	check(t, baseOf(t, d, name).Load(&w, state.Header{}))
+	check(t, baseOf(t, d, name).Load(&w, statestore.Header{}))
 }
 
 func TestANewDBBeginsInItsFormatAndWithoutTables(t *testing.T) {
@@ -112,7 +112,7 @@ func TestAfterAPowerFailureDuringTheFirstWritesNoStoreHasTheRowsOfAnother(t *tes
 func BenchmarkOpenNew(b *testing.B) {
 	for _, stores := range []int{1, 4} {
 		b.Run(fmt.Sprint("stores=", stores), func(b *testing.B) {
-			backend := At(b.TempDir())
+			backend := statestore.BackendOf(At(b.TempDir()))
 			defer func() { check(b, backend.Close()) }()
 			for task := 0; b.Loop(); task++ {
 				d, err := backend.Open(fmt.Sprint(task))

@@ -5,14 +5,14 @@ package pebble_test
 import (
 	"testing"
 
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/statetest"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/statetest"
 	"github.com/millrace/millrace/state/pebble"
 )
 
 var rig = statetest.Rig{
-	At: func(dir string) state.Backend {
-		return pebble.At(dir, pebble.BlockCache(4<<20), pebble.WriteBuffer(1<<20))
+	At: func(dir string) statestore.Backend {
+		return statestore.BackendOf(pebble.At(dir, pebble.BlockCache(4<<20), pebble.WriteBuffer(1<<20)))
 	},
 	Durable: true,
 }
@@ -32,5 +32,5 @@ func TestList(t *testing.T) { statetest.List(t, rig) }
 func BenchmarkRestore(b *testing.B) { statetest.BenchRestore(b, rig) }
 
 func BenchmarkCold(b *testing.B) {
-	statetest.BenchCold(b, func(dir string) state.Backend { return pebble.At(dir) })
+	statetest.BenchCold(b, func(dir string) statestore.Backend { return statestore.BackendOf(pebble.At(dir)) })
 }

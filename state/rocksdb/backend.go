@@ -21,8 +21,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/storedir"
 	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/folder"
 )
 
 const kind = "rocksdb"
@@ -82,9 +83,9 @@ func WriteBuffers(bytes int64) Option {
 	return option(func(l *limits) { l.writeBuffers, l.chosen = bytes, true })
 }
 
-// Budget sets both to what their parts of b have room for: blocks that come and go leave
+// budgetLimits sets both to what their parts of b have room for: blocks that come and go leave
 // holes in the C library's memory, which may take as much as the blocks.
-func Budget(b *state.Budget) Option {
+func budgetLimits(b *statestore.Budget) Option {
 	return option(func(l *limits) {
 		l.blockCache, l.writeBuffers, l.chosen = b.BlockCache()/2, b.WriteBuffers()/4*3, true
 	})
@@ -93,7 +94,7 @@ func Budget(b *state.Budget) Option {
 // At makes a backend whose DBs lie in folders below dir. Nothing is touched before
 // the first Open.
 func At(dir string, opts ...Option) state.Backend {
-	b := &backend{root: folder.At(dir, kind), limits: limits{blockCache: 64 << 20, writeBuffers: 128 << 20}}
+	b := &backend{root: storedir.At(dir, kind), limits: limits{blockCache: 64 << 20, writeBuffers: 128 << 20}}
 	for _, o := range opts {
 		o.apply(&b.limits)
 	}
@@ -101,7 +102,7 @@ func At(dir string, opts ...Option) state.Backend {
 }
 
 type backend struct {
-	root   *folder.Root
+	root   *storedir.Root
 	limits limits
 
 	mu     sync.Mutex
@@ -111,21 +112,21 @@ type backend struct {
 func (b *backend) String() string { return kind }
 func (b *backend) Dir() string    { return b.root.Dir() }
 
-// UseBudget implements [state.Budgeted].
-func (b *backend) UseBudget(to *state.Budget, dbs int) {
+// UseBudget implements [statestore.Budgeted].
+func (b *backend) UseBudget(to *statestore.Budget, dbs int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.shared == nil && !b.limits.chosen {
-		Budget(to).apply(&b.limits)
+		budgetLimits(to).apply(&b.limits)
 		b.limits.dbs = int64(dbs)
 	}
 }
 
-func (b *backend) Open(path string) (state.DB, error) { return b.OpenFor(path, nil) }
+func (b *backend) Open(path string) (statestore.DB, error) { return b.OpenFor(path, nil) }
 
-// OpenFor implements [state.Informed]. RocksDB writes and parses a file with all options at each open, and again for each family
+// OpenFor implements [statestore.Informed]. RocksDB writes and parses a file with all options at each open, and again for each family
 // that is created later.
-func (b *backend) OpenFor(path string, stores []string) (state.DB, error) {
+func (b *backend) OpenFor(path string, stores []string) (statestore.DB, error) {
 	if !Built {
 		return nil, fmt.Errorf("open rocksdb: %w", ErrNotBuilt)
 	}

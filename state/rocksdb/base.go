@@ -16,9 +16,9 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/storedir"
 	"github.com/millrace/millrace/internal/sys/vfs"
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/folder"
 )
 
 // base is the base of one store. In its family lie:
@@ -53,10 +53,10 @@ func appendKey(dst []byte, kind byte, key []byte) []byte {
 // keys holds buffers for the keys of readers.
 var keys = sync.Pool{New: func() any { return new([]byte) }}
 
-// AppendGet implements [state.Base].
+// AppendGet implements [statestore.Base].
 func (b *base) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	if !b.db.gate.Enter() {
-		return dst, false, state.ErrClosed
+		return dst, false, statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	return b.get(dst, dataKey, key)
@@ -78,7 +78,7 @@ func (b *base) get(dst []byte, kind byte, key []byte) ([]byte, bool, error) {
 	return dst, true, nil
 }
 
-// About implements [state.Counted].
+// About implements [statestore.Counted].
 func (b *base) About() int64 {
 	if !b.db.gate.Enter() {
 		return 0
@@ -88,10 +88,10 @@ func (b *base) About() int64 {
 	return int64(n)
 }
 
-// MultiGet implements [state.Base].
+// MultiGet implements [statestore.Base].
 func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	sorted := slices.IsSortedFunc(keys, bytes.Compare)
@@ -107,17 +107,17 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	return nil
 }
 
-// Apply implements [state.Base].
-func (b *base) Apply(w *state.Writes, h state.Header) error {
+// Apply implements [statestore.Base].
+func (b *base) Apply(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	defer b.spare.writing()()
 	return b.apply(w, h)
 }
 
-func (b *base) apply(w *state.Writes, h state.Header) error {
+func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	list := newBatch(b.family.ID())
 	for c := range w.All() {
 		switch {
@@ -147,11 +147,11 @@ func (b *base) apply(w *state.Writes, h state.Header) error {
 	return b.flush()
 }
 
-// Load implements [state.Base]. A big load becomes one table, header included, that
+// Load implements [statestore.Base]. A big load becomes one table, header included, that
 // is put into the tree as a whole and durable at once, unless compaction is behind.
-func (b *base) Load(w *state.Writes, h state.Header) error {
+func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	defer b.spare.writing()()
@@ -171,19 +171,19 @@ func (b *base) Load(w *state.Writes, h state.Header) error {
 	return nil
 }
 
-// Header implements [state.Base].
-func (b *base) Header() (state.Header, bool, error) {
+// Header implements [statestore.Base].
+func (b *base) Header() (statestore.Header, bool, error) {
 	if !b.db.gate.Enter() {
-		return state.Header{}, false, state.ErrClosed
+		return statestore.Header{}, false, statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
-	return folder.Header(b.get(nil, headerKey, nil))
+	return storedir.Header(b.get(nil, headerKey, nil))
 }
 
-// Flush implements [state.Base].
+// Flush implements [statestore.Base].
 func (b *base) Flush() error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	defer b.spare.writing()() // a cursor would keep the write buffer
@@ -200,13 +200,13 @@ func (b *base) flush() error {
 	return nil
 }
 
-// Unflushed implements [state.Base].
+// Unflushed implements [statestore.Base].
 func (b *base) Unflushed() int64 { return b.unflushed.Load() }
 
-// Checkpoint implements [state.Base].
+// Checkpoint implements [statestore.Base].
 func (b *base) Checkpoint(dir string) error {
 	if !b.db.gate.Enter() {
-		return state.ErrClosed
+		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
 	c, err := b.db.r.NewCheckpoint()
@@ -225,11 +225,11 @@ func (b *base) Checkpoint(dir string) error {
 
 // markCheckpoint writes into the folder of a checkpoint whose files these are, as in that of the DB.
 func markCheckpoint(dir string) error {
-	f, err := os.Create(filepath.Join(dir, folder.KindFile))
+	f, err := os.Create(filepath.Join(dir, storedir.KindFile))
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(folder.Kind(kind))
+	_, err = f.Write(storedir.Kind(kind))
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/linxGnu/grocksdb"
+
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 func TestABatchIsAsTheLibraryMakesIt(t *testing.T) {
-	backend := At(t.TempDir())
+	backend := statestore.BackendOf(At(t.TempDir()))
 	t.Cleanup(func() {
 		if err := backend.Close(); err != nil {
 			t.Error(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 func TestTablesWaitLongerForCompactionUntilTheBaseIsScanned(t *testing.T) {
@@ -21,7 +21,7 @@ func TestTablesWaitLongerForCompactionUntilTheBaseIsScanned(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	backend := At(t.TempDir())
+	backend := statestore.BackendOf(At(t.TempDir()))
 	defer backend.Close()
 	d, err := backend.Open("x")
 	must(err)
@@ -29,7 +29,7 @@ func TestTablesWaitLongerForCompactionUntilTheBaseIsScanned(t *testing.T) {
 	must(err)
 	b, wait := made.(*base), grocksdb.NewWaitForCompactOptions()
 	defer wait.Destroy()
-	var w state.Writes
+	var w statestore.Writes
 	for i := range 600 {
 		w.Put(fmt.Appendf(nil, "%03d", i), make([]byte, 1024))
 	}
@@ -37,11 +37,11 @@ func TestTablesWaitLongerForCompactionUntilTheBaseIsScanned(t *testing.T) {
 		var waiting []int
 		for range 2 * patientTables {
 			for range c.scans {
-				it, err := b.Iterate(nil, nil, state.Forward)
+				it, err := b.Iterate(nil, nil, statestore.Forward)
 				must(err)
 				must(it.Close())
 			}
-			must(b.Load(&w, state.Header{}))
+			must(b.Load(&w, statestore.Header{}))
 			must(b.db.r.WaitForCompact(wait))
 			waiting = append(waiting, b.newTables())
 		}

@@ -15,11 +15,11 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // scan returns up to so many keys, and the cursor that has read them.
-func (l *loaded) scan(lower, upper []byte, o state.Order, most int) (keys []string, c *cursor) {
+func (l *loaded) scan(lower, upper []byte, o statestore.Order, most int) (keys []string, c *cursor) {
 	it, err := l.Iterate(lower, upper, o)
 	l.must(err)
 	c = it.(*iterator).c
@@ -37,15 +37,15 @@ func TestScansShareACursorAndKeepTheirOwnBounds(t *testing.T) {
 	for position := range int64(6) { // tables in two levels, the write buffer, and ranges that are removed
 		l.load(position)
 		from, to := []byte{0x7f, byte(position)}, []byte{0x7f, byte(position + 1)}
-		var w state.Writes
+		var w statestore.Writes
 		w.DeleteRange(from, to)
-		l.must(l.Apply(&w, state.Header{}))
+		l.must(l.Apply(&w, statestore.Header{}))
 		maps.DeleteFunc(l.rows, func(key string, v []byte) bool { return v == nil || key >= string(from) && key < string(to) })
 		all := slices.Sorted(maps.Keys(l.rows))
 		for range 1000 {
 			first := l.rnd.IntN(len(all))
 			last := min(first+l.rnd.IntN(1<<l.rnd.IntN(8)), len(all)-1)
-			lower, upper, o := []byte(all[first]), []byte(all[last]), state.Order(l.rnd.IntN(2) == 0)
+			lower, upper, o := []byte(all[first]), []byte(all[last]), statestore.Order(l.rnd.IntN(2) == 0)
 			switch l.rnd.IntN(100) {
 			case 0:
 				first, lower = 0, nil
@@ -53,7 +53,7 @@ func TestScansShareACursorAndKeepTheirOwnBounds(t *testing.T) {
 				last, upper = len(all), nil
 			}
 			want := slices.Clone(all[first:last])
-			if o == state.Backward {
+			if o == statestore.Backward {
 				slices.Reverse(want)
 			}
 			most := 1 << l.rnd.IntN(9)
@@ -75,9 +75,9 @@ func TestScansNeverSeeLessThanAnEarlierRead(t *testing.T) {
 	var ended atomic.Bool
 	var readers sync.WaitGroup
 	write := func(n uint64) {
-		var w state.Writes
+		var w statestore.Writes
 		w.Put([]byte("n"), binary.BigEndian.AppendUint64(nil, n))
-		l.must(l.Apply(&w, state.Header{}))
+		l.must(l.Apply(&w, statestore.Header{}))
 		seen.Store(n)
 	}
 	write(0)
@@ -88,7 +88,7 @@ func TestScansNeverSeeLessThanAnEarlierRead(t *testing.T) {
 				if v, _, err := l.AppendGet(nil, []byte("n")); err == nil {
 					least = max(least, binary.BigEndian.Uint64(v))
 				}
-				it, err := l.Iterate(nil, nil, state.Forward)
+				it, err := l.Iterate(nil, nil, statestore.Forward)
 				if err != nil {
 					t.Error(err)
 					return
@@ -114,7 +114,7 @@ func TestAnIdleCursorGivesUpTablesThatWereCompacted(t *testing.T) {
 	l.load(2)
 	before, err := filepath.Glob(filepath.Join(l.db.dir, "*.sst"))
 	l.must(err)
-	l.scan(nil, nil, state.Forward, 1)
+	l.scan(nil, nil, statestore.Forward, 1)
 	l.db.r.CompactRangeCF(l.family, grocksdb.Range{})
 	l.endSpare()
 	after, err := filepath.Glob(filepath.Join(l.db.dir, "*.sst"))

@@ -16,8 +16,8 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/gate"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/gate"
 )
 
 const built = true
@@ -175,7 +175,7 @@ type db struct {
 }
 
 // openDB opens the DB in dir with all its families, and creates those of stores that are missing.
-func openDB(dir string, stores []string, s *shared, left func()) (state.DB, error) {
+func openDB(dir string, stores []string, s *shared, left func()) (statestore.DB, error) {
 	d := &db{dir: dir, shared: s, families: map[string]*grocksdb.ColumnFamilyHandle{}, bases: map[string]*base{}, left: left}
 	exists, tables, err := d.survey()
 	if err != nil {
@@ -219,7 +219,7 @@ func openDB(dir string, stores []string, s *shared, left func()) (state.DB, erro
 func classify(err error) error {
 	text := err.Error()
 	if strings.Contains(text, "Corruption: ") || strings.Contains(text, "No such file or directory") {
-		return fmt.Errorf("%w: %w", state.ErrUnusable, err)
+		return fmt.Errorf("%w: %w", statestore.ErrUnusable, err)
 	}
 	return err
 }
@@ -245,10 +245,10 @@ func (d *db) survey() (exists bool, tables int, err error) {
 	return exists, tables, err
 }
 
-// Base implements [state.DB].
-func (d *db) Base(name string) (state.Base, error) {
+// Base implements [statestore.DB].
+func (d *db) Base(name string) (statestore.Base, error) {
 	if !d.gate.Enter() {
-		return nil, fmt.Errorf("store %s: %w", name, state.ErrClosed)
+		return nil, fmt.Errorf("store %s: %w", name, statestore.ErrClosed)
 	}
 	defer d.gate.Leave()
 	if b := d.bases[name]; b != nil {
@@ -267,7 +267,7 @@ func (d *db) Base(name string) (state.Base, error) {
 	return b, nil
 }
 
-// Close implements [state.DB].
+// Close implements [statestore.DB].
 func (d *db) Close() error {
 	if !d.gate.Close() {
 		return nil

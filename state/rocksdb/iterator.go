@@ -7,13 +7,13 @@ package rocksdb
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
-// Iterate implements [state.Base].
-func (b *base) Iterate(lower, upper []byte, o state.Order) (state.Iterator, error) {
+// Iterate implements [statestore.Base].
+func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if !b.db.gate.Enter() {
-		return nil, state.ErrClosed
+		return nil, statestore.ErrClosed
 	}
 	b.scans.Add(1)
 	return &iterator{base: b, c: b.cursorFor(lower, upper), order: o}, nil
@@ -23,7 +23,7 @@ func (b *base) Iterate(lower, upper []byte, o state.Order) (state.Iterator, erro
 type iterator struct {
 	base         *base
 	c            *cursor // nil after Close
-	order        state.Order
+	order        statestore.Order
 	begun, valid bool
 	key, value   []byte
 }
@@ -32,7 +32,7 @@ func (i *iterator) Next() bool {
 	if i.c == nil || i.begun && !i.valid {
 		return false
 	}
-	i.key, i.value, i.valid = i.c.native.step(i.begun, i.order == state.Backward)
+	i.key, i.value, i.valid = i.c.native.step(i.begun, i.order == statestore.Backward)
 	i.begun = true
 	return i.valid
 }

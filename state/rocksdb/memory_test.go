@@ -8,18 +8,18 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // What many stores take from their first write on is a small part of the write buffers,
 // which are to hold writes; and buffers and blocks together keep to their sum.
 func TestManyStoresShareTheMemory(t *testing.T) {
 	const dbs = 16
-	budget := state.NewBudget(32 << 20)
-	at := At(t.TempDir())
-	at.(state.Budgeted).UseBudget(budget, dbs)
-	var all []state.DB
-	var bases []state.Base
+	budget := statestore.NewBudget(32 << 20)
+	at := statestore.BackendOf(At(t.TempDir()))
+	at.(statestore.Budgeted).UseBudget(budget, dbs)
+	var all []statestore.DB
+	var bases []statestore.Base
 	for i := range dbs {
 		db, err := at.Open(fmt.Sprint("task", i))
 		if err != nil {
@@ -31,14 +31,14 @@ func TestManyStoresShareTheMemory(t *testing.T) {
 		}
 		all, bases = append(all, db), append(bases, base)
 	}
-	var w state.Writes
+	var w statestore.Writes
 	put := func(round int, bytes int) {
 		for _, b := range bases {
 			w.Reset()
 			for i := range bytes / 1024 {
 				w.Put(fmt.Appendf(nil, "%d-%d", round, i), make([]byte, 1024))
 			}
-			if err := b.Apply(&w, state.Header{}); err != nil {
+			if err := b.Apply(&w, statestore.Header{}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -7,11 +7,11 @@ package rocksdb
 import (
 	"testing"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 func (l *loaded) readAll() {
-	it, err := l.Iterate(nil, nil, state.Forward)
+	it, err := l.Iterate(nil, nil, statestore.Forward)
 	l.must(err)
 	for it.Next() {
 		_, _ = it.Key(), it.Value()

@@ -12,18 +12,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // An openScene has one DB, which is closed and opened again.
 type openScene struct {
 	*testing.T
-	backend state.Informed
-	db      state.DB
+	backend statestore.Informed
+	db      statestore.DB
 }
 
 func newOpenScene(t *testing.T, dir string) *openScene {
-	s := &openScene{T: t, backend: rig.At(dir).(state.Informed)}
+	s := &openScene{T: t, backend: rig.At(dir).(statestore.Informed)}
 	t.Cleanup(func() { s.check(s.backend.Close()) })
 	return s
 }
@@ -45,7 +45,7 @@ func (s *openScene) open(stores ...string) {
 	s.check(err)
 }
 
-func (s *openScene) base(store string) state.Base {
+func (s *openScene) base(store string) statestore.Base {
 	s.Helper()
 	b, err := s.db.Base(store)
 	s.check(err)
@@ -56,9 +56,9 @@ func (s *openScene) base(store string) state.Base {
 func (s *openScene) write(stores ...string) {
 	s.Helper()
 	for _, store := range stores {
-		var w state.Writes
+		var w statestore.Writes
 		w.Put([]byte("k"), []byte(store))
-		s.check(s.base(store).Apply(&w, state.Header{}))
+		s.check(s.base(store).Apply(&w, statestore.Header{}))
 	}
 }
 

@@ -7,14 +7,14 @@ package rocksdb_test
 import (
 	"testing"
 
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/state/internal/statetest"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/statetest"
 	"github.com/millrace/millrace/state/rocksdb"
 )
 
 var rig = statetest.Rig{
-	At: func(dir string) state.Backend {
-		return rocksdb.At(dir, rocksdb.BlockCache(4<<20), rocksdb.WriteBuffers(4<<20))
+	At: func(dir string) statestore.Backend {
+		return statestore.BackendOf(rocksdb.At(dir, rocksdb.BlockCache(4<<20), rocksdb.WriteBuffers(4<<20)))
 	},
 	Durable: true,
 }
@@ -34,5 +34,5 @@ func TestList(t *testing.T) { statetest.List(t, rig) }
 func BenchmarkRestore(b *testing.B) { statetest.BenchRestore(b, rig) }
 
 func BenchmarkCold(b *testing.B) {
-	statetest.BenchCold(b, func(dir string) state.Backend { return rocksdb.At(dir) })
+	statetest.BenchCold(b, func(dir string) statestore.Backend { return statestore.BackendOf(rocksdb.At(dir)) })
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // plainFirstBytes is the size up to which the first table of a base is a plain one too.
@@ -22,7 +22,7 @@ const plainFirstBytes = 16 << 20
 // The first table of a base goes to the last level, and may stay there for long. Later ones go to level 0, which every lookup
 // passes, and are soon compacted. The cache never drops filter and index of a table there that is no larger than a memtable.
 // So such a table is a plain one: not compressed, with both in one piece, which is faster to write and to search.
-func (b *base) writeTable(w *state.Writes, h state.Header) error {
+func (b *base) writeTable(w *statestore.Writes, h statestore.Header) error {
 	opts := b.db.shared.opts
 	if w.Bytes() <= b.db.shared.memtable && (w.Bytes() <= plainFirstBytes || b.About() > 0) {
 		opts = b.db.shared.plain

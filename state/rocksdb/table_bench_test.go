@@ -11,7 +11,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 func BenchmarkLargeTable(b *testing.B) {
@@ -32,13 +32,13 @@ func BenchmarkLargeTable(b *testing.B) {
 		}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			var w state.Writes
+			var w statestore.Writes
 			for w.Bytes() <= plainFirstBytes {
 				w.Put(fmt.Appendf(nil, "k%08d", 4*w.Len()), c.value(binary.BigEndian.AppendUint64(nil, 1<<40+rnd.Uint64N(1e6))))
 			}
 			l := newLoaded(b)
 			for b.Loop() {
-				l.must(l.writeTable(&w, state.Header{}))
+				l.must(l.writeTable(&w, statestore.Header{}))
 			}
 			file, err := os.Stat(l.db.loadFile(l.family.ID()))
 			l.must(err)

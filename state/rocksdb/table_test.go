@@ -18,8 +18,8 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/state"
 )
 
 // A loaded is a base that gets tables, beside its model.
@@ -27,12 +27,12 @@ type loaded struct {
 	*base
 	t       testing.TB
 	rnd     *rand.Rand
-	backend state.Backend
+	backend statestore.Backend
 	rows    map[string][]byte // nil: removed
 }
 
 func newLoaded(t testing.TB) *loaded {
-	l := &loaded{t: t, rnd: rand.New(rand.NewPCG(1, 2)), backend: At(t.TempDir()), rows: map[string][]byte{}}
+	l := &loaded{t: t, rnd: rand.New(rand.NewPCG(1, 2)), backend: statestore.BackendOf(At(t.TempDir())), rows: map[string][]byte{}}
 	t.Cleanup(func() { l.must(l.backend.Close()) })
 	l.open()
 	return l
@@ -97,7 +97,7 @@ func (l *loaded) loadMany() {
 }
 
 func (l *loaded) loadRows(changes map[string][]byte, position int64) {
-	var w state.Writes
+	var w statestore.Writes
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		if changes[key] == nil {
 			w.Delete([]byte(key))
@@ -105,7 +105,7 @@ func (l *loaded) loadRows(changes map[string][]byte, position int64) {
 			w.Put([]byte(key), changes[key])
 		}
 	}
-	l.must(l.Load(&w, state.Header{Position: position}))
+	l.must(l.Load(&w, statestore.Header{Position: position}))
 	maps.Copy(l.rows, changes)
 }
 
@@ -138,7 +138,7 @@ func (l *loaded) check(position int64) {
 		l.must(err)
 		found(key, value, ok)
 	}
-	for _, order := range []state.Order{state.Forward, state.Backward} {
+	for _, order := range []statestore.Order{statestore.Forward, statestore.Backward} {
 		it, err := l.Iterate(nil, nil, order)
 		l.must(err)
 		var got [][]byte
@@ -217,11 +217,11 @@ func TestDamageInATableIsFound(t *testing.T) {
 		table[len(table)/2] ^= 1
 		l.must(os.WriteFile(files[0], table, 0o644))
 		l.open()
-		it, err := l.Iterate(nil, nil, state.Forward)
+		it, err := l.Iterate(nil, nil, statestore.Forward)
 		l.must(err)
 		for it.Next() {
 		}
-		if err := it.Close(); !errors.Is(err, state.ErrUnusable) {
+		if err := it.Close(); !errors.Is(err, statestore.ErrUnusable) {
 			t.Errorf("the scan has ended with %v", err)
 		}
 		keys := l.keys()
@@ -230,7 +230,7 @@ func TestDamageInATableIsFound(t *testing.T) {
 				t.Errorf("key %x has a wrong value", keys[i])
 			}
 		})
-		if !errors.Is(err, state.ErrUnusable) {
+		if !errors.Is(err, statestore.ErrUnusable) {
 			t.Errorf("the lookups have ended with %v", err)
 		}
 	})

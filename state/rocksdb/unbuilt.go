@@ -4,7 +4,7 @@
 
 package rocksdb
 
-import "github.com/millrace/millrace/state"
+import "github.com/millrace/millrace/internal/statestore"
 
 const built = false
 
@@ -14,4 +14,4 @@ func newShared(limits) *shared { return &shared{} }
 
 func (*shared) destroy() {}
 
-func openDB(string, []string, *shared, func()) (state.DB, error) { return nil, ErrNotBuilt }
+func openDB(string, []string, *shared, func()) (statestore.DB, error) { return nil, ErrNotBuilt }

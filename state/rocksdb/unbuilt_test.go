@@ -10,12 +10,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/state/rocksdb"
 )
 
 func TestWithoutTheTag(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
-	b := rocksdb.At(dir)
+	b := statestore.BackendOf(rocksdb.At(dir))
 	if b.String() != "rocksdb" || b.Dir() != dir || rocksdb.Built {
 		t.Errorf("String, Dir, Built = %q, %q, %v", b, b.Dir(), rocksdb.Built)
 	}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package avrocodec
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/avro"
+
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+)
+
+// A time.Time without a tag has no unit of its own. In a derived schema it takes the unit that the other schema has
+// there: that of a writer, or of the subject. Where there is none, it takes microseconds.
+
+const (
+	millis = "timestamp-millis"
+	micros = "timestamp-micros"
+)
+
+// A timePlace is a field of a record that holds times. The zero one is the value itself.
+type timePlace struct{ record, field string }
+
+// eachTime visits the timestamps of a schema, each with all names of its place.
+func eachTime(root *avro.SchemaNode, visit func(places []timePlace, n *avro.SchemaNode)) {
+	var below func(n *avro.SchemaNode, places []timePlace)
+	below = func(n *avro.SchemaNode, places []timePlace) {
+		if strings.HasPrefix(unit(n), "timestamp-") {
+			visit(places, n)
+		}
+		if e := element(n); e != nil {
+			below(e, places)
+		}
+		for i := range n.Branches {
+			below(&n.Branches[i], places)
+		}
+		for i, f := range n.Fields {
+			var places []timePlace
+			for _, record := range slices.Concat([]string{n.Name}, n.Aliases) {
+				for _, field := range slices.Concat([]string{f.Name}, f.Aliases) {
+					places = append(places, timePlace{schemaclient.ShortName(record), field})
+				}
+			}
+			below(&n.Fields[i].Type, places)
+		}
+	}
+	below(root, []timePlace{{}})
+}
+
+// openTimes returns the places of a derived schema whose unit no tag gives. The library derives milliseconds for them.
+func openTimes(root *avro.SchemaNode, tagged map[timePlace]bool) (open []timePlace) {
+	eachTime(root, func(places []timePlace, n *avro.SchemaNode) {
+		if n.LogicalType == millis && !tagged[places[0]] {
+			open = append(open, places[0])
+		}
+	})
+	return open
+}
+
+// withUnitsOf returns own with the units of other, which may be nil, in its open places.
+func withUnitsOf(own *avro.Schema, open []timePlace, other *avro.Schema) (*avro.Schema, error) {
+	if len(open) == 0 {
+		return own, nil
+	}
+	units := map[timePlace]string{}
+	if other != nil {
+		eachTime(other.Root(), func(places []timePlace, n *avro.SchemaNode) { units[places[0]] = unit(n) })
+	}
+	root := own.Root()
+	eachTime(root, func(places []timePlace, n *avro.SchemaNode) {
+		if !slices.Contains(open, places[0]) {
+			return
+		}
+		n.LogicalType = micros
+		if i := slices.IndexFunc(places, func(p timePlace) bool { return units[p] != "" }); i >= 0 {
+			n.LogicalType = units[places[i]]
+		}
+	})
+	return root.Schema()
+}
+
+// like implements [schemaclient.Format.Like].
+func (c *codec[T]) like(doc *schemaclient.Doc) (*schemaclient.Doc, error) {
+	var other *avro.Schema
+	if doc != nil {
+		other, _ = parse(doc) // one of another format gives no units
+	}
+	own, err := withUnitsOf(c.own, c.open, other)
+	if err != nil {
+		return nil, err
+	}
+	return &schemaclient.Doc{Text: own.String()}, nil
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonschemacodec
+
+import (
+	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+)
+
+// FromRows returns a function that validates JSON, or other text as a string, and appends it.
+func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
+	s, err := compile(doc)
+	return func(dst, data []byte) ([]byte, error) {
+		text := jsondoc.Of(data)
+		return append(dst, text...), validate(s, text)
+	}, err
+}

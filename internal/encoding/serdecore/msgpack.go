@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serdecore
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"sync"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/millrace/millrace/internal/encoding/serdecore/quickpack"
+)
+
+// packed returns the MessagePack serde of t.
+func packed(t Type, key bool) (Untyped, error) {
+	p, err := newPacker(t.Reflect(), key)
+	if err != nil {
+		return Untyped{}, err
+	}
+	s := codec{append: p.append, decode: p.decode, keeps: p.shape.methods}.serde(t, p.name) // a method may keep the address of a field
+	if key {
+		return s, nil
+	}
+	return s.Noted(packFormat), nil
+}
+
+func (p *packer) decode(at any, src []byte) error {
+	switch {
+	case src == nil && p.pointer:
+		return nil
+	case src == nil:
+		return fmt.Errorf("%s: %w", p.name, ErrNull)
+	}
+	err := p.read(src, at)
+	if err == nil && p.key {
+		err = p.canonical(src, at)
+	}
+	if err == nil && p.pointer && reflect.ValueOf(at).Elem().IsNil() {
+		err = fmt.Errorf("%s: a MessagePack nil, want a struct", p.name)
+	}
+	return err
+}
+
+// A packer encodes and decodes one type by MessagePack. It guards the library,
+// which takes the lengths that it reads at their word and panics on some input.
+type packer struct {
+	name    string
+	key     bool
+	pointer bool // the type is one, and nil is its null
+	shape   shape
+	plan    func() *quickpack.Plan
+}
+
+func newPacker(t reflect.Type, key bool) (*packer, error) {
+	if t.Kind() == reflect.Pointer && t.Elem().Kind() != reflect.Struct {
+		return nil, none(t, "a value that can be absent is an opt.V[%v]", t.Elem())
+	}
+	sh, err := shapeOf(t, key)
+	if err != nil {
+		return nil, err
+	}
+	p := &packer{name: "msgpack(" + pointee(t).String() + ")", key: key, pointer: t.Kind() == reflect.Pointer, shape: sh}
+	if key {
+		// Without names in the bytes, the names and types are the encoding.
+		p.name = "msgpack-key(" + sh.layout + ")"
+	}
+	if err := p.try(t); err != nil {
+		return nil, err
+	}
+	p.plan = sync.OnceValue(func() *quickpack.Plan { return p.makePlan(t) })
+	return p, nil
+}
+
+// try encodes and decodes a zero value, to meet here what the library does not
+// like about a type.
+func (p *packer) try(t reflect.Type) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = none(t, "%v", r)
+		}
+	}()
+	t = pointee(t)
+	b, err := p.appendAny(nil, reflect.New(t))
+	if err == nil {
+		err = p.readWhole(b, reflect.New(t).Interface())
+	}
+	if err != nil {
+		return none(t, "%v", err)
+	}
+	return nil
+}
+
+// encoders holds encoders, for appendAny and for canonical.
+var encoders = sync.Pool{New: func() any {
+	e := &encoder{}
+	e.enc = msgpack.NewEncoder(&e.out)
+	return e
+}}
+
+type encoder struct {
+	enc     *msgpack.Encoder
+	out     output
+	scratch []byte // for canonical
+}
+
+// maxKept is the longest input, in bytes, after which a decoder or a scratch
+// buffer is used again: both have grown to the size of what they held.
+const maxKept = 64 << 10
+
+// output is what an encoder writes to.
+type output struct{ b []byte }
+
+func (o *output) Write(p []byte) (int, error) {
+	o.b = append(o.b, p...)
+	return len(p), nil
+}
+
+func (o *output) WriteByte(c byte) error {
+	o.b = append(o.b, c)
+	return nil
+}
+
+// appendAny appends v by the library.
+func (p *packer) appendAny(dst []byte, v reflect.Value) ([]byte, error) {
+	e := encoders.Get().(*encoder)
+	e.out.b = dst
+	b, err := p.encode(e, v)
+	if err != nil {
+		return dst, err // an encoder that has met an error is not used again
+	}
+	e.out.b = nil
+	encoders.Put(e)
+	return b, nil
+}
+
+// encode appends v to the buffer of e, which it returns.
+func (p *packer) encode(e *encoder, v reflect.Value) ([]byte, error) {
+	start := len(e.out.b)
+	e.enc.Reset(&e.out)
+	e.enc.UseCompactInts(true)
+	e.enc.UseArrayEncodedStructs(p.key)
+	e.enc.SetSortMapKeys(true)
+	if err := e.enc.EncodeValue(v); err != nil {
+		return nil, fmt.Errorf("%s: %w", p.name, err)
+	}
+	if p.shape.recursive {
+		if _, err := skip(e.out.b[start:]); err != nil {
+			return nil, fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	if p.shape.unsorted {
+		if _, err := sortMaps(e.out.b[start:]); err != nil {
+			return nil, fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	return e.out.b, nil
+}
+
+// decoders holds decoders with their input.
+var decoders = sync.Pool{New: func() any {
+	return &decoder{dec: msgpack.NewDecoder(&input{})}
+}}
+
+type decoder struct {
+	dec *msgpack.Decoder
+	in  input
+}
+
+// readWhole reads all of src into what v points to, by the library.
+func (p *packer) readWhole(src []byte, v any) error {
+	n, err := skip(src)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.name, err)
+	}
+	if n != len(src) {
+		hint := ""
+		if src[0] == '{' || src[0] == '[' {
+			hint = ": it looks like JSON, which topic.JSON reads"
+		}
+		return fmt.Errorf("%s: %d bytes after the value%s", p.name, len(src)-n, hint)
+	}
+	return p.run(src, func(d *msgpack.Decoder) error { return d.Decode(v) })
+}
+
+// checkRanges returns an error if t has no room for an integer in src, which the library has read.
+func (p *packer) checkRanges(src []byte, t reflect.Type) error {
+	if _, err := rangesOf(t).check(src); err != nil {
+		return fmt.Errorf("%s: %w", p.name, err)
+	}
+	return nil
+}
+
+// readAny reads the value at the start of src into v by the library, and returns the rest.
+func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
+	n, err := skip(src)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.run(src[:n], func(d *msgpack.Decoder) error { return d.DecodeValue(v) }); err != nil {
+		return nil, err
+	}
+	return src[n:], p.checkRanges(src[:n], v.Type())
+}
+
+// run calls read with a decoder of src, which has passed skip. The library panics on some input, such as a nil in the
+// place of a time; so may the methods of a type that are called with it.
+func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%s: the decoder panicked: %v", p.name, r)
+		}
+	}()
+	d := decoders.Get().(*decoder)
+	d.in = input{src: src, guard: p.shape.maps}
+	d.dec.Reset(&d.in)
+	if err := read(d.dec); err != nil {
+		return fmt.Errorf("%s: %w", p.name, err) // d may be anywhere: it is not used again
+	}
+	d.in = input{}
+	if len(src) <= maxKept {
+		decoders.Put(d)
+	}
+	return nil
+}
+
+// canonical returns an error if src is not how v is written here: numbers may
+// have more bytes than they need, and structs may be maps. As a key it would be
+// another than its equal.
+func (p *packer) canonical(src []byte, v any) error {
+	e := encoders.Get().(*encoder)
+	b, err := p.append(e.scratch[:0], v)
+	if err != nil {
+		return err
+	}
+	same := bytes.Equal(b, src)
+	if cap(b) <= maxKept {
+		e.scratch = b
+	}
+	encoders.Put(e)
+	if !same {
+		return fmt.Errorf("%s: not the canonical encoding of the key", p.name)
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serdecore
+
+import (
+	"bytes"
+	"reflect"
+	"runtime"
+	"strings"
+
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+// registered reports whether a program may have given the library its own functions for t. The library does not tell.
+// But such a function is on the stack when the first byte is written or read. Later bytes may be those of fields.
+func registered(t reflect.Type) (foreign bool) {
+	var out, in spy
+	defer func() {
+		_ = recover() // a field's methods need not work on a zero value
+		foreign = !out.byLibrary || !in.byLibrary
+	}()
+	v := reflect.New(t).Elem()
+	if msgpack.NewEncoder(&out).EncodeValue(v) == nil {
+		in.Buffer = out.Buffer
+		_ = msgpack.NewDecoder(&in).DecodeValue(v)
+	}
+	return
+}
+
+// A spy is a buffer that notes whether only the library lies between its first call and [registered].
+type spy struct {
+	bytes.Buffer
+	called, byLibrary bool
+}
+
+func (s *spy) WriteByte(c byte) error      { s.look(); return s.Buffer.WriteByte(c) }
+func (s *spy) Write(p []byte) (int, error) { s.look(); return s.Buffer.Write(p) }
+func (s *spy) ReadByte() (byte, error)     { s.look(); return s.Buffer.ReadByte() }
+
+func (s *spy) look() {
+	if s.called {
+		return
+	}
+	const ownFrames = 3 // Callers, look and the method
+	library, end := reflect.TypeFor[msgpack.Encoder]().PkgPath()+".", reflect.TypeFor[spy]().PkgPath()+".registered"
+	stack := make([]uintptr, 32)
+	frames := runtime.CallersFrames(stack[:runtime.Callers(ownFrames, stack)])
+	f, _ := frames.Next()
+	for strings.HasPrefix(f.Function, library) {
+		f, _ = frames.Next()
+	}
+	s.called, s.byLibrary = true, f.Function == end
+}

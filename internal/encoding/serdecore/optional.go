@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serdecore
+
+import (
+	"fmt"
+	"reflect"
+)
+
+// An optional stands for the serde of an opt.V of a type.
+type optional struct{ of Type }
+
+// OptionalOf returns what an opt.V of a type provides in place of a Serde.
+func OptionalOf(t Type) any { return optional{t} }
+
+// find returns the serde of t, which is the opt.V.
+func (o optional) find(t Type, key bool) (Untyped, error) {
+	inner, err := Find(o.of, key)
+	if err == nil && inner.Nullable() {
+		err = fmt.Errorf("%w for %v: %s has a null of its own", ErrNone, t.Reflect(), inner.Name)
+	}
+	if err != nil {
+		return Untyped{}, fmt.Errorf("serde: %v: %w", t.Reflect(), err)
+	}
+	return inner.Optional(t), nil
+}
+
+// Optional is opt.Serde. t is the opt.V of the type of u.
+func (u Untyped) Optional(t Type) Untyped {
+	return u.Wrap(func(inner Untyped) Untyped {
+		if !inner.Valid() || inner.Nullable() {
+			return Untyped{Type: t}
+		}
+		s := codec{
+			append: func(dst []byte, p any) ([]byte, error) { return inner.Append(dst, present(p)) },
+			decode: func(p any, src []byte) error {
+				if src == nil {
+					return nil
+				}
+				return inner.Decode(present(p), src)
+			},
+		}.serde(t, inner.Name)
+		s.Err = inner.Err
+		return s
+	})
+}
+
+// present returns the pointer to the Value of the opt.V that p points to, which it marks as present.
+func present(p any) any {
+	v := reflect.ValueOf(p).Elem()
+	v.Field(1).SetBool(true)
+	return v.Field(0).Addr().Interface()
+}

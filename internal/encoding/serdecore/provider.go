@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package serdecore
+
+import (
+	"fmt"
+	"reflect"
+)
+
+// provider and keyProvider are serde.Provider and serde.KeyProvider.
+type (
+	provider    interface{ Serde() (any, error) }
+	keyProvider interface{ KeySerde() (any, error) }
+)
+
+// provided returns what the method of a type that brings its serde along returns. ok is false if it has no such method.
+func provided(t reflect.Type, key bool) (got any, ok bool, err error) {
+	zero := receiver(t)
+	values, ofValues := zero.(provider)
+	keys, ofKeys := zero.(keyProvider)
+	switch {
+	case key && ofKeys:
+		got, err = keys.KeySerde()
+	case key && ofValues:
+		return nil, false, none(t, "it has a method Serde, but none named KeySerde")
+	case ofValues:
+		got, err = values.Serde()
+	default:
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("serde: %v: %w", t, err)
+	}
+	return got, true, nil
+}
+
+// receiver returns a pointer to a zero value, which has all methods that a value of t can be called with.
+func receiver(t reflect.Type) any { return reflect.New(pointee(t)).Interface() }

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package serdecore implements the serdes of package serde without type parameters, so that a program does not compile them
+// once for each of its types: see docs/internals/decisions/generics.md. Package serdeconv converts between an [Untyped]
+// and a serde.Serde.
+package serdecore
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// ErrNone is serde.ErrNone.
+var ErrNone = errors.New("no encoding")
+
+// ErrNull is serde.ErrNull.
+var ErrNull = errors.New("null for a type that has none")
+
+// A Serde has the fields of a serde.Serde, which this package cannot import. The two are converted through a pointer, so
+// their fields must have the same types in the same order. A test of package serdeconv checks that.
+type Serde[T any] struct {
+	Name   string
+	Append func(dst []byte, v T) ([]byte, error)
+	Decode func(src []byte) (T, error)
+	IsNull func(v T) bool
+	Suffix int
+	Err    error
+
+	extras Extras
+}
+
+// none is an ErrNone for the type named typ.
+func none(typ any, format string, args ...any) error {
+	return fmt.Errorf("serde: %w for %v: %s", ErrNone, typ, fmt.Sprintf(format, args...))
+}
+
+// badLength says that src has another length than every encoding of name.
+func badLength(name string, src []byte, want int) error {
+	if src == nil {
+		return fmt.Errorf("%s: %w", name, ErrNull)
+	}
+	if len(src) > 0 && strings.Trim(string(src), "+-.0123456789") == "" {
+		return fmt.Errorf("%s: length %d, want %d: it looks like a number as text, which the type string reads", name, len(src), want)
+	}
+	return fmt.Errorf("%s: length %d, want %d", name, len(src), want)
+}

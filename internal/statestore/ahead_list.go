@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"math/bits"
+	"slices"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sys/keysort"
+)
+
+// An aheadList is a set of keys, with copies of what a base has under them.
+type aheadList struct {
+	rows  []aheadRow
+	slots []uint32 // addressed openly: 16 bits of the hash | position in rows + 1; 0 is free
+	data  []byte   // keys, then values
+	batch [][]byte // reused by read
+}
+
+type aheadRow struct {
+	key, body extent
+	read, ok  bool // the base was asked; it has the key
+}
+
+// An extent is a part of a list's data.
+type extent struct{ from, to uint32 }
+
+const (
+	aheadRowBytes = int(unsafe.Sizeof(aheadRow{})) + 12 // with its slots, on average
+	aheadPosition = 1<<16 - 1                           // the bits of a slot that have the position
+	aheadBatch    = 256                                 // keys in one call of the base
+
+	spareAheadBytes = 16 << 10 // kept while no list is needed
+)
+
+// reset empties the list, and makes room for so many keys.
+func (l *aheadList) reset(keys int) {
+	size := 1 << bits.Len(uint(keys+keys/2))
+	l.rows, l.data, l.slots = l.rows[:0], l.data[:0], slices.Grow(l.slots[:0], size)[:size]
+	clear(l.slots)
+}
+
+// free empties the list, and frees its memory unless that is little.
+func (l *aheadList) free() {
+	if l.rows = l.rows[:0]; l.memory() > spareAheadBytes {
+		*l = aheadList{}
+	}
+}
+
+// slot returns the slot of key, or the free one where it belongs.
+func (l *aheadList) slot(hash uint64, key []byte) *uint32 {
+	for at := hash >> 32; ; at++ {
+		slot := &l.slots[at&uint64(len(l.slots)-1)]
+		if *slot == 0 || *slot^uint32(hash) <= aheadPosition && bytes.Equal(l.key(*slot&aheadPosition-1), key) {
+			return slot
+		}
+	}
+}
+
+// add adds a key, unless the list has it.
+func (l *aheadList) add(hash uint64, key []byte) {
+	if slot := l.slot(hash, key); *slot == 0 {
+		l.rows = append(l.rows, aheadRow{key: l.keep(key)})
+		*slot = uint32(hash)&^aheadPosition | uint32(len(l.rows))
+	}
+}
+
+// find returns the row of key, or nil.
+func (l *aheadList) find(hash uint64, key []byte) *aheadRow {
+	if len(l.rows) == 0 {
+		return nil
+	}
+	if slot := *l.slot(hash, key); slot != 0 {
+		return &l.rows[slot&aheadPosition-1]
+	}
+	return nil
+}
+
+// read asks the base for the keys in their order, until the list has limit bytes. It returns the number of rows that it
+// has filled. It stops at an error, which the lookup of that key meets again.
+func (l *aheadList) read(base Base, limit int) (filled int) {
+	room := keysort.NewRoom()
+	defer room.Free()
+	var some []keysort.Item
+	fill := func(i int, body []byte, ok bool) {
+		if l.size()+len(body) <= limit {
+			r := &l.rows[some[i].Index]
+			r.body, r.read, r.ok = l.keep(body), true, ok
+			filled++
+		}
+	}
+	for some = range slices.Chunk(keysort.Sort(keysort.Numbered(room.For(len(l.rows)), len(l.rows)), l.key), aheadBatch) {
+		l.batch = l.batch[:0]
+		for _, it := range some {
+			l.batch = append(l.batch, l.key(it.Index))
+		}
+		if all := filled + len(some); base.MultiGet(l.batch, fill) != nil || filled < all {
+			break
+		}
+	}
+	clear(l.batch[:cap(l.batch)]) // data may have moved
+	return filled
+}
+
+// keep copies b into data.
+func (l *aheadList) keep(b []byte) extent {
+	l.data = append(l.data, b...)
+	return extent{uint32(len(l.data) - len(b)), uint32(len(l.data))}
+}
+
+func (l *aheadList) at(e extent) []byte    { return l.data[e.from:e.to] }
+func (l *aheadList) key(row uint32) []byte { return l.at(l.rows[row].key) }
+
+// size returns the bytes that are in use, and memory those that the list holds.
+func (l *aheadList) size() int     { return len(l.data) + len(l.rows)*aheadRowBytes }
+func (l *aheadList) memory() int64 { return int64(cap(l.data) + cap(l.rows)*aheadRowBytes) }

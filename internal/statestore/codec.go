@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/encoding/rawbytes"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/serde"
+)
+
+// A Type is all that a [Core] and the DSL need of a type, without its type parameter.
+type Type struct {
+	serdecore.Type
+	slab, cells *slab.Type // of the values, and of their cells
+}
+
+// TypeOf returns the Type of T.
+func TypeOf[T any]() *Type {
+	return &Type{serdecore.TypeOf[T](), slab.TypeOf[T](), slab.TypeOf[Cell[T]]()}
+}
+
+// A Codec is a serde as a [Core] uses it.
+type Codec struct {
+	*Type
+	name   string
+	serde  *serdecore.Untyped
+	decode func(p any, src []byte) error // leaves no pointer into src
+	plain  bool                          // a value is its own encoding
+	length func(slab.Ref) int            // memory of a value outside its cell, if that is cheap to compute; else nil
+}
+
+// Codec returns the Codec of a serde of t.
+func (t *Type) Codec(s serdecore.Untyped) Codec {
+	c := Codec{Type: t, name: s.Name, serde: &s, decode: rawbytes.Guarded(s), plain: s.Traits().AppendsVerbatim}
+	if slab.IsText(t.Reflect()) {
+		c.length = textLength
+	}
+	return c
+}
+
+// CodecOf returns the Codec of s.
+func CodecOf[T any](s serde.Serde[T]) Codec { return TypeOf[T]().Codec(serdeconv.Erase(s)) }
+
+// Suffix is that of the serde.
+func (c Codec) Suffix() int { return c.serde.Suffix }
+
+// has reports whether the store's keys and values are of these types.
+func (s *core) has(key, value reflect.Type) bool {
+	return s.keys.Reflect() == key && s.values.Reflect() == value
+}
+
+func textLength(v slab.Ref) int { return len(*slab.As[string](v)) }
+
+func (c *Codec) append(dst []byte, v slab.Ref) ([]byte, error) {
+	return c.serde.Append(dst, c.slab.Pointer(v))
+}
+
+func (c *Codec) isNull(v slab.Ref) bool {
+	return c.serde.Nullable() && c.serde.IsNull(c.slab.Pointer(v))
+}
+
+// decodeBody decodes an entry of a base: the value into v, and the timestamp.
+func (c *Codec) decodeBody(v slab.Ref, body []byte) (timestamp int64, err error) {
+	if len(body) < stampLen {
+		return 0, fmt.Errorf("value of %d bytes: %w", len(body), ErrDamaged)
+	}
+	if err := c.decode(c.slab.Pointer(v), body[stampLen:]); err != nil {
+		return 0, valueError(err)
+	}
+	return int64(binary.BigEndian.Uint64(body)), nil
+}
+
+// decodeAlike reports whether two encodings are those of equal values, or cannot be decoded.
+func (c *Codec) decodeAlike(a, b []byte) bool {
+	x, y := c.New(), c.New()
+	return c.decode(x, a) != nil || c.decode(y, b) != nil || reflect.DeepEqual(x, y)
+}
+
+// order examines how the order of keys relates to that of their encodings.
+func (c *Codec) order() keyorder.Encoding {
+	if c.serde.Link() != nil { // encoding would ask the registry
+		return keyorder.Of(c.name, c.Reflect(), c.serde.Suffix, nil)
+	}
+	return keyorder.Of(c.name, c.Reflect(), c.serde.Suffix, func(key any) ([]byte, error) {
+		p := reflect.New(c.Reflect())
+		p.Elem().Set(reflect.ValueOf(key))
+		return c.serde.Append(nil, p.Interface())
+	})
+}
+
+// Texts implements [Readable].
+func (s *core) Texts() (keys, values serdecore.Text) {
+	return s.keys.serde.Text(), s.values.serde.Text()
+}
+
+// CheckRow returns why the store could not use a row that another program has encoded: key or value cannot be decoded,
+// or the store would look for the key under other bytes. The key is without its window or session. Any goroutine may call it.
+func (s *core) CheckRow(key, value []byte) error {
+	decoded := s.keys.New()
+	if err := s.decodeRow(decoded, s.values.New(), key, value); err != nil {
+		return err
+	}
+	again, err := s.keys.serde.Encode(decoded)
+	if err == nil && !bytes.Equal(again, key) {
+		err = fmt.Errorf("%s writes the key %.100q as %.100q, so the row would not be found", s.keys.name, key, again)
+	}
+	return err
+}
+
+func valueError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("decode value: %w", err)
+}

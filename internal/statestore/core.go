@@ -1,0 +1,398 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/internal/sys/pointers"
+)
+
+// Options are the limits of one store. The zero value of a field means the default in its comment.
+type Options struct {
+	// CacheBytes limits the memory of unchanged decoded entries. Default: the store's share of Budget,
+	// or 16 MiB without one.
+	CacheBytes int64
+	// ApplyBytes limits the memory of committed layers, which are merged while they wait for the base.
+	// Default 32 MiB, or less if Budget is short.
+	ApplyBytes   int64
+	RestoreBytes int64 // 16 MiB: changelog records are folded up to this size before a bulk load
+
+	Budget *Budget // nil: no limit on the stores of the process together
+
+	Schemas *schemabinding.Uses // the application of the store, for serdes with a schema registry; set by processor.AddStore
+}
+
+func (o Options) withDefaults() Options {
+	if o.CacheBytes == 0 && o.Budget == nil {
+		o.CacheBytes = defaultCache
+	}
+	if o.ApplyBytes == 0 {
+		o.ApplyBytes = 32 << 20
+	}
+	if o.RestoreBytes == 0 {
+		o.RestoreBytes = 16 << 20
+	}
+	return o
+}
+
+// A core is the part of a store that all kinds share. It has no type parameters: keys are the bytes of the base, and
+// values lie in the memory of package slab. Each kind of store embeds a core and encodes the keys for it.
+//
+// keyBuf is an implicit argument: the methods that find, read or write an entry work on the key that
+// the kind of store has put there. Only cell takes its key, and sets keyBuf only if the cache lacks that.
+type core struct {
+	stack
+	keys, values Codec
+	public       any // see [Bind]
+	entries      entryType
+	rowType      *slab.Type               // of a rowList; nil: rows have no time
+	keyOrder     func() keyorder.Encoding // of the keys
+	passed       slab.Ref                 // a value on its way between the core and the typed store
+	moving       slab.Ref                 // a value on its way to the young generation
+	flat         bool                     // a value holds no pointer: all its memory is in the entry
+	typicalBytes uint32                   // of the last sealed values, on average: the estimate for those that are not encoded yet
+	layout       layout                   // nil: keys are the same in the changelog and in the base
+	clock        *clock                   // nil: rows do not expire
+
+	young, old  *generation
+	rotations   uint64            // times that young was replaced or swept
+	dirty       []uint32          // entries of young that the open layer has changed, in order of their first change
+	dirtyBytes  int64             // memory of these entries
+	journal     journal           // the open layer in place of these entries
+	order       dirtyOrder        // of the entries or the journal, for scans
+	shelf       *shelf            // rows by key; nil if the store has none
+	live        *liveRows         // all rows in key order; nil unless scans of the layers have wasted much
+	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
+	fold        *fold             // not nil during a restore
+	following   *following        // not nil if that is a follower's
+	reserved    int64             // see [KeyValueCore.Reserve]
+	shared      int               // length of the common prefix of the keys at the last Seal
+	churn       churn
+	waste       scanWaste
+	warmth      warmth
+	warmValue   func(slab.Ref) // nil: values are not warmed
+	keyBuf      []byte         // the current key, encoded
+	keyRoom     []byte         // see EncodeKey
+	valBuf      []byte         // the last value read
+	shelfKeyBuf []byte         // see shelfKey
+	shelfLimit  int64          // cacheBytes as of the last call of memory
+}
+
+// A layout converts keys between the base and the changelog.
+type layout interface {
+	// AppendChangelog appends the changelog's form of a key of the base to dst.
+	AppendChangelog(dst, key []byte) ([]byte, error)
+	// FromChangelog returns the base's form of a key of the changelog. It overwrites dst.
+	FromChangelog(dst, key []byte) ([]byte, error)
+}
+
+// init prepares the zero core for use.
+func (s *core) init(name string, keys, values Codec, base Base, opt Options) {
+	s.stack.init(name, base, opt.withDefaults())
+	s.keys, s.values, s.keyRoom, s.keyOrder = keys, values, []byte{}, sync.OnceValue(keys.order)
+	s.entries, s.passed, s.moving = entryType{values.cells, values.slab}, values.slab.New(), values.slab.New()
+	s.flat, s.warmValue, s.typicalBytes = pointers.None(values.Reflect()), slab.Behind(values.Reflect()), uint32(values.slab.Size())
+	s.young, s.old, s.journal = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal()
+	if invariant.Enabled {
+		s.frozen = map[string][]byte{}
+	}
+}
+
+// cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the
+// layers and the base.
+func (s *core) cell(key []byte) (*entry, error) {
+	s.lookups++
+	if w := &s.warmth; w.next < uint(len(w.found)) {
+		index := w.found[w.next] - 1
+		if w.next++; int64(index) < int64(s.young.n) {
+			if e := s.young.at(index); e.state&cellLoaded != 0 && (e.hasWords(key) || bytes.Equal(s.young.key(e), key)) {
+				return e, nil
+			}
+		}
+	}
+	hash := s.hash(key)
+	if e := s.young.find(hash, key); e != nil && e.state&cellLoaded != 0 {
+		return e, nil
+	}
+	s.keyBuf = append(s.keyBuf[:0], key...)
+	return s.load(hash)
+}
+
+// cellIfAny is cell for keyBuf. If that has no value, it returns nil and leaves the cache as it is.
+func (s *core) cellIfAny() (*entry, error) {
+	hash := s.hash(s.keyBuf)
+	for _, g := range [...]*generation{s.young, s.old} {
+		switch e := g.find(hash, s.keyBuf); {
+		case e == nil || e.state&cellLoaded == 0:
+		case e.OK:
+			return s.cached(hash), nil
+		default:
+			return nil, nil
+		}
+	}
+	if s.fold != nil {
+		return nil, s.failed(ErrRestoring)
+	}
+	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedLayers(), hash, s.keyBuf)
+	if err != nil || !ok {
+		return nil, s.failed(err)
+	}
+	s.valBuf = body
+	return s.fill(hash, body, true)
+}
+
+// cellToSet is cell for keyBuf, if the caller sets the cell before it reads it. It repeats the first look of cell, so that
+// no lookup pays for a call.
+func (s *core) cellToSet() (*entry, error) {
+	if w := &s.warmth; w.nextSet < uint(len(w.found)) {
+		index := w.found[w.nextSet] - 1
+		if w.nextSet++; int64(index) < int64(s.young.n) {
+			if e := s.young.at(index); e.state&cellLoaded != 0 && (e.hasWords(s.keyBuf) || bytes.Equal(s.young.key(e), s.keyBuf)) {
+				return e, nil
+			}
+		}
+	}
+	return s.cellUnread(cellBlind)
+}
+
+// cellUnread returns the cell of keyBuf without reading layers or base. state is cellBlind if the caller sets
+// the cell before it reads it, and 0 if the key has no value.
+func (s *core) cellUnread(state uint8) (*entry, error) {
+	hash := s.hash(s.keyBuf)
+	s.warmth.lookedUp(hash)
+	e := s.cached(hash)
+	if e == nil {
+		if s.fold != nil {
+			return nil, s.failed(ErrRestoring)
+		}
+		e = s.ensureEntry(hash, stampLen)
+		e.state = cellLoaded | state
+	}
+	return e, nil
+}
+
+// wanted are keys that are read from the base in one call.
+type wanted struct {
+	keys   [][]byte
+	hashes []uint64
+}
+
+// onlyBaseKnows reports whether a lookup of keyBuf would read the base, or be refused during a restore.
+func (s *core) onlyBaseKnows(hash uint64) bool {
+	return s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf))
+}
+
+// want adds keyBuf to w if only the base can have it.
+func (s *core) want(w *wanted) {
+	hash := s.hash(s.keyBuf)
+	if s.onlyBaseKnows(hash) { // fetch refuses during a restore
+		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
+		w.hashes = append(w.hashes, hash)
+	}
+}
+
+// fetch reads w into the cache.
+func (s *core) fetch(w *wanted) error {
+	if len(w.keys) == 0 {
+		return nil
+	}
+	if s.fold != nil {
+		return s.failed(ErrRestoring)
+	}
+	var bad error
+	err := s.base.MultiGet(w.keys, func(i int, body []byte, ok bool) {
+		s.keyBuf = append(s.keyBuf[:0], w.keys[i]...)
+		if s.cached(w.hashes[i]) == nil && bad == nil { // a key may be in w twice
+			_, bad = s.fill(w.hashes[i], body, ok)
+		}
+	})
+	if err == nil {
+		err = bad
+	}
+	return s.failed(err)
+}
+
+// changed returns the number of keys that the open layer has changed.
+func (s *core) changed() int { return len(s.dirty) + s.journal.len() }
+
+// eachDirty calls fn for each key that the open layer has changed, in order of the first change, until
+// fn fails.
+func (s *core) eachDirty(fn func(key []byte, e *entry) error) error {
+	s.spillJournal()
+	for _, index := range s.dirty {
+		e := s.young.at(index)
+		if e.state&cellFree != 0 {
+			continue
+		}
+		e.lend()
+		timestamp := e.Timestamp
+		if !e.OK {
+			e.Timestamp = e.removed // for the tombstone that fn sends on
+		}
+		err := fn(s.young.key(e), e)
+		if e.Timestamp = timestamp; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// set sets the key of c to the value that the caller has put into c. If that is the null of its type, it removes the key.
+func (s *core) set(c *entry, timestamp int64) {
+	if s.values.isNull(c.value()) {
+		s.unset(c, timestamp)
+		return
+	}
+	if s.clock == nil && !c.OK {
+		if c.state&cellDropped != 0 {
+			s.revive(c)
+		}
+		if c.state&(cellDirty|cellBlind) == 0 {
+			c.state |= cellFresh
+		}
+	}
+	c.OK = true
+	s.update(c, timestamp)
+}
+
+// update notes that c has got a new value, which is not null.
+func (s *core) update(c *entry, timestamp int64) {
+	c.Timestamp = timestamp
+	c.state &^= cellLent | cellBlind | cellDropped
+	if s.shelf != nil {
+		s.updateShelf(c)
+	} else if s.live != nil {
+		s.updateLive(c)
+	}
+	if c.state&cellDirty == 0 {
+		s.markDirty(c)
+	}
+	if s.values.length != nil {
+		s.setValueBytes(c, uint32(s.values.length(c.value())))
+	}
+	if invariant.Enabled {
+		s.freeze(c)
+	}
+}
+
+// unset removes the key of c.
+func (s *core) unset(c *entry, timestamp int64) {
+	s.values.slab.Clear(c.value())
+	c.Timestamp, c.OK = 0, false
+	c.state &^= cellBlind
+	if s.shelf != nil {
+		s.updateShelf(c)
+	} else if s.live != nil {
+		s.updateLive(c)
+	}
+	if c.state&cellDirty == 0 {
+		s.markDirty(c)
+	}
+	c.removed = timestamp
+	if s.churn.expected && !c.returned {
+		s.drop(c)
+	}
+	if invariant.Enabled {
+		s.freeze(c)
+	}
+}
+
+// cached returns the loaded entry of keyBuf, or nil if neither generation has it. An entry of the old
+// generation moves to the young one.
+func (s *core) cached(hash uint64) *entry {
+	e := s.young.find(hash, s.keyBuf)
+	if e != nil && e.state&cellLoaded != 0 {
+		return e
+	}
+	was := s.old.find(hash, s.keyBuf)
+	if was == nil || was.state&cellLoaded == 0 {
+		return nil
+	}
+	head := *was // add may evict it
+	s.values.slab.Copy(s.moving, was.value())
+	s.old.unload(was)
+	if e == nil {
+		e = s.add(hash, head.vlen)
+	}
+	s.values.slab.Move(e.value(), s.moving)
+	e.takeState(&head)
+	return e
+}
+
+// load returns the cell of keyBuf if the young generation does not have it.
+func (s *core) load(hash uint64) (*entry, error) {
+	s.warmth.lookedUp(hash)
+	if e := s.cached(hash); e != nil {
+		return e, nil
+	}
+	if s.fold != nil {
+		return nil, s.failed(ErrRestoring)
+	}
+	if s.shelf != nil {
+		if c := s.cellFromShelf(hash); c != nil {
+			return c, nil
+		}
+	}
+	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedLayers(), hash, s.keyBuf)
+	if err != nil {
+		return nil, s.failed(err)
+	}
+	s.valBuf = body
+	return s.fill(hash, body, ok)
+}
+
+// fill makes the cell of keyBuf from body, which is a value as stored in a base.
+func (s *core) fill(hash uint64, body []byte, ok bool) (*entry, error) {
+	e, timestamp := s.ensureEntry(hash, len(body)), int64(0)
+	if ok {
+		var err error
+		if timestamp, err = s.values.decodeBody(e.value(), body); err != nil {
+			return nil, s.failed(err)
+		}
+	}
+	e.Timestamp, e.OK, e.state = timestamp, ok, cellLoaded|cellLent // a serde may keep what it returns
+	return e, nil
+}
+
+// ensureEntry returns the young entry of keyBuf, which it adds if there is none.
+func (s *core) ensureEntry(hash uint64, body int) *entry {
+	if e := s.young.find(hash, s.keyBuf); e != nil {
+		return e
+	}
+	var vlen uint32
+	if !s.flat && body > stampLen {
+		vlen = uint32(body - stampLen)
+	}
+	return s.add(hash, vlen)
+}
+
+// markDirty adds c to the changes of the open layer.
+func (s *core) markDirty(c *entry) {
+	if invariant.Enabled { // building the arguments allocates
+		invariant.Check(s.young.at(c.index) == c, "store %s: cell used after the store moved on", s.name)
+	}
+	if !s.flat && c.vlen == 0 && c.OK {
+		s.young.bytes += int64(s.typicalBytes)
+		c.vlen = s.typicalBytes
+	}
+	c.state |= cellDirty
+	s.dirty = append(s.dirty, c.index)
+	s.dirtyBytes += s.entries.bytes(c)
+}
+
+// failed adds the store's name to an error.
+func (s *core) failed(err error) error { return failedIn(s.name, err) }
+
+func failedIn(store string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("store %s: %w", store, err)
+}

@@ -1,0 +1,264 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/millrace/millrace/internal/statestore/keyenc"
+)
+
+// marks are what a store whose rows expire keeps beside the rows, in base and changelog.
+type marks struct {
+	observed int64  // highest time seen; NoTime at first
+	reach    int64  // no row has a later time; NoTime if there never was a row
+	seq      uint32 // number of the next row, in stores where rows may share key and start
+}
+
+// noteRestored extends m by a restored row of time t and number seq.
+func (m *marks) noteRestored(t int64, seq uint32) {
+	m.reach, m.seq = max(m.reach, t), max(m.seq, seq+1)
+}
+
+const (
+	marksLen   = 8 + 8 + 4
+	marksBytes = 1 + stampLen + marksLen // of their record in a layer
+)
+
+var noMarks = marks{observed: NoTime, reach: NoTime}
+
+// append appends m as a base stores it under marksKey: the timestamp of its record, then m.
+func (m marks) append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, uint64(m.stamp()))
+	dst = binary.BigEndian.AppendUint64(dst, uint64(m.observed))
+	dst = binary.BigEndian.AppendUint64(dst, uint64(m.reach))
+	return binary.BigEndian.AppendUint32(dst, m.seq)
+}
+
+// parseMarks reads the bytes that append writes.
+func parseMarks(body []byte) (marks, error) {
+	if len(body) != stampLen+marksLen {
+		return noMarks, fmt.Errorf("observed time of %d bytes: %w", len(body), ErrDamaged)
+	}
+	b := body[stampLen:]
+	return marks{
+		observed: int64(binary.BigEndian.Uint64(b)),
+		reach:    int64(binary.BigEndian.Uint64(b[8:])),
+		seq:      binary.BigEndian.Uint32(b[16:]),
+	}, nil
+}
+
+// withObserved returns m with an observed time. Changelogs that Kafka Streams wrote have none: there it
+// is the time of the latest row.
+func (m marks) withObserved() marks {
+	if m.observed == NoTime {
+		m.observed = m.reach
+	}
+	return m
+}
+
+// stamp returns the timestamp of the record that holds m. It is close to those of the newest rows, so
+// that the changelog's retention does not delete the record before them.
+func (m marks) stamp() int64 { return max(m.observed, 0) }
+
+var (
+	// marksKey sorts before the keys of all rows in a base: they are longer.
+	marksKey = []byte{0}
+	firstRow = []byte{0, 0}
+	// marksRecord is the key in the changelog: it is shorter than those of rows.
+	marksRecord = []byte("clock")
+)
+
+// A rowLayout is the layout of a store whose rows have a time.
+type rowLayout interface {
+	layout
+	// Time returns the time of a row from its key in the base.
+	Time(key []byte) int64
+	// Head appends the common prefix of the keys of time t.
+	Head(dst []byte, t int64) []byte
+	// Seq returns the number of a row among those with the same key and time, 0 if there is only one.
+	Seq(key []byte) uint32
+	// Rest returns the number that orders rows with the same key and time.
+	Rest(key []byte) int64
+	// Key returns the part of a row's key that all rows of a key share.
+	Key(key []byte) []byte
+	// Least returns the length of the shortest possible key.
+	Least() int
+}
+
+// A clock decides which rows of a store have expired.
+type clock struct {
+	rows      rowLayout
+	retention int64 // ms; 0: rows never expire
+	needed    int64 // ms for which the store's own step reads a row; 0: until it expires
+	segment   int64 // ms: expired rows are removed from the base by whole segments
+
+	limit func(int64) int64 // see LimitTime; nil: none
+
+	loaded    bool // now has been read from the store
+	now       marks
+	sealed    marks    // as of the last Seal
+	committed marks    // as of the last Commit
+	released  int64    // rows after it stay, whatever the time; math.MaxInt64 if no row waits for Release
+	waiting   *waiting // index of the rows that wait for Release; nil: none do
+	written   marks    // as in the committed part of the changelog
+	floor     int64    // rows whose time is not after it have expired, as of now
+	refused   int64    // number of changes refused because their row had expired
+	err       error    // of a read in a method that returns no error: Seal returns it
+
+	restored  marks // of the rows seen during a restore
+	discarded int64 // see shelf.discardedUpTo
+	inherited int64 // no row that was there at the start, or was restored, has a later time
+}
+
+func newClock(rows rowLayout, retention, segment int64) *clock {
+	return &clock{
+		rows: rows, retention: retention, segment: segment, released: math.MaxInt64,
+		now: noMarks, floor: NoTime, restored: noMarks, discarded: never,
+	}
+}
+
+// keptFor returns how long rows are kept, in ms: at least needed, or for ever (0) if retention is 0.
+func keptFor(retention, needed int64) int64 {
+	if retention <= 0 {
+		return 0
+	}
+	return max(retention, needed)
+}
+
+// floorOf returns the time up to which rows have expired.
+func (k *clock) floorOf(observed int64) int64 {
+	if k.retention <= 0 || observed < NoTime+k.retention {
+		return NoTime
+	}
+	return min(observed-k.retention, k.released)
+}
+
+// unneeded returns the time up to which rows have expired, or are kept only for queries. The latest records of sliding
+// windows look half as far back again as they need.
+func (k *clock) unneeded() int64 {
+	span := k.needed + k.needed/2
+	if span <= 0 || k.now.observed < NoTime+span {
+		return k.floor
+	}
+	return max(k.floor, min(k.now.observed-span, k.released))
+}
+
+// set replaces the present marks.
+func (k *clock) set(m marks) {
+	k.now = m
+	k.floor = k.floorOf(m.observed)
+}
+
+// at returns a clock of the same store with the marks m. Any goroutine may call it.
+func (k *clock) at(m marks) *clock {
+	c := newClock(k.rows, k.retention, k.segment)
+	c.set(m)
+	return c
+}
+
+func (k *clock) observe(t int64) {
+	if t > k.now.observed && k.limit != nil {
+		t = k.limit(t)
+	}
+	if t > k.now.observed {
+		k.now.observed = t
+		k.floor = k.floorOf(t)
+	}
+}
+
+// admit observes the time t of a changed row. It reports whether the change may be made: false if the
+// row has expired.
+func (k *clock) admit(t int64) bool {
+	k.observe(t)
+	if t <= k.floor {
+		k.refused++
+		return false
+	}
+	k.now.reach = max(k.now.reach, t)
+	return true
+}
+
+// keepFrom returns the key from which on rows are kept: the start of a segment. All rows before it have
+// expired. It returns nil if there are none.
+func (k *clock) keepFrom(observed int64) []byte {
+	floor := k.floorOf(observed)
+	if floor == NoTime {
+		return nil
+	}
+	return k.rows.Head(nil, keyenc.SegmentOf(floor+1, k.segment)*k.segment)
+}
+
+// ensureClock reads the clock's marks before the first use of the store.
+func (s *core) ensureClock() error {
+	if s.clock.loaded && s.clock.err == nil {
+		return nil
+	}
+	return s.readClock()
+}
+
+func (s *core) readClock() error {
+	k := s.clock
+	if s.fold != nil {
+		return s.failed(ErrRestoring)
+	}
+	m, err := s.readMarks(s.layers)
+	if err != nil {
+		return s.failed(err)
+	}
+	m = m.withObserved()
+	early := k.now.observed // from an Observe whose read failed
+	k.sealed, k.committed, k.written, k.inherited = m, m, m, m.reach
+	k.set(m)
+	k.observe(early)
+	k.loaded, k.err = true, nil
+	if s.shelf != nil {
+		s.shelf.forget(m.reach)
+	}
+	return nil
+}
+
+// readMarks returns the marks of the newest layer, or of the base.
+func (s *stack) readMarks(layers []*Layer) (marks, error) {
+	body, ok, err := lookup(nil, layers, s.base, s.hash(marksKey), marksKey)
+	if err != nil || !ok {
+		return noMarks, err
+	}
+	return parseMarks(body)
+}
+
+// live limits a span of times to those that rows can have. ok is false if there are none.
+func (k *clock) live(from, to int64) (lo, hi int64, ok bool) {
+	if k.floor != NoTime {
+		from = max(from, k.floor+1)
+	}
+	to = min(to, k.now.reach)
+	return from, to, k.now.reach != NoTime && from <= to
+}
+
+// maxSegments limits the ranges of a scan for one key. A scan over more segments reads one range and
+// skips the other keys.
+const maxSegments = 8
+
+// segments returns the segments of the times from lo to hi; false if there are more than maxSegments.
+func (k *clock) segments(lo, hi int64) ([]int64, bool) {
+	first, last := keyenc.SegmentOf(lo, k.segment), keyenc.SegmentOf(hi, k.segment)
+	if uint64(last-first) >= maxSegments {
+		return nil, false
+	}
+	var list []int64
+	for n := first; n <= last; n++ {
+		list = append(list, n)
+	}
+	return list, true
+}
+
+// gone reports whether the row under key, in a base or a layer, has expired by floor.
+func (k *clock) gone(key []byte, floor int64) bool { return goneRow(k.rows, key, floor) }
+
+func goneRow(rows rowLayout, key []byte, floor int64) bool {
+	return !bytes.Equal(key, marksKey) && (len(key) < rows.Least() || rows.Time(key) <= floor)
+}

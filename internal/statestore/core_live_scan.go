@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/millrace/millrace/internal/statestore/slab"
+)
+
+// Keys that a scan reads from the tree at once. It begins with few, since it may end early.
+const leastFound, mostFound = 12, 256
+
+// A liveScan reads the live rows of a store as they were when it began.
+type liveScan struct {
+	tree  *keyTree // nil: it has no more keys of the scan
+	left  keyRange // the part of the scan that has not been read from the tree
+	order Order
+	found []dirtyKey // read from the tree
+	at    int        // the next of them
+	first [leastFound]dirtyKey
+	then  *liveScan // of the next range
+}
+
+// openLiveScans returns the scan of a span's first range, which leads to the others. It returns nil if there is none.
+func openLiveScans(tree *keyTree, sp *span, o Order) (first *liveScan) {
+	for _, r := range slices.Backward(ordered(sp.ranges, o)) {
+		sc := openLiveScan(tree, r, sp.direction(r, o))
+		first, sc.then = sc, first
+	}
+	return first
+}
+
+// openLiveScan reads the first keys at once. A short scan then needs no copy of the tree.
+func openLiveScan(tree *keyTree, r keyRange, o Order) *liveScan {
+	sc := &liveScan{tree: tree, left: r, order: o}
+	if sc.find(sc.first[:0]); sc.tree != nil {
+		sc.tree = tree.copy()
+	}
+	return sc
+}
+
+// next returns the next key, or nil at the end.
+func (sc *liveScan) next() *dirtyKey {
+	if sc.at == len(sc.found) {
+		if sc.tree == nil {
+			return nil
+		}
+		room := sc.found[:0]
+		if cap(room) < mostFound {
+			room = make([]dirtyKey, 0, min(4*cap(room), mostFound))
+		}
+		sc.find(room)
+	}
+	sc.at++
+	return &sc.found[sc.at-1]
+}
+
+// find reads the next keys from the tree, until room is full.
+func (sc *liveScan) find(room []dirtyKey) {
+	tree, from := sc.tree, sc.left.lower
+	if sc.order == Backward {
+		from = sc.left.upper
+	}
+	sc.tree, sc.found, sc.at = nil, room, 0
+	tree.walk(liveKey(from, 0), sc.order, func(d dirtyKey) bool {
+		switch {
+		case !sc.left.has(d.key):
+			return sc.order == Backward && bytes.Equal(d.key, sc.left.upper)
+		case len(sc.found) < cap(sc.found):
+			sc.found = append(sc.found, d)
+			return true
+		case sc.order == Forward:
+			sc.left.lower = d.key
+		default:
+			sc.left.upper = sc.found[len(sc.found)-1].key
+		}
+		sc.tree = tree
+		return false
+	})
+}
+
+// nextLive is next for a scan of live rows.
+func (sc *rowScan) nextLive() bool {
+	for sc.live != nil {
+		if d := sc.live.next(); d == nil {
+			sc.live = sc.live.then
+		} else if sc.accept == nil || sc.accept(d.key) {
+			sc.key, sc.value, sc.timestamp = d.key, sc.liveValues.At(d.pos), sc.liveRows[d.pos].timestamp
+			sc.given++
+			return true
+		}
+	}
+	sc.liveRows, sc.liveValues = nil, slab.Slice{}
+	return false
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/internal/sys/keysort"
+)
+
+// A dirtyOrder gives scans the keys of the open layer in order. A key costs much more in a tree than in a search of the
+// list, so keys get into the tree only once they have been searched often.
+type dirtyOrder struct {
+	tree     *keyTree   // nil: it has no keys
+	stem     stem       // of the keys in the tree
+	sorted   int        // changes before this position are in the tree
+	searched int        // how often the others were looked at, all together
+	found    []dirtyKey // of the last scan; the next one uses its memory
+}
+
+// searchesPerSort is about how many looks at a key cost as much as its place in the tree.
+const searchesPerSort = 16
+
+// fewUnsorted: where scans are frequent and find only so many new keys, these go into the tree at once.
+const fewUnsorted = 4
+
+// dirtyKey is a key of the open layer, with its position in core.dirty or in the journal.
+type dirtyKey struct {
+	key  []byte
+	pos  int
+	head uint64 // set for the tree
+}
+
+// inTree returns a key as the tree has it.
+func (o *dirtyOrder) inTree(key []byte, pos int) dirtyKey {
+	return dirtyKey{key, pos, o.stem.head(key)}
+}
+
+// eachUnsorted calls fn for the dirty keys that are not in the tree.
+func (s *core) eachUnsorted(fn func(dirtyKey)) {
+	for pos := s.order.sorted; pos < len(s.dirty); pos++ {
+		if e := s.young.at(s.dirty[pos]); e.state&cellFree == 0 {
+			fn(dirtyKey{key: s.young.key(e), pos: pos})
+		}
+	}
+	for pos := s.order.sorted; pos < s.journal.len(); pos++ {
+		fn(dirtyKey{key: s.journal.rows.key(pos), pos: pos})
+	}
+}
+
+// sortDirty puts all dirty keys into the tree. In their order, that takes few comparisons.
+func (s *core) sortDirty() {
+	o := &s.order
+	room := keysort.NewRoom()
+	defer room.Free()
+	items := room.For(s.changed() - o.sorted)
+	s.eachUnsorted(func(d dirtyKey) { items = append(items, keysort.Item{Index: uint32(d.pos)}) })
+	key := func(pos uint32) []byte { return s.young.key(s.young.at(s.dirty[pos])) }
+	if s.journal.len() > 0 {
+		key = func(pos uint32) []byte { return s.journal.rows.key(int(pos)) }
+	}
+	if items = keysort.Sort(items, key); o.tree == nil {
+		o.tree = newKeyTree(usualDegree)
+		if len(items) > 0 {
+			first := key(items[0].Index)
+			o.stem = first[:min(keysort.Alike(first, key(items[len(items)-1].Index)), s.shared)]
+		}
+	}
+	for _, it := range items {
+		o.tree.load(o.inTree(key(it.Index), int(it.Index)))
+	}
+	o.sorted, o.searched = s.changed(), 0
+}
+
+// dirtyKeys returns the dirty keys of r in the order of a scan, valid until its next call. With sp.most it may leave out
+// keys after so many rows.
+func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
+	o, whole := &s.order, r
+	unsorted := s.changed() - o.sorted
+	if o.searched += unsorted; o.searched > searchesPerSort*unsorted {
+		s.sortDirty()
+	} else if o.tree != nil && unsorted <= fewUnsorted {
+		s.eachUnsorted(func(d dirtyKey) { o.tree.set(o.inTree(d.key, d.pos)) })
+		o.sorted, o.searched = s.changed(), 0
+	}
+	keys := o.found[:0]
+	if o.tree != nil {
+		keys, r = s.sortedKeys(r, sp, order)
+	}
+	sorted := len(keys)
+	s.eachUnsorted(func(d dirtyKey) {
+		if r.has(d.key) {
+			keys = append(keys, d)
+		}
+	})
+	switch found := len(keys) - sorted; {
+	case sp.most > 0 && found > max(sp.most, unsorted/4): // the tree spares copies of those that the scan does not reach
+		s.sortDirty()
+		keys, _ = s.sortedKeys(whole, sp, order)
+	case found > 0:
+		o.searched += found * searchesPerSort / 4 // sorting them is part of the cost
+		slices.SortFunc(keys, func(a, b dirtyKey) int { return bytes.Compare(a.key, b.key) })
+		if order == Backward {
+			slices.Reverse(keys)
+		}
+	}
+	return keys
+}
+
+// sortedKeys is dirtyKeys for those in the tree. It also returns the part of r that the scan can reach.
+func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRange) {
+	keys, rows := s.order.found[:0], 0
+	take := func(d dirtyKey) bool {
+		if !r.has(d.key) {
+			return order == Backward && bytes.Equal(d.key, r.upper)
+		}
+		keys = append(keys, d)
+		if sp.most > 0 && s.young.at(s.dirty[d.pos]).OK && (sp.accept == nil || sp.accept(d.key)) {
+			rows++
+		}
+		return rows == 0 || rows < sp.most
+	}
+	first := r.lower
+	if order == Backward {
+		first = r.upper
+	}
+	s.order.tree.walk(s.order.inTree(first, 0), order, take)
+	switch {
+	case rows == 0 || rows < sp.most:
+	case order == Forward:
+		r.upper = keys[len(keys)-1].key
+	default:
+		r.lower = keys[len(keys)-1].key
+	}
+	return keys, r
+}
+
+// A snapshot is a copy of changes of the open layer, made when a scan began.
+type snapshot struct {
+	records // in key order, with empty values
+	values  slab.Slice
+}
+
+// snapshot copies the open layer's changes in r, a range of sp. It returns nil if there are none.
+func (s *core) snapshot(r keyRange, sp *span, o Order) *snapshot {
+	if sp.unchanged {
+		return nil
+	}
+	keys, size := s.dirtyKeys(r, sp, o), 0
+	if len(keys) == 0 {
+		return nil
+	}
+	if s.order.found = keys; o == Backward {
+		slices.Reverse(keys)
+	}
+	for _, d := range keys {
+		size += len(d.key) + stampLen
+	}
+	recs, data, values := make([]layerRec, len(keys)), make([]byte, 0, size), s.values.slab.Make(len(keys))
+	for i, d := range keys {
+		recs[i] = layerRec{off: len(data), klen: uint32(len(d.key))}
+		var timestamp int64
+		if j := &s.journal; j.len() > 0 {
+			s.values.slab.Copy(values.At(i), j.values.At(d.pos))
+			timestamp = j.rows.stamp(d.pos)
+		} else if e := s.young.at(s.dirty[d.pos]); e.OK {
+			s.values.slab.Copy(values.At(i), e.lend())
+			timestamp = e.Timestamp
+		} else {
+			recs[i].vlen = tombstone
+		}
+		data = binary.BigEndian.AppendUint64(append(data, d.key...), uint64(timestamp)) // Seal reuses the memory of keys
+	}
+	return &snapshot{records{recs, data}, values}
+}

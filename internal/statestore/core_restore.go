@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+)
+
+// Restore implements [Core].
+func (s *core) Restore(recs []Change, h Header) error {
+	if s.fold == nil {
+		s.fold = &fold{}
+		s.share.Restoring(true)
+	}
+	for _, c := range recs {
+		if err := s.foldChange(c); err != nil {
+			return s.failed(fmt.Errorf("restore: %w", err))
+		}
+	}
+	s.header, s.headerPending = h, true
+	s.memory()
+	limit := s.opt.Budget.RestoreLimit(s.opt.RestoreBytes)
+	if s.following != nil {
+		defer s.memory()
+		return s.boundFollowed(limit)
+	}
+	if s.fold.size() < limit {
+		return nil
+	}
+	if s.fold.sort(); s.fold.size() < limit/2 {
+		return nil // most records replaced others, so there is room again
+	}
+	return s.loadFold()
+}
+
+// foldChange adds c to the fold, under its key in the base.
+func (s *core) foldChange(c Change) error {
+	if s.clock != nil && bytes.Equal(c.Key, marksRecord) {
+		if len(c.Value) != marksLen {
+			return fmt.Errorf("observed time of %d bytes: %w", len(c.Value), ErrDamaged)
+		}
+		s.fold.marks = append(binary.BigEndian.AppendUint64(s.fold.marks[:0], uint64(c.Timestamp)), c.Value...)
+		return nil
+	}
+	if s.layout != nil {
+		key, err := s.layout.FromChangelog(s.keyBuf, c.Key)
+		if err != nil {
+			return fmt.Errorf("key %x: %w: %w", c.Key, ErrDamaged, err)
+		}
+		s.keyBuf, c.Key = key, key
+		if s.clock != nil {
+			s.clock.restored.noteRestored(s.clock.rows.Time(key), s.clock.rows.Seq(key))
+		}
+	}
+	s.fold.add(c)
+	return nil
+}
+
+// Restored implements [Core].
+func (s *core) Restored() error {
+	if s.fold == nil {
+		return nil
+	}
+	if err := s.foldMarks(); err != nil {
+		return err
+	}
+	l := s.fold.layer()
+	s.fold, s.following, s.laggingBytes = nil, nil, 0
+	s.share.Restoring(false)
+	if err := s.addRestored(l); err != nil {
+		return err
+	}
+	s.memory()
+	if s.clock != nil {
+		s.clock.loaded, s.clock.restored = false, noMarks
+	}
+	return nil
+}
+
+// endFold ends a restore that is cut short. The base gets the fold before the header that covers it: the
+// next restore begins at that header's position.
+func (s *core) endFold() error {
+	if s.fold == nil {
+		return nil
+	}
+	defer func() { s.fold, s.following, s.laggingBytes, s.headerPending = nil, nil, 0, false }()
+	return s.applyFold()
+}
+
+// applyFold hands all that was restored so far to the base. The restore may go on.
+func (s *core) applyFold() error {
+	if s.fold == nil || !s.headerPending {
+		return nil
+	}
+	if s.following != nil {
+		if err := s.thinFollowed(); err != nil {
+			return err
+		}
+	}
+	return s.loadFold()
+}
+
+// foldMarks corrects the marks in the fold by the restored rows. The last rows may have been written
+// without the marks of their commit, and changelogs of Kafka Streams have none.
+func (s *core) foldMarks() error {
+	if s.clock == nil {
+		return nil
+	}
+	var m marks
+	seen := s.clock.restored
+	var err error
+	if s.fold.marks != nil {
+		m, err = parseMarks(s.fold.marks)
+	} else {
+		m, err = s.readMarks(nil)
+	}
+	if err != nil {
+		return fmt.Errorf("restore store %s: %w", s.name, err)
+	}
+	was := m
+	m.reach = max(m.reach, seen.reach)
+	if m.observed == NoTime {
+		m.seq = max(m.seq, seen.seq)
+	}
+	if m != was {
+		s.fold.marks = m.append(nil)
+	}
+	return nil
+}
+
+// loadFold writes the fold to the base.
+func (s *core) loadFold() error {
+	if err := s.foldMarks(); err != nil {
+		return err
+	}
+	s.forgetKeys()
+	err := load(s.base, s.fold.layer(), s.header)
+	if err == nil && s.following != nil && s.clock != nil {
+		err = s.applyAndPrune(nil, s.header, s.followedClock().keepFrom(s.following.observed))
+	}
+	if err != nil {
+		return fmt.Errorf("restore store %s: %w", s.name, err)
+	}
+	s.headerPending = false
+	return nil
+}

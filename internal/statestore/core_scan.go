@@ -1,0 +1,339 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/statestore/keyenc"
+	"github.com/millrace/millrace/internal/statestore/slab"
+)
+
+// A span says where the rows of a scan lie.
+type span struct {
+	ranges    []keyRange            // in key order
+	keys      keyorder.Order        // in a key-value store: of the keys within a range
+	sorter    *keyorder.Sorter      // in a key-value store: puts windowed keys in order; nil: they are
+	only      []byte                // in place of ranges, for a RawView: the key of the one row that the span can have
+	accept    func(key []byte) bool // selects rows within the ranges; nil: all
+	most      int                   // rows that are read; 0: all
+	few       bool                  // readRows gives up at more rows than copyHeld takes
+	unchanged bool                  // the open layer has none of the rows
+	unwritten bool                  // the base has none
+}
+
+// keyRange is [lower, upper); nil leaves an end open.
+type keyRange struct{ lower, upper []byte }
+
+func (r keyRange) has(key []byte) bool {
+	return bytes.Compare(key, r.lower) >= 0 && (r.upper == nil || bytes.Compare(key, r.upper) < 0)
+}
+
+func (sp *span) add(lower, upper []byte) {
+	sp.ranges = append(sp.ranges, keyRange{lower, upper})
+}
+
+// segments adds the ranges of the times from lo to hi, in a store whose rows are ordered by segment,
+// key, time. If there is one key, the times limit the ranges as well.
+func (sp *span) segments(k *clock, lo, hi int64, keys escapedKeys) {
+	list, few := k.segments(lo, hi)
+	if !few || keys.all() {
+		first, last := keyenc.SegmentOf(lo, k.segment), keyenc.SegmentOf(hi, k.segment)
+		sp.add(keyenc.AppendTime(nil, first), successor(keyenc.AppendTime(nil, last)))
+		return
+	}
+	for _, n := range list {
+		sp.addSegment(n, lo, hi, keys)
+	}
+}
+
+// addSegment adds the ranges in segment n; see segments.
+func (sp *span) addSegment(n, lo, hi int64, keys escapedKeys) {
+	for _, p := range keys.parts[:keys.n] {
+		lower, upper := p.First, p.Last
+		from := append(keyenc.AppendTime(make([]byte, 0, len(lower)+16), n), lower...)
+		to := append(keyenc.AppendTime(make([]byte, 0, len(upper)+16), n), upper...)
+		if oneKey(lower, upper) {
+			from, to = keyenc.AppendTime(from, lo), keyenc.AppendTime(to, hi)
+		}
+		sp.add(from, successor(to))
+	}
+}
+
+func oneKey(first, last []byte) bool { return first != nil && last != nil && bytes.Equal(first, last) }
+
+// successor returns the first key after all keys that begin with prefix, or nil if there is none. It
+// overwrites prefix.
+func successor(prefix []byte) []byte {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i]++; prefix[i] != 0 {
+			return prefix[:i+1]
+		}
+	}
+	return nil
+}
+
+// A part is one range of a scan.
+type part struct {
+	merge
+	open *snapshot // the source of age 0; nil: the open layer has no key of the range
+}
+
+// A rowScan reads encoded keys and decoded values.
+type rowScan struct {
+	name   string
+	values *Codec
+	parts  []part  // one per range, in the order of the scan
+	held   rowList // in place of parts: the rows that are left (keycache_scan.go)
+	accept func(key []byte) bool
+	waste  *atomic.Int64 // gets the keys that the scan has passed or copied in vain; may be nil
+	err    error
+
+	live       *liveScan // in place of parts
+	liveRows   []liveRow
+	liveValues slab.Slice
+
+	given, most int // rows so far, and that of the span
+	sorted      sortedRows
+
+	key       []byte   // valid until next
+	value     slab.Ref // the same
+	timestamp int64
+	decoded   slab.Slice // the place of a value that is decoded; empty until there is one
+}
+
+// sortedRows are the rows that a scan of windowed keys has read ahead.
+type sortedRows struct {
+	*keyorder.Sorter            // nil: the scan needs none
+	timestamps       []int64    // by slot
+	values           slab.Slice // the same
+	left             int        // rows that the scan may still return
+}
+
+// openScan opens a scan of the store as it is now, open layer included.
+func (s *core) openScan(sp span, o Order) *rowScan {
+	if s.shelf == nil { // else the layers are many on purpose
+		s.scans += len(sp.ranges)
+	}
+	return s.openScanOf(s.layers, sp, o)
+}
+
+// openScanOf is openScan where only the given layers may have rows of the span.
+func (s *core) openScanOf(layers []*Layer, sp span, o Order) *rowScan {
+	sc := &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most}
+	if s.fold != nil {
+		sc.fail(ErrRestoring)
+		return sc
+	}
+	sc.parts = make([]part, len(sp.ranges))
+	for i, r := range ordered(sp.ranges, o) {
+		p, base := &sc.parts[i], s.base
+		p.order = sp.direction(r, o)
+		if p.open = s.snapshot(r, &sp, p.order); p.open != nil {
+			p.addLayer(&p.open.records, 0, p.open.values.Len(), len(layers)+1)
+		}
+		if sp.unwritten || s.beyondBase(r.lower) {
+			base = nil
+		}
+		if err := p.stack(layers, base, r); err != nil {
+			sc.fail(err)
+			return sc
+		}
+	}
+	return sc
+}
+
+// openView opens a scan of what is committed. Any goroutine may call it. where gets the marks of the
+// commit if the store has a clock.
+func (s *core) openView(o Order, where func(marks) (span, error)) *rowScan {
+	sc := &rowScan{name: s.name, values: &s.values}
+	sc.fail(s.openCommitted(func(seen committedLayers) error { return s.openLayers(sc, seen, o, where) }, sc.close))
+	return sc
+}
+
+// openTimed is openScan for a store whose rows expire. where returns the span of the scan by the
+// clock that it gets.
+func (s *core) openTimed(o Order, where func(*clock) (span, error)) *rowScan {
+	if err := s.ensureClock(); err != nil {
+		return &rowScan{err: err}
+	}
+	sp, err := where(s.clock)
+	if err != nil {
+		return &rowScan{err: s.failed(err)}
+	}
+	return s.openScan(sp, o)
+}
+
+// openTimedView is openView for a store whose rows expire, with where as that of openTimed.
+func (s *core) openTimedView(o Order, where func(*clock) (span, error)) *rowScan {
+	return s.openView(o, func(m marks) (span, error) { return where(s.clock.at(m)) })
+}
+
+func (s *core) openLayers(sc *rowScan, seen committedLayers, o Order, where func(marks) (span, error)) error {
+	m := noMarks
+	var err error
+	if s.clock != nil {
+		if m, err = s.committedMarks(seen); err != nil {
+			return err
+		}
+	}
+	sp, err := where(m)
+	if err != nil {
+		return err
+	}
+	sc.sortBy(sp.sorter, math.MaxInt)
+	sc.accept, sc.parts = sp.accept, make([]part, len(sp.ranges))
+	for i, r := range ordered(sp.ranges, o) {
+		sc.parts[i].order = sp.direction(r, o)
+		if err := sc.parts[i].stack(seen.layers, s.base, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func ordered(ranges []keyRange, o Order) []keyRange {
+	if o == Backward {
+		slices.Reverse(ranges)
+	}
+	return ranges
+}
+
+// next moves to the next row. At the end, or after an error, it frees all resources.
+func (sc *rowScan) next() bool {
+	if sc.most > 0 && sc.given == sc.most && sc.err == nil {
+		sc.err = sc.close()
+	}
+	if sc.live != nil {
+		return sc.nextLive()
+	}
+	for sc.err == nil && len(sc.parts) > 0 {
+		m := &sc.parts[0]
+		c := m.next()
+		if c == nil {
+			err := m.err
+			if closing := sc.closePart(m); err == nil {
+				err = closing
+			}
+			sc.parts = sc.parts[1:]
+			sc.fail(err)
+			continue
+		}
+		if sc.accept == nil || sc.accept(c.key) {
+			sc.given++
+			return sc.read(c)
+		}
+	}
+	return false
+}
+
+// sortBy has nextByKey return so many rows in the order of a sorter, which may be nil.
+func (sc *rowScan) sortBy(sorter *keyorder.Sorter, rows int) {
+	sc.sorted = sortedRows{Sorter: sorter, values: sc.values.slab.Make(0), left: rows}
+}
+
+// nextByKey is next for a key-value store, whose windowed keys may be stored out of order.
+func (sc *rowScan) nextByKey() bool {
+	s := &sc.sorted
+	if s.Sorter == nil {
+		return sc.next()
+	}
+	if s.left == 0 {
+		sc.err = sc.close()
+		return false
+	}
+	for s.NeedsRow() {
+		if !sc.next() {
+			if sc.err != nil {
+				return false
+			}
+			s.End()
+			break
+		}
+		slot := s.Add(sc.key)
+		if slot == len(s.timestamps) {
+			s.timestamps = append(s.timestamps, 0)
+			s.values.Insert(slot)
+		}
+		s.timestamps[slot] = sc.timestamp
+		sc.values.slab.Copy(s.values.At(slot), sc.value)
+	}
+	key, slot, err := s.Take()
+	if key == nil {
+		sc.fail(err)
+		return false
+	}
+	s.left--
+	sc.key, sc.value, sc.timestamp = key, s.values.At(slot), s.timestamps[slot]
+	return true
+}
+
+// rescan returns a [keyorder.Sorter.Rescan] that reads the scans that open returns.
+func rescan(open func(span) *rowScan) func([]byte, func([]byte) error) error {
+	return func(prefix []byte, each func([]byte) error) error {
+		rows := open(prefixSpan(prefix))
+		for rows.next() {
+			if err := each(rows.key); err != nil {
+				return errors.Join(err, rows.close())
+			}
+		}
+		return rows.err
+	}
+}
+
+func (sc *rowScan) read(c *cursor) bool {
+	sc.key = c.key
+	if open := sc.parts[0].open; open != nil && c.age == 0 {
+		sc.value, sc.timestamp = open.values.At(c.at), open.stamp(c.at)
+		return true
+	}
+	if sc.decoded.Len() == 0 {
+		sc.decoded = sc.values.slab.Make(1)
+	}
+	var err error
+	sc.value = sc.decoded.At(0)
+	if sc.timestamp, err = sc.values.decodeBody(sc.value, c.body()); err != nil {
+		sc.fail(fmt.Errorf("key %x: %w", sc.key, err))
+		return false
+	}
+	return true
+}
+
+// fail ends the scan with err. It ignores nil.
+func (sc *rowScan) fail(err error) {
+	if err == nil || sc.err != nil {
+		return
+	}
+	sc.err = fmt.Errorf("scan store %s: %w", sc.name, err)
+	_ = sc.close() // the first failure is reported
+}
+
+func (sc *rowScan) close() error {
+	var err error
+	for i := range sc.parts {
+		err = errors.Join(err, sc.closePart(&sc.parts[i]))
+	}
+	sc.sorted = sortedRows{}
+	sc.parts, sc.held, sc.live, sc.liveRows, sc.liveValues = nil, rowList{}, nil, nil, slab.Slice{}
+	if err != nil {
+		return fmt.Errorf("scan store %s: %w", sc.name, err)
+	}
+	return nil
+}
+
+func (sc *rowScan) closePart(p *part) error {
+	wasted := p.removed
+	if p.open != nil {
+		wasted += max(p.open.values.Len()-sc.given, 0)
+	}
+	if sc.waste != nil && wasted > 0 {
+		sc.waste.Add(int64(wasted))
+	}
+	return p.close()
+}

@@ -1,0 +1,352 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/internal/sys/keysort"
+)
+
+// Seal implements [Core].
+func (s *core) Seal() (*Layer, error) {
+	if s.clock != nil && s.clock.err != nil {
+		return nil, s.failed(fmt.Errorf("seal: %w", s.clock.err))
+	}
+	// Without an observed time the store has no rows of its own, and the marks in the changelog may
+	// stay.
+	ticked := s.clock != nil && s.clock.loaded && s.clock.now != s.clock.sealed && s.clock.now.observed != NoTime
+	if s.changed() == 0 && !ticked {
+		return nil, nil
+	}
+	l, gone, err := s.encodeOpen(ticked)
+	if err != nil {
+		return nil, s.failed(fmt.Errorf("seal: %w", err))
+	}
+	if s.shelf == nil { // else the shelf answers most lookups
+		l.allowIndex(s.seed)
+	}
+	s.addSealed(l)
+	s.noteTypical(l.recs[l.firstRow():])
+	if s.shelf != nil {
+		s.young.reset() // the shelf has the rows
+	} else {
+		s.cachedLayers++
+		for _, index := range gone {
+			if e := s.young.at(index); s.clock != nil {
+				s.young.unload(e) // Discard may turn the clock back
+			} else {
+				e.state &^= cellDirty | cellFresh
+			}
+		}
+	}
+	s.forgetDirty()
+	s.sweep()
+	if s.clock != nil {
+		s.clock.sealed = s.clock.now
+	}
+	s.memory()
+	return l, nil
+}
+
+// encodeOpen returns the open layer as a Layer, and the dirty entries that this lacks.
+func (s *core) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
+	if s.journal.len() > 0 {
+		l, err = s.sealJournal(ticked)
+		return l, nil, err
+	}
+	room := keysort.NewRoom()
+	defer room.Free()
+	live, gone, size := s.changes(room.For(len(s.dirty)))
+	l = s.newLayer(len(live), make([]byte, 0, size), ticked)
+	return l, gone, s.encodeAll(l, live)
+}
+
+// newLayer returns a layer with room for so many rows. If the marks have changed, it appends them to data as its first record.
+func (s *core) newLayer(rows int, data []byte, ticked bool) *Layer {
+	l := &Layer{recs: make([]layerRec, 0, rows+1), data: data, layout: s.layout}
+	if s.clock != nil {
+		l.rows, l.floor = s.clock.rows, s.clock.floor
+		s.encodeMarks(l, ticked)
+	}
+	if s.shelf != nil || s.clock == nil { // only then cells know it
+		l.fresh = make([]bool, len(l.recs), cap(l.recs))
+	}
+	return l
+}
+
+// noteTypical notes the average size of the values of recs, if they have any.
+func (s *core) noteTypical(recs []layerRec) {
+	values, size := 0, 0
+	for _, r := range recs {
+		if r.vlen != tombstone {
+			values, size = values+1, size+int(r.vlen)
+		}
+	}
+	if values > 0 {
+		s.typicalBytes = uint32((size + values - 1) / values)
+	}
+}
+
+// encodeMarks sets the layer's marks, and writes them as its first record if they have changed.
+func (s *core) encodeMarks(l *Layer, changed bool) {
+	m := s.clock.now
+	l.marks, l.keepFrom = m, s.clock.keepFrom(m.observed)
+	if !changed {
+		return
+	}
+	r := layerRec{off: len(l.data), klen: uint32(len(marksKey)), vlen: marksLen}
+	l.data = append(l.data, marksKey...)
+	l.data = m.append(l.data)
+	l.recs = append(l.recs, r)
+}
+
+// changes returns the dirty entries to seal in key order, and those that were added and removed, or have expired. size estimates the
+// layer's data: the live entries and the marks. room has space for twice the dirty entries.
+//
+// Each pass over the entries of a large table misses the processor's cache, so this one also sets the heads for the
+// sort. It guesses that the keys share as many bytes as at the last Seal.
+func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
+	live, size = room, marksBytes
+	var prefix []byte
+	values := 0 // bytes
+	for i, index := range s.dirty {
+		if i%warmKeys == 0 {
+			s.warmDirty(s.dirty[i:min(i+warmKeys, len(s.dirty))])
+		}
+		if next := i + warmKeys; next < len(s.dirty) {
+			s.young.prefetch(s.dirty[next])
+		}
+		e := s.young.at(index)
+		key := s.young.key(e)
+		addedAndRemoved := !e.OK && e.state&cellFresh != 0
+		if addedAndRemoved || s.clock != nil && s.clock.gone(key, s.clock.floor) {
+			gone = append(gone, index)
+			continue
+		}
+		if len(live) == 0 {
+			prefix = key
+		}
+		prefix = prefix[:keysort.Alike(prefix, key)]
+		live = append(live, keysort.Item{Head: keysort.HeadAt(key, min(s.shared, len(key))), Index: index, State: e.state})
+		if size += len(key) + stampLen; e.OK {
+			values += int(cmp.Or(e.vlen, s.typicalBytes))
+		}
+	}
+	if size += values; s.values.length == nil {
+		size += values / 16 // they may have grown
+	}
+	key := func(index uint32) []byte { return s.young.key(s.young.at(index)) }
+	if len(prefix) != s.shared {
+		s.shared = len(prefix)
+		keysort.SetHeads(live, key)
+	}
+	return keysort.SortHeaded(live, key), gone, size
+}
+
+// encodeAll appends the entries to the layer and marks them as clean. After an error they are as before.
+func (s *core) encodeAll(l *Layer, live []keysort.Item) error {
+	done := false
+	defer func() { // also if a serde panics
+		for i := 0; !done && i < len(live); i++ {
+			s.young.at(live[i].Index).state = live[i].State
+		}
+	}()
+	next := warmKeys // the entry that is asked for while one is encoded
+	for some := range slices.Chunk(live, warmKeys) {
+		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
+			s.young.at(it.Index).state &^= cellDirty | cellFresh
+		}
+		s.warmOutside(some)
+		for _, it := range some {
+			if next < len(live) {
+				s.young.prefetch(live[next].Index)
+				next++
+			}
+			if err := s.encode(l, s.young.at(it.Index)); err != nil {
+				return err
+			}
+			if l.fresh != nil {
+				l.fresh = append(l.fresh, it.State&cellFresh != 0)
+			}
+		}
+	}
+	done = true
+	return nil
+}
+
+// encode appends the entry to the layer.
+func (s *core) encode(l *Layer, e *entry) error {
+	r := layerRec{off: len(l.data), klen: e.klen, vlen: tombstone}
+	key := s.young.key(e)
+	l.data = append(l.data, key...)
+	if !e.OK {
+		l.gone++
+		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.removed))
+	} else {
+		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.Timestamp))
+		start := len(l.data)
+		data, err := s.values.append(l.data, e.value())
+		if err != nil {
+			return fmt.Errorf("encode value of key %x: %w", key, err)
+		}
+		if len(data)-start > math.MaxInt32 {
+			return fmt.Errorf("value of key %x has %d bytes", key, len(data)-start)
+		}
+		l.data, r.vlen = data, int32(len(data)-start)
+		s.setValueBytes(e, uint32(r.vlen))
+	}
+	if invariant.Enabled {
+		if err := s.checkFrozen(key, l.data[r.off+int(r.klen)+stampLen:]); err != nil {
+			return err
+		}
+	}
+	l.recs = append(l.recs, r)
+	return nil
+}
+
+// setValueBytes updates the memory of the entry's value outside the entry.
+func (s *core) setValueBytes(e *entry, vlen uint32) {
+	if s.flat || e.vlen == vlen {
+		return
+	}
+	s.young.bytes += int64(vlen) - int64(e.vlen)
+	s.dirtyBytes += int64(vlen) - int64(e.vlen)
+	e.vlen = vlen
+}
+
+// Commit implements [Core].
+func (s *core) Commit(l *Layer, h Header) error {
+	if l != nil {
+		s.resumed = nil
+	}
+	err := s.commit(l, h)
+	if s.clock != nil && l != nil && err == nil {
+		s.clock.committed, s.clock.written = l.marks, l.marks
+	}
+	s.memory()
+	return err
+}
+
+// Discard implements [Core].
+func (s *core) Discard() {
+	if s.live = nil; s.clock != nil {
+		s.clock.discarded = max(s.clock.discarded, s.reach())
+	}
+	if s.shelf != nil { // the values are on the shelf or in the remaining layers
+		s.young.reset()
+		s.old = s.entries.newGeneration()
+	} else {
+		for _, index := range s.dirty {
+			s.young.unload(s.young.at(index))
+		}
+	}
+	s.forgetDirty()
+	if s.clock != nil && s.clock.loaded {
+		if s.clock.waiting != nil {
+			s.hold() // Release may have returned some rows since the commit
+		}
+		s.clock.set(s.clock.committed)
+		s.clock.sealed = s.clock.written
+	}
+	for _, l := range s.dropSealed() {
+		for i := range l.recs {
+			for _, g := range []*generation{s.young, s.old} {
+				if e := g.find(s.hash(l.key(i)), l.key(i)); e != nil {
+					g.unload(e)
+				}
+			}
+		}
+	}
+	if s.shelf != nil {
+		s.shelf.forget(s.reach())
+		s.shelf.discardedUpTo = s.clock.discarded
+	}
+	s.memory()
+}
+
+func (s *core) forgetDirty() {
+	s.dirty, s.dirtyBytes, s.order, s.churn.void = s.dirty[:0], 0, dirtyOrder{}, 0
+	s.journal.reset()
+	if s.shelf != nil {
+		s.shelf.startLayer()
+	}
+	clear(s.frozen)
+}
+
+// oldOf returns the value that the key of c had when the open layer began.
+func (s *core) oldOf(c *entry) (v slab.Ref, timestamp int64, ok bool, err error) {
+	if c.state&cellDirty == 0 {
+		return c.lend(), c.Timestamp, c.OK, nil
+	}
+	key := s.young.key(c)
+	return s.decoded(s.layers, s.hash(key), key) // a loose entry has no hash
+}
+
+// decoded returns the value of key in layers or base, valid until the next call on the store.
+func (s *core) decoded(layers []*Layer, hash uint64, key []byte) (v slab.Ref, timestamp int64, ok bool, err error) {
+	body, ok, err := s.lookup(s.valBuf[:0], layers, hash, key)
+	if err != nil || !ok {
+		return s.noValue(err)
+	}
+	s.valBuf = body
+	if timestamp, err = s.values.decodeBody(s.passed, body); err != nil {
+		return s.noValue(err)
+	}
+	return s.passed, timestamp, true, nil
+}
+
+// noValue returns the result of a lookup that has found nothing, or has failed.
+func (s *core) noValue(err error) (zero slab.Ref, timestamp int64, ok bool, _ error) {
+	s.values.slab.Clear(s.passed)
+	return s.passed, 0, false, s.failed(err)
+}
+
+// Close implements [Core].
+func (s *core) Close() error {
+	s.dropSealed()
+	s.forgetDirty()
+	s.young, s.old, s.journal, s.live = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal(), nil
+	s.rotations++
+	if s.shelf != nil {
+		s.shelf.forget(s.reach())
+	}
+	s.forgetKeys()
+	s.share.End()
+	if err := s.endFold(); err != nil {
+		return err
+	}
+	return s.apply()
+}
+
+// freeze records the present encoding of c's value.
+func (s *core) freeze(c *entry) {
+	key := string(s.young.key(c))
+	delete(s.frozen, key)
+	if !c.OK {
+		return
+	}
+	if b, err := s.values.append(nil, c.value()); err == nil { // Seal returns the error
+		s.frozen[key] = b
+	}
+}
+
+// checkFrozen compares a sealed value with the one that was set. Encodings may differ from call to call
+// (maps), so it compares the decoded values.
+func (s *core) checkFrozen(key, now []byte) error {
+	was, ok := s.frozen[string(key)]
+	if !ok || bytes.Equal(was, now) {
+		return nil
+	}
+	if s.values.decodeAlike(was, now) {
+		return nil
+	}
+	return fmt.Errorf("key %x was %x, is %x: %w", key, was, now, ErrNotFrozen)
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/statestore/expiryqueue"
+	"github.com/millrace/millrace/internal/statestore/keyenc"
+)
+
+// A waiting is the index of rows that wait for Release, by the time at which Release
+// has to check them. It may lack later rows. A scan of the store finds these once their time has come.
+type waiting struct {
+	keys         expiryqueue.Agenda
+	completeUpTo int64 // keys has all waiting rows up to this time, and no others
+	limit        func() int64
+	soon         func(keys [][]byte) // gets keys shortly before they are due
+	ended        []waitingRow        // rows taken from keys for Release, in its order
+	given        int                 // so many of ended were returned
+}
+
+// A waitingRow is an entry of the index. A session may have a later end by now.
+type waitingRow struct {
+	time int64
+	key  []byte // encoded
+}
+
+const (
+	endedBytes = 32      // of a waitingRow
+	keptEnded  = 8 << 10 // a longer list of them is not kept for the next Release
+)
+
+// add adds a row of a key.
+func (w *waiting) add(time int64, key []byte) {
+	if time > w.completeUpTo {
+		return
+	}
+	was := w.keys.Bytes()
+	if w.keys.Add(time, key); w.keys.Bytes() > was && w.keys.Bytes() > w.limit() {
+		w.dropLater()
+	}
+}
+
+// dropLater drops the later half of the rows, or more.
+func (w *waiting) dropLater() {
+	if from, ok := w.keys.Cut(w.keys.Bytes() / 2); ok {
+		w.completeUpTo = from - 1
+	}
+}
+
+// due reports whether the index has a row to check by the time to.
+func (w *waiting) due(to int64) bool { return w.given < len(w.ended) || w.keys.Due(to) }
+
+// takeDue moves the rows that have ended by the time to from keys to ended. It sorts them by
+// segment, key and time, as a scan of the store does. has reports whether a row has ended; if not, it
+// has added the row again with a later time. If the rows are too many for the limit, it leaves all to the scan.
+func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error)) (failed error) {
+	w.ended, w.given = w.ended[:0], 0
+	n := w.keys.Count(to)
+	if int64(n)*endedBytes > w.limit() {
+		from, _ := w.keys.Cut(0)
+		w.completeUpTo = from - 1
+		return nil
+	}
+	w.ended = slices.Grow(w.ended, n)
+	for w.keys.Due(to) {
+		w.keys.Take(w.soon, func(time int64, key []byte) {
+			ok, err := has(waitingRow{time, key})
+			if failed = cmp.Or(failed, err); ok && err == nil {
+				w.ended = append(w.ended, waitingRow{time, key})
+			}
+		})
+	}
+	if len(w.ended) > 0 && w.ended[0].time != w.ended[len(w.ended)-1].time {
+		sortAsScanned(w.ended, segment)
+	}
+	return failed
+}
+
+func sortAsScanned(rows []waitingRow, segment int64) {
+	slices.SortFunc(rows, func(a, b waitingRow) int {
+		if c := cmp.Compare(keyenc.SegmentOf(a.time, segment), keyenc.SegmentOf(b.time, segment)); c != 0 {
+			return c
+		}
+		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.time, b.time))
+	})
+}
+
+// giveEnded calls give for the rows of ended that were not returned yet. prepare gets them before, some at a time.
+func (w *waiting) giveEnded(prepare func([]waitingRow), give func(waitingRow) error) error {
+	for some := range slices.Chunk(w.ended[w.given:], warmKeys) {
+		prepare(some)
+		for _, r := range some {
+			w.given++
+			if err := give(r); err != nil {
+				return err
+			}
+		}
+	}
+	if clear(w.ended); cap(w.ended) > keptEnded {
+		w.ended, w.given = nil, 0
+	}
+	return nil
+}
+
+// reset prepares the index of a store in which no row up to released waits. empty says that the store
+// has no rows at all.
+func (w *waiting) reset(released int64, empty bool) {
+	*w = waiting{completeUpTo: released, limit: w.limit, soon: w.soon}
+	if empty {
+		w.completeUpTo = math.MaxInt64
+	}
+}
+
+// hold makes all rows wait for Release.
+func (s *core) hold() {
+	s.clock.released = NoTime
+	s.clock.waiting = &waiting{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.warmDue}
+}
+
+// waitingBytes returns the memory limit of the index: half of the cache's.
+func (s *core) waitingBytes() int64 { return min(s.cacheBytes()/2, expiryqueue.MostBytes) }
+
+// release lets rows up to the time t expire.
+func (k *clock) release(t int64) {
+	k.released = max(k.released, t)
+	k.floor = k.floorOf(k.now.observed)
+}
+
+// releaseIfNoneDue releases rows up to the time to, if the index shows that none of them waits. It
+// reports whether it did.
+func (k *clock) releaseIfNoneDue(to int64) bool {
+	if to > k.released && (to > k.waiting.completeUpTo || k.waiting.due(to)) {
+		return false
+	}
+	k.release(to)
+	return true
+}
+
+// releaseAll calls give for each row of the index that has ended by the time to, then scan for the rows
+// after the time up to which the index is complete. If give fails or panics at a row, the next call
+// goes on with the row after it.
+func (k *clock) releaseAll(to int64, has func(waitingRow) (bool, error), prepare func([]waitingRow), give func(waitingRow) error, scan func(after int64) error) error {
+	w := k.waiting
+	for w.due(to) {
+		if w.given == len(w.ended) {
+			if err := w.takeDue(to, k.segment, has); err != nil {
+				return err
+			}
+		}
+		if err := w.giveEnded(prepare, give); err != nil {
+			return err
+		}
+	}
+	if after := w.completeUpTo; to > after {
+		w.completeUpTo = math.MaxInt64 // scan adds the later rows that it finds
+		if err := scan(after); err != nil {
+			return err
+		}
+	}
+	k.release(to)
+	return nil
+}

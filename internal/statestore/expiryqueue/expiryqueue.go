@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package expiryqueue keeps keys until their times. A time with few keys, as the end of a session, has an entry in a heap for
+// each. The many keys that share the end of a window lie side by side on a page, and are sorted once, when they are taken.
+package expiryqueue
+
+import (
+	"bytes"
+	"math"
+	"slices"
+)
+
+// MostBytes is the size above which an agenda has to be cut: positions on a page have 32 bits.
+const MostBytes = 1 << 30
+
+// Ahead is the number of keys that Take announces together, at most.
+const Ahead = 64
+
+const (
+	entryBytes = 40 // with its share of the heap's spare room
+	chunkBytes = 4 << 10
+	crowd      = 32 // keys of one time, after which it gets a page
+	tallyBits  = 6
+)
+
+// An Agenda has encoded keys by time. The zero value is empty.
+type Agenda struct {
+	queue   queue
+	pages   map[int64]*page
+	tallies [1 << tallyBits]struct{ time, keys int64 } // of recent times without a page, by their hash
+	bytes   int64
+	chunk   []byte   // the next keys of entries are copied here
+	taken   [][]byte // reused
+}
+
+// Bytes returns the agenda's memory.
+func (a *Agenda) Bytes() int64 { return a.bytes }
+
+// Add adds a copy of key.
+func (a *Agenda) Add(time int64, key []byte) {
+	if p := a.pages[time]; p != nil {
+		a.bytes += p.add(key)
+		return
+	}
+	a.addEntry(time, key)
+	t := &a.tallies[uint64(time)*0x9e3779b97f4a7c15>>(64-tallyBits)]
+	if t.time != time {
+		t.time, t.keys = time, 0
+	}
+	if t.keys++; t.keys >= crowd {
+		a.addPage(time, &page{})
+	}
+}
+
+func (a *Agenda) addEntry(time int64, key []byte) {
+	if len(key) >= len(a.chunk) {
+		a.chunk = make([]byte, max(len(key), chunkBytes))
+	}
+	n := copy(a.chunk, key)
+	a.queue.heap.push(entry{time, a.chunk[:n:n]})
+	a.chunk = a.chunk[n:]
+	a.bytes += entryBytes + int64(n)
+}
+
+func (a *Agenda) addPage(time int64, p *page) {
+	if a.pages == nil {
+		a.pages = map[int64]*page{}
+	}
+	a.pages[time] = p
+	a.queue.heap.push(entry{time: time})
+	a.bytes += p.bytes()
+}
+
+func (a *Agenda) bytesOf(e entry) int64 {
+	if e.key == nil {
+		return a.pages[e.time].bytes()
+	}
+	return entryBytes + int64(len(e.key))
+}
+
+// Due reports whether there is a key up to a time.
+func (a *Agenda) Due(to int64) bool {
+	e := a.queue.first()
+	return e != nil && e.time <= to
+}
+
+// First returns the earliest time, math.MaxInt64 if there is none.
+func (a *Agenda) First() int64 {
+	if e := a.queue.first(); e != nil {
+		return e.time
+	}
+	return math.MaxInt64
+}
+
+// Count returns the number of keys up to a time, each as often as it was added.
+func (a *Agenda) Count(to int64) int {
+	n := a.countFrom(0, to)
+	for _, e := range a.queue.front[a.queue.gone:] {
+		if e.time > to {
+			break
+		}
+		n += a.keysOf(e)
+	}
+	return n
+}
+
+func (a *Agenda) countFrom(i int, to int64) int {
+	h := a.queue.heap
+	if i >= len(h) || h[i].time > to {
+		return 0
+	}
+	return a.keysOf(h[i]) + a.countFrom(2*i+1, to) + a.countFrom(2*i+2, to)
+}
+
+func (a *Agenda) keysOf(e entry) int {
+	if e.key == nil {
+		return a.pages[e.time].n
+	}
+	return 1
+}
+
+// Take removes the earliest time, and calls fn once for each of its keys, in their order. fn may keep the key, and may
+// call Add and Cut. soon gets most keys shortly before, several at a time, also those of the next calls.
+func (a *Agenda) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) {
+	a.announce(soon)
+	time, keys := a.queue.first().time, a.taken[:0]
+	for a.Due(time) {
+		e := a.queue.pop()
+		if a.bytes -= a.bytesOf(e); e.key != nil {
+			keys = append(keys, e.key)
+		}
+	}
+	a.taken = keys
+	if p := a.pages[time]; p != nil {
+		delete(a.pages, time)
+		for _, key := range keys {
+			p.add(key)
+		}
+		a.taken = slices.Grow(keys[:0], Ahead)
+		p.each(a.taken, soon, func(key []byte) { fn(time, key) })
+		return
+	}
+	if len(keys) > 1 {
+		slices.SortFunc(keys, bytes.Compare)
+		keys = slices.CompactFunc(keys, bytes.Equal)
+	}
+	for _, key := range keys {
+		fn(time, key)
+	}
+}
+
+// announce gives soon the keys of the earliest entries, unless it has got them before.
+func (a *Agenda) announce(soon func([][]byte)) {
+	for some := range slices.Chunk(a.queue.advance(Ahead/2), Ahead) {
+		a.taken = a.taken[:0]
+		for _, e := range some {
+			if e.key != nil && a.pages[e.time] == nil {
+				a.taken = append(a.taken, e.key)
+			}
+		}
+		soon(a.taken)
+	}
+}
+
+// Cut keeps the earliest times that fit into limit bytes. It returns the first time that it has dropped, if there is one.
+func (a *Agenda) Cut(limit int64) (from int64, ok bool) {
+	entries, pages := a.queue.sorted(), a.pages
+	over := slices.IndexFunc(entries, func(e entry) bool {
+		limit -= a.bytesOf(e)
+		return limit < 0
+	})
+	if over < 0 {
+		return 0, false
+	}
+	*a, from = Agenda{queue: queue{heap: make(heap, 0, over)}}, entries[over].time
+	for i := 0; entries[i].time < from; i++ {
+		if e := entries[i]; e.key == nil {
+			a.addPage(e.time, pages[e.time])
+		} else {
+			a.addEntry(e.time, e.key)
+		}
+	}
+	return from, true
+}

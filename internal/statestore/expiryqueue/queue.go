@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expiryqueue
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A queue has entries by time. The earliest ones leave its heap together, so that their keys are known ahead.
+type queue struct {
+	heap  heap
+	front []entry // in order; an entry that was pushed since may be earlier
+	gone  int     // so many of front were popped
+}
+
+// first returns the earliest entry, or nil.
+func (q *queue) first() *entry {
+	if q.inFront() {
+		return &q.front[q.gone]
+	}
+	if len(q.heap) == 0 {
+		return nil
+	}
+	return &q.heap[0]
+}
+
+func (q *queue) inFront() bool {
+	return q.gone < len(q.front) && (len(q.heap) == 0 || q.front[q.gone].time <= q.heap[0].time)
+}
+
+func (q *queue) pop() entry {
+	if !q.inFront() {
+		return q.heap.pop()
+	}
+	q.gone++
+	return q.front[q.gone-1]
+}
+
+// advance returns a new front if the last is used up: at least n entries if there are so many, and all of their times.
+func (q *queue) advance(n int) []entry {
+	if q.gone < len(q.front) {
+		return nil
+	}
+	q.front, q.gone = q.front[:0], 0
+	for len(q.heap) > 0 && (len(q.front) < n || q.heap[0].time == q.front[len(q.front)-1].time) {
+		q.front = append(q.front, q.heap.pop())
+	}
+	return q.front
+}
+
+// sorted returns all entries in order.
+func (q *queue) sorted() []entry {
+	q.heap, q.front, q.gone = append(q.heap, q.front[q.gone:]...), nil, 0
+	slices.SortFunc(q.heap, func(a, b entry) int { return cmp.Compare(a.time, b.time) }) // which is a heap, too
+	return q.heap
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/debug/invariant"
+	"github.com/millrace/millrace/internal/statestore/prefetch"
+	"github.com/millrace/millrace/internal/sys/bufpool"
+)
+
+// journalRows are the encoded rows of a journal: key | timestamp int64 | value. They lie in blocks, so that none is
+// copied while more are added. Between two commits the blocks serve other stores.
+type journalRows struct {
+	recs   []journalRec
+	blocks []*[]byte // each has the length of its rows
+	free   []byte    // empty; its capacity is the rest of the last block
+	held   int       // capacity of the blocks
+	recent int       // bytes of the row that was added last, also before a commit
+}
+
+// A journalRec says where a row lies.
+type journalRec struct {
+	block, off uint32
+	klen, vlen uint32
+}
+
+func (r journalRec) size() int { return int(r.klen) + stampLen + int(r.vlen) }
+
+const (
+	journalAhead = 512       // bytes behind the last row that are on their way to the processor's cache
+	journalRoom  = 1 << 10   // bytes behind it that are free before a Put, at least
+	journalBlock = 128 << 10 // bytes of a block, unless the journal is shorter or its rows are long
+)
+
+// room returns the memory to encode the next row in. It is enough for one like the last.
+func (j *journalRows) room() []byte {
+	if need := max(j.recent+j.recent/4, journalRoom); cap(j.free) < need {
+		j.addBlock(need)
+	}
+	return j.free
+}
+
+func (j *journalRows) addBlock(need int) {
+	block := bufpool.Take(max(min(j.held, journalBlock), min(4*need, bufpool.Most), need))
+	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
+}
+
+// add adds a row that was appended to room. Only unsafe tells whether two slices, which may be empty, begin at one address.
+func (j *journalRows) add(row []byte, klen int) {
+	if unsafe.SliceData(row) != unsafe.SliceData(j.free) {
+		if cap(j.free) < len(row) {
+			j.addBlock(len(row))
+		}
+		row = append(j.free, row...)
+	}
+	last := len(j.blocks) - 1
+	block := j.blocks[last]
+	j.recs = append(j.recs, journalRec{uint32(last), uint32(len(*block)), uint32(klen), uint32(len(row) - klen - stampLen)})
+	*block = (*block)[:len(*block)+len(row)]
+	j.free, j.recent = j.free[len(row):len(row)], len(row)
+	if end := journalAhead + len(row); end <= cap(j.free) {
+		prefetch.Text(j.free[journalAhead:end])
+	}
+}
+
+func (j *journalRows) row(i int) []byte {
+	r := j.recs[i]
+	return (*j.blocks[r.block])[r.off:][:r.size():r.size()]
+}
+
+func (j *journalRows) key(i int) []byte {
+	n := j.recs[i].klen
+	return j.row(i)[:n:n]
+}
+
+func (j *journalRows) stamp(i int) int64 {
+	return int64(binary.BigEndian.Uint64(j.row(i)[j.recs[i].klen:]))
+}
+
+// appendTo appends row i to a layer's records.
+func (j *journalRows) appendTo(l *records, i int) {
+	l.recs = append(l.recs, layerRec{off: len(l.data), klen: j.recs[i].klen, vlen: int32(j.recs[i].vlen)})
+	l.data = append(l.data, j.row(i)...)
+}
+
+// appendAllTo appends all rows to a layer's records, whose data move to new memory.
+func (j *journalRows) appendAllTo(l *records) {
+	off := len(l.data)
+	for _, r := range j.recs {
+		l.recs = append(l.recs, layerRec{off: off, klen: r.klen, vlen: int32(r.vlen)})
+		off += r.size()
+	}
+	parts := append(make([][]byte, 0, 1+len(j.blocks)), l.data)
+	for _, block := range j.blocks {
+		parts = append(parts, *block)
+	}
+	l.data = bytes.Join(parts, nil) // unlike make, this does not clear the memory first
+}
+
+// reset removes all rows, and gives their blocks to others.
+func (j *journalRows) reset() {
+	for _, block := range j.blocks {
+		if invariant.Enabled { // a test notices who still reads it
+			clear(*block)
+		}
+		bufpool.Give(block)
+	}
+	clear(j.blocks)
+	j.recs, j.blocks, j.free, j.held = j.recs[:0], j.blocks[:0], nil, 0
+}

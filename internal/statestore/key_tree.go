@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/tidwall/btree"
+
+	"github.com/millrace/millrace/internal/sys/keysort"
+)
+
+// A keyTree holds dirty or live keys in order. It hides the library's generic type, which every package that uses a store would
+// compile again: see docs/internals/decisions/generics.md.
+type keyTree struct{ hidden any } // a *dirtyTree
+
+type dirtyTree = btree.BTreeG[dirtyKey]
+
+// Half the children of a node, at most. After a copy of a tree, a change copies the nodes on its path.
+const usualDegree, copiedDegree = 32, 8
+
+//go:noinline
+func newKeyTree(degree int) *keyTree {
+	return &keyTree{btree.NewBTreeGOptions(lessKey, btree.Options{NoLocks: true, Degree: degree})}
+}
+
+func lessKey(a, b dirtyKey) bool {
+	return a.head < b.head || a.head == b.head && bytes.Compare(a.key, b.key) < 0
+}
+
+// set reports whether the key is new.
+//
+//go:noinline
+func (t *keyTree) set(d dirtyKey) bool {
+	_, replaced := t.hidden.(*dirtyTree).Set(d)
+	return !replaced
+}
+
+//go:noinline
+func (t *keyTree) remove(d dirtyKey) { t.hidden.(*dirtyTree).Delete(d) }
+
+//go:noinline
+func (t *keyTree) len() int { return t.hidden.(*dirtyTree).Len() }
+
+// copy returns a tree that later changes of t do not reach. They share the nodes until then.
+//
+//go:noinline
+func (t *keyTree) copy() *keyTree { return &keyTree{t.hidden.(*dirtyTree).Copy()} }
+
+// load is set for a key that is probably the greatest.
+//
+//go:noinline
+func (t *keyTree) load(d dirtyKey) { t.hidden.(*dirtyTree).Load(d) }
+
+// walk calls take for the keys from first on, until it returns false. A backward walk without a first key begins with
+// the greatest.
+//
+//go:noinline
+func (t *keyTree) walk(first dirtyKey, order Order, take func(dirtyKey) bool) {
+	switch tree := t.hidden.(*dirtyTree); {
+	case order == Forward:
+		tree.Ascend(first, take)
+	case first.key == nil:
+		tree.Reverse(take)
+	default:
+		tree.Descend(first, take)
+	}
+}
+
+// A stem is a prefix that most keys of a set have. The 8 bytes behind it decide most comparisons.
+type stem []byte
+
+// head returns a number that is not lower for a greater key.
+func (p stem) head(key []byte) uint64 {
+	switch d := bytes.Compare(key[:min(len(key), len(p))], p); {
+	case d < 0:
+		return 0
+	case d > 0:
+		return math.MaxUint64
+	}
+	return keysort.HeadAt(key, len(p))
+}

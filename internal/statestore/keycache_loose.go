@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/millrace/millrace/internal/debug/invariant"
+)
+
+// setRow sets the row of keyBuf to the passed value, or removes it if ok is false, without reading its old value. It
+// is for stores with a shelf: the shelf row leads to the entry, so most rows get
+// a loose one. key, time and rest are the parts of keyBuf.
+func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) error {
+	if s.fold != nil {
+		return s.failed(ErrRestoring)
+	}
+	s.spillJournal()
+	h := s.shelf
+	hash, p := s.spotOf(key, time, rest)
+	if h.needsIndex {
+		s.indexLoose()
+	}
+	fresh := h.isFresh(p, time)
+	c := s.rowEntry(p, time, fresh && ok)
+	c.Timestamp, c.OK = timestamp, ok
+	c.state &^= cellLent
+	if c.state&cellDirty == 0 {
+		if fresh {
+			c.state |= cellFresh
+		}
+		s.markDirty(c)
+	}
+	if ok {
+		s.values.slab.Copy(c.value(), s.passed)
+		w := s.valueBytes(s.passed)
+		if p.known {
+			h.set(p, hash, key, &heldRow{time, rest, timestamp, w, c.index + 1}, s.passed, s.clock.floor, s.shelfLimit)
+		}
+		if s.values.length != nil {
+			s.setValueBytes(c, w)
+		}
+	} else {
+		s.values.slab.Clear(c.value())
+		c.Timestamp, c.removed = 0, timestamp
+		h.unset(p)
+		s.releaseEntry(c, time)
+	}
+	if invariant.Enabled {
+		s.freeze(c)
+	}
+	return nil
+}
+
+// spotOf makes room on the shelf for a row that is about to change, and returns the hash of its key and its spot.
+func (s *core) spotOf(key []byte, time, rest int64) (hash uint64, p spot) {
+	h := s.shelf
+	h.trim(s.shelfLimit)
+	hash = s.hash(key)
+	s.warmth.lookedUp(hash)
+	return hash, h.seek(hash, key, time, rest)
+}
+
+// isFresh reports whether the row of a time at p certainly does not exist, not even in the changelog.
+func (h *shelf) isFresh(p spot, time int64) bool {
+	return p.known && !p.found && time > h.discardedUpTo
+}
+
+// rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports
+// that the row is put, and did not exist before the open layer.
+func (s *core) rowEntry(p spot, time int64, fresh bool) *entry {
+	if p.found {
+		if e := s.entryOf(p.held.rows.at(p.at).cell); e != nil {
+			return e
+		}
+	}
+	if !p.known {
+		s.indexLoose()
+	}
+	// The shelf leads to all entries that the hash table lacks. One that may be reused must not stand for an older row.
+	h := s.shelf
+	if (fresh || p.found && !h.reuseEntries) && time > h.hashedUpTo && s.old.n == 0 {
+		return s.looseEntry()
+	}
+	h.hashedUpTo = max(h.hashedUpTo, time)
+	hash := s.hash(s.keyBuf)
+	if e := s.cached(hash); e != nil {
+		return e
+	}
+	if fresh {
+		return s.looseEntry()
+	}
+	e := s.ensureEntry(hash, stampLen)
+	e.state = cellLoaded
+	return e
+}
+
+// entryOf returns the entry that a shelf row leads to, or nil if it is not that of keyBuf.
+func (s *core) entryOf(cell uint32) *entry {
+	if cell == 0 || int(cell) > s.young.n {
+		return nil
+	}
+	e := s.young.at(cell - 1)
+	if e.state&(cellDirty|cellFree) != cellDirty || !bytes.Equal(s.young.key(e), s.keyBuf) {
+		return nil
+	}
+	return e
+}
+
+// looseEntry returns a loose entry for keyBuf: a released one if possible, else a new one.
+func (s *core) looseEntry() *entry {
+	if invariant.Enabled {
+		invariant.Check(!s.young.has(s.hash(s.keyBuf), s.keyBuf), "store %s: a second entry for a row", s.name)
+	}
+	h := s.shelf
+	if n := len(h.free); n > 0 && s.order.tree == nil {
+		if e := s.young.at(h.free[n-1]); int(e.klen) == len(s.keyBuf) {
+			h.free = h.free[:n-1]
+			copy(s.young.key(e), s.keyBuf)
+			e.state &^= cellFree
+			return e
+		}
+	}
+	e := s.young.addLoose(s.keyBuf, 0)
+	e.state |= cellLoaded
+	return e
+}
+
+// releaseEntry is called after an entry's row was removed from the shelf, which was the only way to a
+// loose entry. The entry is reused, or gets into the hash table.
+func (s *core) releaseEntry(e *entry, time int64) {
+	switch h := s.shelf; {
+	case e.state&cellLoose == 0:
+	case h.reuseEntries:
+		e.state |= cellFree
+		h.free = append(h.free, e.index)
+	default:
+		h.hashedUpTo = max(h.hashedUpTo, time)
+		s.young.link(s.hash(s.young.key(e)), e)
+	}
+}
+
+// indexLoose puts all loose entries into the hash table, for lookups without the shelf.
+func (s *core) indexLoose() {
+	h := s.shelf
+	if h == nil {
+		return
+	}
+	for _, index := range s.dirty[min(h.indexed, len(s.dirty)):] {
+		if e := s.young.at(index); e.state&(cellLoose|cellFree) == cellLoose {
+			s.young.link(s.hash(s.young.key(e)), e)
+		}
+	}
+	h.indexed, h.free, h.needsIndex, h.hashedUpTo = len(s.dirty), h.free[:0], false, math.MaxInt64
+}
+
+// compactDirty removes released entries from the list of changes, and puts all others into the hash
+// table.
+func (s *core) compactDirty() {
+	if s.shelf == nil {
+		return
+	}
+	s.indexLoose()
+	kept := s.dirty[:0]
+	for _, index := range s.dirty {
+		if e := s.young.at(index); e.state&cellFree != 0 {
+			s.dirtyBytes -= s.entries.bytes(e)
+		} else {
+			kept = append(kept, index)
+		}
+	}
+	s.dirty, s.shelf.indexed = kept, len(kept)
+}

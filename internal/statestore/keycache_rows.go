@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/millrace/millrace/internal/statestore/keyenc"
+	"github.com/millrace/millrace/internal/statestore/slab"
+)
+
+// A Row is one of the rows of a key.
+type Row[V any] struct {
+	Start     int64 // of the window or session, ms since the Unix epoch
+	End       int64 // of a session: its last ms, inclusive
+	Value     V
+	Timestamp int64 // of the value, ms since the Unix epoch
+}
+
+// A rowList is a list of [heldRow], each followed by its value.
+type rowList struct{ slab.Slice }
+
+// typedRow is an element of a rowList.
+type typedRow[V any] struct {
+	head  heldRow
+	value V
+}
+
+func (s *core) newRows() rowList { return rowList{s.rowType.Make(0)} }
+
+func (l rowList) at(i int) *heldRow  { return slab.As[heldRow](l.At(i)) }
+func (l rowList) from(i int) rowList { return rowList{l.From(i)} }
+
+// insert returns the place of a new row at a position. The caller overwrites it.
+func (l *rowList) insert(i int) *heldRow { return slab.As[heldRow](l.Insert(i)) }
+
+// until returns the rows up to a time.
+func (l rowList) until(time int64) rowList {
+	n := l.Len()
+	if n > 0 && l.at(n-1).time > time {
+		n = sort.Search(n, func(i int) bool { return l.at(i).time > time })
+	}
+	return rowList{l.UpTo(n)}
+}
+
+// bytes returns the memory of the list and its values.
+func (l rowList) bytes() int64 {
+	n := l.Bytes()
+	for i := range l.Len() {
+		n += int64(l.at(i).vlen)
+	}
+	return n
+}
+
+// useShelf gives the store a shelf, for rows that are needed for so many ms.
+func (s *core) useShelf(needed int64) {
+	s.clock.needed = needed
+	s.shelf, s.maxCommitted, s.keepNewer = newShelf(s.rowType, s.values.slab), maxCommittedWithShelf, true
+	s.limitShelf()
+}
+
+// limitShelf brings the limits of the shelf up to date.
+func (s *core) limitShelf() {
+	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.share.Beside(s.opt.CacheBytes)/2
+}
+
+// shelfKey returns the encoded key of a row that the store has made, valid until the next call.
+func (s *core) shelfKey(row []byte) []byte {
+	s.shelfKeyBuf = slices.Grow(s.shelfKeyBuf[:0], len(row))
+	key, _, _ := keyenc.Unescape(s.shelfKeyBuf, s.clock.rows.Key(row))
+	return key
+}
+
+// reach returns the highest time that a row can have.
+func (s *core) reach() int64 {
+	if s.clock == nil {
+		return never
+	}
+	return s.clock.now.reach
+}
+
+// updateShelf makes a change of c on the shelf as well. It is called before markDirty, and so sees
+// whether this is the first change in the open layer.
+func (s *core) updateShelf(c *entry) {
+	row := s.young.key(c)
+	rows := s.clock.rows
+	key := s.shelfKey(row)
+	hash, time, rest := s.hash(key), rows.Time(row), rows.Rest(row)
+	var fresh bool
+	if c.OK {
+		r := heldRow{time: time, rest: rest, timestamp: c.Timestamp, vlen: s.valueBytes(c.value()), cell: c.index + 1}
+		fresh = s.shelf.put(hash, key, &r, c.value(), s.clock.floor, s.cacheBytes())
+	} else {
+		fresh = s.shelf.remove(hash, key, time, rest)
+	}
+	if fresh && time > s.shelf.discardedUpTo && c.state&cellDirty == 0 {
+		c.state |= cellFresh
+	}
+}
+
+// valueBytes returns the memory of v outside its cell.
+func (s *core) valueBytes(v slab.Ref) uint32 {
+	switch {
+	case s.flat:
+		return 0
+	case s.values.length != nil:
+		return uint32(s.values.length(v))
+	default:
+		return s.typicalBytes
+	}
+}
+
+// cellFromShelf returns the cell of keyBuf if the shelf knows its value, else nil.
+func (s *core) cellFromShelf(hash uint64) *entry {
+	rows := s.clock.rows
+	key, time, rest := s.shelfKey(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
+	held, since := s.shelf.rowsFrom(s.hash(key), key, time)
+	if time <= since {
+		return nil
+	}
+	e := s.ensureEntry(hash, stampLen)
+	e.Timestamp, e.OK, e.state = 0, false, cellLoaded|cellLent
+	for i := 0; i < held.Len() && held.at(i).time == time; i++ {
+		if r := held.at(i); r.rest == rest {
+			s.values.slab.Copy(e.value(), r.value())
+			e.Timestamp, e.OK = r.timestamp, true
+		}
+	}
+	return e
+}
+
+// heldRows returns the rows of an encoded key from time lo to end, valid until the next call on the store. end is hi or later,
+// unless the rows up to hi fill more than a page (keycache_long.go). If the shelf lacks those up to a time, they are read from
+// layers and base, in the span that upTo returns.
+func (s *core) heldRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows rowList, end int64, err error) {
+	if s.shelf == nil {
+		return s.readRows(key, lo, hi, upTo)
+	}
+	hash := s.hash(key)
+	s.warmth.lookedUp(hash)
+	lo = max(lo, never+1) // no row has that time, and fill needs the one before
+	newer, since := s.shelf.rowsFrom(hash, key, lo)
+	if lo > since {
+		if newer.Len() == 0 && lo <= s.shelf.times.Newest() {
+			s.misses.Filtered++
+		}
+		return newer, math.MaxInt64, nil
+	}
+	return s.missingRows(hash, key, lo, hi, since, newer, upTo)
+}
+
+// missingRows is heldRows where the shelf has only the newer rows, those after since.
+func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
+	h := s.shelf
+	h.askedLast = lo
+	if lo > h.completeAfter {
+		if rows, err := s.recall(hash, key, since, newer); rows.Len() > 0 || err != nil {
+			return rows, math.MaxInt64, err
+		}
+	}
+	defer s.memory()
+	if h.long.has(hash) {
+		s.misses.Long++
+		return s.longRows(hash, key, lo, hi, since, newer, upTo)
+	}
+	s.misses.Single++
+	rows, end, err := s.readRows(key, lo, since, upTo)
+	if err != nil {
+		return rowList{}, 0, err
+	}
+	if end == since {
+		rows.AppendAll(newer.Slice)
+		end = math.MaxInt64
+	}
+	if limit := s.cacheBytes(); end == math.MaxInt64 && fitsShelf(rows, limit) {
+		h.fill(hash, key, lo, rows, limit)
+	} else {
+		h.long.add(hash, rows.bytes())
+	}
+	if end == math.MaxInt64 && rows.Len() == newer.Len() {
+		s.countFutile(lo)
+	}
+	return rows, end, nil
+}
+
+// readRows reads the rows of one key from lo to end from layers and base. The shelf has none of them. end is hi, unless a page
+// is full before.
+func (s *core) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (list rowList, end int64, err error) {
+	sp, err := upTo(hi)
+	if err != nil {
+		return list, 0, s.failed(err)
+	}
+	sp.unchanged = s.shelf != nil && !s.shelf.hidden
+	sp.unwritten = lo > s.writtenUpTo
+	rows, page, sc := s.clock.rows, s.pageBytes(), s.openScanOf(s.layersWith(key), sp, Forward)
+	list = s.newRows()
+	for size := int64(0); sc.next(); {
+		n := list.Len()
+		if sp.few && (n == mostHeld || size > mostHeldBytes) {
+			return rowList{}, 0, errors.Join(errMany, sc.close())
+		}
+		if len(sc.key) < rows.Least() {
+			sc.fail(fmt.Errorf("key %x: %w", sc.key, ErrDamaged))
+			break
+		}
+		time := rows.Time(sc.key)
+		if size+int64(n)*s.rowType.Size() > page && time > list.at(n-1).time {
+			return list, time - 1, sc.close()
+		}
+		r := list.insert(n)
+		*r = heldRow{time: time, rest: rows.Rest(sc.key), timestamp: sc.timestamp, vlen: s.valueBytes(sc.value)}
+		s.values.slab.Copy(r.value(), sc.value)
+		size += int64(r.vlen)
+	}
+	return list, hi, sc.err
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package latest
+
+import "github.com/millrace/millrace/internal/statestore/prefetch"
+
+const (
+	slotBytes = 4 + 8 + 4
+	// In eighths of the slots: a table is made anew at full, and is then at most crowded.
+	full, crowded = 7, 6
+)
+
+// An exact table has a time for each hash, and a note for as long as nothing else is said of it. The zero value is empty, and has no room.
+type exact struct {
+	tags   []uint32 // addressed openly; 0 is free. Apart from facts, since most lookups find nothing
+	facts  []fact
+	used   int
+	stale  int64 // of the last Reserve
+	newest int64
+}
+
+// A fact is what a slot says of its hash. The halves of the time need no padding.
+type fact struct {
+	time [2]uint32
+	note uint32
+}
+
+func factOf(time int64, note uint32) fact {
+	return fact{[2]uint32{uint32(time), uint32(time >> 32)}, note}
+}
+
+func (f *fact) at() int64 { return int64(f.time[1])<<32 | int64(f.time[0]) }
+
+// Bytes returns the table's memory.
+func (t *exact) Bytes() int64 { return slotBytes * int64(len(t.tags)) }
+
+// Newest returns a time that no hash exceeds.
+func (t *exact) Newest() int64 {
+	if t.used == 0 {
+		return Never
+	}
+	return t.newest
+}
+
+// Of returns the time of a hash, and its note or 0.
+func (t *exact) Of(hash uint64) (time int64, note uint32) {
+	if t.used > 0 {
+		if i := t.slot(tagOf(hash)); t.tags[i] != 0 {
+			return t.facts[i].at(), t.facts[i].note
+		}
+	}
+	return Never, 0
+}
+
+// Prefetch is a hint that the hashes are looked up soon.
+func (t *exact) Prefetch(hashes []uint64) {
+	for i := 0; t.used > 0 && i < len(hashes); i++ {
+		prefetch.Value(&t.tags[t.home(tagOf(hashes[i]))])
+	}
+}
+
+// Raise sets the time and the note of a hash. If it has a time that is not stale, it keeps the later one and no note.
+// Reserve has made room for it.
+func (t *exact) Raise(hash uint64, time int64, note uint32) {
+	t.newest = max(t.Newest(), time)
+	tag := tagOf(hash)
+	i := t.slot(tag)
+	if t.tags[i] == 0 {
+		t.used++
+	} else if was := t.facts[i].at(); was > t.stale {
+		time, note = max(was, time), 0
+	}
+	t.tags[i], t.facts[i] = tag, factOf(time, note)
+}
+
+// DropNote removes the note of a hash.
+func (t *exact) DropNote(hash uint64) {
+	if t.used > 0 {
+		t.facts[t.slot(tagOf(hash))].note = 0
+	}
+}
+
+// Remove removes the time and the note of a hash that has them. A later Reserve frees their room.
+func (t *exact) Remove(hash uint64) {
+	t.facts[t.slot(tagOf(hash))] = factOf(Never, 0)
+}
+
+// Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. If that takes more
+// than limit bytes, it changes nothing and returns false.
+func (t *exact) Reserve(n int, stale, limit int64) bool {
+	if 8*(t.used+n) <= full*len(t.tags) && t.Bytes() <= limit {
+		t.stale = stale
+		return true
+	}
+	for i, tag := range t.tags {
+		if tag != 0 && t.facts[i].at() > stale {
+			n++
+		}
+	}
+	size := int(min(2*int64(n), limit/slotBytes))
+	if 8*n > crowded*size {
+		return false
+	}
+	old := *t
+	*t = exact{tags: prefetch.Zeros[uint32](size), facts: make([]fact, size), stale: stale}
+	for i, tag := range old.tags {
+		if f := &old.facts[i]; tag != 0 && f.at() > stale {
+			t.Raise(uint64(tag)<<32, f.at(), f.note)
+		}
+	}
+	return true
+}
+
+func tagOf(hash uint64) uint32 { return max(uint32(hash>>32), 1) }
+
+// home keeps the order of tags, so a new table is filled from front to back.
+func (t *exact) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tags)) >> 32) }
+
+// slot returns the slot of a tag, or the free one for it.
+func (t *exact) slot(tag uint32) int {
+	i := t.home(tag)
+	for t.tags[i] != 0 && t.tags[i] != tag {
+		if i++; i == len(t.tags) {
+			i = 0
+		}
+	}
+	return i
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/statestore/keyhash"
+	"github.com/millrace/millrace/internal/statestore/prefetch"
+)
+
+// A layerIndex is the hash table of a layer. While the cache has all keys of a layer, only queries look into it. So
+// lookups begin with a binary search, and the table is made once they are many.
+type layerIndex struct {
+	seed     *keyhash.Seed
+	size     int          // slots that the table has or will have; 0: the layer gets none
+	searches atomic.Int64 // so far
+	// slots are addressed openly. Each has the position in recs + 1 in its low bits, and bits of the hash in the others; 0 is free.
+	slots atomic.Pointer[[]uint32]
+}
+
+// keysPerSearch: the table is made after one search per so many keys, which have then cost about a quarter of its time.
+const keysPerSearch = 64
+
+// allowIndex lets the layer have a hash table, at most two thirds full. Its memory counts from now on.
+func (l *Layer) allowIndex(seed *keyhash.Seed) {
+	l.index.seed, l.index.size = seed, 4
+	for l.index.size*2 < len(l.recs)*3 {
+		l.index.size *= 2
+	}
+}
+
+// find returns the position of key, or -1 if the layer does not change it.
+func (l *Layer) find(hash uint64, key []byte) int {
+	table := l.index.slots.Load()
+	if table == nil {
+		return l.search(key)
+	}
+	slots := *table
+	mask := uint32(len(slots) - 1)
+	tag := uint32(hash>>32) &^ mask
+	for at := uint32(hash) & mask; ; at = (at + 1) & mask {
+		slot := slots[at]
+		if slot == 0 {
+			return -1
+		}
+		if i := int(slot&mask) - 1; slot&^mask == tag && bytes.Equal(l.key(i), key) {
+			return i
+		}
+	}
+}
+
+// search is find without the table. One caller makes it when it is time, and others search meanwhile.
+func (l *Layer) search(key []byte) int {
+	if l.index.size > 0 && l.index.searches.Add(1) == int64(len(l.recs)/keysPerSearch+1) {
+		l.makeIndex()
+	}
+	if i := l.seek(key); i < len(l.recs) && bytes.Equal(l.key(i), key) {
+		return i
+	}
+	return -1
+}
+
+func (l *Layer) makeIndex() {
+	slots := prefetch.Zeros[uint32](l.index.size)
+	mask := uint32(len(slots) - 1)
+	var hashes [64]uint64 // computed first, so that the misses of the processor's cache overlap below
+	for from := 0; from < len(l.recs); from += len(hashes) {
+		some := hashes[:min(len(hashes), len(l.recs)-from)]
+		for i := range some {
+			some[i] = l.index.seed.Sum(l.key(from + i))
+		}
+		for i, hash := range some {
+			at := uint32(hash) & mask
+			for slots[at] != 0 {
+				at = (at + 1) & mask
+			}
+			slots[at] = uint32(hash>>32)&^mask | uint32(from+i+1)
+		}
+	}
+	l.index.slots.Store(&slots)
+}
+
+// warmLayers asks for the newest records of at most warmKeys hashes, in those layers that have a table. It returns the hashes that
+// have none, in the place of the given ones.
+func warmLayers(layers []*Layer, hashes []uint64) (missing []uint64) {
+	for _, l := range layers {
+		slots := l.index.slots.Load()
+		for i := 0; slots != nil && i < len(hashes); i++ {
+			prefetch.Value(&(*slots)[uint32(hashes[i])&uint32(len(*slots)-1)])
+		}
+	}
+	var found [warmKeys]struct{ layer, at int32 }
+	n := 0
+	for layer, l := range slices.Backward(layers) {
+		slots := l.index.slots.Load()
+		if slots == nil {
+			continue
+		}
+		missing = hashes[:0]
+		for _, hash := range hashes {
+			if at := firstAlike(*slots, hash); at < 0 {
+				missing = append(missing, hash)
+			} else {
+				prefetch.Value(&l.recs[at])
+				found[n].layer, found[n].at, n = int32(layer), int32(at), n+1
+			}
+		}
+		hashes = missing
+	}
+	for _, f := range found[:n] {
+		layers[f.layer].warmRecord(int(f.at))
+	}
+	return hashes
+}
+
+// firstAlike returns the position of the first record whose slot fits to hash, or -1.
+func firstAlike(slots []uint32, hash uint64) int {
+	mask := uint32(len(slots) - 1)
+	at := uint32(hash) & mask
+	for slots[at] != 0 && slots[at]&^mask != uint32(hash>>32)&^mask {
+		at = (at + 1) & mask
+	}
+	return int(slots[at]&mask) - 1
+}

@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/encoding/keyorder"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore/keyenc"
+)
+
+// A RawView reads what is committed in a store of any kind, in bytes: for those that pass rows on. It takes
+// no lock of the store, and any number of goroutines may use it beside the worker. After the base is closed
+// its methods return [ErrClosed].
+//
+// A row is at a place: its key, with the time of its window or session. Places are in order
+// of key, then time, or the other way round in a window store with ByTime. The DecodeRow of the store reads them.
+type RawView struct {
+	stack *stack
+	clock *clock // nil: rows do not expire
+	// ranges says where the rows of a span lie, each range in the order of places, and how many bytes of a
+	// row's key stand before its place.
+	ranges func(k *clock, s Span) (sp span, before int)
+}
+
+// Readable is the [Core] of a store whose rows can be read in bytes.
+type Readable interface {
+	Core
+	// Raw returns the view of the store in bytes. Any goroutine may call it.
+	Raw() RawView
+	// Places returns what gives the place of the row that a record of the changelog is about, by the record's key.
+	// ok is false if the row is not in the span, or the record is about none.
+	Places(s Span) func(record []byte) (place []byte, ok bool, err error)
+	// Texts returns the encodings of keys and values, for who does not know their types.
+	Texts() (keys, values serdecore.Text)
+	// Split takes a place apart: the encoded key, and the times of its window or session, 0 if it has none.
+	Split(place []byte) (key []byte, start, end int64, err error)
+}
+
+// A Span says which rows are read.
+type Span struct {
+	// First and Last are encoded keys, both included; nil leaves an end open.
+	First, Last []byte
+	// Prefix has First be what the keys begin with; Last is not used. Only for key-value stores.
+	Prefix bool
+	// From and To are ms since the Unix epoch: the first and the last start of windows, or the earliest end and
+	// the latest start of sessions.
+	From, To int64
+	Order    Order
+	// Keys is the order of the keys, for the packages of this module. Default: that of their encodings.
+	Keys keyorder.Order `json:",omitempty"`
+	// Suffix is the length of the window that ends each key of a key-value store, for the packages of this module. With it,
+	// First and Last bound the keys first, and then their windows.
+	Suffix int `json:",omitempty"`
+}
+
+// Cover returns encoded keys such that [lower, upper) has all keys of the span. Nil leaves an end open.
+func (s Span) Cover() (lower, upper []byte) {
+	if sp, _ := keyValueRanges(nil, s); len(sp.ranges) == 1 {
+		return sp.ranges[0].lower, sp.ranges[0].upper
+	}
+	return nil, nil
+}
+
+// Raw implements [Readable].
+func (s *KeyValueCore) Raw() RawView {
+	return RawView{stack: &s.stack, ranges: keyValueRanges}
+}
+
+// Places implements [Readable].
+func (s *KeyValueCore) Places(q Span) func([]byte) ([]byte, bool, error) {
+	sp, _ := keyValueRanges(nil, q)
+	return func(record []byte) ([]byte, bool, error) {
+		covered := slices.ContainsFunc(sp.ranges, func(r keyRange) bool { return r.has(record) })
+		return record, covered && (sp.accept == nil || sp.accept(record)), nil
+	}
+}
+
+// Raw implements [Readable].
+func (s *WindowCore) Raw() RawView {
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.rows, s.options.Duplicates, k, q) }}
+}
+
+// Places implements [Readable].
+func (s *WindowCore) Places(q Span) func([]byte) ([]byte, bool, error) {
+	before := 8
+	if s.rows.ByTime {
+		before = 0
+	}
+	return places(s.rows, before, acceptWindows(s.rows, q.From, q.To, escapeKeys(q.Keys, q.First, q.Last)))
+}
+
+// Raw implements [Readable].
+func (s *SessionCore) Raw() RawView {
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return sessionRanges(s.rows, k, q) }}
+}
+
+// Places implements [Readable].
+func (s *SessionCore) Places(q Span) func([]byte) ([]byte, bool, error) {
+	return places(s.rows, 8, acceptSessions(s.rows, q.From, math.MaxInt64, q.To, escapeKeys(q.Keys, q.First, q.Last)))
+}
+
+func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]byte, bool, error) {
+	return func(record []byte) ([]byte, bool, error) {
+		if bytes.Equal(record, marksRecord) {
+			return nil, false, nil
+		}
+		row, err := l.FromChangelog(nil, record)
+		if err != nil {
+			return nil, false, fmt.Errorf("key %x: %w: %w", record, ErrDamaged, err)
+		}
+		return row[before:], accept(row), nil
+	}
+}
+
+func keyValueRanges(_ *clock, q Span) (span, int) {
+	if q.Prefix {
+		return span{ranges: []keyRange{{q.First, successor(bytes.Clone(q.First))}}}, 0
+	}
+	return keySpan(q.Keys, q.Suffix, q.First, q.Last), 0
+}
+
+func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp span, before int) {
+	lo, hi, ok := k.live(q.From, q.To)
+	if !ok {
+		return span{}, 0
+	}
+	if !layout.ByTime {
+		before = 8
+	}
+	if lo == hi && !duplicates && oneKey(q.First, q.Last) {
+		return span{only: layout.Append(nil, q.First, lo, 0)}, before
+	}
+	keys := escapeKeys(q.Keys, q.First, q.Last)
+	sp.accept = acceptWindows(layout, lo, hi, keys)
+	if layout.ByTime {
+		sp.add(layout.Head(nil, lo), successor(layout.Head(nil, hi)))
+	} else {
+		sp.eachSegment(k, lo, hi, keys)
+	}
+	return sp, before
+}
+
+func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
+	lo, hi, ok := k.live(q.From, math.MaxInt64)
+	if !ok {
+		return span{}, 0
+	}
+	keys := escapeKeys(q.Keys, q.First, q.Last)
+	sp := span{accept: acceptSessions(layout, lo, math.MaxInt64, q.To, keys)}
+	sp.eachSegment(k, lo, hi, keys)
+	return sp, 8
+}
+
+// eachSegment adds a range for each segment of the times from lo to hi. There are few: a segment is half of
+// the time for which rows are kept.
+func (sp *span) eachSegment(k *clock, lo, hi int64, keys escapedKeys) {
+	last := keyenc.SegmentOf(hi, k.segment)
+	for n := keyenc.SegmentOf(lo, k.segment); n <= last; n++ {
+		sp.addSegment(n, lo, hi, keys)
+	}
+}
+
+// Get returns the value of an encoded key, which the caller owns. ok is false if there is none. Only for
+// key-value stores.
+func (v RawView) Get(key []byte) (value []byte, timestamp int64, ok bool, err error) {
+	if unpaid := &v.stack.packedView.unpaid; unpaid.Load() > 0 {
+		unpaid.Add(-1)
+	}
+	body, ok, err := v.body(v.stack.committedView(), key)
+	if !ok {
+		return nil, 0, false, v.failed(err)
+	}
+	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, nil
+}
+
+// body returns the timestamp and value of the row with a key of the base.
+func (v RawView) body(seen committedLayers, key []byte) (body []byte, ok bool, err error) {
+	body, ok, err = lookup(nil, seen.layers, v.stack.base, v.stack.hash(key), key)
+	if err == nil && ok && len(body) < stampLen {
+		err = ErrDamaged
+	}
+	return body, ok && err == nil, err
+}
+
+func (v RawView) failed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("store %s: %w", v.stack.name, err)
+}
+
+// countedRows is up to how many rows [RawView.About] counts them.
+const countedRows = 10_000
+
+// About returns how many rows there are: exactly for up to ten thousand, else estimated.
+func (v RawView) About() (n int64, err error) {
+	rows, err := v.Scan(Span{From: math.MinInt64, To: math.MaxInt64})
+	if err != nil {
+		return 0, err
+	}
+	for rows.Next() {
+		if n++; n > countedRows {
+			if base, ok := v.stack.base.(Counted); ok {
+				added, err := v.stack.addedByLayers()
+				return max(n, base.About()+added), errors.Join(v.failed(err), rows.Close())
+			}
+			return n, rows.Close()
+		}
+	}
+	return n, rows.Err()
+}
+
+// sampledRows is about how many changes of each layer addedByLayers looks at.
+const sampledRows = 256
+
+// addedByLayers estimates by how many rows the committed layers exceed the base. Any goroutine may call it.
+func (s *stack) addedByLayers() (n int64, err error) {
+	layers := s.committedView().layers
+	for i, l := range layers {
+		step := l.Len()/sampledRows + 1
+		for at := 0; at < l.Len(); at += step {
+			_, was, err := lookup(nil, layers[:i], s.base, s.hash(l.key(at)), l.key(at))
+			if err != nil {
+				return 0, err
+			}
+			if _, is := l.body(at); is && !was {
+				n += int64(step)
+			} else if was && !is {
+				n -= int64(step)
+			}
+		}
+	}
+	return n, nil
+}
+
+// Scan reads the rows of a span in the order of their places: all of one commit, and nothing of the next. They
+// must be closed unless they are read to their end: the base on disk cannot close before.
+func (v RawView) Scan(s Span) (RawRows, error) {
+	var parts []RawRows
+	drop := func() error {
+		err := closeAll(parts)
+		parts = nil
+		return err
+	}
+	err := v.stack.openCommitted(func(seen committedLayers) error {
+		k := v.clock
+		if k != nil {
+			m, err := v.stack.committedMarks(seen)
+			if err != nil {
+				return err
+			}
+			k = k.at(m)
+		}
+		sp, before := v.ranges(k, s)
+		if sp.only != nil {
+			body, ok, err := v.body(seen, sp.only)
+			if ok {
+				parts = append(parts, &rawRow{place: sp.only[before:], body: body})
+			}
+			return err
+		}
+		for _, r := range sp.ranges {
+			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: sp.direction(r, s.Order)}}
+			parts = append(parts, part)
+			if err := part.rows.stack(seen.layers, v.stack.base, r); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, drop)
+	if err != nil {
+		return nil, v.failed(errors.Join(err, drop()))
+	}
+	return s.Merge(parts...), nil
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"math"
+
+	"github.com/millrace/millrace/internal/statestore/slab"
+)
+
+// A releaser takes a row that is released: its encoded key, its time and rest as in [rowLayout], its value and timestamp.
+type releaser = func(key []byte, time, rest int64, v slab.Ref, timestamp int64) error
+
+// release is [WindowStore.Release].
+func (s *WindowCore) release(to int64, fn releaser) error {
+	if s.clock.releaseIfNoneDue(to) {
+		return nil
+	}
+	has := func(waitingRow) (bool, error) { return true, nil }
+	give := func(r waitingRow) error {
+		if row := s.onShelf(r); row != nil {
+			return fn(r.key, r.time, 0, row.value(), row.timestamp)
+		}
+		e, err := s.cellOf(r.key, nil, r.time)
+		if err != nil || !e.OK {
+			return err
+		}
+		return fn(r.key, r.time, 0, e.lend(), e.Timestamp)
+	}
+	return s.clock.releaseAll(to, has, s.prepare, give, func(after int64) error {
+		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
+	})
+}
+
+// releaseScanned releases the rows of a scan up to a time, and adds the later ones to the index.
+func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
+	defer rows.close() //nolint:errcheck // rows.err has told
+	for at := (timedScan{store: s}); ; {
+		key, _, ok := at.next(rows)
+		switch {
+		case !ok:
+			return rows.err
+		case at.time > to:
+			s.clock.waiting.add(at.time, key)
+		default:
+			if err := fn(key, at.time, at.rest, rows.value, rows.timestamp); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// onShelf returns a row if the shelf has it, else nil.
+func (s *WindowCore) onShelf(r waitingRow) *heldRow {
+	if s.shelf == nil || s.options.Duplicates { // Cell refuses those
+		return nil
+	}
+	if rows, _ := s.shelf.peekFrom(s.hash(r.key), r.key, r.time); rows.Len() > 0 && rows.at(0).time == r.time {
+		return rows.at(0)
+	}
+	return nil
+}
+
+// prepare reads the places of up to warmKeys rows together, and those rows that only the base has.
+func (s *WindowCore) prepare(rows []waitingRow) {
+	if s.shelf != nil {
+		s.warmEnded(rows)
+		return
+	}
+	read, _ := s.readTogether(len(rows), func(i int) { // the lookup of the row returns the error
+		s.keyBuf = s.rows.Append(s.keyBuf[:0], rows[i].key, rows[i].time, 0)
+	})
+	s.misses.Batched += int64(read)
+}
+
+// release is [SessionStore.Release].
+func (s *SessionCore) release(to int64, fn releaser) error {
+	if s.clock.releaseIfNoneDue(to) {
+		return nil
+	}
+	has := func(r waitingRow) (ended bool, err error) {
+		err = s.findEnded(r)
+		for i := range s.ended.Len() {
+			if end := s.ended.at(i).time; end > r.time { // the session has grown
+				s.clock.waiting.add(end, r.key)
+			} else {
+				ended = true
+			}
+		}
+		return ended, err
+	}
+	give := func(r waitingRow) error {
+		err := s.findEnded(r)
+		for i := 0; err == nil && i < s.ended.Len(); i++ {
+			if row := s.ended.at(i); row.time <= r.time {
+				err = fn(r.key, row.time, row.rest, row.value(), row.timestamp)
+			}
+		}
+		return err
+	}
+	return s.clock.releaseAll(to, has, s.warmEnded, give, func(after int64) error {
+		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
+	})
+}
+
+// findEnded sets s.ended to the sessions that contain the time of r. They are hardly read again, so it does not keep them
+// on the shelf for longer.
+func (s *SessionCore) findEnded(r waitingRow) error {
+	s.ended.Slice = s.ended.UpTo(0)
+	take := func(rows rowList) {
+		for i := range rows.Len() {
+			if rows.at(i).rest <= r.time {
+				s.ended.Append(rows.At(i))
+			}
+		}
+	}
+	if rows, ok := s.shelf.peekFrom(s.hash(r.key), r.key, r.time); ok {
+		take(rows)
+		return nil
+	}
+	return s.eachPage(r.key, nil, r.time, take)
+}

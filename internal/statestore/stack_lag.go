@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// The changelog has all that is committed, so the base may lag. Committed layers wait in memory and are merged there.
+// The base gets each key once per many commits, in key order, and mostly as one finished table.
+
+// loadBytes is the size from which changes go into the base by Load. A table of its own costs less per key than Apply,
+// but has a fixed cost.
+const loadBytes = 512 << 10
+
+// boundLag keeps the committed layers within limit bytes, and few.
+func (s *stack) boundLag(limit int64) error {
+	s.dropExpired()
+	s.mergeScanned()
+	many := s.committed >= s.maxCommitted
+	if s.laggingBytes >= limit && (many || s.loading == nil) {
+		return s.makeRoom(limit)
+	}
+	if many {
+		from := s.alikeFrom()
+		s.keepMerged(from, s.committed, s.merge(from, s.committed))
+	}
+	return nil
+}
+
+// mergedPerSearch is about how many records are merged in the time that a scan spends on one more layer.
+const mergedPerSearch = 6
+
+// mergeScanned merges the newest committed layers if the scans since the last commit have spent more on their number.
+func (s *stack) mergeScanned() {
+	scans, from, size := s.scans, s.committed, 0
+	s.scans = 0
+	for i := s.committed - 1; i > 0 || i == 0 && s.loading == nil; i-- {
+		if size += s.layers[i].Len(); size < scans*mergedPerSearch*(s.committed-1-i) {
+			from = i
+		}
+	}
+	if from < s.committed {
+		s.keepMerged(from, s.committed, s.merge(from, s.committed))
+	}
+}
+
+// dropExpired frees the oldest committed layers if all their rows have expired. One layer with their marks and their
+// header takes their place.
+func (s *stack) dropExpired() {
+	if s.committed == 0 || s.loading != nil {
+		return
+	}
+	_, floor, expires := s.layers[s.committed-1].Times()
+	n, rows := 0, 0
+	for ; expires && n < s.committed && s.layers[n].marks.reach <= floor; n++ {
+		rows += s.layers[n].Len() - s.layers[n].firstRow()
+	}
+	if rows > 0 {
+		s.keepMerged(0, n, marksOf(s.layers[:n]))
+	}
+}
+
+// alikeFrom returns the first of the newest committed layers that are worth merging: none is larger than those after
+// it together. A key is so copied a logarithmic number of times.
+func (s *stack) alikeFrom() int {
+	first := 0
+	if s.loading != nil {
+		first = 1
+	}
+	after := s.layers[s.committed-1].bytes()
+	from := s.committed - 2
+	for i := from; i >= first; i-- {
+		if s.layers[i].bytes() <= after {
+			from = i
+		}
+		after += s.layers[i].bytes()
+	}
+	return from
+}
+
+// makeRoom frees a quarter of limit by a merge if it can, and else writes to the base. With keepNewer it leaves the
+// newer half alone: those rows may still expire or be removed, and then are never written.
+func (s *stack) makeRoom(limit int64) error {
+	if err := s.waitLoaded(); err != nil {
+		return err
+	}
+	n, kept := s.committed, int64(0)
+	for s.keepNewer && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
+		n--
+		kept += s.layers[n].bytes()
+	}
+	m := s.merge(0, n)
+	if n > 1 && kept+m.bytes() < limit/4*3 {
+		s.keepMerged(0, n, m)
+		return nil
+	}
+	return s.write(m)
+}
+
+// apply writes all committed layers to the base.
+func (s *stack) apply() error {
+	if err := s.waitLoaded(); err != nil || !s.headerPending {
+		return err
+	}
+	return s.write(s.merge(0, s.committed))
+}
+
+// merge returns the last change of each key in the committed layers [from, to). It skips rows that have expired as of
+// the last commit, even if these layers end with an earlier one: a restore from there also restores the later
+// observed time.
+func (s *stack) merge(from, to int) *merged {
+	gone := func([]byte) bool { return false }
+	if s.committed > 0 && s.layers[s.committed-1].rows != nil {
+		keep, newest := newestKeepFrom(s.layers[:s.committed]), s.layers[s.committed-1]
+		gone = func(key []byte) bool { return expired(key, keep) || newest.hides(key) }
+	}
+	return mergeLayers(s.layers[from:to], gone)
+}
+
+// keepMerged replaces the committed layers [from, to) by one.
+func (s *stack) keepMerged(from, to int, m *merged) {
+	l, c := m.layer(s.seed), commit{header: s.commits[to-1].header}
+	for _, one := range s.commits[from:to] {
+		c.logged += one.logged
+	}
+	s.replace(from, to, []*Layer{l}, []commit{c})
+}
+
+// replace replaces the committed layers [from, to).
+func (s *stack) replace(from, to int, layers []*Layer, commits []commit) {
+	change := bytesOf(layers) - bytesOf(s.layers[from:to])
+	s.layerBytes += change
+	s.laggingBytes += change
+	s.committed += len(layers) - (to - from)
+	if s.cachedLayers >= len(s.layers)-from {
+		s.cachedLayers += len(layers) - (to - from)
+	} else {
+		s.cachedLayers = min(s.cachedLayers, len(s.layers)-to)
+	}
+	s.layers = slices.Concat(s.layers[:from], layers, s.layers[to:]) // scans may hold the old slice
+	s.commits = slices.Replace(s.commits, from, to, commits...)
+	s.publish()
+}
+
+func bytesOf(layers []*Layer) (n int64) {
+	for _, l := range layers {
+		n += l.bytes()
+	}
+	return n
+}
+
+// write hands the oldest committed layers to the base, and removes expired rows there.
+func (s *stack) write(m *merged) error {
+	n, h := len(m.layers), s.header
+	if n < s.committed {
+		h = s.commits[n-1].header
+	}
+	w := m.writes()
+	s.cold, s.baseReads = 4*s.baseReads > w.Len(), 0
+	if w.Len() > 0 {
+		s.filterBefore(int64(w.Len()))
+		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
+		s.writtenUpTo = s.layers[n-1].marks.reach
+	}
+	s.noteWritten(m)
+	var err error
+	if w.Bytes() >= loadBytes {
+		err, w = s.base.Load(w, h), nil
+	}
+	if err == nil {
+		err = s.applyAndPrune(w, h, newestKeepFrom(s.layers[:s.committed]))
+	}
+	if err != nil {
+		return fmt.Errorf("apply to store %s: %w", s.name, err)
+	}
+	s.headerPending = n < s.committed
+	s.replace(0, n, nil, nil)
+	return nil
+}
+
+// applyAndPrune applies w to the base, and removes the rows before keep in the same step. Both may be nil.
+func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
+	if bytes.Compare(keep, s.prunedBefore) > 0 {
+		w = cmp.Or(w, &Writes{})
+		w.DeleteRange(firstRow, keep)
+		s.ahead.forget()
+	}
+	if w != nil {
+		if err := s.base.Apply(w, h); err != nil {
+			return err
+		}
+	}
+	if keep != nil {
+		s.prunedBefore = keep
+	}
+	return nil
+}
+
+// noteWritten tells the filter, the packed rows and the keys that were read ahead of changes to the base.
+func (s *stack) noteWritten(m *merged) {
+	followers := make([]*packed, 0, 2)
+	if s.packed.rows != nil {
+		followers = append(followers, &s.packed)
+	}
+	if s.packedView.follows() {
+		followers = append(followers, &s.packedView.rows.packed)
+	}
+	if s.filter.bits == nil && len(followers) == 0 && len(s.ahead.lanes) == 0 {
+		return
+	}
+	var hashes [warmKeys]uint64
+	set, limit := make([]uint64, 0, warmKeys), s.packLimit()
+	for picks := range slices.Chunk(m.picks, warmKeys) {
+		set = set[:0]
+		for i, p := range picks {
+			c := m.write(p)
+			hashes[i] = s.hash(c.Key)
+			if s.ahead.outdate(hashes[i], c.Key); !c.Delete {
+				set = append(set, hashes[i])
+			}
+		}
+		if s.filter.bits != nil {
+			s.filter.bits.AddAll(set)
+		}
+		for _, packed := range followers {
+			packed.rows.Prefetch(hashes[:len(picks)])
+			for i, p := range picks {
+				packed.note(hashes[i], m.write(p), limit)
+			}
+		}
+	}
+	if s.packedView.follows() && s.packedView.rows.partial {
+		s.dropView()
+	}
+}
+
+// newestKeepFrom returns the keepFrom of the newest layer that has one, else nil.
+func newestKeepFrom(layers []*Layer) []byte {
+	for _, l := range slices.Backward(layers) {
+		if l.keepFrom != nil {
+			return l.keepFrom
+		}
+	}
+	return nil
+}
+
+func expired(key, keep []byte) bool {
+	return bytes.Compare(key, keep) < 0 && bytes.Compare(key, firstRow) >= 0
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"github.com/millrace/millrace/internal/statestore/distinct"
+	"github.com/millrace/millrace/internal/statestore/pack"
+)
+
+// A packing decides when a key-value store has [packed] rows. It begins once they would cost less than the reads of the base,
+// and at least half of them fit. The decoded cache gets its room back if too many reads remain, or if it could hold all keys
+// in use.
+type packing struct {
+	entryBytes int64 // of a decoded row in the cache; 0: the store does not pack
+	outside    bool  // its value takes memory beside that
+	decodes    bool  // that is more than a copy
+
+	period packPeriod
+	rest   int64 // periods until the next try
+
+	began        int64   // stack.lookups, when the try began
+	decodedBytes int64   // of a usual row at that time
+	mostReads    float64 // per lookup, with which the try is worth it
+}
+
+// A packPeriod counts the reads of the base that find a row.
+type packPeriod struct {
+	began                      int64 // stack.lookups
+	reads, keyBytes, bodyBytes int64
+	evicted                    bool // the cache was full
+}
+
+const (
+	packPeriodReads = 4 << 10 // after which a store decides anew
+	packStepReads   = 128     // after which the scan goes on
+	packUsualRow    = 1 << 10 // longer rows take about as much room decoded
+	packSample      = 4       // lookups for each packed row, in which the keys in use are counted
+	packRest        = 16      // reads for each packed row, before a try that has ended is repeated
+
+	// The costs of a row in about ns: from the base, from the packed rows, and for each byte that is decoded.
+	baseCost, packedCost, decodeCost = 2500, 200, 5
+	// What a written row costs more, in reads of the base: packed rows leave little room for layers, so the base compacts more often.
+	writeCost = 0.4
+)
+
+// allowPacking is for a store whose rows do not expire. A base in memory is hardly slower than packed rows.
+func (s *core) allowPacking() {
+	if _, inMemory := s.base.(*memoryBase); !inMemory {
+		s.packing = packing{entryBytes: s.entries.bytes(&entry{}), outside: !s.flat, decodes: s.values.length == nil}
+	}
+}
+
+// countRead counts a read of the base that has found a row, and works on the packed rows when it is time.
+func (s *stack) countRead(keyBytes, bodyBytes int) {
+	p := &s.packing.period
+	p.reads, p.keyBytes, p.bodyBytes = p.reads+1, p.keyBytes+int64(keyBytes), p.bodyBytes+int64(bodyBytes)
+	switch {
+	case s.packed.scanning && p.reads >= packStepReads:
+		if s.packed.scan(s.base, s.seed, s.packLimit()) != nil {
+			s.endPacking() // a lookup that needs the same part of the base returns the error
+		} else if s.packed.complete() {
+			s.filter.drop()
+		}
+	case p.reads < packPeriodReads:
+		return
+	case s.packed.rows != nil:
+		if !s.packPays() {
+			s.endPacking()
+		}
+	case s.packing.rest > 0:
+		s.packing.rest--
+	default:
+		s.tryPacking()
+	}
+	*p = packPeriod{began: s.lookups}
+}
+
+// packPays reports whether the reads that remain and the writes cost little enough beside packed rows.
+func (s *stack) packPays() bool {
+	k := &s.packing
+	writes := float64(s.packed.written) / float64(s.lookups-k.began+1)
+	return k.period.readsPer(s.lookups)+writeCost*writes <= k.mostReads
+}
+
+// readsPer returns the share of the period's lookups that have read the base.
+func (p *packPeriod) readsPer(lookups int64) float64 {
+	return float64(p.reads) / float64(max(lookups-p.began, p.reads))
+}
+
+// tryPacking begins to pack rows, if the last period says that it pays.
+func (s *stack) tryPacking() {
+	k := &s.packing
+	base, counted := s.base.(Counted)
+	key, body := k.period.keyBytes/k.period.reads, k.period.bodyBytes/k.period.reads
+	if k.entryBytes == 0 || !counted || s.loading != nil || key+body > packUsualRow {
+		return
+	}
+	decoding := 0.0
+	if k.decodes {
+		decoding = decodeCost * float64(body-stampLen)
+	}
+	reads, cost := k.period.readsPer(s.lookups), (packedCost+decoding)/(baseCost+decoding) // per lookup, in reads of the base
+	if reads < 1.5*cost {
+		return
+	}
+	k.decodedBytes, k.mostReads = k.decoded(key, body), 0.75*reads-cost
+	rows, limit := base.About(), s.packLimit()
+	if size := rows * (key + body + pack.RowBytes); !s.fitDecoded(rows) && (size <= limit || size <= 2*limit && k.period.evicted) {
+		s.packed, k.began = packed{rows: pack.New(s.seed), scanning: true}, s.lookups
+	}
+}
+
+// decoded returns the memory of a row in the cache.
+func (k *packing) decoded(keyBytes, bodyBytes int64) int64 {
+	n := k.entryBytes
+	if keyBytes > shortKey {
+		n += keyBytes
+	}
+	if k.outside {
+		n += bodyBytes - stampLen
+	}
+	return n
+}
+
+// fitDecoded reports whether the cache would hold so many usual rows, were there no packed ones.
+func (s *stack) fitDecoded(rows int64) bool {
+	return rows*s.packing.decodedBytes <= s.share.Cache(s.opt.CacheBytes)
+}
+
+// countPacked counts a lookup that has come as far as the packed rows.
+func (s *stack) countPacked(hash uint64) {
+	p := &s.packed
+	p.inUse.Add(hash)
+	if p.lookups++; p.lookups < packSample*max(p.rows.Len(), packStepRows) {
+		return
+	}
+	if s.fitDecoded(p.inUse.About() / 3 * 4) { // with room for the estimate's error
+		s.endPacking()
+	}
+	p.lookups, p.inUse = 0, distinct.Counter{}
+}
+
+// endPacking drops packed rows that did not pay.
+func (s *stack) endPacking() {
+	s.packing.rest = packRest * int64(max(s.packed.rows.Len(), packStepRows)) / packPeriodReads
+	s.packed.drop()
+}

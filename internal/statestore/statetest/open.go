@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statetest
+
+import "github.com/millrace/millrace/internal/statestore"
+
+// Open opens the store of a handle of package state, with all the methods that the engine uses.
+func Open[S statestore.Store](handle any, base statestore.Base, opt statestore.Options) (s S, err error) {
+	c, err := statestore.DefinitionOf(handle).Open(base, opt)
+	if err != nil {
+		return s, err
+	}
+	return statestore.Typed[S](c), nil
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/opt"
+)
+
+// A Past is the handle of the earlier values of a versioned store.
+type Past struct {
+	name         string
+	keys, values Codec
+	history      time.Duration
+}
+
+// Name is the name of the store.
+func (h Past) Name() string { return h.name + "-history" }
+
+// History is how long earlier values are kept.
+func (h Past) History() time.Duration { return h.history }
+
+// PastOf returns the handle of the earlier values of the versioned store called name.
+func PastOf(name string, keys, values Codec, history time.Duration) Past {
+	return Past{name, keys, values, history}
+}
+
+// Open makes the store on base.
+func (h Past) Open(base Base, opt Options) Core { return openPast(h, base, opt) }
+
+// A VersionedStore keeps the latest value of each key, and the earlier ones for a time: the history. Values may be put
+// in any order of their timestamps. Timestamps count from the highest one that the store has seen; a value that is
+// older than the history is refused, even if its key has no later one. It belongs to one worker.
+type VersionedStore[K, V any] struct {
+	c *VersionedCore
+	// These are on their way to or from c.
+	key        K
+	value, old V
+}
+
+// VersionsIn returns the versioned store that consists of a store of the latest values and the store of a [Past].
+// refused, if not nil, is told by how many ms a value is older than the history.
+func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
+	c := NewVersionedCore(latest, past, refused)
+	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
+		panic(otherTypes(latest))
+	}
+	return &VersionedStore[K, V]{c: c}
+}
+
+// A Version is a value with the time for which it holds, in ms since the Unix epoch: from From on, and before To.
+type Version[V any] struct {
+	Value    V
+	From, To int64 // To is Latest if no later value is known
+}
+
+// Latest is the end of a value that still holds.
+const Latest = math.MaxInt64
+
+// Get returns the latest value of key. ok is false if there is none.
+func (s *VersionedStore[K, V]) Get(key K) (v Version[V], ok bool, err error) {
+	return s.GetAsOf(key, Latest)
+}
+
+// GetAsOf returns the value that key had at a time. ok is false if it had none, or if the time is before the history.
+func (s *VersionedStore[K, V]) GetAsOf(key K, at int64) (v Version[V], ok bool, err error) {
+	s.key = key
+	found, ok, err := s.c.asOf(&s.key, at)
+	if v.From, v.To = found.from, found.to; ok {
+		v.Value = *slab.As[V](found.value)
+	}
+	return v, ok, err
+}
+
+// ChangedAfter reports whether key was set or deleted after a time within the history.
+func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
+	s.key = key
+	return s.c.ChangedAfter(&s.key, at)
+}
+
+// Put sets the value that key has from a time on, until the time of the next one. That time is returned: [Latest] if
+// there is none. kept is false if the value is refused, because it is older than the history.
+func (s *VersionedStore[K, V]) Put(key K, v V, from int64) (to int64, kept bool, err error) {
+	w, err := s.Write(key, opt.Some(v), from)
+	return w.To, !w.Refused, err
+}
+
+// Delete ends the value of key at a time, and returns that value. ok is false if there was none.
+func (s *VersionedStore[K, V]) Delete(key K, at int64) (v Version[V], ok bool, err error) {
+	if v, ok, err = s.GetAsOf(key, at); err == nil {
+		_, err = s.Write(key, opt.None[V](), at)
+	}
+	return v, ok, err
+}
+
+// A Written says what Write has done.
+type Written[V any] struct {
+	Refused bool     // the value is older than the history
+	To      int64    // when the value ends
+	Old     opt.V[V] // what the latest value was
+}
+
+// Write is Put and Delete in one: none ends the value of key.
+func (s *VersionedStore[K, V]) Write(key K, row opt.V[V], from int64) (Written[V], error) {
+	var value any
+	if s.key, s.value = key, row.Value; row.OK {
+		value = &s.value
+	}
+	w, err := s.c.Write(&s.key, value, from, &s.old)
+	written := Written[V]{Refused: w.Refused, To: w.To}
+	if w.Old {
+		written.Old = opt.V[V]{Value: s.old, OK: true}
+	}
+	return written, err
+}

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json/jsontext"
+	"fmt"
+	"math"
+
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/serde"
+)
+
+// A history has the earlier values of a versioned store, by encoded key. It has no type parameters, and is an interface,
+// so that programs do not compile a window store for each type of table.
+type history interface {
+	// admit observes the time of a change. It returns by how many ms that is older than the history, if it is.
+	admit(at int64) (late int64)
+	// covers reports whether a time is within the history.
+	covers(at int64) bool
+	// endsAfter returns the first earlier value of key that ended after a time, and when. since is as for insert,
+	// and after that time.
+	endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error)
+	// keep adds a value that ended at the time to.
+	keep(key []byte, p pastValue, to int64) error
+	// insert adds a value before the next one of key, and returns when that begins. since is when the latest value began,
+	// or Latest if there is none. Nothing is added if the result is Latest.
+	insert(key []byte, p pastValue, since int64) (to int64, err error)
+	// end notes that key has no value from a time on.
+	end(key []byte, at int64) error
+}
+
+// A pastValue was the value of a key from a time on.
+type pastValue struct {
+	from  int64
+	ok    bool // false: the key had no value
+	value []byte
+}
+
+// A pastStore is a history in a window store: the start of a row is the time when its value ended.
+type pastStore struct {
+	*WindowCore
+	typed   *WindowStore[[]byte, pastValue]
+	of      Past
+	deleted int64  // time of the latest deletion since the store was opened
+	room    []byte // for the next values, which saves an allocation for each
+}
+
+// openPast opens a history.
+func openPast(h Past, base Base, opt Options) Core {
+	encoded := serde.Serde[[]byte]{Name: h.keys.name, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
+	rows := serde.Serde[pastValue]{Name: "past(" + h.values.name + ")", Append: appendPast, Decode: decodePast}
+	typed := OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)
+	return &pastStore{WindowCore: typed.c, typed: typed, of: h, deleted: NoTime}
+}
+
+// appendPast encodes a row:
+//
+//	from, int64 | 0, or 1 and the value
+func appendPast(dst []byte, p pastValue) ([]byte, error) {
+	dst = binary.BigEndian.AppendUint64(dst, uint64(p.from))
+	if !p.ok {
+		return append(dst, 0), nil
+	}
+	return append(append(dst, 1), p.value...), nil
+}
+
+func decodePast(src []byte) (pastValue, error) {
+	if len(src) < 9 || src[8] > 1 || src[8] == 0 && len(src) > 9 {
+		return pastValue{}, fmt.Errorf("earlier value of %d bytes: %w", len(src), ErrDamaged)
+	}
+	return pastValue{int64(binary.BigEndian.Uint64(src)), src[8] == 1, bytes.Clone(src[9:])}, nil
+}
+
+// Texts implements [Readable]: a row is shown as {"from":1700000000000,"value":...}.
+func (s *pastStore) Texts() (keys, values serdecore.Text) {
+	values, valueText := serdecore.Guess, s.of.values.serde.Text()
+	values.ToJSON = func(src []byte) (jsontext.Value, error) {
+		p, err := decodePast(src)
+		if err != nil {
+			return serdecore.Guess.ToJSON(src)
+		}
+		if !p.ok {
+			p.value = nil
+		}
+		text, err := valueText.ToJSON(p.value)
+		return fmt.Appendf(nil, `{"from":%d,"value":%s}`, p.from, text), err
+	}
+	return s.of.keys.serde.Text(), values
+}
+
+func (s *pastStore) admit(at int64) int64 {
+	s.Observe(at)
+	return s.ObservedTime() - s.options.Retention - at
+}
+
+func (s *pastStore) covers(at int64) bool {
+	observed := s.ObservedTime()
+	return observed == NoTime || at >= observed-s.options.Retention
+}
+
+// mostSteps is how many lookups of earlier values cost less than a scan.
+const mostSteps = 4
+
+// A value ends when the next one begins, unless its key is deleted. So endsAfter steps back from the latest value, and scans
+// only if the time is many values behind, or before a deletion. Where it often does, the store lists the values of each key.
+func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
+	if at >= max(s.ObservedTime(), s.clock.now.reach) {
+		return p, 0, false, nil
+	}
+	if s.shelf != nil {
+		return s.listedAfter(key, at)
+	}
+	for steps := 0; since < Latest; steps++ {
+		if steps == mostSteps {
+			return s.scanAfter(key, at)
+		}
+		before, _, found, err := s.typed.Get(key, since)
+		if err != nil || found && before.from <= at {
+			return before, since, found, err
+		}
+		if !found {
+			break
+		}
+		p, to, ok, since = before, since, true, before.from
+	}
+	if at < max(s.deleted, s.clock.inherited) {
+		return s.scanAfter(key, at)
+	}
+	return p, to, ok, nil
+}
+
+func (s *pastStore) listedAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
+	lo, _, ok := s.clock.live(at+1, math.MaxInt64)
+	if !ok {
+		return p, 0, false, nil
+	}
+	rows, ok := s.fewRows(key, lo, math.MaxInt64, func(lo, hi int64) (span, error) {
+		return s.span(s.clock, oneKeyOnly(key), lo, hi)
+	})
+	switch {
+	case !ok:
+		return s.scanAfter(key, at)
+	case rows.Len() == 0:
+		return p, 0, false, nil
+	}
+	return *slab.As[pastValue](rows.at(0).value()), rows.at(0).time, true, nil
+}
+
+func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
+	s.listing.fetches++
+	sc := s.typed.scan(s.openTimed(Forward, func(k *clock) (span, error) {
+		sp, err := s.span(k, oneKeyOnly(key), at+1, math.MaxInt64)
+		sp.most = 1
+		return sp, err
+	}))
+	defer sc.Close()
+	if sc.Next() {
+		return sc.Value(), sc.Start(), true, nil
+	}
+	return p, 0, false, sc.Err()
+}
+
+func (s *pastStore) keep(key []byte, p pastValue, to int64) error {
+	n := len(p.value)
+	if n >= len(s.room) {
+		s.room = make([]byte, max(n, 4<<10))
+	}
+	copy(s.room, p.value)
+	p.value, s.room = s.room[:n:n], s.room[n:]
+	_, err := s.typed.Put(key, to, p, to)
+	return err
+}
+
+func (s *pastStore) insert(key []byte, p pastValue, since int64) (int64, error) {
+	next, to, ok, err := s.endsAfter(key, p.from, since)
+	switch {
+	case err != nil || !ok && since == Latest:
+		return Latest, err
+	case !ok:
+		to = since
+	case next.from > p.from:
+		to = next.from
+	case next.from < p.from: // it ends earlier now
+		if err := s.keep(key, next, p.from); err != nil {
+			return 0, err
+		}
+	}
+	return to, s.keep(key, p, to)
+}
+
+func (s *pastStore) end(key []byte, at int64) error {
+	s.deleted = max(s.deleted, at)
+	_, _, ok, err := s.typed.Get(key, at)
+	if err != nil || ok {
+		return err
+	}
+	return s.keep(key, pastValue{from: at}, at)
+}

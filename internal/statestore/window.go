@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"reflect"
+
+	"github.com/millrace/millrace/internal/statestore/slab"
+	"github.com/millrace/millrace/serde"
+)
+
+// A WindowStore holds the latest value of each key and window start, with its timestamp. With
+// Duplicates it holds every value. Rows expire, see [Timed]. Values given to it are frozen: neither the
+// caller nor readers may change what they refer to.
+//
+// It belongs to one worker, except for the view that Committed returns.
+type WindowStore[K, V any] struct {
+	c    *WindowCore
+	keys typedKeys[K]
+}
+
+// OpenWindow makes the store called name on base. It reads nothing yet. The caller checks the header of
+// the base to see whether its data are those of the store.
+func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], w WindowOptions, base Base, opt Options) *WindowStore[K, V] {
+	return Typed[*WindowStore[K, V]](newWindowCore(name, CodecOf(keys), CodecOf(values), slab.TypeOf[typedRow[V]](), w, base, opt))
+}
+
+func (s *WindowStore[K, V]) core() Core { return s.c }
+
+func (*WindowStore[K, V]) on(c Core) Store {
+	kind, ok := c.(interface{ windows() *WindowCore })
+	if !ok {
+		return nil
+	}
+	core := kind.windows()
+	if !core.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
+		return nil
+	}
+	return &WindowStore[K, V]{core, typedKeys[K]{c: &core.core}}
+}
+
+// Name implements [Store].
+func (s *WindowStore[K, V]) Name() string { return s.c.name }
+
+// Options returns the options that the store was opened with.
+func (s *WindowStore[K, V]) Options() WindowOptions { return s.c.options }
+
+// ObservedTime is [Timed.ObservedTime].
+func (s *WindowStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
+
+// Observe is [Timed.Observe].
+func (s *WindowStore[K, V]) Observe(t int64) { s.c.Observe(t) }
+
+// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
+// It returns false, and only counts the refusal, if the row has expired.
+func (s *WindowStore[K, V]) Set(c *Cell[V], v V, timestamp int64) bool {
+	e := (*entry)(&c.cellHead)
+	if !s.c.admit(e) {
+		return false
+	}
+	c.Value = v
+	s.c.set(e, timestamp)
+	return true
+}
+
+// Unset removes the row of c, which Cell returned. It returns false if the row has expired. The
+// changelog gets a tombstone with the timestamp, even if there was no value.
+func (s *WindowStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
+	return s.c.remove((*entry)(&c.cellHead), timestamp)
+}
+
+// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
+// unchanged row that is the value of c. c stays valid.
+func (s *WindowStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
+	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
+	return *slab.As[V](old), timestamp, ok, err
+}
+
+// Cell returns the cell of the row of key and start. If the row is not in the cache, its value is read
+// from the layers and the base. Cell allocates nothing for a row in the cache. The cell is valid until
+// the next call on the store. The cell of an expired row is empty, and Set refuses it. Not for stores
+// with Duplicates.
+func (s *WindowStore[K, V]) Cell(key K, start int64) (*Cell[V], error) {
+	k, err := s.keys.encode(key)
+	e, err := s.c.cellOf(k, err, start)
+	return cellAt[V](e), err
+}
+
+// Get returns the value of the row of key and start. ok is false if there is none. Not for stores with
+// Duplicates.
+func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bool, err error) {
+	k, err := s.keys.encode(key)
+	value, timestamp, ok, err := s.c.get(s.c.cellOf(k, err, start))
+	return *slab.As[V](value), timestamp, ok, err
+}
+
+// CellIfAny is Cell for a row that seldom exists. If there is none, it returns nil: the cache does not keep that, and
+// cells stay valid. Not for stores with Duplicates.
+func (s *WindowStore[K, V]) CellIfAny(key K, start int64) (*Cell[V], error) {
+	k, err := s.keys.encode(key)
+	e, err := s.c.existing(k, err, start)
+	return cellAt[V](e), err
+}
+
+// Put sets the row of key and start to v without reading its old value. With Duplicates it adds a row.
+// If v is the null of its type, Put removes the row, or with Duplicates does nothing. It returns false
+// if the row has expired.
+func (s *WindowStore[K, V]) Put(key K, start int64, v V, timestamp int64) (bool, error) {
+	k, err := s.keys.encode(key)
+	*slab.As[V](s.c.passed) = v
+	return s.c.put(k, err, start, timestamp)
+}
+
+// Delete removes the row of key and start without reading its old value. With Duplicates it scans for
+// all such rows. It returns false if they have expired.
+func (s *WindowStore[K, V]) Delete(key K, start, timestamp int64) (bool, error) {
+	k, err := s.keys.encode(key)
+	return s.c.delete(k, err, start, timestamp)
+}
+
+// EachDirty calls fn for each row that the open layer has changed, in order of the first change, until
+// fn fails. Rows that have expired since are included. c is valid during the call. fn calls no method
+// of the store except OldOf.
+func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) error) error {
+	return s.c.eachDirtyRow(func(k []byte, start, _ int64, e *entry) error {
+		key, err := s.keys.decode(k)
+		if err != nil {
+			return err
+		}
+		return fn(key, start, cellAt[V](e))
+	})
+}
+
+// Released tells the store up to which time Release returned all rows before the store was opened;
+// [NoTime] if it never did. Stores with UntilReleased need the call before any use.
+func (s *WindowStore[K, V]) Released(t int64) { s.c.Released(t) }
+
+// NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
+func (s *WindowStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
+
+// Await tells the store that the row of key and start is new, so that Release finds it. It is for
+// stores with UntilReleased. Cells stay valid.
+func (s *WindowStore[K, V]) Await(key K, start int64) error {
+	k, err := s.keys.encode(key)
+	return s.c.await(k, err, start)
+}
+
+// Release calls fn once for each row whose start is not after to, until fn fails. These rows may expire
+// from then on. It is for stores with UntilReleased. fn must not change the store.
+func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, timestamp int64) error) error {
+	return s.c.release(to, func(k []byte, start, _ int64, v slab.Ref, timestamp int64) error {
+		key, err := s.keys.decode(k)
+		if err != nil {
+			return err
+		}
+		return fn(key, start, *slab.As[V](v), timestamp)
+	})
+}
