@@ -17,7 +17,7 @@ type KV[K, V any] struct{ handle }
 // KeyValue returns the handle of the key-value store with the given name. Default serdes: [serde.ForKey] and [serde.For].
 func KeyValue[K, V any](name string) KV[K, V] {
 	return KV[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
-		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+		func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			s := statestore.OpenKeyValue(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), base, opt)
 			s.ExpectScans()
 			return statestore.Bind(s, (*KeyValueStore[K, V])(s))

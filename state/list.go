@@ -16,7 +16,7 @@ type Lists[K, V any] struct{ handle }
 // List returns the handle of the list store with the given name. Default serdes: [serde.ForKey] and [serde.For].
 func List[K, V any](name string) Lists[K, V] {
 	return Lists[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
-		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+		func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			s := statestore.OpenList(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), base, opt)
 			return statestore.Bind(s, (*ListStore[K, V])(s))
 		})}

@@ -27,7 +27,7 @@ type Sessions[K, V any] struct{ handle }
 // Session returns the handle of the session store with the given name. Default serdes: [serde.ForKey] and [serde.For].
 func Session[K, V any](name string, o SessionOptions) Sessions[K, V] {
 	return Sessions[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
-		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+		func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			s := statestore.OpenSession(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values),
 				statestore.SessionOptions{Gap: o.Gap, Retention: o.Retention}, base, opt)
 			return statestore.Bind(s, (*SessionStore[K, V])(s))

@@ -94,4 +94,4 @@ func define(name string, key, value *statestore.Type, open opener) handle {
 	}.Handle()
 }
 
-type opener = func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core
+type opener = func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core

@@ -40,7 +40,7 @@ type Windows[K, V any] struct{ handle }
 // Window returns the handle of the window store with the given name. Default serdes: [serde.ForKey] and [serde.For].
 func Window[K, V any](name string, o WindowOptions) Windows[K, V] {
 	return Windows[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
-		func(keys, values serdecore.Untyped, base statestore.Base, opt statestore.Options) statestore.Core {
+		func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			s := statestore.OpenWindow(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), o.internal(), base, opt)
 			return statestore.Bind(s, (*WindowStore[K, V])(s))
 		})}

@@ -12,38 +12,38 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A Pattern stands for all topics whose names match a regular expression, with the
-// serdes of their keys and values. It is a plain value, as [Topic] is.
+// A Pattern is a regular expression for topic names, with the serdes of the keys and values of all matching topics.
+// Like a [Topic], it is immutable and cheap to copy.
 type Pattern[K, V any] struct {
 	expr    string
 	re      *regexp.Regexp
 	exprErr error
-	of      Topic[K, V] // the encodings and the place; it has no name
+	of      Topic[K, V] // the serdes and the site of the declaration; it has no name
 }
 
-// Matching returns the pattern of topics whose whole name matches expr, in the syntax
-// of package regexp: "orders-.*" matches "orders-eu", and not "old-orders-eu". The
-// serdes are found by type, as in [Of]. It does not fail: what is wrong is told by Err,
-// and with it by the check of the topology that uses the pattern.
+// Matching returns the pattern for all topics whose whole name matches expr, in the syntax of package regexp. For
+// example, "orders-.*" matches "orders-eu", but not "old-orders-eu". It has the default serdes, as in [Of].
+//
+// Matching never fails. [Pattern.Err] reports any problem, and so does the check of a topology that uses the pattern.
 func Matching[K, V any](expr string) Pattern[K, V] {
 	p := Pattern[K, V]{expr: expr, of: Topic[K, V](topicdef.Erase(Of[K, V]("")).WithPC(topicdef.Caller()).Ref())}
 	if expr == "" {
 		p.exprErr = errors.New("it is empty")
 		return p
 	}
-	if _, p.exprErr = regexp.Compile(expr); p.exprErr == nil { // by itself, so that no bracket of ours mends it
+	if _, p.exprErr = regexp.Compile(expr); p.exprErr == nil { // compiled alone first: the added group could balance a stray parenthesis
 		p.re, p.exprErr = regexp.Compile(`\A(?:` + expr + `)\z`)
 	}
 	return p
 }
 
-// Keys returns p with s for the keys, as [Topic.Keys].
+// Keys returns a copy of p that uses s for keys. See [Topic.Keys].
 func (p Pattern[K, V]) Keys(s serde.Serde[K]) Pattern[K, V] {
 	p.of = p.of.Keys(s)
 	return p
 }
 
-// Values returns p with s for the values.
+// Values returns a copy of p that uses s for values.
 func (p Pattern[K, V]) Values(s serde.Serde[V]) Pattern[K, V] {
 	p.of = p.of.Values(s)
 	return p
@@ -52,25 +52,23 @@ func (p Pattern[K, V]) Values(s serde.Serde[V]) Pattern[K, V] {
 // String returns the regular expression as it was given.
 func (p Pattern[K, V]) String() string { return p.expr }
 
-// Matches tells whether a topic's name matches. A pattern with an error matches none.
+// Matches reports whether the name of a topic matches. An invalid expression matches no name.
 func (p Pattern[K, V]) Matches(name string) bool { return p.re != nil && p.re.MatchString(name) }
 
-// Topic returns the topic of that name with the pattern's serdes, for tests and
-// clients that write to one.
+// Topic returns the topic with the given name and the serdes of p. Tests and clients use it to write to one of the
+// matching topics.
 func (p Pattern[K, V]) Topic(name string) Topic[K, V] {
 	return Topic[K, V](topicdef.Erase(p.of).WithName(name).Ref())
 }
 
-// KeySerde returns the serde of the keys. It is not valid if Err is not nil because of
-// it.
+// KeySerde returns the serde of the keys. It is not valid if Err reports a problem with the keys.
 func (p Pattern[K, V]) KeySerde() serde.Serde[K] { return p.of.KeySerde() }
 
-// ValueSerde returns the serde of the values. It is not valid if Err is not nil
-// because of it.
+// ValueSerde returns the serde of the values. It is not valid if Err reports a problem with the values.
 func (p Pattern[K, V]) ValueSerde() serde.Serde[V] { return p.of.ValueSerde() }
 
-// Err returns what is wrong with the pattern, all problems joined, or nil: an
-// expression that cannot be read, or a type without an encoding.
+// Err returns all problems of the declaration as one error, or nil. Examples are an invalid expression, and a type that
+// has no encoding.
 func (p Pattern[K, V]) Err() error {
 	var errs []error
 	add := func(what string, err error) {

@@ -13,22 +13,21 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// Windowed returns the topic of that name for the results of windows of a size, with keys
-// as Kafka Streams writes and reads them: see [window.TimeKey]. K and V are encoded as in
-// [Of]; for values in JSON add .Values(serde.JSON[V]()).
+// Windowed returns a topic for the results of time windows of the given size. Its keys have the format of Kafka
+// Streams: see [window.TimeKey]. K and V are encoded as in [Of]. For JSON values, add .Values(serde.JSON[V]()).
 func Windowed[K, V any](name string, size time.Duration) Topic[window.Key[K], V] {
 	keys, err := serde.ForKey[K]()
 	return windowed[window.Key[K], V](name, window.TimeKey(keys, size), err, topicdef.Caller())
 }
 
-// WindowedBy is [Windowed] for the windows of a rule. Calendar windows need it, because their sizes differ.
+// WindowedBy is like [Windowed], but takes the definition of the windows. Calendar windows need it, because their sizes
+// vary.
 func WindowedBy[K, V any](name string, spec window.TimeSpec) Topic[window.Key[K], V] {
 	keys, err := serde.ForKey[K]()
 	return windowed[window.Key[K], V](name, window.Keys(keys, spec), errors.Join(err, spec.Check()), topicdef.Caller())
 }
 
-// Sessions returns the topic of that name for the results of sessions, with keys as Kafka
-// Streams writes and reads them: see [window.SessionKeys] and [Windowed].
+// Sessions is like [Windowed], for the results of session windows. See [window.SessionKeys].
 func Sessions[K, V any](name string) Topic[window.SessionKey[K], V] {
 	keys, err := serde.ForKey[K]()
 	return windowed[window.SessionKey[K], V](name, window.SessionKeys(keys), err, topicdef.Caller())

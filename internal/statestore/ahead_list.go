@@ -11,17 +11,17 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// An aheadList is a set of keys, with copies of what a base has under them.
+// An aheadList is a hash set of keys, with the values that were read ahead for them from the backing store.
 type aheadList struct {
 	rows  []aheadRow
-	slots []uint32 // addressed openly: 16 bits of the hash | position in rows + 1; 0 is free
+	slots []uint32 // open addressing: 16 bits of the hash | position in rows + 1; 0 is free
 	data  []byte   // keys, then values
 	batch [][]byte // reused by read
 }
 
 type aheadRow struct {
 	key, body extent
-	read, ok  bool // the base was asked; it has the key
+	read, ok  bool // the key has been read; it has a value
 }
 
 // An extent is a part of a list's data.
@@ -29,20 +29,20 @@ type extent struct{ from, to uint32 }
 
 const (
 	aheadRowBytes = int(unsafe.Sizeof(aheadRow{})) + 12 // with its slots, on average
-	aheadPosition = 1<<16 - 1                           // the bits of a slot that have the position
-	aheadBatch    = 256                                 // keys in one call of the base
+	aheadPosition = 1<<16 - 1                           // mask of the position in a slot
+	aheadBatch    = 256                                 // keys per MultiGet
 
-	spareAheadBytes = 16 << 10 // kept while no list is needed
+	spareAheadBytes = 16 << 10 // memory that an unused list may keep
 )
 
-// reset empties the list, and makes room for so many keys.
+// reset empties the list, and sizes its table for the given number of keys.
 func (l *aheadList) reset(keys int) {
 	size := 1 << bits.Len(uint(keys+keys/2))
 	l.rows, l.data, l.slots = l.rows[:0], l.data[:0], slices.Grow(l.slots[:0], size)[:size]
 	clear(l.slots)
 }
 
-// free empties the list, and frees its memory unless that is little.
+// free empties the list, and frees its memory if that exceeds spareAheadBytes.
 func (l *aheadList) free() {
 	if l.rows = l.rows[:0]; l.memory() > spareAheadBytes {
 		*l = aheadList{}
@@ -78,9 +78,9 @@ func (l *aheadList) find(hash uint64, key []byte) *aheadRow {
 	return nil
 }
 
-// read asks the base for the keys in their order, until the list has limit bytes. It returns the number of rows that it
-// has filled. It stops at an error, which the lookup of that key meets again.
-func (l *aheadList) read(base Base, limit int) (filled int) {
+// read reads the keys from the backing store in key order, until the list has limit bytes. It returns the number of
+// rows read. It stops silently at an error: the later lookup of that key reports it.
+func (l *aheadList) read(base BackingStore, limit int) (filled int) {
 	room := keysort.NewRoom()
 	defer room.Free()
 	var some []keysort.Item
@@ -113,6 +113,6 @@ func (l *aheadList) keep(b []byte) extent {
 func (l *aheadList) at(e extent) []byte    { return l.data[e.from:e.to] }
 func (l *aheadList) key(row uint32) []byte { return l.at(l.rows[row].key) }
 
-// size returns the bytes that are in use, and memory those that the list holds.
+// size returns the bytes in use. memory returns the bytes allocated.
 func (l *aheadList) size() int     { return len(l.data) + len(l.rows)*aheadRowBytes }
 func (l *aheadList) memory() int64 { return int64(cap(l.data) + cap(l.rows)*aheadRowBytes) }

@@ -9,7 +9,7 @@ import (
 )
 
 // echoBase has each key a hundred times as its value.
-type echoBase struct{ Base }
+type echoBase struct{ BackingStore }
 
 func (echoBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) error {
 	for i, key := range keys {

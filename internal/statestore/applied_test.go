@@ -68,7 +68,7 @@ func rowsOf(t *testing.T, s *statestore.SessionStore[string, int64]) []string {
 }
 
 // copied is what a crash would leave of a base if all it has were durable.
-func copied(t *testing.T, from statestore.Base) *countedBase {
+func copied(t *testing.T, from statestore.BackingStore) *countedBase {
 	t.Helper()
 	it, err := from.Iterate(nil, nil, statestore.Forward)
 	if err != nil {
@@ -83,12 +83,12 @@ func copied(t *testing.T, from statestore.Base) *countedBase {
 	if err := errors.Join(err, it.Err(), it.Close(), to.Load(&w, h)); err != nil {
 		t.Fatal(err)
 	}
-	return &countedBase{Base: to}
+	return &countedBase{BackingStore: to}
 }
 
 // TestRowsThatLiveShortlyAreNotWritten: they expire while their layers wait for the base.
 func TestRowsThatLiveShortlyAreNotWritten(t *testing.T) {
-	a := &aged{base: &countedBase{Base: bases(t)}}
+	a := &aged{base: &countedBase{BackingStore: bases(t)}}
 	a.store = openAged(a.base)
 	for at := int64(0); at < 1_000_000; at += 1000 {
 		if _, err := a.store.Put("k", at, at, at, at); err != nil {
@@ -111,7 +111,7 @@ func TestRowsThatLiveShortlyAreNotWritten(t *testing.T) {
 // from its position on it makes the same store.
 func TestABaseIsWhatItsHeaderSays(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	a := &aged{base: &countedBase{Base: bases(t)}}
+	a := &aged{base: &countedBase{BackingStore: bases(t)}}
 	a.store = openAged(a.base)
 	behind := 0
 	for i := range int64(3000) {

@@ -4,8 +4,8 @@ package statestore
 
 import "github.com/millrace/millrace/internal/statestore/budget"
 
-// A Budget is the memory that all stores of a process may take together. The engine makes one from its memory limit, and
-// opens all stores with it. A [Budgeted] backend asks for its own parts, in bytes, with BlockCache and WriteBuffers.
+// A Budget is the memory limit of all stores of a process together. The engine derives one from its own memory limit,
+// and opens all stores with it. A [Budgeted] backend gets its shares, in bytes, from BlockCache and WriteBuffers.
 type Budget = budget.Budget
 
 // NewBudget makes a budget of limit bytes.

@@ -91,7 +91,7 @@ func TestAnIdleStoreGivesBackWhatOthersNeed(t *testing.T) {
 }
 
 // An idle store keeps its committed layers until it is flushed. They must not stop the others.
-func TestStoresThatGrowInTurnDoNotFillTheBudgetWithLayers(t *testing.T) {
+func TestStoresThatGrowInTurnDoNotFillTheBudgetWithBuffers(t *testing.T) {
 	testkit.Sequential(t)
 	b := statestore.NewBudget(2 << 20)
 	for i, s := range sharing(t, 100, statestore.Options{Budget: b}) {

@@ -11,24 +11,25 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A Cell is the place of a key in a store. Callers read it and pass it back to the store that returned
-// it; only the store writes it, but for [KeyValueStore.Update]. It is valid until the next call on the store: after that it may have
-// been evicted, or hold another key.
+// A Cell is the cache entry of a key. Callers read it and pass it back to the store that returned it. Only the store
+// writes it, except before [KeyValueStore.Update]. It is valid until the next call on the store, which may evict it or
+// reuse it for another key.
 //
-// It has two more fields. OK reports whether the key has a value. Timestamp is that of the value, in ms since the Unix epoch.
+// It has two promoted fields. OK reports whether the key has a value. Timestamp is the value's timestamp, in ms since
+// the Unix epoch.
 type Cell[V any] struct {
 	cellHead
 	Value V // the zero value if not OK
 }
 
-// Lent reports whether others may hold Value: it was decoded, or Get, a scan or EachDirty has returned
-// it since it was set. If it is false, the caller that has set Value, and has not passed it on, may
-// change what it refers to, and then sets it again.
+// Lent reports whether Value may be shared: it was decoded, or Get, a scan or EachDirty has returned it since it was
+// set. If Lent is false, and the caller has set Value and not passed it on, the caller may modify it in place and then
+// set it again.
 func (c *Cell[V]) Lent() bool { return c.state&cellLent != 0 }
 
-// cellHead is a [Cell] without its value. It holds no pointer, so that the garbage collector skips the table if the values
-// have none. With a number as value and a short key, a cell fills one cache line: a lookup costs one miss for the slot and
-// one for the cell.
+// cellHead is a [Cell] without its value. It holds no pointer, so the garbage collector skips the table if the values
+// have none either. With a numeric value and a short key, a cell fills one cache line: a lookup costs one CPU cache
+// miss for the slot, and one for the cell.
 type cellHead struct {
 	Timestamp int64 // undefined if not OK
 	OK        bool
@@ -43,7 +44,8 @@ type cellHead struct {
 	key      [shortKey]byte // the key if it is short, else its chunk and offset in the arena
 }
 
-// An entry is a [Cell] as the core sees it. cellHead itself has no methods, since each type of Cell would get a copy of them.
+// An entry is a [Cell] without its type parameter. The methods are not on cellHead, because they would be compiled
+// again for each instance of Cell.
 type entry cellHead
 
 // cellAt returns the cell that begins with e.
@@ -51,13 +53,13 @@ func cellAt[V any](e *entry) *Cell[V] { return slab.As[Cell[V]](slab.RefTo(e)) }
 
 func (e *entry) value() slab.Ref { return slab.After(e) }
 
-// lend returns the value to a caller who may keep it.
+// lend returns the value, and marks it as shared with the caller.
 func (e *entry) lend() slab.Ref {
 	e.state |= cellLent
 	return e.value()
 }
 
-// takeState copies what another entry of the same key says about its value.
+// takeState copies the timestamp and the flags from another entry of the same key.
 func (e *entry) takeState(from *entry) {
 	e.Timestamp, e.OK, e.state, e.returned = from.Timestamp, from.OK, from.state, from.returned
 }
@@ -75,22 +77,22 @@ func (t entryType) bytes(e *entry) int64 {
 }
 
 const (
-	cellLoaded  uint8 = 1 << iota // Value, Timestamp and OK are those of the store
-	cellDirty                     // changed in the open layer; such a cell is loaded, and in the young generation
-	cellFresh                     // the key had no value before the open layer
-	cellLoose                     // not in the hash table: only a row of the shelf leads to the entry
+	cellLoaded  uint8 = 1 << iota // Value, Timestamp and OK are current
+	cellDirty                     // changed in the open buffer; such a cell is loaded, and in the young generation
+	cellFresh                     // the key had no value when the open buffer began
+	cellLoose                     // not in the hash table: reachable only from a row of the key cache
 	cellFree                      // the loose entry's row was removed: the entry may be reused
 	cellLent                      // see Lent
-	cellBlind                     // about to be written: nobody has read whether the key had a value
+	cellBlind                     // about to be overwritten: the old value has not been read
 	cellDropped                   // see [KeyValueStore.Drop]
 )
 
 // shortKey is the length up to which a key is stored in its entry.
 const shortKey = 16
 
-// A generation is a hash table from encoded keys to cells. A store has two: entries in use move to the young
-// one, and the old one shrinks as that grows. When the young one fills the cache, it becomes old. Eviction so
-// needs no list and no bookkeeping per access.
+// A generation is a hash table from encoded keys to cells. A store has two. An entry that is used moves to the young
+// generation, and the old one shrinks as the young one grows. When the young one fills the cache, it becomes the old
+// one. Eviction therefore needs no LRU list and no bookkeeping per access.
 type generation struct {
 	of     entryType
 	slots  []uint64     // upper half of the hash | index + 1; 0 is free
@@ -100,7 +102,7 @@ type generation struct {
 	used   int    // number of slots in use
 	keys   arena
 	bytes  int64 // memory of entries, slots, keys and estimated values
-	spare  int64 // highest value of bytes before a reset: the memory that was kept
+	spare  int64 // peak of bytes before a reset: that memory is still allocated
 }
 
 const chunkLen = 256
@@ -130,7 +132,7 @@ func (g *generation) find(hash uint64, key []byte) *entry {
 	}
 }
 
-// hasWords reports whether key has 8 to 16 bytes and is that of the entry. Two words hold it, which are compared without a call.
+// hasWords reports whether key has 8 to 16 bytes and equals the entry's key. It compares two words, without a call.
 func (e *entry) hasWords(key []byte) bool {
 	last := len(key) - 8
 	return int(e.klen) == len(key) && uint(last) <= shortKey-8 && [8]byte(e.key[:]) == [8]byte(key) && [8]byte(e.key[last:]) == [8]byte(key[last:])
@@ -175,7 +177,7 @@ func (g *generation) addLoose(key []byte, vlen uint32) *entry {
 	return e
 }
 
-// setPlace notes where the arena has the entry's long key.
+// setPlace records the position of the entry's long key in the arena.
 func (e *entry) setPlace(chunk, off uint32) {
 	binary.LittleEndian.PutUint32(e.key[:], chunk)
 	binary.LittleEndian.PutUint32(e.key[4:], off)
@@ -192,8 +194,8 @@ func (g *generation) link(hash uint64, e *entry) {
 	g.put(hash, e.index)
 }
 
-// sparseSlots is the size up to which a table is kept half as full. It is in the processor's cache, where
-// mispredicted probes cost more than memory.
+// sparseSlots is the table size below which the load factor is halved. Such a table fits in the CPU cache, where
+// mispredicted probes cost more than the memory.
 const sparseSlots = 16 << 10
 
 func (g *generation) full() bool {
@@ -212,7 +214,7 @@ func (g *generation) put(hash uint64, index uint32) {
 	g.slots[i] = hash>>32<<32 | uint64(index+1)
 }
 
-// fillSlots makes the hash table anew, with so many slots.
+// fillSlots rebuilds the hash table with size slots.
 func (g *generation) fillSlots(size int) {
 	if size == len(g.slots) {
 		clear(g.slots)
@@ -226,9 +228,9 @@ func (g *generation) fillSlots(size int) {
 	}
 }
 
-// dropFirst drops the entries that were added first, until the memory is at most target. It reports whether any are
-// left. Slots and long keys are freed only with the whole generation. A chunk that becomes empty goes to heir, if that has
-// none to spare.
+// dropFirst drops the oldest entries until the generation's memory is at most target, and reports whether any are left.
+// Slots and long keys are freed only with the whole generation. An emptied chunk is passed to heir, unless heir has a
+// spare one.
 func (g *generation) dropFirst(target int64, heir *generation) bool {
 	for ; g.bytes > target && int(g.first) < g.n; g.first++ {
 		e := g.at(g.first)
@@ -276,7 +278,7 @@ func (a *arena) at(chunk, off, n uint32) []byte {
 	return a.chunks[chunk][off : off+n : off+n]
 }
 
-// add copies a key and returns its place.
+// add copies a key and returns its position.
 func (a *arena) add(key []byte) (chunk, off uint32) {
 	for a.last < len(a.chunks) && cap(a.chunks[a.last])-len(a.chunks[a.last]) < len(key) {
 		a.last++
@@ -301,7 +303,7 @@ func (a *arena) reset() {
 	a.last = 0
 }
 
-// rewind returns an empty arena on the memory that a has in use. It overwrites the keys of a from the first on.
+// rewind returns an empty arena that reuses the memory of a. Adding to it overwrites the keys of a, from the first on.
 func (a *arena) rewind() arena {
 	b := arena{chunks: slices.Clone(a.chunks[:min(a.last+1, len(a.chunks))])}
 	b.reset()

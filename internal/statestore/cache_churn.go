@@ -4,11 +4,12 @@ package statestore
 
 import "github.com/millrace/millrace/internal/debug/invariant"
 
-// In many stores rows come and go: timers, records that wait, orders. Between two commits far more of them pass than are
-// there at any time. Their entries would fill the open layer until memory forces a commit, which then writes all rows
-// that happen to be there. So the open layer forgets rows that it has both added and removed.
+// Many stores have short-lived rows: timers, buffered records, orders. Far more of these are added and removed between
+// two commits than exist at any one time. Their entries would grow the open buffer until the memory limit forces a
+// commit, which then writes all rows that happen to exist. So the open buffer forgets the rows that it has both added
+// and removed.
 
-// A churn is what a store knows of such rows.
+// A churn tracks the short-lived rows of a store.
 type churn struct {
 	expected bool
 	void     int // entries for which isVoid holds; 0 unless expected
@@ -17,12 +18,13 @@ type churn struct {
 // ExpectChurn is [KeyValueStore.ExpectChurn].
 func (s *KeyValueCore) ExpectChurn() { s.churn.expected = true }
 
-// isVoid reports whether the open layer has added and dropped the key of c, which has not come back so far.
+// isVoid reports whether the open buffer has added and dropped the key of c, and the key has never been set again after
+// a drop.
 func (c *entry) isVoid() bool {
 	return c.state&(cellFresh|cellDropped) == cellFresh|cellDropped && !c.returned
 }
 
-// drop lets a cell that was unset leave the cache.
+// drop marks an unset cell for removal from the cache.
 func (s *core) drop(c *entry) {
 	first := c.state&cellDropped == 0
 	if c.state |= cellDropped; first && s.churn.expected && c.isVoid() {
@@ -38,15 +40,16 @@ func (s *core) revive(c *entry) {
 	c.returned = true
 }
 
-// mostlyVoid reports whether forgetVoid is worth a pass over the young generation. With invariants small stores make it too,
-// so that tests find a cell that is kept too long.
+// mostlyVoid reports whether forgetVoid is worth a pass over the young generation. With -tags invariants, small stores
+// qualify too, so that tests catch a caller that keeps a cell for too long.
 func (s *core) mostlyVoid() bool {
-	return 2*s.churn.void > s.young.n && (s.churn.void >= leastSwept || invariant.Enabled)
+	return 2*s.churn.void > s.young.n && (s.churn.void >= minSwept || invariant.Enabled)
 }
 
-// forgetVoid removes the void entries from the young generation and the open layer, whose other changes keep their order.
+// forgetVoid removes the void entries from the young generation and the open buffer, whose other changes keep their
+// order.
 func (s *core) forgetVoid() {
-	moved, kept := make([]uint32, 0, s.young.n), uint32(0) // of each entry its new index + 1, or 0
+	moved, kept := make([]uint32, 0, s.young.n), uint32(0) // new index + 1 of each entry, or 0 if it is removed
 	s.young.removeIf(func(e *entry) bool {
 		if e.isVoid() {
 			moved, s.dirtyBytes = append(moved, 0), s.dirtyBytes-s.entries.bytes(e)
@@ -64,6 +67,6 @@ func (s *core) forgetVoid() {
 	}
 	invariant.Check(len(s.dirty)-len(dirty) == s.churn.void, "void entries were miscounted")
 	s.dirty, s.order, s.churn.void = dirty, dirtyOrder{}, 0
-	s.cachedLayers = 0 // one of them may have the tombstone of such a key
+	s.cachedBuffers = 0 // a buffer may have the tombstone of a removed entry
 	s.rotations++
 }

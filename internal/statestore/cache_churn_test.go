@@ -48,7 +48,7 @@ func (s churning) changed() (keys []string) {
 	return keys
 }
 
-func TestKeysThatComeAndGoDoNotFillTheOpenLayer(t *testing.T) {
+func TestKeysThatComeAndGoDoNotFillTheOpenBuffer(t *testing.T) {
 	testkit.Sequential(t)
 	s := openChurning(t, statestore.Options{})
 	s.pass(0, 100_000)

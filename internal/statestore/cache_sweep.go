@@ -8,20 +8,21 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// Windows expire, and rows of a buffer leave for good. Their entries would stay in the cache until it is full, and spread
-// the entries in use over far more memory than the processor's caches hold. So a seal sweeps them out.
+// The entries of expired windows and of dropped keys are never used again. They would stay in the cache until it is
+// full, and spread the live entries over far more memory than the CPU caches hold. So Seal sweeps them out.
 
 const (
-	leastSwept   = 2 << 10 // a smaller table is left as it is
-	sweepSamples = 32      // entries that tell whether a sweep is worth its cost
+	minSwept     = 2 << 10 // a table with fewer entries is not swept
+	sweepSamples = 32      // entries sampled to decide whether a sweep is worth its cost
 )
 
-// sweep removes the useless entries of the young generation, if they are about half of it or more. No entry is dirty.
+// sweep removes the dead entries of the young generation, if they make up about half of it or more. No entry may be
+// dirty.
 func (s *core) sweep() {
-	if s.shelf != nil {
+	if s.keyCache != nil {
 		unneeded := s.clock.unneeded()
-		s.shelf.expire(unneeded)
-		s.shelf.sweep(unneeded)
+		s.keyCache.expire(unneeded)
+		s.keyCache.sweep(unneeded)
 		return
 	}
 	g := s.young
@@ -32,24 +33,24 @@ func (s *core) sweep() {
 		g.removeIf(useless)
 		s.rotations++
 		if s.clock == nil { // rows that have expired are not looked up
-			s.cachedLayers = 0
+			s.cachedBuffers = 0
 		}
 	}
 }
 
-// sweep removes the keys whose rows are all up to floor, if they are about half of the young generation or more. Such are
-// the ids of orders in a join: they never come again, and so their rows are never dropped for newer ones.
-func (h *shelf) sweep(floor int64) {
-	expired := func(e *entry) bool { return e.held().newest() <= floor }
-	if h.completeAfter > floor || !h.young.mostly(expired) { // until then, a key without rows spares a read
+// sweep removes the keys that have no row after floor, if they make up about half of the young generation or more.
+// Order ids in a join are an example: such a key never recurs, so no newer row ever displaces its expired rows.
+func (h *keyRowCache) sweep(floor int64) {
+	expired := func(e *entry) bool { return e.keyRows().newest() <= floor }
+	if h.completeAfter > floor || !h.young.mostly(expired) { // until then, a key without rows saves a read
 		return
 	}
 	h.young.removeIf(func(e *entry) bool {
 		if !expired(e) {
 			return false
 		}
-		h.youngBytes -= e.held().bytes
-		h.completeAfter = max(h.completeAfter, e.held().newest())
+		h.youngBytes -= e.keyRows().bytes
+		h.completeAfter = max(h.completeAfter, e.keyRows().newest())
 		return true
 	})
 }
@@ -57,7 +58,7 @@ func (h *shelf) sweep(floor int64) {
 // mostly reports whether the table is large enough for a sweep, and half of a sample of its entries are useless.
 func (g *generation) mostly(useless func(*entry) bool) bool {
 	found := 0
-	for i := 0; g.n >= leastSwept && i < sweepSamples; i++ {
+	for i := 0; g.n >= minSwept && i < sweepSamples; i++ {
 		if useless(g.at(uint32(i * g.n / sweepSamples))) {
 			found++
 		}
@@ -65,8 +66,8 @@ func (g *generation) mostly(useless func(*entry) bool) bool {
 	return found >= sweepSamples/2
 }
 
-// removeIf removes the entries for which remove returns true, and moves the others together. It keeps the memory that was in
-// use. It is for a young generation without loose entries. Keys that were returned before become invalid.
+// removeIf removes the entries for which remove returns true, and compacts the others. It keeps the memory that was in
+// use. g must be a young generation without loose entries. Keys returned earlier become invalid.
 func (g *generation) removeIf(remove func(*entry) bool) {
 	n, keys := g.n, g.keys.rewind()
 	g.chunks = slices.Delete(g.chunks, (n+chunkLen-1)/chunkLen, len(g.chunks))
@@ -82,7 +83,7 @@ func (g *generation) removeIf(remove func(*entry) bool) {
 			g.of.whole.Move(slab.RefTo(kept), slab.RefTo(e))
 		}
 		if kept.klen > shortKey {
-			kept.setPlace(keys.add(g.key(kept))) // never after its old place
+			kept.setPlace(keys.add(g.key(kept))) // the new position is never after the old one
 		}
 		kept.index = uint32(g.n)
 		g.n++

@@ -77,9 +77,9 @@ func TestExpiredWindowsLeaveTheCache(t *testing.T) {
 	}
 }
 
-func TestKeysThatNeverComeAgainLeaveTheShelf(t *testing.T) {
+func TestKeysThatNeverComeAgainLeaveTheKeyCache(t *testing.T) {
 	const live, perCommit = 3000, 1000
-	b := &countedBase{Base: bases(t)}
+	b := &countedBase{BackingStore: bases(t)}
 	s := statestore.OpenWindow("s", serde.String, serde.Int, statestore.WindowOptions{Size: 10, Retention: live, Duplicates: true}, b, statestore.Options{})
 	s.Observe(0)
 	began := b.reads
@@ -101,10 +101,10 @@ func TestKeysThatNeverComeAgainLeaveTheShelf(t *testing.T) {
 	}
 }
 
-func TestRowsThatOnlyQueriesNeedLeaveTheShelf(t *testing.T) {
+func TestRowsThatOnlyQueriesNeedLeaveTheKeyCache(t *testing.T) {
 	const needed, rows = 1000, 60_000
 	for _, keys := range []int{10, rows} { // they come again and again, or once
-		b := &countedBase{Base: bases(t)}
+		b := &countedBase{BackingStore: bases(t)}
 		s := statestore.OpenWindow("s", serde.String, serde.Int, statestore.WindowOptions{Needed: needed, Listed: true}, b, statestore.Options{ApplyBytes: 1})
 		s.Observe(0)
 		for n := range rows {

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A Type is all that a [Core] and the DSL need of a type, without its type parameter.
+// A Type describes a Go type to a [Core] and to the DSL, without a type parameter.
 type Type struct {
 	serdecore.Type
 	slab, cells *slab.Type // of the values, and of their cells
@@ -27,12 +27,12 @@ func TypeOf[T any]() *Type {
 	return &Type{serdecore.TypeOf[T](), slab.TypeOf[T](), slab.TypeOf[Cell[T]]()}
 }
 
-// A Codec is a serde as a [Core] uses it.
+// A Codec is a serde in the form that a [Core] uses.
 type Codec struct {
 	*Type
 	name   string
 	serde  *serdecore.Untyped
-	decode func(p any, src []byte) error // leaves no pointer into src
+	decode func(p any, src []byte) error // the result does not point into src
 	plain  bool                          // a value is its own encoding
 	length func(slab.Ref) int            // memory of a value outside its cell, if that is cheap to compute; else nil
 }
@@ -49,7 +49,7 @@ func (t *Type) Codec(s serdecore.Untyped) Codec {
 // CodecOf returns the Codec of s.
 func CodecOf[T any](s serde.Serde[T]) Codec { return TypeOf[T]().Codec(serdeconv.Erase(s)) }
 
-// Suffix is that of the serde.
+// Suffix returns the Suffix of the serde.
 func (c Codec) Suffix() int { return c.serde.Suffix }
 
 // has reports whether the store's keys and values are of these types.
@@ -67,7 +67,7 @@ func (c *Codec) isNull(v slab.Ref) bool {
 	return c.serde.Nullable() && c.serde.IsNull(c.slab.Pointer(v))
 }
 
-// decodeBody decodes an entry of a base: the value into v, and the timestamp.
+// decodeBody decodes a stored body, which is a timestamp and a value. It writes the value to v.
 func (c *Codec) decodeBody(v slab.Ref, body []byte) (timestamp int64, err error) {
 	if len(body) < stampLen {
 		return 0, fmt.Errorf("value of %d bytes: %w", len(body), ErrDamaged)
@@ -78,7 +78,7 @@ func (c *Codec) decodeBody(v slab.Ref, body []byte) (timestamp int64, err error)
 	return int64(binary.BigEndian.Uint64(body)), nil
 }
 
-// decodeAlike reports whether two encodings are those of equal values, or cannot be decoded.
+// decodeAlike reports whether two encodings decode to equal values. It also returns true if either cannot be decoded.
 func (c *Codec) decodeAlike(a, b []byte) bool {
 	x, y := c.New(), c.New()
 	return c.decode(x, a) != nil || c.decode(y, b) != nil || reflect.DeepEqual(x, y)
@@ -86,7 +86,7 @@ func (c *Codec) decodeAlike(a, b []byte) bool {
 
 // order examines how the order of keys relates to that of their encodings.
 func (c *Codec) order() keyorder.Encoding {
-	if c.serde.Link() != nil { // encoding would ask the registry
+	if c.serde.Link() != nil { // encoding a sample key would contact the registry
 		return keyorder.Of(c.name, c.Reflect(), c.serde.Suffix, nil)
 	}
 	return keyorder.Of(c.name, c.Reflect(), c.serde.Suffix, func(key any) ([]byte, error) {
@@ -101,8 +101,8 @@ func (s *core) Texts() (keys, values serdecore.Text) {
 	return s.keys.serde.Text(), s.values.serde.Text()
 }
 
-// CheckRow returns why the store could not use a row that another program has encoded: key or value cannot be decoded,
-// or the store would look for the key under other bytes. The key is without its window or session. Any goroutine may call it.
+// CheckRow checks that the store can use a row that another program has encoded. Key and value must decode, and the key
+// must encode to the same bytes again. The key has no window or session. CheckRow is safe for concurrent use.
 func (s *core) CheckRow(key, value []byte) error {
 	decoded := s.keys.New()
 	if err := s.decodeRow(decoded, s.values.New(), key, value); err != nil {

@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/internal/sys/pointers"
 )
 
-// Options are the limits of one store. The zero value of a field means the default in its comment.
+// Options are the limits of one store.
 type Options struct {
 	// CacheBytes limits the memory of unchanged decoded entries. Default: the store's share of Budget,
 	// or 16 MiB without one.
 	CacheBytes int64
-	// ApplyBytes limits the memory of committed layers, which are merged while they wait for the base.
-	// Default 32 MiB, or less if Budget is short.
+	// ApplyBytes limits the memory of committed write buffers, which are merged until they are written to the backing
+	// store. Default: 32 MiB, or less if Budget is short.
 	ApplyBytes   int64
-	RestoreBytes int64 // 16 MiB: changelog records are folded up to this size before a bulk load
+	RestoreBytes int64 // size to which restored records are collected before a bulk load; default: 16 MiB
 
 	Budget *Budget // nil: no limit on the stores of the process together
 
@@ -42,74 +42,78 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// A core is the part of a store that all kinds share. It has no type parameters: keys are the bytes of the base, and
-// values lie in the memory of package slab. Each kind of store embeds a core and encodes the keys for it.
+// A core is the part that all kinds of store share. Each kind embeds a core and encodes the keys for it. A core has no
+// type parameters: keys are bytes as in the backing store, and values are handled through package slab.
 //
-// keyBuf is an implicit argument: the methods that find, read or write an entry work on the key that
-// the kind of store has put there. Only cell takes its key, and sets keyBuf only if the cache lacks that.
+// The type is large on purpose. A lookup or a write touches the entry cache, the open buffer, the key cache and the
+// write buffers together, and each of them can evict from or invalidate the others. The state of each part is a type of
+// its own, and core has the methods that span several parts.
+//
+// keyBuf is an implicit argument: the methods that find, read or write an entry use the key that the caller has put
+// there. Only cell takes its key as a parameter, and it sets keyBuf only on a cache miss.
 type core struct {
 	stack
 	keys, values Codec
 	public       any // see [Bind]
 	entries      entryType
-	rowType      *slab.Type               // of a rowList; nil: rows have no time
+	rowType      *slab.Type               // element type of a rowList; nil: rows have no time
 	keyOrder     func() keyorder.Encoding // of the keys
-	passed       slab.Ref                 // a value on its way between the core and the typed store
-	moving       slab.Ref                 // a value on its way to the young generation
+	passed       slab.Ref                 // scratch: a value passed between the core and the typed store
+	moving       slab.Ref                 // scratch: a value that is moving to the young generation
 	flat         bool                     // a value holds no pointer: all its memory is in the entry
-	typicalBytes uint32                   // of the last sealed values, on average: the estimate for those that are not encoded yet
-	layout       layout                   // nil: keys are the same in the changelog and in the base
+	typicalBytes uint32                   // average size of the last sealed values: the estimate for values not yet encoded
+	layout       layout                   // nil: keys are the same in the changelog and in the backing store
 	clock        *clock                   // nil: rows do not expire
 
-	young, old  *generation
-	rotations   uint64            // times that young was replaced or swept
-	dirty       []uint32          // entries of young that the open layer has changed, in order of their first change
-	dirtyBytes  int64             // memory of these entries
-	journal     journal           // the open layer in place of these entries
-	order       dirtyOrder        // of the entries or the journal, for scans
-	shelf       *shelf            // rows by key; nil if the store has none
-	live        *liveRows         // all rows in key order; nil unless scans of the layers have wasted much
-	frozen      map[string][]byte // under -tags invariants: each value as encoded when it was set
-	fold        *fold             // not nil during a restore
-	following   *following        // not nil if that is a follower's
-	reserved    int64             // see [KeyValueCore.Reserve]
-	shared      int               // length of the common prefix of the keys at the last Seal
-	churn       churn
-	waste       scanWaste
-	warmth      warmth
-	warmValue   func(slab.Ref) // nil: values are not warmed
-	keyBuf      []byte         // the current key, encoded
-	keyRoom     []byte         // see EncodeKey
-	valBuf      []byte         // the last value read
-	shelfKeyBuf []byte         // see shelfKey
-	shelfLimit  int64          // cacheBytes as of the last call of memory
+	young, old     *generation
+	rotations      uint64            // how often young has been replaced or swept
+	dirty          []uint32          // entries of young that the open buffer has changed, in order of their first change
+	dirtyBytes     int64             // memory of these entries
+	journal        journal           // replaces these entries in a store with duplicates
+	order          dirtyOrder        // sorts the dirty entries or the journal for scans
+	keyCache       *keyRowCache      // the per-key row cache; nil if the store has none
+	live           *liveRows         // all rows in key order; nil unless scans have skipped many deleted keys
+	encodings      map[string][]byte // with -tags invariants: the encoding of each value when it was set
+	fold           *fold             // not nil during a restore
+	following      *following        // not nil during the restore of a standby
+	reserved       int64             // see [KeyValueCore.Reserve]
+	shared         int               // length of the common prefix of the keys at the last Seal
+	churn          churn
+	waste          scanWaste
+	prefetching    prefetchState
+	prefetchValue  func(slab.Ref) // nil: values have nothing to prefetch
+	keyBuf         []byte         // the current key, encoded
+	keyScratch     []byte         // see EncodeKey
+	valBuf         []byte         // the last value read
+	keyCacheKeyBuf []byte         // see keyCacheKey
+	keyCacheLimit  int64          // cacheBytes as of the last call of the method memory
 }
 
-// A layout converts keys between the base and the changelog.
+// A layout converts keys between the backing store and the changelog.
 type layout interface {
-	// AppendChangelog appends the changelog's form of a key of the base to dst.
+	// AppendChangelog converts a stored key to its changelog key, and appends that to dst.
 	AppendChangelog(dst, key []byte) ([]byte, error)
-	// FromChangelog returns the base's form of a key of the changelog. It overwrites dst.
+	// FromChangelog converts a changelog key to its stored key. It overwrites dst.
 	FromChangelog(dst, key []byte) ([]byte, error)
 }
 
 // init prepares the zero core for use.
-func (s *core) init(name string, keys, values Codec, base Base, opt Options) {
+func (s *core) init(name string, keys, values Codec, base BackingStore, opt Options) {
 	s.stack.init(name, base, opt.withDefaults())
-	s.keys, s.values, s.keyRoom, s.keyOrder = keys, values, []byte{}, sync.OnceValue(keys.order)
+	s.keys, s.values, s.keyScratch, s.keyOrder = keys, values, []byte{}, sync.OnceValue(keys.order)
 	s.entries, s.passed, s.moving = entryType{values.cells, values.slab}, values.slab.New(), values.slab.New()
-	s.flat, s.warmValue, s.typicalBytes = pointers.None(values.Reflect()), slab.Behind(values.Reflect()), uint32(values.slab.Size())
+	s.flat, s.prefetchValue, s.typicalBytes = pointers.None(values.Reflect()), slab.Behind(values.Reflect()), uint32(values.slab.Size())
 	s.young, s.old, s.journal = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal()
 	if invariant.Enabled {
-		s.frozen = map[string][]byte{}
+		s.encodings = map[string][]byte{}
 	}
 }
 
-// cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the
-// layers and the base.
+// cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the write
+// buffers and the backing store.
 func (s *core) cell(key []byte) (*entry, error) {
 	s.lookups++
-	if w := &s.warmth; w.next < uint(len(w.found)) {
+	if w := &s.prefetching; w.next < uint(len(w.found)) {
 		index := w.found[w.next] - 1
 		if w.next++; int64(index) < int64(s.young.n) {
 			if e := s.young.at(index); e.state&cellLoaded != 0 && (e.hasWords(key) || bytes.Equal(s.young.key(e), key)) {
@@ -125,7 +129,7 @@ func (s *core) cell(key []byte) (*entry, error) {
 	return s.load(hash)
 }
 
-// cellIfAny is cell for keyBuf. If that has no value, it returns nil and leaves the cache as it is.
+// cellIfAny is cell for keyBuf, but if the key has no value, it returns nil and leaves the cache unchanged.
 func (s *core) cellIfAny() (*entry, error) {
 	hash := s.hash(s.keyBuf)
 	for _, g := range [...]*generation{s.young, s.old} {
@@ -140,7 +144,7 @@ func (s *core) cellIfAny() (*entry, error) {
 	if s.fold != nil {
 		return nil, s.failed(ErrRestoring)
 	}
-	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedLayers(), hash, s.keyBuf)
+	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedBuffers(), hash, s.keyBuf)
 	if err != nil || !ok {
 		return nil, s.failed(err)
 	}
@@ -148,10 +152,10 @@ func (s *core) cellIfAny() (*entry, error) {
 	return s.fill(hash, body, true)
 }
 
-// cellToSet is cell for keyBuf, if the caller sets the cell before it reads it. It repeats the first look of cell, so that
-// no lookup pays for a call.
+// cellToSet is cell for keyBuf, for a caller that sets the cell without reading it. It duplicates the fast path of
+// cell, to save a call.
 func (s *core) cellToSet() (*entry, error) {
-	if w := &s.warmth; w.nextSet < uint(len(w.found)) {
+	if w := &s.prefetching; w.nextSet < uint(len(w.found)) {
 		index := w.found[w.nextSet] - 1
 		if w.nextSet++; int64(index) < int64(s.young.n) {
 			if e := s.young.at(index); e.state&cellLoaded != 0 && (e.hasWords(s.keyBuf) || bytes.Equal(s.young.key(e), s.keyBuf)) {
@@ -162,11 +166,11 @@ func (s *core) cellToSet() (*entry, error) {
 	return s.cellUnread(cellBlind)
 }
 
-// cellUnread returns the cell of keyBuf without reading layers or base. state is cellBlind if the caller sets
-// the cell before it reads it, and 0 if the key has no value.
+// cellUnread returns the cell of keyBuf without reading the write buffers or the backing store. state is cellBlind if
+// the caller will overwrite the cell, and 0 if the key is known to have no value.
 func (s *core) cellUnread(state uint8) (*entry, error) {
 	hash := s.hash(s.keyBuf)
-	s.warmth.lookedUp(hash)
+	s.prefetching.lookedUp(hash)
 	e := s.cached(hash)
 	if e == nil {
 		if s.fold != nil {
@@ -178,21 +182,21 @@ func (s *core) cellUnread(state uint8) (*entry, error) {
 	return e, nil
 }
 
-// wanted are keys that are read from the base in one call.
+// wanted collects keys to read from the backing store in one call.
 type wanted struct {
 	keys   [][]byte
 	hashes []uint64
 }
 
-// onlyBaseKnows reports whether a lookup of keyBuf would read the base, or be refused during a restore.
+// onlyBaseKnows reports whether a lookup of keyBuf would read the backing store, or fail because of a restore.
 func (s *core) onlyBaseKnows(hash uint64) bool {
 	return s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf))
 }
 
-// want adds keyBuf to w if only the base can have it.
+// want adds keyBuf to w if only the backing store can have it.
 func (s *core) want(w *wanted) {
 	hash := s.hash(s.keyBuf)
-	if s.onlyBaseKnows(hash) { // fetch refuses during a restore
+	if s.onlyBaseKnows(hash) { // fetch returns the error during a restore
 		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
 		w.hashes = append(w.hashes, hash)
 	}
@@ -219,11 +223,10 @@ func (s *core) fetch(w *wanted) error {
 	return s.failed(err)
 }
 
-// changed returns the number of keys that the open layer has changed.
+// changed returns the number of keys that the open buffer has changed.
 func (s *core) changed() int { return len(s.dirty) + s.journal.len() }
 
-// eachDirty calls fn for each key that the open layer has changed, in order of the first change, until
-// fn fails.
+// eachDirty calls fn for each key that the open buffer has changed, in order of the first change, until fn fails.
 func (s *core) eachDirty(fn func(key []byte, e *entry) error) error {
 	s.spillJournal()
 	for _, index := range s.dirty {
@@ -234,7 +237,7 @@ func (s *core) eachDirty(fn func(key []byte, e *entry) error) error {
 		e.lend()
 		timestamp := e.Timestamp
 		if !e.OK {
-			e.Timestamp = e.removed // for the tombstone that fn sends on
+			e.Timestamp = e.removed // for the tombstone that fn forwards
 		}
 		err := fn(s.young.key(e), e)
 		if e.Timestamp = timestamp; err != nil {
@@ -262,12 +265,12 @@ func (s *core) set(c *entry, timestamp int64) {
 	s.update(c, timestamp)
 }
 
-// update notes that c has got a new value, which is not null.
+// update records that c has a new value, which is not null.
 func (s *core) update(c *entry, timestamp int64) {
 	c.Timestamp = timestamp
 	c.state &^= cellLent | cellBlind | cellDropped
-	if s.shelf != nil {
-		s.updateShelf(c)
+	if s.keyCache != nil {
+		s.updateKeyCache(c)
 	} else if s.live != nil {
 		s.updateLive(c)
 	}
@@ -278,7 +281,7 @@ func (s *core) update(c *entry, timestamp int64) {
 		s.setValueBytes(c, uint32(s.values.length(c.value())))
 	}
 	if invariant.Enabled {
-		s.freeze(c)
+		s.recordEncoding(c)
 	}
 }
 
@@ -287,8 +290,8 @@ func (s *core) unset(c *entry, timestamp int64) {
 	s.values.slab.Clear(c.value())
 	c.Timestamp, c.OK = 0, false
 	c.state &^= cellBlind
-	if s.shelf != nil {
-		s.updateShelf(c)
+	if s.keyCache != nil {
+		s.updateKeyCache(c)
 	} else if s.live != nil {
 		s.updateLive(c)
 	}
@@ -300,7 +303,7 @@ func (s *core) unset(c *entry, timestamp int64) {
 		s.drop(c)
 	}
 	if invariant.Enabled {
-		s.freeze(c)
+		s.recordEncoding(c)
 	}
 }
 
@@ -328,19 +331,19 @@ func (s *core) cached(hash uint64) *entry {
 
 // load returns the cell of keyBuf if the young generation does not have it.
 func (s *core) load(hash uint64) (*entry, error) {
-	s.warmth.lookedUp(hash)
+	s.prefetching.lookedUp(hash)
 	if e := s.cached(hash); e != nil {
 		return e, nil
 	}
 	if s.fold != nil {
 		return nil, s.failed(ErrRestoring)
 	}
-	if s.shelf != nil {
-		if c := s.cellFromShelf(hash); c != nil {
+	if s.keyCache != nil {
+		if c := s.cellFromKeyCache(hash); c != nil {
 			return c, nil
 		}
 	}
-	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedLayers(), hash, s.keyBuf)
+	body, ok, err := s.lookup(s.valBuf[:0], s.uncachedBuffers(), hash, s.keyBuf)
 	if err != nil {
 		return nil, s.failed(err)
 	}
@@ -348,7 +351,7 @@ func (s *core) load(hash uint64) (*entry, error) {
 	return s.fill(hash, body, ok)
 }
 
-// fill makes the cell of keyBuf from body, which is a value as stored in a base.
+// fill creates the cell of keyBuf from body, which is a stored timestamp and value.
 func (s *core) fill(hash uint64, body []byte, ok bool) (*entry, error) {
 	e, timestamp := s.ensureEntry(hash, len(body)), int64(0)
 	if ok {
@@ -373,7 +376,7 @@ func (s *core) ensureEntry(hash uint64, body int) *entry {
 	return s.add(hash, vlen)
 }
 
-// markDirty adds c to the changes of the open layer.
+// markDirty adds c to the changes of the open buffer.
 func (s *core) markDirty(c *entry) {
 	if invariant.Enabled { // building the arguments allocates
 		invariant.Check(s.young.at(c.index) == c, "store %s: cell used after the store moved on", s.name)

@@ -16,7 +16,7 @@ import (
 
 // sweptBase counts the passes in key order that its batched reads make.
 type sweptBase struct {
-	statestore.Base
+	statestore.BackingStore
 	last         []byte
 	passes, keys int
 	err          error
@@ -32,7 +32,7 @@ func (b *sweptBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) error 
 		}
 		b.last = bytes.Clone(key)
 	}
-	return b.Base.MultiGet(keys, each)
+	return b.BackingStore.MultiGet(keys, each)
 }
 
 // A backlog is a store whose rows are all in the base, and their keys in mixed order.
@@ -44,7 +44,7 @@ type backlog struct {
 
 func newBacklog(t *testing.T, keys, valueBytes int) backlog {
 	t.Helper()
-	b := backlog{base: &sweptBase{Base: bases(t)}}
+	b := backlog{base: &sweptBase{BackingStore: bases(t)}}
 	b.KeyValueStore = statestore.OpenKeyValue("s", serde.Bytes, serde.Bytes, b.base, statestore.Options{CacheBytes: 1, ApplyBytes: 1})
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(keys) {
 		key := []byte(coldKey(i))

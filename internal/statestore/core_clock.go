@@ -11,26 +11,27 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
-// marks are what a store whose rows expire keeps beside the rows, in base and changelog.
+// marks are the time metadata of a store whose rows expire. They are stored as one extra record, in the backing store
+// and in the changelog.
 type marks struct {
 	observed int64  // highest time seen; NoTime at first
 	reach    int64  // no row has a later time; NoTime if there never was a row
 	seq      uint32 // number of the next row, in stores where rows may share key and start
 }
 
-// noteRestored extends m by a restored row of time t and number seq.
+// noteRestored updates m for a restored row with time t and sequence number seq.
 func (m *marks) noteRestored(t int64, seq uint32) {
 	m.reach, m.seq = max(m.reach, t), max(m.seq, seq+1)
 }
 
 const (
 	marksLen   = 8 + 8 + 4
-	marksBytes = 1 + stampLen + marksLen // of their record in a layer
+	marksBytes = 1 + stampLen + marksLen // size of their record in a write buffer
 )
 
 var noMarks = marks{observed: NoTime, reach: NoTime}
 
-// append appends m as a base stores it under marksKey: the timestamp of its record, then m.
+// append appends the body that is stored under marksKey: the timestamp of the record, then m.
 func (m marks) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(m.stamp()))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(m.observed))
@@ -51,8 +52,8 @@ func parseMarks(body []byte) (marks, error) {
 	}, nil
 }
 
-// withObserved returns m with an observed time. Changelogs that Kafka Streams wrote have none: there it
-// is the time of the latest row.
+// withObserved returns m with an observed time. A changelog written by Kafka Streams has none, so the time of the
+// latest row is used.
 func (m marks) withObserved() marks {
 	if m.observed == NoTime {
 		m.observed = m.reach
@@ -65,23 +66,24 @@ func (m marks) withObserved() marks {
 func (m marks) stamp() int64 { return max(m.observed, 0) }
 
 var (
-	// marksKey sorts before the keys of all rows in a base: they are longer.
+	// marksKey is the stored key of the marks. It sorts before all row keys, which are longer.
 	marksKey = []byte{0}
 	firstRow = []byte{0, 0}
-	// marksRecord is the key in the changelog: it is shorter than those of rows.
+	// marksRecord is the changelog key of the marks. It is shorter than any row key.
 	marksRecord = []byte("clock")
 )
 
 // A rowLayout is the layout of a store whose rows have a time.
 type rowLayout interface {
 	layout
-	// Time returns the time of a row from its key in the base.
+	// Time returns the time of a row from its stored key.
 	Time(key []byte) int64
 	// Head appends the common prefix of the keys of time t.
 	Head(dst []byte, t int64) []byte
 	// Seq returns the number of a row among those with the same key and time, 0 if there is only one.
 	Seq(key []byte) uint32
-	// Rest returns the number that orders rows with the same key and time.
+	// Rest returns the number that orders rows with the same key and time: the sequence number of a duplicate, or the
+	// start of a session.
 	Rest(key []byte) int64
 	// Key returns the part of a row's key that all rows of a key share.
 	Key(key []byte) []byte
@@ -93,8 +95,8 @@ type rowLayout interface {
 type clock struct {
 	rows      rowLayout
 	retention int64 // ms; 0: rows never expire
-	needed    int64 // ms for which the store's own step reads a row; 0: until it expires
-	segment   int64 // ms: expired rows are removed from the base by whole segments
+	needed    int64 // ms for which the store's operator reads a row; 0: until it expires
+	segment   int64 // ms: expired rows are removed from the backing store by whole segments
 
 	limit func(int64) int64 // see LimitTime; nil: none
 
@@ -102,16 +104,16 @@ type clock struct {
 	now       marks
 	sealed    marks    // as of the last Seal
 	committed marks    // as of the last Commit
-	released  int64    // rows after it stay, whatever the time; math.MaxInt64 if no row waits for Release
+	released  int64    // later rows do not expire; math.MaxInt64 if no row waits for Release
 	waiting   *waiting // index of the rows that wait for Release; nil: none do
 	written   marks    // as in the committed part of the changelog
-	floor     int64    // rows whose time is not after it have expired, as of now
-	refused   int64    // number of changes refused because their row had expired
-	err       error    // of a read in a method that returns no error: Seal returns it
+	floor     int64    // rows up to and including this time have expired, as of now
+	refused   int64    // number of changes rejected because their row had expired
+	err       error    // error of a read in a method without an error result; Seal returns it
 
 	restored  marks // of the rows seen during a restore
-	discarded int64 // see shelf.discardedUpTo
-	inherited int64 // no row that was there at the start, or was restored, has a later time
+	discarded int64 // see keyRowCache.discardedUpTo
+	inherited int64 // upper bound of the times of rows that existed at the start or were restored
 }
 
 func newClock(rows rowLayout, retention, segment int64) *clock {
@@ -121,7 +123,7 @@ func newClock(rows rowLayout, retention, segment int64) *clock {
 	}
 }
 
-// keptFor returns how long rows are kept, in ms: at least needed, or for ever (0) if retention is 0.
+// keptFor returns how long rows are kept, in ms: at least needed, or forever (0) if retention is 0.
 func keptFor(retention, needed int64) int64 {
 	if retention <= 0 {
 		return 0
@@ -137,8 +139,8 @@ func (k *clock) floorOf(observed int64) int64 {
 	return min(observed-k.retention, k.released)
 }
 
-// unneeded returns the time up to which rows have expired, or are kept only for queries. The latest records of sliding
-// windows look half as far back again as they need.
+// unneeded returns the time up to which rows have expired, or are kept only for queries. It allows 1.5 times needed,
+// because the most delayed records of sliding windows look back that far.
 func (k *clock) unneeded() int64 {
 	span := k.needed + k.needed/2
 	if span <= 0 || k.now.observed < NoTime+span {
@@ -147,13 +149,13 @@ func (k *clock) unneeded() int64 {
 	return max(k.floor, min(k.now.observed-span, k.released))
 }
 
-// set replaces the present marks.
+// set replaces the current marks.
 func (k *clock) set(m marks) {
 	k.now = m
 	k.floor = k.floorOf(m.observed)
 }
 
-// at returns a clock of the same store with the marks m. Any goroutine may call it.
+// at returns a clock of the same store with the marks m. It is safe for concurrent use.
 func (k *clock) at(m marks) *clock {
 	c := newClock(k.rows, k.retention, k.segment)
 	c.set(m)
@@ -182,8 +184,8 @@ func (k *clock) admit(t int64) bool {
 	return true
 }
 
-// keepFrom returns the key from which on rows are kept: the start of a segment. All rows before it have
-// expired. It returns nil if there are none.
+// keepFrom returns the first stored key to keep, which is the start of a segment. All rows before it have expired. It
+// returns nil if no row has expired.
 func (k *clock) keepFrom(observed int64) []byte {
 	floor := k.floorOf(observed)
 	if floor == NoTime {
@@ -205,7 +207,7 @@ func (s *core) readClock() error {
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
 	}
-	m, err := s.readMarks(s.layers)
+	m, err := s.readMarks(s.buffers)
 	if err != nil {
 		return s.failed(err)
 	}
@@ -215,22 +217,22 @@ func (s *core) readClock() error {
 	k.set(m)
 	k.observe(early)
 	k.loaded, k.err = true, nil
-	if s.shelf != nil {
-		s.shelf.forget(m.reach)
+	if s.keyCache != nil {
+		s.keyCache.forget(m.reach)
 	}
 	return nil
 }
 
-// readMarks returns the marks of the newest layer, or of the base.
-func (s *stack) readMarks(layers []*Layer) (marks, error) {
-	body, ok, err := lookup(nil, layers, s.base, s.hash(marksKey), marksKey)
+// readMarks returns the marks of the newest buffer, or of the backing store.
+func (s *stack) readMarks(buffers []*WriteBuffer) (marks, error) {
+	body, ok, err := lookup(nil, buffers, s.base, s.hash(marksKey), marksKey)
 	if err != nil || !ok {
 		return noMarks, err
 	}
 	return parseMarks(body)
 }
 
-// live limits a span of times to those that rows can have. ok is false if there are none.
+// live narrows a time range to the times that unexpired rows can have. ok is false if the result is empty.
 func (k *clock) live(from, to int64) (lo, hi int64, ok bool) {
 	if k.floor != NoTime {
 		from = max(from, k.floor+1)
@@ -256,7 +258,7 @@ func (k *clock) segments(lo, hi int64) ([]int64, bool) {
 	return list, true
 }
 
-// gone reports whether the row under key, in a base or a layer, has expired by floor.
+// gone reports whether the row with the stored key has expired, given floor.
 func (k *clock) gone(key []byte, floor int64) bool { return goneRow(k.rows, key, floor) }
 
 func goneRow(rows rowLayout, key []byte, floor int64) bool {

@@ -11,14 +11,14 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A fold collects changelog records and returns the last one of each key, in key order. It appends them
-// as they come and sorts at the end: a changelog consists of one sorted run per commit, and a hash
-// table would cost a cache miss per record.
+// A fold compacts changelog records during a restore: it collects them, and returns the last record of each key, in key
+// order. It appends records as they come and sorts at the end, because a changelog consists of one sorted run per
+// commit, and a hash table would cost a CPU cache miss per record.
 type fold struct {
-	rows  Layer  // only recs and data
-	tidy  int    // the first so many rows are sorted, each key once
-	marks []byte // the value for marksKey, with its timestamp; nil: none
-	added int64  // bytes of all records, also of the replaced ones
+	rows  WriteBuffer // only recs and data
+	tidy  int         // length of the prefix of rows that is sorted and has no duplicate keys
+	marks []byte      // the value for marksKey, with its timestamp; nil: none
+	added int64       // bytes of all records added, including replaced ones
 }
 
 // add appends a record. It keeps none of its slices.
@@ -27,20 +27,20 @@ func (f *fold) add(c Change) {
 	if n := l.Len(); f.tidy == n && (n == 0 || bytes.Compare(l.key(n-1), c.Key) < 0) {
 		f.tidy++
 	}
-	r := layerRec{off: len(l.data), klen: uint32(len(c.Key)), vlen: tombstone}
+	r := bufferRec{off: len(l.data), klen: uint32(len(c.Key)), vlen: tombstone}
 	if c.Value != nil {
 		r.vlen = int32(len(c.Value))
 	}
-	l.recs = append(room(l.recs, 1), r)
-	l.data = append(room(l.data, len(c.Key)+stampLen+len(c.Value)), c.Key...)
+	l.recs = append(grow(l.recs, 1), r)
+	l.data = append(grow(l.data, len(c.Key)+stampLen+len(c.Value)), c.Key...)
 	l.data = binary.BigEndian.AppendUint64(l.data, uint64(c.Timestamp))
 	l.data = append(l.data, c.Value...)
 	f.added += int64(r.size())
 }
 
-// room returns s with capacity for n more. It doubles the capacity: append grows large slices by less,
+// grow returns s with capacity for n more elements. It doubles the capacity, since append grows large slices by less
 // and copies them more often.
-func room[E any](s []E, n int) []E {
+func grow[E any](s []E, n int) []E {
 	if cap(s)-len(s) >= n {
 		return s
 	}
@@ -49,7 +49,7 @@ func room[E any](s []E, n int) []E {
 
 // size returns the memory in use.
 func (f *fold) size() int64 {
-	return int64(len(f.rows.data)) + int64(f.rows.Len())*int64(unsafe.Sizeof(layerRec{}))
+	return int64(len(f.rows.data)) + int64(f.rows.Len())*int64(unsafe.Sizeof(bufferRec{}))
 }
 
 // sort leaves the last record of each key, in key order.
@@ -59,7 +59,7 @@ func (f *fold) sort() {
 	}
 }
 
-// sortWithout is sort, but leaves out the last records that needless, if any, returns true for.
+// sortWithout is sort, but also drops the records for which needless returns true. needless may be nil.
 func (f *fold) sortWithout(needless func(key []byte, removed bool) bool) {
 	l := &f.rows
 	items := keysort.Numbered(make([]keysort.Item, 2*l.Len()), l.Len())
@@ -72,19 +72,19 @@ func (f *fold) sortWithout(needless func(key []byte, removed bool) bool) {
 	for _, it := range last {
 		size += l.recs[it.Index].size()
 	}
-	sorted := Layer{recs: make([]layerRec, 0, len(last)), data: make([]byte, 0, size)}
+	sorted := WriteBuffer{recs: make([]bufferRec, 0, len(last)), data: make([]byte, 0, size)}
 	for _, it := range last {
 		sorted.add(l, int(it.Index))
 	}
 	l.recs, l.data, f.tidy = sorted.recs, sorted.data, sorted.Len()
 }
 
-// layer returns the folded records and empties the fold.
-func (f *fold) layer() *Layer {
+// write buffer returns the folded records and empties the fold.
+func (f *fold) buffer() *WriteBuffer {
 	f.sort()
-	l := &Layer{recs: f.rows.recs, data: f.rows.data}
+	l := &WriteBuffer{recs: f.rows.recs, data: f.rows.data}
 	if f.marks != nil { // they sort before all rows
-		l.recs = slices.Insert(l.recs, 0, layerRec{
+		l.recs = slices.Insert(l.recs, 0, bufferRec{
 			off: len(l.data), klen: uint32(len(marksKey)), vlen: int32(len(f.marks) - stampLen),
 		})
 		l.data = append(append(l.data, marksKey...), f.marks...)

@@ -4,19 +4,21 @@ package statestore
 
 import "fmt"
 
-// The restore of a standby has no end. Its fold waits for the base as committed layers do, within their memory: a table for each
-// second of the changelog would keep the base compacting. No commit removes its expired rows, so each write to the base does.
+// The restore of a standby never ends. Its fold stays in memory like committed write buffers, and within their limit,
+// because a new table for each second of the changelog would keep the backing store compacting. A standby has no
+// commits that remove expired rows, so each write to the backing store does that.
 
-// A following is the part of a fold that only a standby has.
+// A following is the extra restore state of a standby.
 type following struct {
-	observed int64 // by this time rows have expired for good
+	observed int64 // observed time by which rows expire for good
 	sortAt   int64 // size of the fold at which replaced records are dropped
 }
 
 const (
-	// The fold is sorted when it has grown by sortFactor, so few keys take little memory, and many keys are seldom sorted twice.
+	// The fold is sorted whenever it has grown by sortFactor. Few keys then take little memory, and many keys are
+	// rarely sorted twice.
 	sortFactor = 4
-	leastSort  = 512 << 10
+	minSort    = 512 << 10
 )
 
 // Follow implements [Core].
@@ -25,16 +27,16 @@ func (s *core) Follow(observed int64) {
 		s.fold = &fold{}
 	}
 	if s.following == nil {
-		s.following = &following{observed: observed, sortAt: leastSort}
+		s.following = &following{observed: observed, sortAt: minSort}
 	}
 	s.following.observed = max(s.following.observed, observed)
-	s.share.Restoring(false) // nobody waits for its end
+	s.share.Restoring(false) // nothing waits for the end of this restore
 }
 
-// boundFollowed keeps the fold of a follower within limit bytes, and within the store's share of committed layers.
+// boundFollowed keeps the fold of a standby within limit bytes, and within the store's share for committed buffers.
 func (s *core) boundFollowed(limit int64) error {
 	f := s.following
-	limit = min(limit, s.share.LeastLag(s.opt.ApplyBytes, s.laggingBytes)/2) // a fold has room to double
+	limit = min(limit, s.share.LeastLag(s.opt.ApplyBytes, s.laggingBytes)/2) // the capacity of a fold may double
 	size := s.fold.size()
 	if size < min(limit, f.sortAt) {
 		return nil
@@ -43,14 +45,14 @@ func (s *core) boundFollowed(limit int64) error {
 		return err
 	}
 	if size < limit || s.fold.size() < limit/2 {
-		f.sortAt = max(leastSort, sortFactor*s.fold.size())
+		f.sortAt = max(minSort, sortFactor*s.fold.size())
 		return nil
 	}
 	return s.loadFold()
 }
 
-// thinFollowed sorts the fold, and drops the rows that have expired. It also drops the tombstones of rows that are later
-// than all in the base: a session leaves one with each record.
+// thinFollowed sorts the fold and drops expired rows. It also drops the tombstones of rows that are later than every
+// row in the backing store: a session leaves such a tombstone with each record.
 func (s *core) thinFollowed() error {
 	if s.clock == nil {
 		s.fold.sort()
@@ -68,5 +70,5 @@ func (s *core) thinFollowed() error {
 	return nil
 }
 
-// followedClock returns a clock by which no row waits for Release.
+// followedClock returns the clock of a standby, in which no row waits for Release.
 func (s *core) followedClock() *clock { return s.clock.at(marks{observed: s.following.observed}) }

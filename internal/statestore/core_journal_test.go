@@ -154,8 +154,8 @@ func TestADuplicateThatIsChangedAfterItsPutFailsTheSeal(t *testing.T) {
 	_, err := s.Put("k", 1, v, 1)
 	noError(t, err)
 	v[0] = 'V'
-	if _, err := s.Seal(); !errors.Is(err, statestore.ErrNotFrozen) {
-		t.Errorf("Seal: %v, want ErrNotFrozen", err)
+	if _, err := s.Seal(); !errors.Is(err, statestore.ErrModified) {
+		t.Errorf("Seal: %v, want ErrModified", err)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestDuplicatesOfAnyLengthStayWhole(t *testing.T) {
 	}
 }
 
-func TestReadersAndTheWorkerSortALayerAtOnce(t *testing.T) {
+func TestReadersAndTheWorkerSortABufferAtOnce(t *testing.T) {
 	b := openBuffer(t, serde.String)
 	var readers sync.WaitGroup
 	defer readers.Wait()
@@ -237,8 +237,8 @@ func TestReadersAndTheWorkerSortALayerAtOnce(t *testing.T) {
 	}
 }
 
-func TestADuplicateThatIsDeletedInALaterLayerNeverReachesTheBase(t *testing.T) {
-	base := &deletesBase{Base: bases(t)}
+func TestADuplicateThatIsDeletedInALaterBufferNeverReachesTheBase(t *testing.T) {
+	base := &deletesBase{BackingStore: bases(t)}
 	b := buffer{t, statestore.OpenWindow("s", serde.String, serde.String, statestore.WindowOptions{Duplicates: true}, base, statestore.Options{})}
 	b.put("b@1", "a@1")
 	b.wantChangelog("b@1", "a@1")

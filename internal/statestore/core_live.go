@@ -10,34 +10,37 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A scan passes every removed key between its bounds, and begins with a copy of the open layer's changes there. In a buffer
-// or a queue, that soon is a thousand times the rows that it returns. Once scans have wasted enough in these ways, a
-// key-value store gathers all its rows in a tree, if they fit, and scans read only this. It gives the tree up when keeping it
-// current has cost more than scans have gained. Only the stores of a program's own steps do so. Those of the DSL know where
-// their rows are, and would lose by it.
+// A scan steps over every deleted key between its bounds, and begins by copying the open buffer's changes in that
+// range. In a store that is used as a queue, that soon is a thousand times the rows returned. Once scans have wasted
+// enough work, a key-value store copies all its live rows into a tree, if they fit, and scans read only the tree. It
+// drops the tree when maintaining it has cost more than the scans have saved.
+//
+// Only stores with [KeyValueStore.ExpectScans] do this. The DSL's operators know where their rows are, and would only
+// pay the cost.
 
-// Costs, in removed keys that a scan passes in the same time.
+// Costs, in units of one deleted key that a scan steps over.
 const (
 	costOfGathered = 8  // a row that is read into the tree
 	costOfChange   = 4  // a change of the tree
-	costOfOpening  = 32 // a scan of layers and base without any row
+	costOfOpening  = 32 // opening a scan of the write buffers and the backing store
 )
 
-// The waste after which a store tries to gather its rows. It doubles with each try.
-const leastPatience, mostPatience = 1 << 12, 1 << 26
+// The range of the waste after which a store tries to build the tree. The threshold doubles with each try.
+const minPatience, maxPatience = 1 << 12, 1 << 26
 
-// A scanWaste is what the scans of the layers have wasted since the last try.
+// A scanWaste counts the work that scans have wasted since the last try to build the tree.
 type scanWaste struct {
-	counts   bool         // false: the store never gathers its rows
+	counts   bool         // false: the store never builds the tree
 	keys     atomic.Int64 // added when a scan ends
 	scans    int64
 	patience int64
 }
 
-// take returns the waste and its average for a scan, and starts anew. It returns false while that is too little for a try.
+// take returns the total waste and its average per scan, and resets the count. ok is false while the waste is below the
+// threshold.
 func (w *scanWaste) take() (all, each int64, ok bool) {
-	least := int64(leastPatience)
-	if invariant.Enabled { // so that all tests of scans meet the tree
+	least := int64(minPatience)
+	if invariant.Enabled { // so that all tests of scans use the tree
 		least = 16
 	}
 	if all = w.keys.Load(); all < max(w.patience, least) {
@@ -45,23 +48,23 @@ func (w *scanWaste) take() (all, each int64, ok bool) {
 	}
 	each = all / max(w.scans, 1)
 	w.keys.Add(-all)
-	w.scans, w.patience = 0, min(2*max(w.patience, least), mostPatience)
+	w.scans, w.patience = 0, min(2*max(w.patience, least), maxPatience)
 	return all, each, true
 }
 
-// liveRows are all rows of a store, open layer included. Keys and rows are only appended, so a scan needs no more than
-// a copy of the tree, whose nodes are copied when they change.
+// liveRows holds all rows of a store, including the open buffer's. Keys and rows are only appended, so a scan needs
+// only a copy-on-write clone of the tree.
 type liveRows struct {
 	tree   *keyTree // pos is the index in rows
 	keys   arena
-	rows   []liveRow  // also those that were replaced or removed since
+	rows   []liveRow  // including rows that have been replaced or deleted
 	values slab.Slice // of rows
 	bytes  int64
 
-	rowBytes   int64 // of a row in rows, values and tree
-	gain       int64 // of a scan
-	credit     int64 // what scans have gained, less what changes have cost
-	mostCredit int64
+	rowBytes  int64 // memory per row in rows, values and tree
+	gain      int64 // cost that each scan saves
+	credit    int64 // savings of scans minus costs of changes
+	maxCredit int64
 }
 
 type liveRow struct {
@@ -74,11 +77,11 @@ func (l *liveRows) add(key []byte, r liveRow, v slab.Ref) dirtyKey {
 	chunk, off := l.keys.add(key)
 	l.rows = append(l.rows, r)
 	l.values.Append(v)
-	l.bytes += int64(len(key)) + int64(r.vlen) + 2*l.rowBytes // with spare room
+	l.bytes += int64(len(key)) + int64(r.vlen) + 2*l.rowBytes // including spare capacity
 	return liveKey(l.keys.at(chunk, off, uint32(len(key))), len(l.rows)-1)
 }
 
-func liveKey(key []byte, pos int) dirtyKey { return dirtyKey{key, pos, stem(nil).head(key)} }
+func liveKey(key []byte, pos int) dirtyKey { return dirtyKey{key, pos, commonPrefix(nil).head(key)} }
 
 // repack frees the rows that were replaced or removed.
 func (l *liveRows) repack() {
@@ -91,10 +94,10 @@ func (l *liveRows) repack() {
 	})
 }
 
-// fewStale rows that were replaced or removed are not worth a repack.
+// fewStale is the number of replaced or deleted rows that are not worth a repack.
 const fewStale = 64
 
-// liveLimit returns the most memory of the live rows.
+// liveLimit returns the memory limit of the live rows.
 func (s *core) liveLimit() int64 { return s.share.Cache(s.opt.CacheBytes) / 4 }
 
 func (s *core) liveBytes() int64 {
@@ -115,7 +118,7 @@ func (s *core) openRange(sp span, o Order) *rowScan {
 		}
 	}
 	if l := s.live; l != nil {
-		l.credit = min(l.credit+l.gain, l.mostCredit)
+		l.credit = min(l.credit+l.gain, l.maxCredit)
 		return &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows, liveValues: l.values}
 	}
 	s.waste.scans++
@@ -124,12 +127,12 @@ func (s *core) openRange(sp span, o Order) *rowScan {
 	return sc
 }
 
-// gather reads all rows into the tree, unless that would cost more than scans have wasted. It leaves an error to the scan
-// that meets it.
+// gather reads all rows into the tree, unless that would cost more than scans have wasted. It ignores an error, which
+// the next scan reports.
 func (s *core) gather(wasted, each int64) {
-	l := &liveRows{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, mostCredit: max(wasted, 8*each)}
+	l := &liveRows{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, maxCredit: max(wasted, 8*each)}
 	l.values, l.rowBytes = s.values.slab.Make(0), s.values.slab.Size()+int64(unsafe.Sizeof(liveRow{})+unsafe.Sizeof(dirtyKey{}))
-	sc := s.openScanOf(s.layers, span{ranges: []keyRange{{}}}, Forward)
+	sc := s.openScanOf(s.buffers, span{ranges: []keyRange{{}}}, Forward)
 	defer sc.close() //nolint:errcheck // only after a return before the end
 	for limit := s.liveLimit() / 2; sc.next(); {
 		l.tree.load(l.add(sc.key, liveRow{sc.timestamp, s.valueBytes(sc.value)}, sc.value))
@@ -142,13 +145,13 @@ func (s *core) gather(wasted, each int64) {
 	}
 }
 
-// updateLive makes a change of c in the live rows as well. It is called before markDirty.
+// updateLive applies a change of c to the live rows. It is called before markDirty.
 func (s *core) updateLive(c *entry) {
 	l, key := s.live, s.young.key(c)
 	if !c.OK {
 		l.tree.remove(liveKey(key, 0))
 	} else if l.tree.set(l.add(key, liveRow{c.Timestamp, s.valueBytes(c.value())}, c.lend())) && c.state&cellDirty == 0 {
-		c.state |= cellFresh // Put has not looked. If the row leaves before the next Seal, it needs no tombstone
+		c.state |= cellFresh // Put did not read the old value. If the row is deleted before the next Seal, it needs no tombstone
 	}
 	limit := s.liveLimit()
 	full := l.bytes > limit

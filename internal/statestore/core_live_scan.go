@@ -9,21 +9,22 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// Keys that a scan reads from the tree at once. It begins with few, since it may end early.
-const leastFound, mostFound = 12, 256
+// The range of the number of keys that a scan reads from the tree at once. A scan begins with few, since it may end
+// early.
+const minFound, maxFound = 12, 256
 
-// A liveScan reads the live rows of a store as they were when it began.
+// A liveScan reads a snapshot of the live rows of a store.
 type liveScan struct {
-	tree  *keyTree // nil: it has no more keys of the scan
+	tree  *keyTree // nil: all keys of the range have been read from the tree
 	left  keyRange // the part of the scan that has not been read from the tree
 	order Order
 	found []dirtyKey // read from the tree
-	at    int        // the next of them
-	first [leastFound]dirtyKey
+	at    int        // next position in found
+	first [minFound]dirtyKey
 	then  *liveScan // of the next range
 }
 
-// openLiveScans returns the scan of a span's first range, which leads to the others. It returns nil if there is none.
+// openLiveScans returns a linked list of scans, one for each range of the span, or nil if it has none.
 func openLiveScans(tree *keyTree, sp *span, o Order) (first *liveScan) {
 	for _, r := range slices.Backward(ordered(sp.ranges, o)) {
 		sc := openLiveScan(tree, r, sp.direction(r, o))
@@ -48,8 +49,8 @@ func (sc *liveScan) next() *dirtyKey {
 			return nil
 		}
 		room := sc.found[:0]
-		if cap(room) < mostFound {
-			room = make([]dirtyKey, 0, min(4*cap(room), mostFound))
+		if cap(room) < maxFound {
+			room = make([]dirtyKey, 0, min(4*cap(room), maxFound))
 		}
 		sc.find(room)
 	}
@@ -57,7 +58,7 @@ func (sc *liveScan) next() *dirtyKey {
 	return &sc.found[sc.at-1]
 }
 
-// find reads the next keys from the tree, until room is full.
+// find reads the next keys from the tree into room, up to its capacity.
 func (sc *liveScan) find(room []dirtyKey) {
 	tree, from := sc.tree, sc.left.lower
 	if sc.order == Backward {

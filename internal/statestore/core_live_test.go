@@ -149,7 +149,7 @@ func TestScansOfAQueueStopCopyingTheRowsBehindItsHead(t *testing.T) {
 	}
 }
 
-func TestScansThatWasteNothingStayWithTheLayers(t *testing.T) {
+func TestScansThatWasteNothingStayWithTheBuffers(t *testing.T) {
 	b := newBuffered(t, 16<<20)
 	for i := range 500 {
 		b.put(fmt.Sprint(i), "v")
@@ -160,7 +160,7 @@ func TestScansThatWasteNothingStayWithTheLayers(t *testing.T) {
 	}
 }
 
-func TestAStoreWithoutAHandleStaysWithTheLayers(t *testing.T) {
+func TestAStoreWithoutAHandleStaysWithTheBuffers(t *testing.T) {
 	b := newBuffered(t, 16<<20)
 	b.KeyValueStore = OpenKeyValue("s", serde.String, serde.String, b.c.base, Options{})
 	if slow := b.churn(100, 20); slow != 100 {
@@ -235,7 +235,7 @@ func TestScansOfLiveRowsSeeTheStoreAsItWas(t *testing.T) {
 				b.commit()
 			case dice < 50:
 				if step%8 == 0 { // as if many scans had gone before
-					b.c.waste.keys.Add(4 * leastPatience)
+					b.c.waste.keys.Add(4 * minPatience)
 					b.c.waste.patience = 0
 				}
 				if b.c.live != nil {

@@ -4,12 +4,12 @@ package statestore
 
 import "github.com/millrace/millrace/internal/statestore/budget"
 
-// cacheBytes returns the present limit for unchanged entries.
+// cacheBytes returns the current memory limit for clean entries.
 func (s *core) cacheBytes() int64 {
 	limit := s.share.Cache(s.opt.CacheBytes)
 	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2) + s.liveBytes()
-	if s.shelf != nil {
-		beside += min(s.shelf.times.Bytes(), limit/2) // without a shelf, even a partner of a moment ago is read
+	if s.keyCache != nil {
+		beside += min(s.keyCache.times.Bytes(), limit/2) // the key cache needs the rest, or even the most recent join partner is read from disk
 	}
 	if s.packed.rows != nil {
 		beside = min(beside+s.packed.rows.Bytes(), limit/16*15)
@@ -17,7 +17,7 @@ func (s *core) cacheBytes() int64 {
 	return max(limit-beside, min(limit, budget.LeastCache))
 }
 
-// add adds an entry for keyBuf to the young generation. If the cache is full, entries of the old one make room.
+// add adds an entry for keyBuf to the young generation. If the cache is full, it first evicts old entries.
 func (s *core) add(hash uint64, vlen uint32) *entry {
 	if s.mostlyVoid() {
 		s.forgetVoid()
@@ -46,8 +46,8 @@ func (s *core) evict(limit int64) {
 // generation.
 func (s *core) rotate() {
 	s.compactDirty()
-	s.order = dirtyOrder{} // its keys lie in entries whose memory is used again
-	s.old, s.young, s.cachedLayers = s.young, s.entries.newGeneration(), 0
+	s.order = dirtyOrder{} // its keys point into entries whose memory will be reused
+	s.old, s.young, s.cachedBuffers = s.young, s.entries.newGeneration(), 0
 	s.rotations++
 	for i, index := range s.dirty {
 		was := s.old.at(index)
@@ -59,15 +59,15 @@ func (s *core) rotate() {
 	}
 }
 
-// memory is [Core.Bytes], and reports to the budget.
+// memory implements [Core.Bytes], and reports the result to the budget.
 func (s *core) memory() (dirty, cached int64) {
 	s.dropUnfitPack()
 	open, spare := s.journal.bytes()
 	open += s.dirtyBytes
-	dirty, cached = open+s.layerBytes, s.young.bytes+s.old.bytes-s.dirtyBytes+spare
+	dirty, cached = open+s.bufferBytes, s.young.bytes+s.old.bytes-s.dirtyBytes+spare
 	cached += max(0, s.young.spare-s.young.bytes) + s.reserved + s.filter.bits.Bytes() + s.ahead.bytes + s.packedBytes() + s.liveBytes()
-	if s.shelf != nil {
-		cached += s.shelf.memory()
+	if s.keyCache != nil {
+		cached += s.keyCache.memory()
 	}
 	if s.clock != nil && s.clock.waiting != nil {
 		cached += s.clock.waiting.keys.Bytes()
@@ -79,8 +79,8 @@ func (s *core) memory() (dirty, cached int64) {
 		dirty += s.fold.size()
 	}
 	s.share.Tell(dirty, open, cached, s.laggingBytes, s.packedBytes())
-	if s.shelf != nil {
-		s.limitShelf()
+	if s.keyCache != nil {
+		s.limitKeyCache()
 	}
 	return dirty, cached
 }
@@ -95,14 +95,14 @@ func (s *core) Shrink(target int64) {
 		s.old = s.entries.newGeneration()
 		s.journal.freeSpare()
 	}
-	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.rotate()
+	if _, cached := s.memory(); s.keyCache != nil && cached > target {
+		s.keyCache.rotate()
 	}
-	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.rotate()
+	if _, cached := s.memory(); s.keyCache != nil && cached > target {
+		s.keyCache.rotate()
 	}
-	if _, cached := s.memory(); s.shelf != nil && cached > target {
-		s.shelf.dropTimes()
+	if _, cached := s.memory(); s.keyCache != nil && cached > target {
+		s.keyCache.dropTimes()
 	}
 	if _, cached := s.memory(); s.clock != nil && s.clock.waiting != nil && cached > target {
 		s.clock.waiting.dropLater()
@@ -122,8 +122,8 @@ func (s *core) Trim() {
 		return
 	}
 	target := s.share.Steady()
-	if s.shelf != nil {
-		s.shelf.trimIdle(target)
+	if s.keyCache != nil {
+		s.keyCache.trimIdle(target)
 	} else {
 		s.evict(target)
 	}

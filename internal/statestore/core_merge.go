@@ -7,19 +7,19 @@ import (
 	"slices"
 )
 
-// A cursor reads one source of a scan: records of a layer, or the base.
+// A cursor reads one source of a scan: the records of a write buffer, or the backing store.
 type cursor struct {
 	key []byte // valid until the merge moves on
-	age int    // of two with one key, the lower counts
+	age int    // if two cursors have the same key, the lower age wins
 
-	layer   *records // nil for the base
-	at, end int      // positions in the layer: at moves toward end, and never reaches it
-	base    Iterator // nil for a layer
+	buffer  *records // nil for the backing store
+	at, end int      // positions in the buffer: at moves toward end, which is exclusive
+	base    Iterator // nil for a write buffer
 }
 
 // next moves to the next entry, and reports whether there is one.
 func (c *cursor) next() (bool, error) {
-	if c.layer == nil {
+	if c.buffer == nil {
 		if !c.base.Next() {
 			return false, c.base.Err()
 		}
@@ -34,48 +34,49 @@ func (c *cursor) next() (bool, error) {
 	if c.at == c.end {
 		return false, nil
 	}
-	c.key = c.layer.key(c.at)
+	c.key = c.buffer.key(c.at)
 	return true, nil
 }
 
-func (c *cursor) removed() bool { return c.layer != nil && c.layer.recs[c.at].vlen == tombstone }
+func (c *cursor) removed() bool { return c.buffer != nil && c.buffer.recs[c.at].vlen == tombstone }
 
-// body returns timestamp and value of a key that is not removed, valid until the merge moves on.
+// body returns the timestamp and value of a key that is not deleted, valid until the merge advances.
 func (c *cursor) body() []byte {
-	if c.layer == nil {
+	if c.buffer == nil {
 		return c.base.Value()
 	}
-	body, _ := c.layer.body(c.at)
+	body, _ := c.buffer.body(c.at)
 	return body
 }
 
-// A merge reads several sources as one. If several have a key, the one added first counts. Removed keys are skipped.
+// A merge reads several sorted sources as one. If several have a key, the source added first wins. Deleted keys are
+// skipped.
 type merge struct {
-	cursors []cursor // those not at their end; once begun, in the order of their keys and ages
+	cursors []cursor // the unfinished cursors; once begun, sorted by key and age
 	base    Iterator // to be closed
 	order   Order
 	begun   bool
-	removed int // keys that were skipped
+	removed int // number of deleted keys skipped
 	err     error
 }
 
-// addLayer adds the records [lo, hi) of a layer. At most more sources follow.
-func (m *merge) addLayer(l *records, lo, hi, more int) {
+// addBuffer adds the records [lo, hi) of a buffer. more is an upper bound on the number of sources still to be added.
+func (m *merge) addBuffer(l *records, lo, hi, more int) {
 	if m.cursors == nil {
 		m.cursors = make([]cursor, 0, min(1+more, usualSources))
 	}
-	c := cursor{age: len(m.cursors), layer: l, at: lo - 1, end: hi}
+	c := cursor{age: len(m.cursors), buffer: l, at: lo - 1, end: hi}
 	if m.order == Backward {
 		c.at, c.end = c.end, c.at
 	}
 	m.cursors = append(m.cursors, c)
 }
 
-// usualSources is how many layers and bases have a part in most short scans.
+// usualSources is the number of sources that suffices for most short scans.
 const usualSources = 4
 
-// stack adds the layers, which are given oldest first, and the base, which may be nil.
-func (m *merge) stack(layers []*Layer, base Base, r keyRange) error {
+// stack adds the write buffers, which are given oldest first, and the backing store, which may be nil.
+func (m *merge) stack(buffers []*WriteBuffer, base BackingStore, r keyRange) error {
 	if base != nil {
 		it, err := base.Iterate(r.lower, r.upper, m.order)
 		if err != nil {
@@ -83,10 +84,10 @@ func (m *merge) stack(layers []*Layer, base Base, r keyRange) error {
 		}
 		m.base = it
 	}
-	for i, l := range slices.Backward(layers) {
+	for i, l := range slices.Backward(buffers) {
 		l = l.inOrder()
 		if lo, hi := l.within(r.lower, r.upper); lo < hi {
-			m.addLayer(&l.records, lo, hi, i+1)
+			m.addBuffer(&l.records, lo, hi, i+1)
 		}
 	}
 	if m.base != nil {
@@ -120,7 +121,7 @@ func (m *merge) next() *cursor {
 	return nil
 }
 
-// move takes a cursor to its next entry, and to its place among those behind it.
+// move advances cursor i, and restores the order of the cursors from i on.
 func (m *merge) move(i int) {
 	cs := m.cursors[i:]
 	if ok, err := cs[0].next(); !ok {

@@ -11,32 +11,32 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A dirtyOrder gives scans the keys of the open layer in order. A key costs much more in a tree than in a search of the
-// list, so keys get into the tree only once they have been searched often.
+// A dirtyOrder provides the keys of the open buffer in key order, for scans. Inserting a key into a tree costs much
+// more than checking it in a linear search, so keys enter the tree only after they have been searched often.
 type dirtyOrder struct {
-	tree     *keyTree   // nil: it has no keys
-	stem     stem       // of the keys in the tree
-	sorted   int        // changes before this position are in the tree
-	searched int        // how often the others were looked at, all together
-	found    []dirtyKey // of the last scan; the next one uses its memory
+	tree     *keyTree     // nil: it has no keys
+	prefix   commonPrefix // of most keys in the tree
+	sorted   int          // changes before this position are in the tree
+	searched int          // total number of checks of the keys that are not in the tree
+	found    []dirtyKey   // of the last scan; the next one uses its memory
 }
 
-// searchesPerSort is about how many looks at a key cost as much as its place in the tree.
+// searchesPerSort is about how many checks of a key cost as much as inserting it into the tree.
 const searchesPerSort = 16
 
-// fewUnsorted: where scans are frequent and find only so many new keys, these go into the tree at once.
+// fewUnsorted is the number of new keys up to which a scan inserts them into an existing tree at once.
 const fewUnsorted = 4
 
-// dirtyKey is a key of the open layer, with its position in core.dirty or in the journal.
+// dirtyKey is a key of the open buffer, with its position in core.dirty or in the journal.
 type dirtyKey struct {
 	key  []byte
 	pos  int
 	head uint64 // set for the tree
 }
 
-// inTree returns a key as the tree has it.
+// inTree returns a key in the form that the tree stores.
 func (o *dirtyOrder) inTree(key []byte, pos int) dirtyKey {
-	return dirtyKey{key, pos, o.stem.head(key)}
+	return dirtyKey{key, pos, o.prefix.head(key)}
 }
 
 // eachUnsorted calls fn for the dirty keys that are not in the tree.
@@ -51,7 +51,7 @@ func (s *core) eachUnsorted(fn func(dirtyKey)) {
 	}
 }
 
-// sortDirty puts all dirty keys into the tree. In their order, that takes few comparisons.
+// sortDirty inserts all dirty keys into the tree. It sorts them first, so that the insertions need few comparisons.
 func (s *core) sortDirty() {
 	o := &s.order
 	room := keysort.NewRoom()
@@ -66,7 +66,7 @@ func (s *core) sortDirty() {
 		o.tree = newKeyTree(usualDegree)
 		if len(items) > 0 {
 			first := key(items[0].Index)
-			o.stem = first[:min(keysort.Alike(first, key(items[len(items)-1].Index)), s.shared)]
+			o.prefix = first[:min(keysort.Alike(first, key(items[len(items)-1].Index)), s.shared)]
 		}
 	}
 	for _, it := range items {
@@ -75,8 +75,8 @@ func (s *core) sortDirty() {
 	o.sorted, o.searched = s.changed(), 0
 }
 
-// dirtyKeys returns the dirty keys of r in the order of a scan, valid until its next call. With sp.most it may leave out
-// keys after so many rows.
+// dirtyKeys returns the dirty keys in r, in scan order, valid until its next call. It may omit the keys after the first
+// sp.most rows.
 func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o, whole := &s.order, r
 	unsorted := s.changed() - o.sorted
@@ -97,7 +97,7 @@ func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 		}
 	})
 	switch found := len(keys) - sorted; {
-	case sp.most > 0 && found > max(sp.most, unsorted/4): // the tree spares copies of those that the scan does not reach
+	case sp.most > 0 && found > max(sp.most, unsorted/4): // the tree avoids copying keys that the scan does not reach
 		s.sortDirty()
 		keys, _ = s.sortedKeys(whole, sp, order)
 	case found > 0:
@@ -110,7 +110,7 @@ func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	return keys
 }
 
-// sortedKeys is dirtyKeys for those in the tree. It also returns the part of r that the scan can reach.
+// sortedKeys is dirtyKeys for the keys in the tree. It also returns the part of r that the scan can reach.
 func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRange) {
 	keys, rows := s.order.found[:0], 0
 	take := func(d dirtyKey) bool {
@@ -138,13 +138,13 @@ func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRan
 	return keys, r
 }
 
-// A snapshot is a copy of changes of the open layer, made when a scan began.
+// A snapshot is a copy of changes of the open buffer, made when a scan began.
 type snapshot struct {
 	records // in key order, with empty values
 	values  slab.Slice
 }
 
-// snapshot copies the open layer's changes in r, a range of sp. It returns nil if there are none.
+// snapshot copies the open buffer's changes in r, a range of sp. It returns nil if there are none.
 func (s *core) snapshot(r keyRange, sp *span, o Order) *snapshot {
 	if sp.unchanged {
 		return nil
@@ -159,9 +159,9 @@ func (s *core) snapshot(r keyRange, sp *span, o Order) *snapshot {
 	for _, d := range keys {
 		size += len(d.key) + stampLen
 	}
-	recs, data, values := make([]layerRec, len(keys)), make([]byte, 0, size), s.values.slab.Make(len(keys))
+	recs, data, values := make([]bufferRec, len(keys)), make([]byte, 0, size), s.values.slab.Make(len(keys))
 	for i, d := range keys {
-		recs[i] = layerRec{off: len(data), klen: uint32(len(d.key))}
+		recs[i] = bufferRec{off: len(data), klen: uint32(len(d.key))}
 		var timestamp int64
 		if j := &s.journal; j.len() > 0 {
 			s.values.slab.Copy(values.At(i), j.values.At(d.pos))

@@ -30,12 +30,12 @@ func (s *core) Restore(recs []Change, h Header) error {
 		return nil
 	}
 	if s.fold.sort(); s.fold.size() < limit/2 {
-		return nil // most records replaced others, so there is room again
+		return nil // most records replaced earlier ones, so the fold is small again
 	}
 	return s.loadFold()
 }
 
-// foldChange adds c to the fold, under its key in the base.
+// foldChange adds c to the fold, under its stored key.
 func (s *core) foldChange(c Change) error {
 	if s.clock != nil && bytes.Equal(c.Key, marksRecord) {
 		if len(c.Value) != marksLen {
@@ -66,7 +66,7 @@ func (s *core) Restored() error {
 	if err := s.foldMarks(); err != nil {
 		return err
 	}
-	l := s.fold.layer()
+	l := s.fold.buffer()
 	s.fold, s.following, s.laggingBytes = nil, nil, 0
 	s.share.Restoring(false)
 	if err := s.addRestored(l); err != nil {
@@ -79,8 +79,8 @@ func (s *core) Restored() error {
 	return nil
 }
 
-// endFold ends a restore that is cut short. The base gets the fold before the header that covers it: the
-// next restore begins at that header's position.
+// endFold ends an interrupted restore. It writes the fold together with the header that covers it, because the next
+// restore begins at that header's position.
 func (s *core) endFold() error {
 	if s.fold == nil {
 		return nil
@@ -89,7 +89,7 @@ func (s *core) endFold() error {
 	return s.applyFold()
 }
 
-// applyFold hands all that was restored so far to the base. The restore may go on.
+// applyFold writes the records restored so far to the backing store. The restore may continue.
 func (s *core) applyFold() error {
 	if s.fold == nil || !s.headerPending {
 		return nil
@@ -102,8 +102,8 @@ func (s *core) applyFold() error {
 	return s.loadFold()
 }
 
-// foldMarks corrects the marks in the fold by the restored rows. The last rows may have been written
-// without the marks of their commit, and changelogs of Kafka Streams have none.
+// foldMarks updates the marks in the fold from the restored rows. The last rows may have been written without the marks
+// of their commit, and a changelog of Kafka Streams has no marks.
 func (s *core) foldMarks() error {
 	if s.clock == nil {
 		return nil
@@ -130,13 +130,13 @@ func (s *core) foldMarks() error {
 	return nil
 }
 
-// loadFold writes the fold to the base.
+// loadFold writes the fold to the backing store.
 func (s *core) loadFold() error {
 	if err := s.foldMarks(); err != nil {
 		return err
 	}
 	s.forgetKeys()
-	err := load(s.base, s.fold.layer(), s.header)
+	err := load(s.base, s.fold.buffer(), s.header)
 	if err == nil && s.following != nil && s.clock != nil {
 		err = s.applyAndPrune(nil, s.header, s.followedClock().keepFrom(s.following.observed))
 	}

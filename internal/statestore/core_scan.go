@@ -15,17 +15,17 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A span says where the rows of a scan lie.
+// A span describes the key ranges of a scan.
 type span struct {
 	ranges    []keyRange            // in key order
 	keys      keyorder.Order        // in a key-value store: of the keys within a range
-	sorter    *keyorder.Sorter      // in a key-value store: puts windowed keys in order; nil: they are
-	only      []byte                // in place of ranges, for a RawView: the key of the one row that the span can have
+	sorter    *keyorder.Sorter      // in a key-value store: sorts windowed keys; nil: they are stored in order
+	only      []byte                // replaces ranges in a RawView: the key of the only row that the span can have
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
-	most      int                   // rows that are read; 0: all
-	few       bool                  // readRows gives up at more rows than copyHeld takes
-	unchanged bool                  // the open layer has none of the rows
-	unwritten bool                  // the base has none
+	most      int                   // maximum number of rows; 0: no limit
+	few       bool                  // readRows fails if there are more rows than copyCached accepts
+	unchanged bool                  // the open buffer has none of the rows
+	unwritten bool                  // the backing store has none of the rows
 }
 
 // keyRange is [lower, upper); nil leaves an end open.
@@ -82,7 +82,7 @@ func successor(prefix []byte) []byte {
 // A part is one range of a scan.
 type part struct {
 	merge
-	open *snapshot // the source of age 0; nil: the open layer has no key of the range
+	open *snapshot // the source of age 0; nil: the open buffer has no key of the range
 }
 
 // A rowScan reads encoded keys and decoded values.
@@ -90,22 +90,22 @@ type rowScan struct {
 	name   string
 	values *Codec
 	parts  []part  // one per range, in the order of the scan
-	held   rowList // in place of parts: the rows that are left (keycache_scan.go)
+	cached rowList // replaces parts in a scan of the key cache: the remaining rows (keycache_scan.go)
 	accept func(key []byte) bool
-	waste  *atomic.Int64 // gets the keys that the scan has passed or copied in vain; may be nil
+	waste  *atomic.Int64 // accumulates the keys that the scan has skipped or copied needlessly; may be nil
 	err    error
 
-	live       *liveScan // in place of parts
+	live       *liveScan // replaces parts in a scan of the live rows
 	liveRows   []liveRow
 	liveValues slab.Slice
 
-	given, most int // rows so far, and that of the span
+	given, most int // rows returned so far, and the span's limit
 	sorted      sortedRows
 
 	key       []byte   // valid until next
 	value     slab.Ref // the same
 	timestamp int64
-	decoded   slab.Slice // the place of a value that is decoded; empty until there is one
+	decoded   slab.Slice // scratch for one decoded value; allocated on first use
 }
 
 // sortedRows are the rows that a scan of windowed keys has read ahead.
@@ -116,16 +116,16 @@ type sortedRows struct {
 	left             int        // rows that the scan may still return
 }
 
-// openScan opens a scan of the store as it is now, open layer included.
+// openScan opens a scan of the store as it is now, open buffer included.
 func (s *core) openScan(sp span, o Order) *rowScan {
-	if s.shelf == nil { // else the layers are many on purpose
+	if s.keyCache == nil { // a store with a key cache has many buffers on purpose
 		s.scans += len(sp.ranges)
 	}
-	return s.openScanOf(s.layers, sp, o)
+	return s.openScanOf(s.buffers, sp, o)
 }
 
-// openScanOf is openScan where only the given layers may have rows of the span.
-func (s *core) openScanOf(layers []*Layer, sp span, o Order) *rowScan {
+// openScanOf is openScan for a span whose rows can only be in the given buffers or in the backing store.
+func (s *core) openScanOf(buffers []*WriteBuffer, sp span, o Order) *rowScan {
 	sc := &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most}
 	if s.fold != nil {
 		sc.fail(ErrRestoring)
@@ -136,12 +136,12 @@ func (s *core) openScanOf(layers []*Layer, sp span, o Order) *rowScan {
 		p, base := &sc.parts[i], s.base
 		p.order = sp.direction(r, o)
 		if p.open = s.snapshot(r, &sp, p.order); p.open != nil {
-			p.addLayer(&p.open.records, 0, p.open.values.Len(), len(layers)+1)
+			p.addBuffer(&p.open.records, 0, p.open.values.Len(), len(buffers)+1)
 		}
 		if sp.unwritten || s.beyondBase(r.lower) {
 			base = nil
 		}
-		if err := p.stack(layers, base, r); err != nil {
+		if err := p.stack(buffers, base, r); err != nil {
 			sc.fail(err)
 			return sc
 		}
@@ -149,16 +149,15 @@ func (s *core) openScanOf(layers []*Layer, sp span, o Order) *rowScan {
 	return sc
 }
 
-// openView opens a scan of what is committed. Any goroutine may call it. where gets the marks of the
-// commit if the store has a clock.
+// openView opens a scan of the committed data. It is safe for concurrent use. where gets the marks of the commit, if
+// the store has a clock.
 func (s *core) openView(o Order, where func(marks) (span, error)) *rowScan {
 	sc := &rowScan{name: s.name, values: &s.values}
-	sc.fail(s.openCommitted(func(seen committedLayers) error { return s.openLayers(sc, seen, o, where) }, sc.close))
+	sc.fail(s.openCommitted(func(seen committedBuffers) error { return s.openBuffers(sc, seen, o, where) }, sc.close))
 	return sc
 }
 
-// openTimed is openScan for a store whose rows expire. where returns the span of the scan by the
-// clock that it gets.
+// openTimed is openScan for a store whose rows expire. where computes the span from the clock.
 func (s *core) openTimed(o Order, where func(*clock) (span, error)) *rowScan {
 	if err := s.ensureClock(); err != nil {
 		return &rowScan{err: err}
@@ -170,12 +169,12 @@ func (s *core) openTimed(o Order, where func(*clock) (span, error)) *rowScan {
 	return s.openScan(sp, o)
 }
 
-// openTimedView is openView for a store whose rows expire, with where as that of openTimed.
+// openTimedView is openView for a store whose rows expire. where computes the span from the clock.
 func (s *core) openTimedView(o Order, where func(*clock) (span, error)) *rowScan {
 	return s.openView(o, func(m marks) (span, error) { return where(s.clock.at(m)) })
 }
 
-func (s *core) openLayers(sc *rowScan, seen committedLayers, o Order, where func(marks) (span, error)) error {
+func (s *core) openBuffers(sc *rowScan, seen committedBuffers, o Order, where func(marks) (span, error)) error {
 	m := noMarks
 	var err error
 	if s.clock != nil {
@@ -191,7 +190,7 @@ func (s *core) openLayers(sc *rowScan, seen committedLayers, o Order, where func
 	sc.accept, sc.parts = sp.accept, make([]part, len(sp.ranges))
 	for i, r := range ordered(sp.ranges, o) {
 		sc.parts[i].order = sp.direction(r, o)
-		if err := sc.parts[i].stack(seen.layers, s.base, r); err != nil {
+		if err := sc.parts[i].stack(seen.buffers, s.base, r); err != nil {
 			return err
 		}
 	}
@@ -233,7 +232,7 @@ func (sc *rowScan) next() bool {
 	return false
 }
 
-// sortBy has nextByKey return so many rows in the order of a sorter, which may be nil.
+// sortBy makes nextByKey return at most rows rows, in the order of sorter. sorter may be nil.
 func (sc *rowScan) sortBy(sorter *keyorder.Sorter, rows int) {
 	sc.sorted = sortedRows{Sorter: sorter, values: sc.values.slab.Make(0), left: rows}
 }
@@ -320,7 +319,7 @@ func (sc *rowScan) close() error {
 		err = errors.Join(err, sc.closePart(&sc.parts[i]))
 	}
 	sc.sorted = sortedRows{}
-	sc.parts, sc.held, sc.live, sc.liveRows, sc.liveValues = nil, rowList{}, nil, nil, slab.Slice{}
+	sc.parts, sc.cached, sc.live, sc.liveRows, sc.liveValues = nil, rowList{}, nil, nil, slab.Slice{}
 	if err != nil {
 		return fmt.Errorf("scan store %s: %w", sc.name, err)
 	}

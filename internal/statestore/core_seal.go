@@ -16,12 +16,11 @@ import (
 )
 
 // Seal implements [Core].
-func (s *core) Seal() (*Layer, error) {
+func (s *core) Seal() (*WriteBuffer, error) {
 	if s.clock != nil && s.clock.err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", s.clock.err))
 	}
-	// Without an observed time the store has no rows of its own, and the marks in the changelog may
-	// stay.
+	// A store without an observed time has no rows of its own, so the marks in the changelog need no update.
 	ticked := s.clock != nil && s.clock.loaded && s.clock.now != s.clock.sealed && s.clock.now.observed != NoTime
 	if s.changed() == 0 && !ticked {
 		return nil, nil
@@ -30,15 +29,15 @@ func (s *core) Seal() (*Layer, error) {
 	if err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", err))
 	}
-	if s.shelf == nil { // else the shelf answers most lookups
+	if s.keyCache == nil { // a key cache serves most lookups, so its buffers need no index
 		l.allowIndex(s.seed)
 	}
 	s.addSealed(l)
 	s.noteTypical(l.recs[l.firstRow():])
-	if s.shelf != nil {
-		s.young.reset() // the shelf has the rows
+	if s.keyCache != nil {
+		s.young.reset() // the key cache has the rows
 	} else {
-		s.cachedLayers++
+		s.cachedBuffers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {
 				s.young.unload(e) // Discard may turn the clock back
@@ -56,8 +55,8 @@ func (s *core) Seal() (*Layer, error) {
 	return l, nil
 }
 
-// encodeOpen returns the open layer as a Layer, and the dirty entries that this lacks.
-func (s *core) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
+// encodeOpen encodes the open buffer. It also returns the dirty entries that it has left out.
+func (s *core) encodeOpen(ticked bool) (l *WriteBuffer, gone []uint32, err error) {
 	if s.journal.len() > 0 {
 		l, err = s.sealJournal(ticked)
 		return l, nil, err
@@ -65,25 +64,26 @@ func (s *core) encodeOpen(ticked bool) (l *Layer, gone []uint32, err error) {
 	room := keysort.NewRoom()
 	defer room.Free()
 	live, gone, size := s.changes(room.For(len(s.dirty)))
-	l = s.newLayer(len(live), make([]byte, 0, size), ticked)
+	l = s.newBuffer(len(live), make([]byte, 0, size), ticked)
 	return l, gone, s.encodeAll(l, live)
 }
 
-// newLayer returns a layer with room for so many rows. If the marks have changed, it appends them to data as its first record.
-func (s *core) newLayer(rows int, data []byte, ticked bool) *Layer {
-	l := &Layer{recs: make([]layerRec, 0, rows+1), data: data, layout: s.layout}
+// newBuffer returns a write buffer with capacity for the given number of rows. If the marks have changed, it appends
+// them to data as the first record.
+func (s *core) newBuffer(rows int, data []byte, ticked bool) *WriteBuffer {
+	l := &WriteBuffer{recs: make([]bufferRec, 0, rows+1), data: data, layout: s.layout}
 	if s.clock != nil {
 		l.rows, l.floor = s.clock.rows, s.clock.floor
 		s.encodeMarks(l, ticked)
 	}
-	if s.shelf != nil || s.clock == nil { // only then cells know it
+	if s.keyCache != nil || s.clock == nil { // only these stores track cellFresh
 		l.fresh = make([]bool, len(l.recs), cap(l.recs))
 	}
 	return l
 }
 
-// noteTypical notes the average size of the values of recs, if they have any.
-func (s *core) noteTypical(recs []layerRec) {
+// noteTypical records the average size of the values in recs, if there are any.
+func (s *core) noteTypical(recs []bufferRec) {
 	values, size := 0, 0
 	for _, r := range recs {
 		if r.vlen != tombstone {
@@ -95,33 +95,34 @@ func (s *core) noteTypical(recs []layerRec) {
 	}
 }
 
-// encodeMarks sets the layer's marks, and writes them as its first record if they have changed.
-func (s *core) encodeMarks(l *Layer, changed bool) {
+// encodeMarks sets the write buffer's marks, and writes them as its first record if they have changed.
+func (s *core) encodeMarks(l *WriteBuffer, changed bool) {
 	m := s.clock.now
 	l.marks, l.keepFrom = m, s.clock.keepFrom(m.observed)
 	if !changed {
 		return
 	}
-	r := layerRec{off: len(l.data), klen: uint32(len(marksKey)), vlen: marksLen}
+	r := bufferRec{off: len(l.data), klen: uint32(len(marksKey)), vlen: marksLen}
 	l.data = append(l.data, marksKey...)
 	l.data = m.append(l.data)
 	l.recs = append(l.recs, r)
 }
 
-// changes returns the dirty entries to seal in key order, and those that were added and removed, or have expired. size estimates the
-// layer's data: the live entries and the marks. room has space for twice the dirty entries.
+// changes returns the dirty entries to seal, in key order, and those to leave out because they were added and removed,
+// or have expired. size estimates the bytes of the live entries and the marks. room has capacity for twice the dirty
+// entries.
 //
-// Each pass over the entries of a large table misses the processor's cache, so this one also sets the heads for the
-// sort. It guesses that the keys share as many bytes as at the last Seal.
+// Each pass over the entries of a large table misses the CPU cache, so this pass also sets the key heads for the sort.
+// It guesses that the keys have a common prefix of the same length as at the last Seal.
 func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
 	live, size = room, marksBytes
 	var prefix []byte
 	values := 0 // bytes
 	for i, index := range s.dirty {
-		if i%warmKeys == 0 {
-			s.warmDirty(s.dirty[i:min(i+warmKeys, len(s.dirty))])
+		if i%prefetchKeys == 0 {
+			s.prefetchDirty(s.dirty[i:min(i+prefetchKeys, len(s.dirty))])
 		}
-		if next := i + warmKeys; next < len(s.dirty) {
+		if next := i + prefetchKeys; next < len(s.dirty) {
 			s.young.prefetch(s.dirty[next])
 		}
 		e := s.young.at(index)
@@ -151,20 +152,20 @@ func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32,
 	return keysort.SortHeaded(live, key), gone, size
 }
 
-// encodeAll appends the entries to the layer and marks them as clean. After an error they are as before.
-func (s *core) encodeAll(l *Layer, live []keysort.Item) error {
+// encodeAll appends the entries to the write buffer and marks them as clean. After an error they are as before.
+func (s *core) encodeAll(l *WriteBuffer, live []keysort.Item) error {
 	done := false
 	defer func() { // also if a serde panics
 		for i := 0; !done && i < len(live); i++ {
 			s.young.at(live[i].Index).state = live[i].State
 		}
 	}()
-	next := warmKeys // the entry that is asked for while one is encoded
-	for some := range slices.Chunk(live, warmKeys) {
-		for _, it := range some { // in a loop of its own, the misses of the processor's cache overlap
+	next := prefetchKeys // the entry to prefetch while the current one is encoded
+	for some := range slices.Chunk(live, prefetchKeys) {
+		for _, it := range some { // in a separate loop, the CPU cache misses overlap
 			s.young.at(it.Index).state &^= cellDirty | cellFresh
 		}
-		s.warmOutside(some)
+		s.prefetchOutside(some)
 		for _, it := range some {
 			if next < len(live) {
 				s.young.prefetch(live[next].Index)
@@ -182,9 +183,9 @@ func (s *core) encodeAll(l *Layer, live []keysort.Item) error {
 	return nil
 }
 
-// encode appends the entry to the layer.
-func (s *core) encode(l *Layer, e *entry) error {
-	r := layerRec{off: len(l.data), klen: e.klen, vlen: tombstone}
+// encode appends the entry to the write buffer.
+func (s *core) encode(l *WriteBuffer, e *entry) error {
+	r := bufferRec{off: len(l.data), klen: e.klen, vlen: tombstone}
 	key := s.young.key(e)
 	l.data = append(l.data, key...)
 	if !e.OK {
@@ -204,7 +205,7 @@ func (s *core) encode(l *Layer, e *entry) error {
 		s.setValueBytes(e, uint32(r.vlen))
 	}
 	if invariant.Enabled {
-		if err := s.checkFrozen(key, l.data[r.off+int(r.klen)+stampLen:]); err != nil {
+		if err := s.checkUnchanged(key, l.data[r.off+int(r.klen)+stampLen:]); err != nil {
 			return err
 		}
 	}
@@ -223,7 +224,7 @@ func (s *core) setValueBytes(e *entry, vlen uint32) {
 }
 
 // Commit implements [Core].
-func (s *core) Commit(l *Layer, h Header) error {
+func (s *core) Commit(l *WriteBuffer, h Header) error {
 	if l != nil {
 		s.resumed = nil
 	}
@@ -240,7 +241,7 @@ func (s *core) Discard() {
 	if s.live = nil; s.clock != nil {
 		s.clock.discarded = max(s.clock.discarded, s.reach())
 	}
-	if s.shelf != nil { // the values are on the shelf or in the remaining layers
+	if s.keyCache != nil { // the values are in the key cache or in the remaining write buffers
 		s.young.reset()
 		s.old = s.entries.newGeneration()
 	} else {
@@ -265,9 +266,9 @@ func (s *core) Discard() {
 			}
 		}
 	}
-	if s.shelf != nil {
-		s.shelf.forget(s.reach())
-		s.shelf.discardedUpTo = s.clock.discarded
+	if s.keyCache != nil {
+		s.keyCache.forget(s.reach())
+		s.keyCache.discardedUpTo = s.clock.discarded
 	}
 	s.memory()
 }
@@ -275,24 +276,24 @@ func (s *core) Discard() {
 func (s *core) forgetDirty() {
 	s.dirty, s.dirtyBytes, s.order, s.churn.void = s.dirty[:0], 0, dirtyOrder{}, 0
 	s.journal.reset()
-	if s.shelf != nil {
-		s.shelf.startLayer()
+	if s.keyCache != nil {
+		s.keyCache.startBuffer()
 	}
-	clear(s.frozen)
+	clear(s.encodings)
 }
 
-// oldOf returns the value that the key of c had when the open layer began.
+// oldOf returns the value that the key of c had when the open buffer began.
 func (s *core) oldOf(c *entry) (v slab.Ref, timestamp int64, ok bool, err error) {
 	if c.state&cellDirty == 0 {
 		return c.lend(), c.Timestamp, c.OK, nil
 	}
 	key := s.young.key(c)
-	return s.decoded(s.layers, s.hash(key), key) // a loose entry has no hash
+	return s.decoded(s.buffers, s.hash(key), key) // a loose entry has no hash
 }
 
-// decoded returns the value of key in layers or base, valid until the next call on the store.
-func (s *core) decoded(layers []*Layer, hash uint64, key []byte) (v slab.Ref, timestamp int64, ok bool, err error) {
-	body, ok, err := s.lookup(s.valBuf[:0], layers, hash, key)
+// decoded returns the value of key in write buffers or backing store, valid until the next call on the store.
+func (s *core) decoded(buffers []*WriteBuffer, hash uint64, key []byte) (v slab.Ref, timestamp int64, ok bool, err error) {
+	body, ok, err := s.lookup(s.valBuf[:0], buffers, hash, key)
 	if err != nil || !ok {
 		return s.noValue(err)
 	}
@@ -303,7 +304,7 @@ func (s *core) decoded(layers []*Layer, hash uint64, key []byte) (v slab.Ref, ti
 	return s.passed, timestamp, true, nil
 }
 
-// noValue returns the result of a lookup that has found nothing, or has failed.
+// noValue returns the results of a lookup that has found nothing or has failed.
 func (s *core) noValue(err error) (zero slab.Ref, timestamp int64, ok bool, _ error) {
 	s.values.slab.Clear(s.passed)
 	return s.passed, 0, false, s.failed(err)
@@ -315,8 +316,8 @@ func (s *core) Close() error {
 	s.forgetDirty()
 	s.young, s.old, s.journal, s.live = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal(), nil
 	s.rotations++
-	if s.shelf != nil {
-		s.shelf.forget(s.reach())
+	if s.keyCache != nil {
+		s.keyCache.forget(s.reach())
 	}
 	s.forgetKeys()
 	s.share.End()
@@ -326,27 +327,27 @@ func (s *core) Close() error {
 	return s.apply()
 }
 
-// freeze records the present encoding of c's value.
-func (s *core) freeze(c *entry) {
+// recordEncoding records the current encoding of c's value, for checkUnchanged.
+func (s *core) recordEncoding(c *entry) {
 	key := string(s.young.key(c))
-	delete(s.frozen, key)
+	delete(s.encodings, key)
 	if !c.OK {
 		return
 	}
 	if b, err := s.values.append(nil, c.value()); err == nil { // Seal returns the error
-		s.frozen[key] = b
+		s.encodings[key] = b
 	}
 }
 
-// checkFrozen compares a sealed value with the one that was set. Encodings may differ from call to call
-// (maps), so it compares the decoded values.
-func (s *core) checkFrozen(key, now []byte) error {
-	was, ok := s.frozen[string(key)]
+// checkUnchanged checks that a value has not been modified between its Set and the Seal. The encoding of a map may
+// differ from call to call, so it compares the decoded values.
+func (s *core) checkUnchanged(key, now []byte) error {
+	was, ok := s.encodings[string(key)]
 	if !ok || bytes.Equal(was, now) {
 		return nil
 	}
 	if s.values.decodeAlike(was, now) {
 		return nil
 	}
-	return fmt.Errorf("key %x was %x, is %x: %w", key, was, now, ErrNotFrozen)
+	return fmt.Errorf("key %x was %x, is %x: %w", key, was, now, ErrModified)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-func TestALayerOfNewRowsHasLittleSpareRoom(t *testing.T) {
+func TestABufferOfNewRowsHasLittleSpareRoom(t *testing.T) {
 	type total struct{ Of string }
 	const rows, keyBytes, valueBytes = 1000, 200, len(`{"Of":"all"}`)
 	s := statestore.OpenKeyValue("s", serde.String, serde.JSON[total](), bases(t), statestore.Options{ApplyBytes: 1})
@@ -24,8 +24,8 @@ func TestALayerOfNewRowsHasLittleSpareRoom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if layer, _ := s.Bytes(); layer > int64(rows*(keyBytes+valueBytes+48)) {
-			t.Errorf("round %d: a row of %d bytes takes %d in its layer", round, keyBytes+valueBytes, layer/rows)
+		if buffer, _ := s.Bytes(); buffer > int64(rows*(keyBytes+valueBytes+48)) {
+			t.Errorf("round %d: a row of %d bytes takes %d in its layer", round, keyBytes+valueBytes, buffer/rows)
 		}
 		if err := s.Commit(l, statestore.Header{}); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 // NoTime is the observed time of a store that has seen none.
 const NoTime int64 = math.MinInt64
 
-// Timed is the [Core] of a store that knows the highest time that it has seen, and its rows expire.
+// Timed is the [Core] of a store whose rows expire. It tracks the highest time that it has seen.
 type Timed interface {
 	Core
 	// ObservedTime returns the highest time that the store has seen, in Observe or in a row that was
@@ -22,12 +22,12 @@ type Timed interface {
 	// Observe moves the observed time to t, ms since the Unix epoch. Rows whose time is not after
 	// ObservedTime - retention expire. An earlier t has no effect.
 	Observe(t int64)
-	// LimitTime has each time pass limit before it is observed. Rows with a later time are kept all the same.
+	// LimitTime makes the store pass each time through limit before observing it. A row with a later time is still
+	// stored.
 	LimitTime(limit func(t int64) int64)
-	// Resume sets the observed time to that of the last commit. It is called after Restored, before the
-	// store is used. A changelog that is not written in transactions may end with records that were
-	// never committed. Their observed time is too high: records that are processed again would find
-	// their rows expired. Without the call the changelog's time counts.
+	// Resume sets the observed time to that of the last commit. Call it after Restored, before the store is used.
+	// Without transactions, a changelog may end with records that were never committed. Their observed time is too
+	// high, so reprocessed records would find their rows expired. Without Resume, the changelog's time applies.
 	Resume(observed int64)
 }
 
@@ -37,7 +37,7 @@ type timedCore struct {
 	expired *entry // returned in place of the cell of an expired row
 }
 
-func (s *timedCore) init(name string, keys, values Codec, rows *slab.Type, base Base, opt Options, k *clock) {
+func (s *timedCore) init(name string, keys, values Codec, rows *slab.Type, base BackingStore, opt Options, k *clock) {
 	s.core.init(name, keys, values, base, opt)
 	s.rowType, s.expired = rows, slab.As[entry](values.cells.New())
 	s.clock, s.layout = k, k.rows
@@ -67,29 +67,28 @@ func (s *timedCore) Resume(observed int64) {
 	m := k.now
 	m.observed = observed
 	k.set(m)
-	s.cachedLayers = 0
+	s.cachedBuffers = 0
 	k.committed = m // the next Seal writes it
-	if s.shelf != nil {
-		s.shelf.forget(m.reach) // with an earlier time, expired rows exist again
+	if s.keyCache != nil {
+		s.keyCache.forget(m.reach) // with an earlier time, expired rows exist again
 	}
 	s.resumed = &m
 	s.publish()
 }
 
-// Outlived reports whether all rows of the base, and all that were restored since, have expired at the observed time. It is
-// called before Restored. Such a store lacks nothing that the expired front of its changelog had.
+// Outlived reports whether all rows, in the backing store and restored since, have expired at the observed time. Call
+// it before Restored. If it is true, the store has lost nothing by the deletion of the changelog's oldest records.
 func (s *timedCore) Outlived(observed int64) (bool, error) {
 	k := s.clock.at(marks{observed: observed})
 	inBase, err := s.readMarks(nil)
 	return err == nil && max(inBase.reach, s.clock.restored.reach) <= k.floor, s.failed(err)
 }
 
-// Refused returns how many changes were refused since the store was opened, because their row had
-// expired.
+// Refused returns how many changes were rejected since the store was opened, because their row had expired.
 func (s *timedCore) Refused() int64 { return s.clock.refused }
 
-// rowCell returns the cell of keyBuf, whose time is t. If the row has expired, it returns an empty cell
-// that Set refuses.
+// rowCell returns the cell of keyBuf, whose time is t. If the row has expired, it returns an empty cell that Set
+// rejects.
 func (s *timedCore) rowCell(t int64) (*entry, error) {
 	if t <= s.clock.floor {
 		s.entries.whole.Clear(slab.RefTo(s.expired))
@@ -99,13 +98,13 @@ func (s *timedCore) rowCell(t int64) (*entry, error) {
 	return s.cell(s.keyBuf)
 }
 
-// putRow sets the row of keyBuf to the passed value without reading it. If ok is false, it removes the row. key, t and rest are the
-// parts of keyBuf.
+// putRow sets the row of keyBuf to s.passed, without reading the old value. If ok is false, it removes the row. key, t
+// and rest are the parts of keyBuf.
 func (s *timedCore) putRow(key []byte, t, rest int64, ok bool, timestamp int64) (bool, error) {
 	if !s.clock.admit(t) {
 		return false, nil
 	}
-	if s.shelf != nil {
+	if s.keyCache != nil {
 		return true, s.setRow(key, t, rest, ok, timestamp)
 	}
 	c, err := s.cellUnread(cellBlind)
@@ -150,7 +149,7 @@ func (s *timedCore) NextRelease() int64 {
 	return max(next, min(k.released, math.MaxInt64-1)+1)
 }
 
-// parseRow takes the key of a row in the base apart.
+// parseRow splits the stored key of a row into its parts.
 func (s *timedCore) parseRow(row []byte) (key []byte, time, rest int64, err error) {
 	switch layout := s.clock.rows.(type) {
 	case keyenc.Window:
@@ -166,7 +165,8 @@ func (s *timedCore) parseRow(row []byte) (key []byte, time, rest int64, err erro
 	return key, time, rest, err
 }
 
-// ready takes the error of encoding a key. Each use of the store begins here, so it first reads the clock if necessary.
+// ready loads the clock if necessary, and then returns err, the error of encoding a key. Every operation begins with
+// it.
 func (s *timedCore) ready(err error) error {
 	if failed := s.ensureClock(); failed != nil {
 		return failed
@@ -174,7 +174,7 @@ func (s *timedCore) ready(err error) error {
 	return err
 }
 
-// get returns the value of an entry, or of a lookup that has failed.
+// get converts the result of a lookup to a value and its timestamp.
 func (s *timedCore) get(e *entry, err error) (v slab.Ref, timestamp int64, ok bool, _ error) {
 	if err != nil {
 		e = s.expired

@@ -12,15 +12,15 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
-// A waiting is the index of rows that wait for Release, by the time at which Release
-// has to check them. It may lack later rows. A scan of the store finds these once their time has come.
+// A waiting is the index of the rows that wait for Release, sorted by the time at which Release must check them. To
+// bound its memory, it may omit later rows. A scan of the store finds those when they are due.
 type waiting struct {
-	keys         expiryqueue.Agenda
+	keys         expiryqueue.Queue
 	completeUpTo int64 // keys has all waiting rows up to this time, and no others
 	limit        func() int64
-	soon         func(keys [][]byte) // gets keys shortly before they are due
+	soon         func(keys [][]byte) // prefetches keys shortly before they are due
 	ended        []waitingRow        // rows taken from keys for Release, in its order
-	given        int                 // so many of ended were returned
+	given        int                 // number of rows of ended that have been returned
 }
 
 // A waitingRow is an entry of the index. A session may have a later end by now.
@@ -30,8 +30,8 @@ type waitingRow struct {
 }
 
 const (
-	endedBytes = 32      // of a waitingRow
-	keptEnded  = 8 << 10 // a longer list of them is not kept for the next Release
+	endedBytes = 32      // size of a waitingRow
+	keptEnded  = 8 << 10 // a longer ended list is freed after a Release
 )
 
 // add adds a row of a key.
@@ -55,9 +55,9 @@ func (w *waiting) dropLater() {
 // due reports whether the index has a row to check by the time to.
 func (w *waiting) due(to int64) bool { return w.given < len(w.ended) || w.keys.Due(to) }
 
-// takeDue moves the rows that have ended by the time to from keys to ended. It sorts them by
-// segment, key and time, as a scan of the store does. has reports whether a row has ended; if not, it
-// has added the row again with a later time. If the rows are too many for the limit, it leaves all to the scan.
+// takeDue moves the rows that have ended by the time to from keys to ended. It sorts them by segment, key and time,
+// like a scan of the store. has reports whether a row has ended; if not, has must add it again with a later time. If
+// the rows exceed the memory limit, takeDue leaves them all to the scan.
 func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error)) (failed error) {
 	w.ended, w.given = w.ended[:0], 0
 	n := w.keys.Count(to)
@@ -90,9 +90,9 @@ func sortAsScanned(rows []waitingRow, segment int64) {
 	})
 }
 
-// giveEnded calls give for the rows of ended that were not returned yet. prepare gets them before, some at a time.
+// giveEnded calls give for each row of ended that has not been returned yet. It passes each chunk to prepare first.
 func (w *waiting) giveEnded(prepare func([]waitingRow), give func(waitingRow) error) error {
-	for some := range slices.Chunk(w.ended[w.given:], warmKeys) {
+	for some := range slices.Chunk(w.ended[w.given:], prefetchKeys) {
 		prepare(some)
 		for _, r := range some {
 			w.given++
@@ -116,10 +116,10 @@ func (w *waiting) reset(released int64, empty bool) {
 	}
 }
 
-// hold makes all rows wait for Release.
+// hold keeps all rows from expiring until Release has returned them.
 func (s *core) hold() {
 	s.clock.released = NoTime
-	s.clock.waiting = &waiting{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.warmDue}
+	s.clock.waiting = &waiting{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.prefetchDue}
 }
 
 // waitingBytes returns the memory limit of the index: half of the cache's.
@@ -141,9 +141,8 @@ func (k *clock) releaseIfNoneDue(to int64) bool {
 	return true
 }
 
-// releaseAll calls give for each row of the index that has ended by the time to, then scan for the rows
-// after the time up to which the index is complete. If give fails or panics at a row, the next call
-// goes on with the row after it.
+// releaseAll calls give for each row of the index that has ended by the time to. It then calls scan for the rows that
+// the index omits. If give fails or panics, the next call continues with the following row.
 func (k *clock) releaseAll(to int64, has func(waitingRow) (bool, error), prepare func([]waitingRow), give func(waitingRow) error, scan func(after int64) error) error {
 	w := k.waiting
 	for w.due(to) {

@@ -1,76 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package statestore holds the stores of the engine. A store is a [Base] with layers of
-// changes above it:
+// Package statestore implements the state stores. Package state is its public face. A store is a [BackingStore] with
+// write buffers above it:
 //
-//	open layer        decoded values, owned by the worker     written by Set, Put, Unset, Delete
-//	sealed layers     encoded, immutable                      waiting for their changelog records
-//	committed layers  encoded, immutable                      acknowledged, merged while they wait for the base
-//	base              bytes on disk or in memory              with a [Header] that says how far it is
+//	open buffer        decoded values, owned by the worker   written by Set, Put, Unset and Delete
+//	sealed buffers     encoded and frozen                    their changelog records are in flight
+//	committed buffers  encoded and frozen                    acknowledged; merged in memory until they are written
+//	backing store      bytes on disk or in memory            has a [Header] with its changelog position
 //
-// A read goes from top to bottom, and the newest value wins. Below the open layer there
-// is nothing that the changelog lacks, and the base takes data and header in one atomic
-// step. So after a crash at any moment, the header of a base tells the changelog offset
-// up to which the base is complete. The changelog is the only log: no base has a log of
-// its own.
+// A read goes from top to bottom, and the newest value wins. The changelog has everything that is committed, and the
+// backing store writes data and header atomically. So after a crash at any moment, the header has the changelog offset
+// up to which the backing store is complete. The changelog is the only log: no backing store has a write-ahead log.
 //
-// Bases come from a [Backend]: [Memory] here, RocksDB and Pebble in the packages below.
-// docs/reference/store.md describes the bytes.
+// Backing stores come from a [Backend]: [Memory], or the packages state/rocksdb and state/pebble.
+// docs/reference/store.md describes the stored bytes.
 //
-// # Why reads are fast
+// # Caches
 //
-// Decoded values stay cached after a commit, so a key in use is read from a hash table
-// without decoding (cache.go). Expired and dropped keys are swept out of it (cache_sweep.go).
-// Where keys come and go, that does not wait for a commit (cache_churn.go).
+// Decoded values stay in the entry cache after a commit, so a hot key is read from a hash table without decoding
+// (cache.go). Seal sweeps expired and dropped keys out of it (cache_sweep.go). Short-lived keys leave it even before a
+// commit (cache_churn.go). Stores divide their [Budget] by size, so small stores leave their share to large ones
+// (package budget).
 //
-// Stores divide their [Budget] by their size, so small ones leave their part to the large ones (package budget).
+// Stream joins, sessions and sliding windows read all recent rows of a key for each record. Their stores keep these
+// rows decoded and sorted in a per-key row cache, called the key cache (keycache.go):
 //
-// Join buffers, sessions and sliding windows are asked for all recent rows of a key with each record.
-// They keep these rows decoded and sorted on a shelf (keycache.go). The shelf knows from
-// which time on it is complete, so that a key without recent rows costs no read of layers
-// or base. Short scans of one key copy its rows from there (keycache_scan.go). Any other window store
-// takes a shelf once it is fetched often (window_listing.go).
-// Rows that come and go between two commits are reached only through the shelf,
-// and never get into the hash table (keycache_loose.go). Keys whose rows have all expired are swept off it.
-// Of a key that is evicted, it keeps the time of the newest row (keycache_evicted.go). After a restart, one
-// pass over the rows finds these times again (keycache_survey.go). Of a key with very many rows, the shelf has
-// only the newest, and lookups read the others by pages (keycache_long.go).
+//   - It knows the time from which it is complete, so a key without recent rows costs no further read.
+//   - Short scans of one key copy their rows from it (keycache_scan.go). Other window stores enable it once they are
+//     fetched often (window_listing.go).
+//   - Rows that are added and removed between two commits never enter the entry cache's hash table (keycache_loose.go).
+//   - For an evicted key, it keeps the time of the newest row (keycache_evicted.go). After a restart, one pass over the
+//     rows recovers these times (keycache_survey.go).
+//   - For a key with very many rows, it has only the newest, and lookups read the others in pages (keycache_long.go).
 //
-// A join buffer only adds rows, so it encodes each at once, into a journal that becomes its layer (core_journal.go). Such a
-// layer is sorted only if a scan or a merge comes before its rows have expired (layer_order.go).
+// # Avoiding reads of the backing store
 //
-// A key that is greater than all keys of the base is not looked for there (stack_top.go). Where many
-// other keys are new, a Bloom filter spares most of their reads (stack_filter.go).
+// A key that is greater than all stored keys is not looked up (stack_top.go). If many other keys are new, a Bloom
+// filter saves most of their reads (stack_filter.go).
 //
-// A key-value store that has outgrown its cache by little keeps the rows of its base encoded in memory, where more of
-// them fit (stack_packed.go), as long as that pays (stack_packing.go). Readers of the committed view can have such rows
-// too (keyvalue_packed.go).
+// A key-value store that is slightly larger than its cache keeps its rows in memory in encoded form, where more of them
+// fit (stack_packed.go), as long as that pays off (stack_packing.go). Queries can use such packed rows too
+// (keyvalue_packed.go).
 //
-// Committed layers wait in memory and are merged there, so the base gets a key once per many
-// commits, mostly in a finished table. A new key is not looked for in layers whose keys are all
-// still cached. In stores with a shelf, the newer half of the layers waits longer: most of its rows
-// are removed or expire first, and are never written (stack_lag.go). A layer is freed once all its rows
-// have expired, and gets a hash table only if many lookups reach it (layer_index.go).
+// The engine passes the keys of the next records to a [Prefetcher]. The store prefetches their cache entries together,
+// and lookups in the same order go straight to these entries (cache_prefetch.go). Uncached keys are read in key order,
+// for thousands of fetched records at a time (core_ahead.go).
 //
-// The records that a standby restores wait for the base in the same way (core_follow.go).
+// # Avoiding writes
 //
-// A scan searches each layer. Where scans are frequent, layers are merged early (stack_lag.go).
-// A program's own key-value store whose scans pass many removed keys, as those of
-// a buffer or a queue do, keeps all its rows in a tree for them (core_live.go).
+// Committed buffers are merged in memory, so a key is written once per many commits, usually in a finished table. With
+// a key cache, the newer half of the buffers waits longer, since most of its rows are deleted or expire first
+// (stack_lag.go). The records of a standby wait in the same way (core_follow.go). A buffer is freed once all its rows
+// have expired, and gets a hash table only if many lookups reach it (buffer_index.go). Lookups skip the buffers whose
+// keys are all still cached.
 //
-// The engine tells a store the keys of the next records ([Prefetcher]). It reads their places in memory together
-// (cache_warm.go), and lookups that come in the same order go straight to these places. Keys that only
-// the base has are read in key order, for thousands of fetched records at a time (core_ahead.go).
+// A join store only adds rows, so it encodes each row at once into a journal, which becomes its write buffer
+// (core_journal.go). That buffer is sorted only if a scan or a merge needs it before its rows expire (buffer_order.go).
 //
-// The base of [Memory] keeps entries side by side in blocks of some KiB without pointers.
-// A lookup has few cache misses, and the garbage collector sees one object per block
-// (package memdb).
+// # Scans
+//
+// A scan searches every buffer, so frequent scans cause early merges (stack_lag.go). If the scans of a user's key-value
+// store step over many deleted keys, as in a queue, the store keeps its live rows in a tree (core_live.go).
 //
 // # Files
 //
-// All kinds of store share one type, core (core_*.go), with its layers over the base (stack*.go), its decoded values (cache*.go)
-// and its rows by key (keycache*.go). It has no type parameters: it handles encoded keys, and values through package slab.
-// The files *_core.go add the layout of each kind, and the engine drives those as a [Core].
-// keyvalue.go, window.go, session.go and list.go are the typed stores that programs see. Go compiles their methods in each
-// program, so they only convert: see docs/internals/decisions/generics.md.
+// All kinds of store share the type core (core_*.go), with its write buffers (stack*.go, buffer*.go), its entry cache
+// (cache*.go) and its key cache (keycache*.go). It has no type parameters. The files *_core.go add the key layout of
+// each kind, and the engine drives the result as a [Core]. keyvalue.go, window.go, session.go and list.go are the typed
+// stores. Go compiles their methods in each program, so they only convert: see docs/internals/decisions/generics.md.
 package statestore

@@ -5,24 +5,21 @@ package statestore
 import "errors"
 
 var (
-	// ErrClosed says that the base, store or backend has been closed.
+	// ErrClosed means that the store or its backend has been closed.
 	ErrClosed = errors.New("state: closed")
-	// ErrUnusable says that what lies on disk is damaged or was written by another
-	// kind of backend: it is to be set aside ([Backend.SetAside]) and rebuilt from
-	// the changelog. Other errors of Open (no permission, disk full, a lock held)
-	// are no reason to do so.
+	// ErrUnusable means that the data on disk are corrupt, or were written by another kind of backend. The caller
+	// should set them aside ([Backend.SetAside]) and rebuild the store from the changelog. Other errors of Open, such
+	// as missing permissions, a full disk or a held lock, do not justify that.
 	ErrUnusable = errors.New("state: unusable data")
-	// ErrLocked says that another process, or another Backend of this one, works
-	// in the same folder.
-	ErrLocked = errors.New("state: folder is in use")
-	// ErrRestoring says that a store was used between Restore and Restored.
+	// ErrLocked means that another process, or another Backend in this process, is using the directory.
+	ErrLocked = errors.New("state: directory is in use")
+	// ErrRestoring means that a store was used between Restore and Restored.
 	ErrRestoring = errors.New("state: store is being restored")
-	// ErrOrder says that layers were not committed in the order of sealing.
-	ErrOrder = errors.New("state: layer committed out of order")
-	// ErrNotFrozen says that a value given to a store was changed afterwards. It
-	// is found only under -tags invariants.
-	ErrNotFrozen = errors.New("state: a value was changed after it was given to the store")
-	// ErrDamaged says that bytes read from a base or a changelog do not hold what
-	// they must. The error's text tells which.
+	// ErrOrder means that write buffers were not committed in the order in which they were sealed.
+	ErrOrder = errors.New("state: write buffer committed out of order")
+	// ErrModified means that a value was modified after it was given to a store. It is detected only with -tags
+	// invariants.
+	ErrModified = errors.New("state: a value was changed after it was given to the store")
+	// ErrDamaged means that bytes from a backing store or a changelog are corrupt. The wrapping error has the details.
 	ErrDamaged = errors.New("state: damaged bytes")
 )

@@ -4,8 +4,9 @@ package statestore
 
 // The tests drive a store as the engine does, and so reach the methods of its Core through the typed store.
 
-func (s *KeyValueStore[K, V]) Seal() (*Layer, error)                 { return s.c.Seal() }
-func (s *KeyValueStore[K, V]) Commit(l *Layer, h Header) error       { return s.c.Commit(l, h) }
+func (s *KeyValueStore[K, V]) Seal() (*WriteBuffer, error) { return s.c.Seal() }
+
+func (s *KeyValueStore[K, V]) Commit(l *WriteBuffer, h Header) error { return s.c.Commit(l, h) }
 func (s *KeyValueStore[K, V]) Discard()                              { s.c.Discard() }
 func (s *KeyValueStore[K, V]) Flush() error                          { return s.c.Flush() }
 func (s *KeyValueStore[K, V]) Apply() error                          { return s.c.Apply() }
@@ -31,8 +32,8 @@ func (s *KeyValueStore[K, V]) PrefetcherOf(prefix, suffix []byte) Prefetcher {
 	return s.c.PrefetcherOf(prefix, suffix)
 }
 
-func (s *WindowStore[K, V]) Seal() (*Layer, error)                 { return s.c.Seal() }
-func (s *WindowStore[K, V]) Commit(l *Layer, h Header) error       { return s.c.Commit(l, h) }
+func (s *WindowStore[K, V]) Seal() (*WriteBuffer, error)           { return s.c.Seal() }
+func (s *WindowStore[K, V]) Commit(l *WriteBuffer, h Header) error { return s.c.Commit(l, h) }
 func (s *WindowStore[K, V]) Discard()                              { s.c.Discard() }
 func (s *WindowStore[K, V]) Flush() error                          { return s.c.Flush() }
 func (s *WindowStore[K, V]) Apply() error                          { return s.c.Apply() }
@@ -54,8 +55,8 @@ func (s *WindowStore[K, V]) Serdes() string                        { return s.c.
 func (s *WindowStore[K, V]) Resume(observed int64)                 { s.c.Resume(observed) }
 func (s *WindowStore[K, V]) Refused() int64                        { return s.c.Refused() }
 
-func (s *SessionStore[K, V]) Seal() (*Layer, error)                 { return s.c.Seal() }
-func (s *SessionStore[K, V]) Commit(l *Layer, h Header) error       { return s.c.Commit(l, h) }
+func (s *SessionStore[K, V]) Seal() (*WriteBuffer, error)           { return s.c.Seal() }
+func (s *SessionStore[K, V]) Commit(l *WriteBuffer, h Header) error { return s.c.Commit(l, h) }
 func (s *SessionStore[K, V]) Discard()                              { s.c.Discard() }
 func (s *SessionStore[K, V]) Flush() error                          { return s.c.Flush() }
 func (s *SessionStore[K, V]) Apply() error                          { return s.c.Apply() }

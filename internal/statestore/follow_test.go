@@ -16,13 +16,13 @@ import (
 
 // A loadCounter counts the loads of a base, and their changes.
 type loadCounter struct {
-	statestore.Base
+	statestore.BackingStore
 	loads, changes int
 }
 
 func (b *loadCounter) Load(w *statestore.Writes, h statestore.Header) error {
 	b.loads, b.changes = b.loads+1, b.changes+w.Len()
-	return b.Base.Load(w, h)
+	return b.BackingStore.Load(w, h)
 }
 
 func newLoadCounter(t *testing.T) *loadCounter {
@@ -32,10 +32,10 @@ func newLoadCounter(t *testing.T) *loadCounter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &loadCounter{Base: base}
+	return &loadCounter{BackingStore: base}
 }
 
-func TestFollowersShareTheMemoryOfCommittedLayers(t *testing.T) {
+func TestFollowersShareTheMemoryOfCommittedBuffers(t *testing.T) {
 	testkit.Sequential(t)
 	for _, c := range []struct {
 		name                 string

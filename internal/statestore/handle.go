@@ -22,7 +22,7 @@ type Definition struct {
 	History            time.Duration     // of a versioned store
 
 	// New opens the store with the given serdes, and attaches its public form: see [Bind].
-	New func(keys, values serdecore.Untyped, base Base, opt Options) Core
+	New func(keys, values serdecore.Untyped, base BackingStore, opt Options) Core
 }
 
 // A Handle refers to a Definition that no longer changes. The handles of package state embed it. It has no exported methods,
@@ -43,7 +43,7 @@ func (h Handle) definition() Definition {
 func DefinitionOf(h any) Definition { return h.(interface{ definition() Definition }).definition() }
 
 // Open opens the store on base.
-func (d Definition) Open(base Base, opt Options) (Core, error) {
+func (d Definition) Open(base BackingStore, opt Options) (Core, error) {
 	keys, values, err := d.serdesIn(opt.Schemas)
 	if err != nil {
 		return nil, err

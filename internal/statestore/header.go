@@ -10,29 +10,28 @@ import (
 	"math"
 )
 
-// Format is the version of the layout of keys and values in a base that this
-// package writes. A base of another format is set aside.
+// Format is the version of the layout of keys and values that this package writes. A backing store with another version
+// is set aside.
 const Format = 1
 
 // NoEpoch is the LeaderEpoch of a header whose records carried none.
 const NoEpoch int32 = -1
 
-// A Header is what a base says about itself: whose data it holds and how far
-// they are. It is stored inside the base, in the same atomic batch as the data it
-// speaks of.
+// A Header identifies the changelog of a backing store, and the position up to which it has been applied. It is stored
+// in the backing store, in the same atomic batch as the data that it describes.
 type Header struct {
 	Cluster     string   // cluster id of the broker
 	ChangelogID [16]byte // topic id of the changelog; zero if the broker has none
 	Changelog   string   // name of the changelog topic
 	Partition   int32    // partition of the changelog
-	Position    int64    // next changelog offset to apply: all before it is in the base
+	Position    int64    // next changelog offset to apply; all earlier records are stored
 	LeaderEpoch int32    // of the last applied changelog record, NoEpoch if unknown
-	AppliedAt   int64    // wall clock of the last apply, ms since the Unix epoch
-	Kind        string   // kind of store, as [Store.Kind]
-	Serdes      string   // fingerprint of the encodings, as [Store.Serdes]
-	Format      int      // layout of the base, [Format]
-	// Without a ChangelogID, the offset and the checksum of the last applied record tell the changelog from an earlier
-	// one of its name. LastSum is 0 if they are not known.
+	AppliedAt   int64    // wall-clock time of the last apply, ms since the Unix epoch
+	Kind        string   // see [Core.Kind]
+	Serdes      string   // format fingerprint; see [Core.Serdes]
+	Format      int      // see [Format]
+	// Without a ChangelogID, the offset and checksum of the last applied record distinguish the changelog from an
+	// earlier topic with the same name. LastSum is 0 if they are unknown.
 	LastOffset int64
 	LastSum    uint64
 }
@@ -118,10 +117,8 @@ func ParseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// Differs compares whose data h and want speak of and in which form: cluster,
-// changelog, partition, kind, serdes, format. It returns "" if they agree, else
-// the first difference in words, fit for a log line. How far the two are is not
-// compared.
+// Differs compares the cluster, changelog, partition, kind, serdes and format of h and want, but not their positions.
+// It returns a description of the first difference, for a log line, or "" if there is none.
 func (h Header) Differs(want Header) string {
 	switch {
 	case h.Cluster != want.Cluster:

@@ -12,17 +12,17 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// journalRows are the encoded rows of a journal: key | timestamp int64 | value. They lie in blocks, so that none is
-// copied while more are added. Between two commits the blocks serve other stores.
+// journalRows are the encoded rows of a journal: key | timestamp int64 | value. They are stored in pooled blocks, so
+// that adding rows never copies earlier ones. After a Seal, the blocks return to the pool.
 type journalRows struct {
 	recs   []journalRec
 	blocks []*[]byte // each has the length of its rows
 	free   []byte    // empty; its capacity is the rest of the last block
 	held   int       // capacity of the blocks
-	recent int       // bytes of the row that was added last, also before a commit
+	recent int       // size of the last row added, even if that was before a commit
 }
 
-// A journalRec says where a row lies.
+// A journalRec is the position of a row.
 type journalRec struct {
 	block, off uint32
 	klen, vlen uint32
@@ -31,12 +31,12 @@ type journalRec struct {
 func (r journalRec) size() int { return int(r.klen) + stampLen + int(r.vlen) }
 
 const (
-	journalAhead = 512       // bytes behind the last row that are on their way to the processor's cache
-	journalRoom  = 1 << 10   // bytes behind it that are free before a Put, at least
+	journalAhead = 512       // bytes after the last row that are prefetched
+	journalRoom  = 1 << 10   // minimum free bytes in the last block before a Put
 	journalBlock = 128 << 10 // bytes of a block, unless the journal is shorter or its rows are long
 )
 
-// room returns the memory to encode the next row in. It is enough for one like the last.
+// room returns the memory in which to encode the next row. It is large enough for a row like the last one.
 func (j *journalRows) room() []byte {
 	if need := max(j.recent+j.recent/4, journalRoom); cap(j.free) < need {
 		j.addBlock(need)
@@ -49,7 +49,8 @@ func (j *journalRows) addBlock(need int) {
 	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
 }
 
-// add adds a row that was appended to room. Only unsafe tells whether two slices, which may be empty, begin at one address.
+// add adds a row that was appended to the result of room. It needs unsafe to check whether two possibly empty slices
+// begin at the same address.
 func (j *journalRows) add(row []byte, klen int) {
 	if unsafe.SliceData(row) != unsafe.SliceData(j.free) {
 		if cap(j.free) < len(row) {
@@ -81,17 +82,17 @@ func (j *journalRows) stamp(i int) int64 {
 	return int64(binary.BigEndian.Uint64(j.row(i)[j.recs[i].klen:]))
 }
 
-// appendTo appends row i to a layer's records.
+// appendTo appends row i to a write buffer's records.
 func (j *journalRows) appendTo(l *records, i int) {
-	l.recs = append(l.recs, layerRec{off: len(l.data), klen: j.recs[i].klen, vlen: int32(j.recs[i].vlen)})
+	l.recs = append(l.recs, bufferRec{off: len(l.data), klen: j.recs[i].klen, vlen: int32(j.recs[i].vlen)})
 	l.data = append(l.data, j.row(i)...)
 }
 
-// appendAllTo appends all rows to a layer's records, whose data move to new memory.
+// appendAllTo appends all rows to a write buffer's records, whose data move to new memory.
 func (j *journalRows) appendAllTo(l *records) {
 	off := len(l.data)
 	for _, r := range j.recs {
-		l.recs = append(l.recs, layerRec{off: off, klen: r.klen, vlen: int32(r.vlen)})
+		l.recs = append(l.recs, bufferRec{off: off, klen: r.klen, vlen: int32(r.vlen)})
 		off += r.size()
 	}
 	parts := append(make([][]byte, 0, 1+len(j.blocks)), l.data)
@@ -101,10 +102,10 @@ func (j *journalRows) appendAllTo(l *records) {
 	l.data = bytes.Join(parts, nil) // unlike make, this does not clear the memory first
 }
 
-// reset removes all rows, and gives their blocks to others.
+// reset removes all rows, and returns their blocks to the pool.
 func (j *journalRows) reset() {
 	for _, block := range j.blocks {
-		if invariant.Enabled { // a test notices who still reads it
+		if invariant.Enabled { // so that a test notices a use after free
 			clear(*block)
 		}
 		bufpool.Give(block)

@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
-// ErrUnordered is wrapped by the error of a scan whose bounds mean nothing in the encoding of its keys, such as JSON.
+// ErrUnordered is wrapped by the error of a scan with bounds, if the key encoding does not preserve order, as with
+// JSON.
 var ErrUnordered = keyorder.ErrUnordered
 
 // keySpan returns the span of the keys from first to last in a key-value store. suffix is that of [Span].
@@ -41,7 +42,7 @@ func (sp *span) direction(r keyRange, o Order) Order {
 	return Forward
 }
 
-// escapedKeys are the keys of a scan of windows or sessions, as they stand in the keys of rows.
+// escapedKeys are the key bounds of a scan of windows or sessions, escaped as in the stored keys of rows.
 type escapedKeys struct {
 	parts [2]keyorder.Part
 	n     int
@@ -55,7 +56,7 @@ func escapeKeys(o keyorder.Order, first, last []byte) (e escapedKeys) {
 	return e
 }
 
-// escaped returns an encoded key as it stands in the key of a row; nil stays nil.
+// escaped returns an encoded key, escaped as in the stored key of a row. It returns nil for nil.
 func escaped(key []byte) []byte {
 	if key == nil {
 		return nil
@@ -63,7 +64,7 @@ func escaped(key []byte) []byte {
 	return keyenc.Escape(append(make([]byte, 0, 2*len(key)+2), key...), 0)
 }
 
-// escapedBounds returns the keys between bounds. Without bounds they are in the order of the base.
+// escapedBounds returns the keys between bounds. Without bounds they are in the order of the backing store.
 func (s *timedCore) escapedBounds(b bounds) (escapedKeys, error) {
 	o, err := keyorder.Bytes, b.err
 	if err == nil && (b.first != nil || b.last != nil) && !oneKey(b.first, b.last) {

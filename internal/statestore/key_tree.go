@@ -17,7 +17,8 @@ type keyTree struct{ hidden any } // a *dirtyTree
 
 type dirtyTree = btree.BTreeG[dirtyKey]
 
-// Half the children of a node, at most. After a copy of a tree, a change copies the nodes on its path.
+// The degree of a tree is half the maximum number of children of a node. Trees that are copied use a smaller one,
+// because each change after a copy clones the nodes on its path.
 const usualDegree, copiedDegree = 32, 8
 
 //go:noinline
@@ -43,7 +44,7 @@ func (t *keyTree) remove(d dirtyKey) { t.hidden.(*dirtyTree).Delete(d) }
 //go:noinline
 func (t *keyTree) len() int { return t.hidden.(*dirtyTree).Len() }
 
-// copy returns a tree that later changes of t do not reach. They share the nodes until then.
+// copy returns a copy-on-write clone of t.
 //
 //go:noinline
 func (t *keyTree) copy() *keyTree { return &keyTree{t.hidden.(*dirtyTree).Copy()} }
@@ -68,11 +69,11 @@ func (t *keyTree) walk(first dirtyKey, order Order, take func(dirtyKey) bool) {
 	}
 }
 
-// A stem is a prefix that most keys of a set have. The 8 bytes behind it decide most comparisons.
-type stem []byte
+// A commonPrefix is a prefix that most keys of a set share. The 8 bytes after it decide most comparisons.
+type commonPrefix []byte
 
-// head returns a number that is not lower for a greater key.
-func (p stem) head(key []byte) uint64 {
+// head maps keys to numbers, preserving their order. Different keys may get the same number.
+func (p commonPrefix) head(key []byte) uint64 {
 	switch d := bytes.Compare(key[:min(len(key), len(p))], p); {
 	case d < 0:
 		return 0

@@ -8,96 +8,96 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A shelf holds decoded rows, sorted by time under each key. Stores that read the rows of one key with
-// each record have one: join buffers, sessions and sliding windows. Every change of a row, also in the open layer,
-// is made here as well.
+// A keyRowCache, or key cache, holds the decoded rows of each key, sorted by time. Stores that read all rows of a key
+// for each record have one: those of stream joins, sessions and sliding windows. Every change of a row, including in
+// the open buffer, is applied to it too.
 //
-// The shelf knows which rows it lacks: of each key it has all rows after some time. A lookup from a later
-// time on reads neither layers nor base. If records arrive roughly in order of time, that answers nearly
-// all lookups. Keys that have not been used for long are evicted with their generation (keycache_evicted.go).
-type shelf struct {
-	young, old           *generation // the value of an entry is a held
+// The cache knows which rows it lacks: for each key, it has all rows after a certain time. A lookup from a later time
+// reads neither write buffers nor backing store. If records arrive roughly in time order, that covers nearly all
+// lookups. Idle keys are evicted with their generation (keycache_evicted.go).
+type keyRowCache struct {
+	young, old           *generation // the value of an entry is a keyRows
 	rowType, valueType   *slab.Type
 	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
-	sessions             bool  // the rest of a row is a time
-	numbered             bool  // the rest of a row is its number, which no other row of the store has
+	sessions             bool  // a row's rest is the start of its session
+	numbered             bool  // a row's rest is its sequence number, which is unique in the store
 	long                 longKeys
-	scanRest             int64 // scans that are still to read nothing for the shelf, of any key: too many have over mostHeld rows to note each
+	scanRest             int64 // number of coming scans, of any key, that bypass the cache: keys with over maxCopiedRows rows are too many to track
 	evictions
-	// discardedUpTo is the latest time of rows that were dropped before they were committed. The
-	// changelog may still hold them, so their removal has to be written.
+	// discardedUpTo is the latest time of any row that was discarded before its commit. The changelog may still have
+	// such a row, so its deletion must be written.
 	discardedUpTo int64
 
-	// The other fields belong to the open layer. Its loose entries are not in the hash table; they are
-	// reached only through a shelf row. Most rows that are put are new, and most that are removed were
-	// put recently, so the hash table would rarely be used.
+	// The remaining fields describe the open buffer. Its loose entries are not in the entry cache's hash table, and are
+	// reachable only from a row of the key cache. Most rows that are put are new, and most rows that are removed are
+	// recent, so the hash table would rarely be used.
 	indexed      int      // entries of core.dirty before this position are in the hash table
 	hashedUpTo   int64    // no entry in the hash table has a later time
 	free         []uint32 // loose entries whose rows were removed
-	needsIndex   bool     // rows that led to loose entries may have been dropped: these must get into the hash table
-	hidden       bool     // the layer may have changes of rows that the shelf lacks
-	rotated      bool     // the old generation may have changes of the layer
-	reuseEntries bool     // an entry whose row was put and removed within the layer serves the next row
+	needsIndex   bool     // rows that pointed to loose entries may be gone, so those entries must be indexed
+	hidden       bool     // the open buffer may have changed rows that the cache lacks
+	rotated      bool     // the old generation may have changes of the open buffer
+	reuseEntries bool     // reuse the entry of a row that was put and removed within the open buffer
 }
 
-// held are the rows of one key.
-type held struct {
+// keyRows holds the cached rows of one key.
+type keyRows struct {
 	since int64   // all rows after this time are in rows, and no others
 	rows  rowList // in order of time and rest; the first ones may have expired
-	bytes int64   // this key's part of the shelf's youngBytes or oldBytes
+	bytes int64   // this key's part of the key cache's youngBytes or oldBytes
 }
 
-// shelfEntries is the type of the entries of a shelf.
-var shelfEntries = entryType{slab.TypeOf[Cell[held]](), slab.TypeOf[held]()}
+// keyCacheEntries is the type of the entries of a key cache.
+var keyCacheEntries = entryType{slab.TypeOf[Cell[keyRows]](), slab.TypeOf[keyRows]()}
 
-// held returns the value of an entry of a shelf.
-func (e *entry) held() *held { return slab.As[held](e.value()) }
+// keyRows returns the value of an entry of a key cache.
+func (e *entry) keyRows() *keyRows { return slab.As[keyRows](e.value()) }
 
-// A heldRow is a row without its value, which follows it in a [rowList]. Its time and rest are those of [rowLayout].
-type heldRow struct {
+// A cachedRow is a row without its value, which follows it in a [rowList]. For time and rest, see [rowLayout].
+type cachedRow struct {
 	time, rest int64
 	timestamp  int64
 	vlen       uint32 // memory of the value outside the row
-	cell       uint32 // index of its entry in the open layer + 1. The entry may be that of another row by now
+	cell       uint32 // index + 1 of its entry in the open buffer, which may since have been reused for another row
 }
 
 // value returns the value of a row that is in a list.
-func (r *heldRow) value() slab.Ref { return slab.After(r) }
+func (r *cachedRow) value() slab.Ref { return slab.After(r) }
 
 // never is before all times.
 const never = math.MinInt64
 
-func newShelf(rows, values *slab.Type) *shelf {
-	h := &shelf{rowType: rows, valueType: values, discardedUpTo: never, hashedUpTo: never}
+func newKeyCache(rows, values *slab.Type) *keyRowCache {
+	h := &keyRowCache{rowType: rows, valueType: values, discardedUpTo: never, hashedUpTo: never}
 	h.forget(never)
 	return h
 }
 
-// forget drops all rows. Rows up to completeAfter may exist in layers and base.
-func (h *shelf) forget(completeAfter int64) {
-	h.young, h.old = shelfEntries.newGeneration(), shelfEntries.newGeneration()
+// forget drops all rows. Rows up to completeAfter may exist in write buffers and backing store.
+func (h *keyRowCache) forget(completeAfter int64) {
+	h.young, h.old = keyCacheEntries.newGeneration(), keyCacheEntries.newGeneration()
 	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
 	h.evictions = evictions{
 		completeAfter: completeAfter, unsurveyed: completeAfter, timesLimit: h.timesLimit, unneededUpTo: never, askedFrom: notAsked,
 	}
 }
 
-// startLayer resets what belongs to the open layer.
-func (h *shelf) startLayer() {
+// startBuffer resets the fields that describe the open buffer.
+func (h *keyRowCache) startBuffer() {
 	h.indexed, h.free, h.needsIndex, h.hidden, h.rotated = 0, h.free[:0], false, false, false
 	h.hashedUpTo = never
 }
 
-// memory returns the memory of the whole shelf.
-func (h *shelf) memory() int64 {
+// memory returns the memory of the whole key cache.
+func (h *keyRowCache) memory() int64 {
 	return h.youngBytes + max(h.young.bytes, h.young.spare) + h.oldMemory() + h.times.Bytes()
 }
 
-func (h *shelf) oldMemory() int64 { return h.oldBytes + h.old.bytes }
+func (h *keyRowCache) oldMemory() int64 { return h.oldBytes + h.old.bytes }
 
-// trim rotates the generations if the young one takes more than half of limit. The new one gets the table of the dropped
-// one, if that fits.
-func (h *shelf) trim(limit int64) {
+// trim rotates the generations if the young one takes more than half of limit. The new young generation reuses the
+// table of the dropped one, if that fits.
+func (h *keyRowCache) trim(limit int64) {
 	if h.youngBytes+h.young.bytes <= limit/2 {
 		return
 	}
@@ -109,32 +109,32 @@ func (h *shelf) trim(limit int64) {
 }
 
 // trimIdle rotates the generations if both together take more than limit.
-func (h *shelf) trimIdle(limit int64) {
+func (h *keyRowCache) trimIdle(limit int64) {
 	if h.memory()-h.times.Bytes() > limit {
 		h.rotate()
 	}
 }
 
 // rotate drops the old generation, and the young one becomes old.
-func (h *shelf) rotate() {
+func (h *keyRowCache) rotate() {
 	h.evict(h.old)
 	h.hidden, h.rotated = h.hidden || h.rotated, true
-	h.old, h.young = h.young, shelfEntries.newGeneration()
+	h.old, h.young = h.young, keyCacheEntries.newGeneration()
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
 }
 
 // find returns the rows of a key, or nil if the key is not here. They move to the young generation.
-func (h *shelf) find(hash uint64, key []byte) *held {
+func (h *keyRowCache) find(hash uint64, key []byte) *keyRows {
 	e := h.young.find(hash, key)
 	if e != nil {
-		return e.held()
+		return e.keyRows()
 	}
 	was := h.old.find(hash, key)
 	if was == nil || !was.OK {
 		return nil
 	}
 	g := h.addNew(hash, key)
-	*g = *was.held()
+	*g = *was.keyRows()
 	h.old.unload(was)
 	h.youngBytes += g.bytes
 	h.oldBytes -= g.bytes
@@ -142,54 +142,57 @@ func (h *shelf) find(hash uint64, key []byte) *held {
 }
 
 // addNew adds a key to the young generation. The caller sets its rows.
-func (h *shelf) addNew(hash uint64, key []byte) *held {
+func (h *keyRowCache) addNew(hash uint64, key []byte) *keyRows {
 	e := h.young.add(hash, key, 0)
 	e.OK = true
-	return e.held()
+	return e.keyRows()
 }
 
 // noRows returns the rows of a key that has none after a time.
-func (h *shelf) noRows(since int64) held { return held{since: since, rows: rowList{h.rowType.Make(0)}} }
-
-// A spot is the place of a row on the shelf, or the place where it would be inserted. It is valid until
-// the next call.
-type spot struct {
-	held *held // rows of the key; nil: there are none here
-	at   int   // position in held.rows
-	finding
+func (h *keyRowCache) noRows(since int64) keyRows {
+	return keyRows{since: since, rows: rowList{h.rowType.Make(0)}}
 }
 
-// A finding is what the shelf knows of a row. With more than four fields, the compiler would keep a spot out of registers.
-type finding struct {
+// A rowPosition is the position of a row in the key cache, or where it would be inserted. It is valid until the next
+// call.
+type rowPosition struct {
+	held *keyRows // nil: the key is not cached
+	at   int      // position in held.rows
+	rowStatus
+}
+
+// A rowStatus is what the key cache knows about a row. It is a separate struct because the compiler keeps a struct in
+// registers only if it has at most four fields.
+type rowStatus struct {
 	found bool
-	known bool // the shelf has all rows of this time: without found there is no such row
+	known bool // the cache has all rows of this time, so a row that is not found does not exist
 	first bool // the key has no row at all after completeAfter
 }
 
-// seek returns the spot of a row that is about to change.
-func (h *shelf) seek(hash uint64, key []byte, time, rest int64) spot {
-	if time <= h.unneededUpTo { // only the shelf may know of the change
+// seek returns the position of a row that is about to change.
+func (h *keyRowCache) seek(hash uint64, key []byte, time, rest int64) rowPosition {
+	if time <= h.unneededUpTo { // the change may exist only in the key cache
 		h.unneededUpTo = never
 	}
 	g := h.find(hash, key)
 	if g == nil {
 		if since := h.sinceOf(hash); time > since {
-			return spot{finding: finding{known: true, first: since == h.completeAfter}}
+			return rowPosition{rowStatus: rowStatus{known: true, first: since == h.completeAfter}}
 		}
 	}
 	if g != nil && time > g.since {
-		if at, found := g.search(time, rest); found || g.rows.Len()-at <= mostMoved || !h.shorten(hash, g, at) {
-			return spot{g, at, finding{found: found, known: true}}
+		if at, found := g.search(time, rest); found || g.rows.Len()-at <= maxMoved || !h.shorten(hash, g, at) {
+			return rowPosition{g, at, rowStatus{found: found, known: true}}
 		}
 	}
 	h.hidden = true
 	h.times.DropNote(hash)
-	return spot{}
+	return rowPosition{}
 }
 
 // put adds or replaces a row. fresh reports that the row certainly did not exist. Rows up to floor have
 // expired; limit is the memory for all rows.
-func (h *shelf) put(hash uint64, key []byte, r *heldRow, v slab.Ref, floor, limit int64) (fresh bool) {
+func (h *keyRowCache) put(hash uint64, key []byte, r *cachedRow, v slab.Ref, floor, limit int64) (fresh bool) {
 	h.trim(limit)
 	p := h.seek(hash, key, r.time, r.rest)
 	if !p.known {
@@ -199,9 +202,9 @@ func (h *shelf) put(hash uint64, key []byte, r *heldRow, v slab.Ref, floor, limi
 	return !p.found
 }
 
-// set writes a row to the spot that seek returned. The rows up to floor, which is before it, and unneeded ones are
-// dropped only for their room: a look at the oldest row is one more miss of the processor's cache.
-func (h *shelf) set(p spot, hash uint64, key []byte, r *heldRow, v slab.Ref, floor, limit int64) {
+// set writes a row at the position that seek returned. The row is later than floor. Expired and unneeded rows are
+// dropped only when their space is needed, since checking the oldest row costs another CPU cache miss.
+func (h *keyRowCache) set(p rowPosition, hash uint64, key []byte, r *cachedRow, v slab.Ref, floor, limit int64) {
 	g := p.held
 	if floor = max(floor, h.unneededUpTo); g == nil {
 		g = h.addNew(hash, key)
@@ -224,7 +227,7 @@ func (h *shelf) set(p spot, hash uint64, key []byte, r *heldRow, v slab.Ref, flo
 	most := limit / 4
 	if g.bytes > most {
 		g.drop(floor, 0)
-		most -= most / 8 // with less room than that, nearly each row would move all others
+		most -= most / 8 // with less free space, nearly every insertion would move all other rows
 	}
 	h.youngBytes += g.bytes - was
 	if g.bytes > most { // this key alone would evict all others
@@ -235,14 +238,14 @@ func (h *shelf) set(p spot, hash uint64, key []byte, r *heldRow, v slab.Ref, flo
 }
 
 // remove removes a row. fresh reports that the row certainly did not exist.
-func (h *shelf) remove(hash uint64, key []byte, time, rest int64) (fresh bool) {
+func (h *keyRowCache) remove(hash uint64, key []byte, time, rest int64) (fresh bool) {
 	p := h.seek(hash, key, time, rest)
 	h.unset(p)
 	return p.known && !p.found
 }
 
-// unset removes the row at the spot that seek returned.
-func (h *shelf) unset(p spot) {
+// unset removes the row at the position that seek returned.
+func (h *keyRowCache) unset(p rowPosition) {
 	if !p.found {
 		return
 	}
@@ -253,7 +256,7 @@ func (h *shelf) unset(p spot) {
 }
 
 // rowsFrom returns the rows of a key from time lo on, valid until the next call. Those up to since are missing.
-func (h *shelf) rowsFrom(hash uint64, key []byte, lo int64) (rows rowList, since int64) {
+func (h *keyRowCache) rowsFrom(hash uint64, key []byte, lo int64) (rows rowList, since int64) {
 	h.askedFrom = min(h.askedFrom, lo)
 	g := h.find(hash, key)
 	if g == nil {
@@ -263,38 +266,39 @@ func (h *shelf) rowsFrom(hash uint64, key []byte, lo int64) (rows rowList, since
 	return g.rows.from(at), g.since
 }
 
-// peekFrom is rowsFrom without moving the key to the young generation: it is hardly used again. It returns
-// false if rows may be missing.
-func (h *shelf) peekFrom(hash uint64, key []byte, lo int64) (rowList, bool) {
+// peekFrom is rowsFrom for a key that is unlikely to be used again: it does not move the key to the young generation.
+// It returns false if rows may be missing.
+func (h *keyRowCache) peekFrom(hash uint64, key []byte, lo int64) (rowList, bool) {
 	e := h.young.find(hash, key)
 	if e == nil {
 		e = h.old.find(hash, key)
 	}
-	if e == nil || !e.OK || lo <= e.held().since {
+	if e == nil || !e.OK || lo <= e.keyRows().since {
 		return rowList{}, false
 	}
-	g := e.held()
+	g := e.keyRows()
 	at, _ := g.search(lo, math.MinInt64)
 	return g.rows.from(at), true
 }
 
-// fill stores rows, which are all rows of a key from time lo on, and keeps the slice. They fit the shelf.
-func (h *shelf) fill(hash uint64, key []byte, lo int64, rows rowList, limit int64) {
+// fill caches rows, which are all rows of a key from time lo on. It takes ownership of the list. The caller has checked
+// fitsKeyCache.
+func (h *keyRowCache) fill(hash uint64, key []byte, lo int64, rows rowList, limit int64) {
 	h.trim(limit)
-	h.times.DropNote(hash) // changes on the shelf would not reach it
+	h.times.DropNote(hash) // later changes in the cache would not update the note
 	g, n := h.find(hash, key), rows.bytes()
 	if g == nil {
 		g = h.addNew(hash, key)
 	}
 	h.youngBytes += n - g.bytes
-	*g = held{since: lo - 1, rows: rows, bytes: n}
+	*g = keyRows{since: lo - 1, rows: rows, bytes: n}
 }
 
-// fitsShelf reports whether rows that were read are worth their place on a shelf of limit bytes.
-func fitsShelf(rows rowList, limit int64) bool { return rows.bytes() <= limit/8 }
+// fitsKeyCache reports whether rows are small enough for a key cache of limit bytes.
+func fitsKeyCache(rows rowList, limit int64) bool { return rows.bytes() <= limit/8 }
 
 // newest returns a time after which the key has no row.
-func (g *held) newest() int64 {
+func (g *keyRows) newest() int64 {
 	if n := g.rows.Len(); n > 0 {
 		return max(g.since, g.rows.at(n-1).time)
 	}
@@ -302,7 +306,7 @@ func (g *held) newest() int64 {
 }
 
 // search returns the position of a row, or the one where it would be inserted.
-func (g *held) search(time, rest int64) (int, bool) {
+func (g *keyRows) search(time, rest int64) (int, bool) {
 	n := g.rows.Len()
 	if n == 0 || g.rows.at(n-1).before(time, rest) {
 		return n, false // the usual case: the row is the newest
@@ -326,13 +330,13 @@ func (g *held) search(time, rest int64) (int, bool) {
 	return lo, g.rows.at(lo).time == time && g.rows.at(lo).rest == rest
 }
 
-func (r *heldRow) before(time, rest int64) bool {
+func (r *cachedRow) before(time, rest int64) bool {
 	return r.time < time || r.time == time && r.rest < rest
 }
 
-// makeRoom makes room for a row, and returns how many rows up to floor it has removed for that. The slice grows by half
-// only: its spare room fills with expired rows, which keep their values.
-func (g *held) makeRoom(floor int64) int {
+// makeRoom frees capacity for one row, and returns how many rows up to floor it has removed. The list grows by only
+// half, because its spare capacity fills with expired rows, which keep their values alive.
+func (g *keyRows) makeRoom(floor int64) int {
 	n := g.rows.Len()
 	dropped := g.drop(floor, n/8)
 	if dropped == 0 && n >= 4 {
@@ -342,7 +346,7 @@ func (g *held) makeRoom(floor int64) int {
 }
 
 // drop removes the rows up to floor if they are more than least, and returns how many it has removed.
-func (g *held) drop(floor int64, least int) int {
+func (g *keyRows) drop(floor int64, least int) int {
 	if least >= g.rows.Len() || g.rows.at(least).time > floor {
 		return 0
 	}

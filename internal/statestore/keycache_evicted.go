@@ -9,28 +9,28 @@ import (
 	"github.com/millrace/millrace/internal/statestore/latest"
 )
 
-// The window of a join or the gap of a session often spans more rows than the shelf holds. Most keys that are looked up
-// then still have no row outside it: they are new, or their partner came a moment ago. So the shelf remembers the time of
-// each evicted key's newest row, in 18 to 32 bytes, or roughly in 2. Only lookups that reach back to this time read
-// layers and base. If the key has only that row, it is read by its whole key: unlike a scan, that skips the
-// base's other tables.
+// The window of a join or the gap of a session often spans more rows than the key cache holds. Even then, most keys
+// that are looked up have no uncached row: they are new, or their partner arrived a moment ago. So the cache remembers
+// the time of each evicted key's newest row: exactly in 18 to 32 bytes, or approximately in 2. Only lookups that reach
+// back to that time read the write buffers and the backing store. If the key has only that row, it is read by a point
+// lookup, which unlike a scan skips the other tables on disk.
 
-// evictions is what a shelf knows of the keys that it does not have.
+// evictions summarizes the keys that are not in the key cache.
 type evictions struct {
-	completeAfter int64        // no such key has a later row, unless times says so
-	times         latest.Table // by the hash of the key; a note is that of noteOf
+	completeAfter int64        // no uncached key has a later row, unless it is in times
+	times         latest.Table // by key hash: the time of the newest row, and the result of noteOf
 	timesLimit    int64        // bytes
-	unneededUpTo  int64        // by the clock at the last Seal; never if the open layer has changed such a row
+	unneededUpTo  int64        // clock.unneeded at the last Seal; never if the open buffer has changed such a row
 	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
-	askedLast     int64        // earliest time of the last lookup that the shelf could not answer
+	askedLast     int64        // earliest time of the last lookup that missed the cache
 
-	unsurveyed int64 // rows up to this time were there when the shelf began, and no pass was tried (keycache_survey.go)
-	futile     int64 // scans of them that found nothing
+	unsurveyed int64 // rows up to this time predate the cache, and no survey has been tried (keycache_survey.go)
+	futile     int64 // number of scans of those rows that found nothing
 }
 
 const notAsked = math.MaxInt64
 
-// sinceOf returns a time after which a key that is not on the shelf has no row.
+// sinceOf returns a time after which a key that is not in the key cache has no row.
 func (v *evictions) sinceOf(hash uint64) int64 {
 	time, _ := v.times.Of(hash)
 	return max(v.completeAfter, time)
@@ -48,7 +48,7 @@ func (v *evictions) expire(floor int64) {
 	}
 }
 
-// stale returns the time up to which rows are hardly asked for any more.
+// stale returns the time up to which rows are rarely looked up.
 func (v *evictions) stale() int64 {
 	stale := max(v.completeAfter, v.unneededUpTo)
 	if v.askedFrom > stale && v.askedFrom != notAsked {
@@ -57,13 +57,13 @@ func (v *evictions) stale() int64 {
 	return stale
 }
 
-// evict notes the keys of a generation that is dropped.
-func (h *shelf) evict(g *generation) {
+// evict records the keys of a generation that is being dropped.
+func (h *keyRowCache) evict(g *generation) {
 	stale, newest, wanted := h.stale(), h.times.Newest(), 0
 	h.askedFrom = notAsked
 	for i := range uint32(g.n) {
 		if e := g.at(i); e.OK { // else it has moved to another generation
-			time := e.held().newest()
+			time := e.keyRows().newest()
 			if newest = max(newest, time); time > stale {
 				wanted++
 			}
@@ -76,14 +76,15 @@ func (h *shelf) evict(g *generation) {
 	}
 	h.completeAfter = stale
 	for i := range uint32(g.n) {
-		if e := g.at(i); e.OK && e.held().newest() > stale {
-			h.times.Raise(e.hash, e.held().newest(), h.noteOf(e.held()))
+		if e := g.at(i); e.OK && e.keyRows().newest() > stale {
+			h.times.Raise(e.hash, e.keyRows().newest(), h.noteOf(e.keyRows()))
 		}
 	}
 }
 
-// noteOf returns the note of a key's only row after completeAfter, or 0 if the key may have more.
-func (h *shelf) noteOf(g *held) uint32 {
+// noteOf returns the note of a key's only row after completeAfter, or 0 if the key may have more. With the row's time,
+// a note is enough to rebuild the row's stored key.
+func (h *keyRowCache) noteOf(g *keyRows) uint32 {
 	n := g.rows.Len()
 	if g.since > h.completeAfter || n == 0 || n > 1 && g.rows.at(n-2).time > h.completeAfter {
 		return 0
@@ -91,40 +92,40 @@ func (h *shelf) noteOf(g *held) uint32 {
 	return h.note(g.rows.at(n-1).time, g.rows.at(n-1).rest)
 }
 
-// note returns the short rest of a row + 1, or 0 if that is too large.
-func (h *shelf) note(time, rest int64) uint32 {
+// note returns the shortRest of a row + 1, or 0 if that is too large.
+func (h *keyRowCache) note(time, rest int64) uint32 {
 	if short := h.shortRest(time, rest); uint64(short) < math.MaxUint32 {
 		return uint32(short) + 1
 	}
 	return 0
 }
 
-// shortRest turns the rest of a row into a small number, and back: the start of a session becomes its length.
-func (h *shelf) shortRest(time, rest int64) int64 {
+// shortRest converts the rest of a row to a small number, and back: the start of a session becomes its length.
+func (h *keyRowCache) shortRest(time, rest int64) int64 {
 	if h.sessions {
 		return time - rest
 	}
 	return rest
 }
 
-// recall reads the row that the shelf lacks of a key, if there is only one after completeAfter. newer are the key's rows
-// after since. It returns all of them, or none if the key needs a scan.
+// recall reads the one uncached row of a key, if the key has only one after completeAfter. newer are the key's cached
+// rows, those after since. It returns all rows, or none if the key needs a scan.
 func (s *core) recall(hash uint64, key []byte, since int64, newer rowList) (rowList, error) {
-	h := s.shelf
+	h := s.keyCache
 	time, note := h.times.Of(hash)
-	// Where rows have no numbers, the note of another key could fit a row of one that is on the shelf.
+	// Without sequence numbers, the note of a colliding key could match a row of a cached key.
 	if note == 0 || time != since || !h.numbered && h.find(hash, key) != nil {
 		return rowList{}, nil
 	}
 	rows := s.newRows()
 	rows.Grow(1 + newer.Len())
 	r := rows.insert(0)
-	*r = heldRow{time: time, rest: h.shortRest(time, int64(note-1))}
+	*r = cachedRow{time: time, rest: h.shortRest(time, int64(note-1))}
 	if ok, err := s.readRow(key, r); !ok {
 		return rowList{}, err // the note may be another key's
 	}
 	rows.AppendAll(newer.Slice)
-	if limit := s.cacheBytes(); fitsShelf(rows, limit) {
+	if limit := s.cacheBytes(); fitsKeyCache(rows, limit) {
 		h.times.Remove(hash) // so that the key's next eviction has a note too
 		h.fill(hash, key, h.completeAfter+1, rows, limit)
 		s.memory()
@@ -132,9 +133,9 @@ func (s *core) recall(hash uint64, key []byte, since int64, newer rowList) (rowL
 	return rows, nil
 }
 
-// evictedRow returns the row that a lookup of a key would probably recall from the base, and its hash.
+// evictedRow returns the stored key and hash of the row that recall would probably read from the backing store.
 func (s *core) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
-	h := s.shelf
+	h := s.keyCache
 	time, note := h.times.Of(s.hash(key))
 	if note == 0 || time < h.askedLast || time > s.writtenUpTo {
 		return nil, 0, false
@@ -154,7 +155,7 @@ func (s *core) encodeRow(key []byte, time, rest int64) {
 }
 
 // readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
-func (s *core) readRow(key []byte, r *heldRow) (ok bool, err error) {
+func (s *core) readRow(key []byte, r *cachedRow) (ok bool, err error) {
 	s.encodeRow(key, r.time, r.rest)
 	if s.readJournal(r) {
 		return true, nil
@@ -164,7 +165,7 @@ func (s *core) readRow(key []byte, r *heldRow) (ok bool, err error) {
 		r.timestamp, r.vlen = e.Timestamp, e.vlen
 		return e.OK, nil
 	}
-	body, ok, found := inLayers(s.layersWith(key), s.hash(s.keyBuf), s.keyBuf)
+	body, ok, found := inBuffers(s.buffersWith(key), s.hash(s.keyBuf), s.keyBuf)
 	if body = append(s.valBuf[:0], body...); !found {
 		body, ok, err = s.readBase(body, s.hash(s.keyBuf), s.keyBuf)
 	}
@@ -177,9 +178,9 @@ func (s *core) readRow(key []byte, r *heldRow) (ok bool, err error) {
 	return err == nil, s.failed(err)
 }
 
-// openRow returns the dirty entry of the row in keyBuf, which the shelf lacks, or nil.
+// openRow returns the dirty entry of the row in keyBuf, which the key cache lacks, or nil.
 func (s *core) openRow() *entry {
-	if len(s.dirty) == 0 || !s.shelf.hidden {
+	if len(s.dirty) == 0 || !s.keyCache.hidden {
 		return nil
 	}
 	s.indexLoose()

@@ -40,7 +40,7 @@ type shelved struct {
 	rows, committed map[string][]Row[int64]
 }
 
-func newShelved(t *testing.T, seed uint64) (*shelved, Base) {
+func newShelved(t *testing.T, seed uint64) (*shelved, BackingStore) {
 	s := &shelved{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), rows: map[string][]Row[int64]{}, committed: map[string][]Row[int64]{}}
 	db, err := Memory().Open("task")
 	s.must(true, err)
@@ -149,7 +149,7 @@ func (s *shelved) step(key string, now, window int64) {
 	case n < 473:
 		s.Shrink(s.rnd.Int64N(4000))
 	case n < 490:
-		s.shelf.futile = surveyEvery - 1
+		s.keyCache.futile = surveyEvery - 1
 	case n < 495:
 		s.check(key, now-s.rnd.Int64N(4*window))
 	default:
@@ -157,7 +157,7 @@ func (s *shelved) step(key string, now, window int64) {
 	}
 }
 
-func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
+func TestLookupsAreRightWhileKeysLeaveTheKeyCacheAndComeBack(t *testing.T) {
 	testkit.Sequential(t)
 	hashes := keyhash.NewSeed()
 	keys := twins(hashes, 40)
@@ -188,7 +188,7 @@ func TestLookupsAreRightWhileKeysLeaveTheShelfAndComeBack(t *testing.T) {
 }
 
 // The shelf has room, so that no eviction hides a row that was lost when it was dropped as unneeded.
-func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
+func TestLookupsAreRightWhileUnneededRowsLeaveTheKeyCache(t *testing.T) {
 	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 12) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -209,7 +209,7 @@ func TestLookupsAreRightWhileUnneededRowsLeaveTheShelf(t *testing.T) {
 }
 
 // At some number of rows the key outgrows its share of the shelf. Its first row is then no longer the only one elsewhere.
-func TestAKeyThatOutgrowsTheShelfKeepsAllItsRows(t *testing.T) {
+func TestAKeyThatOutgrowsTheKeyCacheKeepsAllItsRows(t *testing.T) {
 	for n := range int64(120) {
 		s, base := newShelved(t, 0)
 		s.buffer = OpenWindow("s", serde.String, serde.Int64, WindowOptions{Duplicates: true}, base, Options{CacheBytes: 16_000})
@@ -239,7 +239,7 @@ func TestAnEvictedKeyThatAScanBringsBackKeepsAllItsRows(t *testing.T) {
 	s.commit()
 	s.Discard() // the shelf begins after this row
 	s.put("k", 100)
-	h := s.shelf
+	h := s.keyCache
 	for i := range 100 {
 		s.put(strconv.Itoa(i), 200)
 	}

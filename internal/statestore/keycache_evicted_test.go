@@ -29,7 +29,7 @@ const ordersCache = 512 << 10
 
 func openOrders(t *testing.T, window int64) *orders {
 	t.Helper()
-	o := &orders{countedBase: countedBase{Base: bases(t)}, t: t, window: window, cache: ordersCache}
+	o := &orders{countedBase: countedBase{BackingStore: bases(t)}, t: t, window: window, cache: ordersCache}
 	o.reopen()
 	return o
 }
@@ -43,7 +43,7 @@ func (o *orders) Iterate(lower, upper []byte, order statestore.Order) (statestor
 	if o.scans++; lower != nil && upper == nil && o.passErr != nil {
 		return nil, o.passErr
 	}
-	return o.Base.Iterate(lower, upper, order)
+	return o.BackingStore.Iterate(lower, upper, order)
 }
 
 // run puts n orders. With each it looks for one that is not there, and for the one from so long ago. It returns the reads
@@ -76,7 +76,7 @@ func (o *orders) run(n, ago int64) (reads, scans int) {
 // the shelf and save a read.
 const few = 20
 
-func TestAJoinBeyondItsShelfReadsOnlyTheRowsThatItMeets(t *testing.T) {
+func TestAJoinBeyondItsKeyCacheReadsOnlyTheRowsThatItMeets(t *testing.T) {
 	testkit.Sequential(t)
 	o := openOrders(t, 10_000)
 	if reads, scans := o.run(40_000, 50); reads > few || scans > few || o.store.Misses().Filtered < 30_000 {
@@ -126,7 +126,7 @@ func TestAJoinLearnsItsKeysAfterARestart(t *testing.T) {
 
 func TestEvictedSessionsAreReadWithoutAScan(t *testing.T) {
 	const keys = 8000
-	base := &orders{countedBase: countedBase{Base: bases(t)}}
+	base := &orders{countedBase: countedBase{BackingStore: bases(t)}}
 	s := statestore.OpenSession("s", serde.String, serde.Int64, statestore.SessionOptions{Gap: sessionGap}, base, statestore.Options{CacheBytes: ordersCache, ApplyBytes: 1})
 	for i := range int64(4 * keys) {
 		if met := bump(t, s, nil, fmt.Sprint(i%keys), i/10); i >= keys && (len(met) != 1 || met[0].Value != i/keys) {
@@ -142,7 +142,7 @@ func TestEvictedSessionsAreReadWithoutAScan(t *testing.T) {
 }
 
 // At some number of rows the key outgrows its share of the shelf, which then has only those that follow.
-func TestAKeyTooLargeForTheShelfKeepsAllItsRows(t *testing.T) {
+func TestAKeyTooLargeForTheKeyCacheKeepsAllItsRows(t *testing.T) {
 	for _, others := range []int64{0, 80} { // they evict it
 		for n := int64(1); n <= 80; n++ {
 			t.Run(fmt.Sprintf("%d rows, %d other keys", n, others), func(t *testing.T) {

@@ -4,27 +4,28 @@ package statestore
 
 import "github.com/millrace/millrace/internal/debug/invariant"
 
-// One key can have more rows than its place on the shelf holds, or so many that a late row would move most of them. The shelf
-// then keeps only its newest rows. A lookup of older ones reads just the times that it needs, a page at a time.
+// A long key has more rows than its share of the key cache holds, or so many that inserting a late row would move
+// thousands of them. The cache keeps only its newest rows. A lookup of older rows reads just the time range that it
+// needs, a page at a time.
 
 const (
-	mostMoved      = 4 << 10 // rows that a late row moves; more cost as much as a scan
-	movesPerListed = 64      // that cost as much as one row of a lookup, with what its caller does
-	leastPageBytes = 1 << 20
-	scanBytes      = 256     // of rows that are read in about the time that a lookup adds
-	mostLongKeys   = 1 << 10 // that are remembered
+	maxMoved       = 4 << 10 // maximum rows that an insertion moves; more would cost as much as a scan
+	movesPerListed = 64      // moved rows that cost as much as returning and processing one row
+	minPageBytes   = 1 << 20
+	scanBytes      = 256     // fixed cost of a lookup, as bytes of rows read in the same time
+	maxLongKeys    = 1 << 10 // maximum number of long keys tracked
 )
 
-// longKeys is what a shelf knows of such keys.
+// longKeys tracks the long keys of a key cache.
 type longKeys struct {
-	// credit has, by the hash of a key, the bytes that its lookups may read before one tries to fill the shelf again.
+	// credit has, by key hash, how many bytes the key's lookups may read before one tries to cache its rows again.
 	credit map[uint64]int64
 	listed int // rows of the longest recent lookup
 }
 
-// add notes a key whose rows of so many bytes were not worth their place on the shelf.
+// add records a key whose rows, of the given size, did not fit in the cache.
 func (l *longKeys) add(hash uint64, bytes int64) {
-	if l.credit == nil || len(l.credit) >= mostLongKeys {
+	if l.credit == nil || len(l.credit) >= maxLongKeys {
 		l.credit = map[uint64]int64{}
 	}
 	l.credit[hash] = bytes
@@ -42,10 +43,11 @@ func (l *longKeys) spend(hash uint64, bytes int64) {
 // list counts a lookup of any key.
 func (l *longKeys) list(rows int) { l.listed = max(rows, l.listed-1) }
 
-// shorten drops the older rows of a key, if a new row at a position would move too many. It reports whether it has: the shelf
-// then lacks the time of that row. A lookup of sessions needs all later ones, so these stay.
-func (h *shelf) shorten(hash uint64, g *held, at int) bool {
-	last := g.rows.Len() - max(mostMoved, movesPerListed*h.long.listed) - 1
+// shorten drops the older rows of a key, if an insertion at position at would move too many rows. It reports whether it
+// did: the cache then no longer covers the time of the new row. Sessions are never dropped, because a lookup needs all
+// later sessions.
+func (h *keyRowCache) shorten(hash uint64, g *keyRows, at int) bool {
+	last := g.rows.Len() - max(maxMoved, movesPerListed*h.long.listed) - 1
 	if last < at || h.sessions {
 		return false
 	}
@@ -55,27 +57,27 @@ func (h *shelf) shorten(hash uint64, g *held, at int) bool {
 	return true
 }
 
-// pageBytes returns the memory of the rows after which a read ends. More would not fit the shelf. With invariants, small
-// stores have small pages, so that tests meet their ends.
+// pageBytes returns the size of a page of rows. A larger one would not fit in the key cache. With -tags invariants,
+// small stores have small pages, so that tests cross page boundaries.
 func (s *core) pageBytes() int64 {
 	if invariant.Enabled {
 		return s.cacheBytes() / 8
 	}
-	return max(s.cacheBytes()/8, leastPageBytes)
+	return max(s.cacheBytes()/8, minPageBytes)
 }
 
 // longRows is missingRows for a long key.
 func (s *core) longRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
 	rows, end, err := s.readRows(key, lo, min(hi, since), upTo)
-	if s.shelf.long.spend(hash, rows.bytes()); err != nil || end < since {
+	if s.keyCache.long.spend(hash, rows.bytes()); err != nil || end < since {
 		return rows, end, err
 	}
 	rows.AppendAll(newer.until(hi).Slice)
 	return rows, hi, nil
 }
 
-// shed drops the rows up to floor with their room, and returns the bytes that it has freed.
-func (g *held) shed(floor int64) int64 {
+// shed drops the rows up to floor, frees their capacity, and returns the bytes freed.
+func (g *keyRows) shed(floor int64) int64 {
 	was := g.bytes
 	if g.drop(floor, 0) > 0 && 2*g.rows.Cap() > 3*g.rows.Len() {
 		g.rows.Slice = g.rows.Clone(0)

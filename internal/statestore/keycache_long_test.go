@@ -65,12 +65,12 @@ func TestAllRowsOfALongKeyComeByPages(t *testing.T) {
 }
 
 func TestALateRowMovesFewOthersUnlessLookupsNeedThemAll(t *testing.T) {
-	const rows = 3 * mostMoved
-	for from, want := range map[int64]int{2*rows - 10: mostMoved, 0: rows + 1} {
+	const rows = 3 * maxMoved
+	for from, want := range map[int64]int{2*rows - 10: maxMoved, 0: rows + 1} {
 		s, _ := newLong(t, 1, WindowOptions{Duplicates: true}, 16<<20, rows)
 		s.check("hot", from)
 		s.put("hot", 1)
-		if held := s.shelf.find(s.hash([]byte("hot")), []byte("hot")); held.rows.Len() != want {
+		if held := s.keyCache.find(s.hash([]byte("hot")), []byte("hot")); held.rows.Len() != want {
 			t.Errorf("after a lookup from %d and a late row the shelf has %d rows, want %d", from, held.rows.Len(), want)
 		}
 		s.check("hot", 0)
@@ -79,13 +79,13 @@ func TestALateRowMovesFewOthersUnlessLookupsNeedThemAll(t *testing.T) {
 
 func TestLookupsOfALongKeyAreRightWhileItIsShortenedAndFilledAgain(t *testing.T) {
 	testkit.Sequential(t)
-	const rows = mostMoved + 500
+	const rows = maxMoved + 500
 	for seed := range uint64(6) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			o := WindowOptions{Duplicates: seed%2 == 0, Listed: seed%2 == 1, ByTime: seed > 3}
 			s, _ := newLong(t, seed, o, []int64{16 << 20, 1 << 20, 256 << 10}[seed%3], rows)
 			for now := int64(2 * rows); now < 2*rows+300; now++ {
-				switch s.shelf.long.listed = 0; s.rnd.IntN(10) {
+				switch s.keyCache.long.listed = 0; s.rnd.IntN(10) {
 				case 0:
 					s.commit()
 				case 1, 2, 3:

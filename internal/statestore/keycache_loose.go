@@ -9,16 +9,16 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// setRow sets the row of keyBuf to the passed value, or removes it if ok is false, without reading its old value. It
-// is for stores with a shelf: the shelf row leads to the entry, so most rows get
-// a loose one. key, time and rest are the parts of keyBuf.
+// setRow sets the row of keyBuf to s.passed, or removes it if ok is false, without reading its old value. It is for
+// stores with a key cache: the cached row points to the entry, so most rows get a loose entry. key, time and rest are
+// the parts of keyBuf.
 func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) error {
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
 	}
 	s.spillJournal()
-	h := s.shelf
-	hash, p := s.spotOf(key, time, rest)
+	h := s.keyCache
+	hash, p := s.positionOf(key, time, rest)
 	if h.needsIndex {
 		s.indexLoose()
 	}
@@ -36,7 +36,7 @@ func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) er
 		s.values.slab.Copy(c.value(), s.passed)
 		w := s.valueBytes(s.passed)
 		if p.known {
-			h.set(p, hash, key, &heldRow{time, rest, timestamp, w, c.index + 1}, s.passed, s.clock.floor, s.shelfLimit)
+			h.set(p, hash, key, &cachedRow{time, rest, timestamp, w, c.index + 1}, s.passed, s.clock.floor, s.keyCacheLimit)
 		}
 		if s.values.length != nil {
 			s.setValueBytes(c, w)
@@ -48,28 +48,28 @@ func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) er
 		s.releaseEntry(c, time)
 	}
 	if invariant.Enabled {
-		s.freeze(c)
+		s.recordEncoding(c)
 	}
 	return nil
 }
 
-// spotOf makes room on the shelf for a row that is about to change, and returns the hash of its key and its spot.
-func (s *core) spotOf(key []byte, time, rest int64) (hash uint64, p spot) {
-	h := s.shelf
-	h.trim(s.shelfLimit)
+// positionOf trims the key cache before a row changes, and returns the hash of the row's key and its position.
+func (s *core) positionOf(key []byte, time, rest int64) (hash uint64, p rowPosition) {
+	h := s.keyCache
+	h.trim(s.keyCacheLimit)
 	hash = s.hash(key)
-	s.warmth.lookedUp(hash)
+	s.prefetching.lookedUp(hash)
 	return hash, h.seek(hash, key, time, rest)
 }
 
 // isFresh reports whether the row of a time at p certainly does not exist, not even in the changelog.
-func (h *shelf) isFresh(p spot, time int64) bool {
+func (h *keyRowCache) isFresh(p rowPosition, time int64) bool {
 	return p.known && !p.found && time > h.discardedUpTo
 }
 
-// rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports
-// that the row is put, and did not exist before the open layer.
-func (s *core) rowEntry(p spot, time int64, fresh bool) *entry {
+// rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports that the row is
+// put, and did not exist before the open buffer.
+func (s *core) rowEntry(p rowPosition, time int64, fresh bool) *entry {
 	if p.found {
 		if e := s.entryOf(p.held.rows.at(p.at).cell); e != nil {
 			return e
@@ -78,8 +78,9 @@ func (s *core) rowEntry(p spot, time int64, fresh bool) *entry {
 	if !p.known {
 		s.indexLoose()
 	}
-	// The shelf leads to all entries that the hash table lacks. One that may be reused must not stand for an older row.
-	h := s.shelf
+	// The key cache points to every entry that is not in the hash table. A reusable entry must not represent a row from
+	// an earlier buffer.
+	h := s.keyCache
 	if (fresh || p.found && !h.reuseEntries) && time > h.hashedUpTo && s.old.n == 0 {
 		return s.looseEntry()
 	}
@@ -96,7 +97,7 @@ func (s *core) rowEntry(p spot, time int64, fresh bool) *entry {
 	return e
 }
 
-// entryOf returns the entry that a shelf row leads to, or nil if it is not that of keyBuf.
+// entryOf returns the entry that a cached row points to, or nil if that is not the entry of keyBuf.
 func (s *core) entryOf(cell uint32) *entry {
 	if cell == 0 || int(cell) > s.young.n {
 		return nil
@@ -113,7 +114,7 @@ func (s *core) looseEntry() *entry {
 	if invariant.Enabled {
 		invariant.Check(!s.young.has(s.hash(s.keyBuf), s.keyBuf), "store %s: a second entry for a row", s.name)
 	}
-	h := s.shelf
+	h := s.keyCache
 	if n := len(h.free); n > 0 && s.order.tree == nil {
 		if e := s.young.at(h.free[n-1]); int(e.klen) == len(s.keyBuf) {
 			h.free = h.free[:n-1]
@@ -127,10 +128,10 @@ func (s *core) looseEntry() *entry {
 	return e
 }
 
-// releaseEntry is called after an entry's row was removed from the shelf, which was the only way to a
-// loose entry. The entry is reused, or gets into the hash table.
+// releaseEntry is called after an entry's row was removed from the key cache, which leaves a loose entry unreachable.
+// It frees that entry for reuse, or adds it to the hash table.
 func (s *core) releaseEntry(e *entry, time int64) {
-	switch h := s.shelf; {
+	switch h := s.keyCache; {
 	case e.state&cellLoose == 0:
 	case h.reuseEntries:
 		e.state |= cellFree
@@ -141,9 +142,9 @@ func (s *core) releaseEntry(e *entry, time int64) {
 	}
 }
 
-// indexLoose puts all loose entries into the hash table, for lookups without the shelf.
+// indexLoose puts all loose entries into the hash table, for lookups without the key cache.
 func (s *core) indexLoose() {
-	h := s.shelf
+	h := s.keyCache
 	if h == nil {
 		return
 	}
@@ -158,7 +159,7 @@ func (s *core) indexLoose() {
 // compactDirty removes released entries from the list of changes, and puts all others into the hash
 // table.
 func (s *core) compactDirty() {
-	if s.shelf == nil {
+	if s.keyCache == nil {
 		return
 	}
 	s.indexLoose()
@@ -170,5 +171,5 @@ func (s *core) compactDirty() {
 			kept = append(kept, index)
 		}
 	}
-	s.dirty, s.shelf.indexed = kept, len(kept)
+	s.dirty, s.keyCache.indexed = kept, len(kept)
 }

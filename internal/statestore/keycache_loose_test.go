@@ -53,7 +53,7 @@ func TestBriefSessionsThatComeAndGoLeaveNothing(t *testing.T) {
 }
 
 // What the shelf lets go of in the middle of a layer is found all the same.
-func TestRowsAreFoundWhenTheShelfIsTooSmallForThem(t *testing.T) {
+func TestRowsAreFoundWhenTheKeyCacheIsTooSmallForThem(t *testing.T) {
 	for _, brief := range []bool{false, true} {
 		o := statestore.SessionOptions{Gap: sessionGap, Retention: 60_000, Brief: brief}
 		s := statestore.OpenSession("s", serde.String, serde.Int64, o, bases(t), statestore.Options{CacheBytes: 8 << 10})

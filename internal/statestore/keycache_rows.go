@@ -21,22 +21,22 @@ type Row[V any] struct {
 	Timestamp int64 // of the value, ms since the Unix epoch
 }
 
-// A rowList is a list of [heldRow], each followed by its value.
+// A rowList is a list of [cachedRow], each followed by its value.
 type rowList struct{ slab.Slice }
 
 // typedRow is an element of a rowList.
 type typedRow[V any] struct {
-	head  heldRow
+	head  cachedRow
 	value V
 }
 
 func (s *core) newRows() rowList { return rowList{s.rowType.Make(0)} }
 
-func (l rowList) at(i int) *heldRow  { return slab.As[heldRow](l.At(i)) }
-func (l rowList) from(i int) rowList { return rowList{l.From(i)} }
+func (l rowList) at(i int) *cachedRow { return slab.As[cachedRow](l.At(i)) }
+func (l rowList) from(i int) rowList  { return rowList{l.From(i)} }
 
-// insert returns the place of a new row at a position. The caller overwrites it.
-func (l *rowList) insert(i int) *heldRow { return slab.As[heldRow](l.Insert(i)) }
+// insert inserts a row at position i, and returns it for the caller to fill in.
+func (l *rowList) insert(i int) *cachedRow { return slab.As[cachedRow](l.Insert(i)) }
 
 // until returns the rows up to a time.
 func (l rowList) until(time int64) rowList {
@@ -56,22 +56,23 @@ func (l rowList) bytes() int64 {
 	return n
 }
 
-// useShelf gives the store a shelf, for rows that are needed for so many ms.
-func (s *core) useShelf(needed int64) {
+// useKeyCache enables the key cache. needed is for how many ms rows are read.
+func (s *core) useKeyCache(needed int64) {
 	s.clock.needed = needed
-	s.shelf, s.maxCommitted, s.keepNewer = newShelf(s.rowType, s.values.slab), maxCommittedWithShelf, true
-	s.limitShelf()
+	s.keyCache, s.maxCommitted, s.keepNewer = newKeyCache(s.rowType, s.values.slab), maxCommittedWithKeyCache, true
+	s.limitKeyCache()
 }
 
-// limitShelf brings the limits of the shelf up to date.
-func (s *core) limitShelf() {
-	s.shelfLimit, s.shelf.timesLimit = s.cacheBytes(), s.share.Beside(s.opt.CacheBytes)/2
+// limitKeyCache brings the limits of the key cache up to date.
+func (s *core) limitKeyCache() {
+	s.keyCacheLimit, s.keyCache.timesLimit = s.cacheBytes(), s.share.Beside(s.opt.CacheBytes)/2
 }
 
-// shelfKey returns the encoded key of a row that the store has made, valid until the next call.
-func (s *core) shelfKey(row []byte) []byte {
-	s.shelfKeyBuf = slices.Grow(s.shelfKeyBuf[:0], len(row))
-	key, _, _ := keyenc.Unescape(s.shelfKeyBuf, s.clock.rows.Key(row))
+// keyCacheKey extracts the encoded key from a stored key that this store has built. The result is valid until the next
+// call.
+func (s *core) keyCacheKey(row []byte) []byte {
+	s.keyCacheKeyBuf = slices.Grow(s.keyCacheKeyBuf[:0], len(row))
+	key, _, _ := keyenc.Unescape(s.keyCacheKeyBuf, s.clock.rows.Key(row))
 	return key
 }
 
@@ -83,21 +84,21 @@ func (s *core) reach() int64 {
 	return s.clock.now.reach
 }
 
-// updateShelf makes a change of c on the shelf as well. It is called before markDirty, and so sees
-// whether this is the first change in the open layer.
-func (s *core) updateShelf(c *entry) {
+// updateKeyCache applies a change of c to the key cache. It is called before markDirty, so it can tell whether this is
+// the first change in the open buffer.
+func (s *core) updateKeyCache(c *entry) {
 	row := s.young.key(c)
 	rows := s.clock.rows
-	key := s.shelfKey(row)
+	key := s.keyCacheKey(row)
 	hash, time, rest := s.hash(key), rows.Time(row), rows.Rest(row)
 	var fresh bool
 	if c.OK {
-		r := heldRow{time: time, rest: rest, timestamp: c.Timestamp, vlen: s.valueBytes(c.value()), cell: c.index + 1}
-		fresh = s.shelf.put(hash, key, &r, c.value(), s.clock.floor, s.cacheBytes())
+		r := cachedRow{time: time, rest: rest, timestamp: c.Timestamp, vlen: s.valueBytes(c.value()), cell: c.index + 1}
+		fresh = s.keyCache.put(hash, key, &r, c.value(), s.clock.floor, s.cacheBytes())
 	} else {
-		fresh = s.shelf.remove(hash, key, time, rest)
+		fresh = s.keyCache.remove(hash, key, time, rest)
 	}
-	if fresh && time > s.shelf.discardedUpTo && c.state&cellDirty == 0 {
+	if fresh && time > s.keyCache.discardedUpTo && c.state&cellDirty == 0 {
 		c.state |= cellFresh
 	}
 }
@@ -114,11 +115,11 @@ func (s *core) valueBytes(v slab.Ref) uint32 {
 	}
 }
 
-// cellFromShelf returns the cell of keyBuf if the shelf knows its value, else nil.
-func (s *core) cellFromShelf(hash uint64) *entry {
+// cellFromKeyCache returns the cell of keyBuf if the key cache knows its value, else nil.
+func (s *core) cellFromKeyCache(hash uint64) *entry {
 	rows := s.clock.rows
-	key, time, rest := s.shelfKey(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
-	held, since := s.shelf.rowsFrom(s.hash(key), key, time)
+	key, time, rest := s.keyCacheKey(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
+	held, since := s.keyCache.rowsFrom(s.hash(key), key, time)
 	if time <= since {
 		return nil
 	}
@@ -133,19 +134,19 @@ func (s *core) cellFromShelf(hash uint64) *entry {
 	return e
 }
 
-// heldRows returns the rows of an encoded key from time lo to end, valid until the next call on the store. end is hi or later,
-// unless the rows up to hi fill more than a page (keycache_long.go). If the shelf lacks those up to a time, they are read from
-// layers and base, in the span that upTo returns.
-func (s *core) heldRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows rowList, end int64, err error) {
-	if s.shelf == nil {
+// cachedRows returns the rows of an encoded key from time lo to end, valid until the next call on the store. end is at
+// least hi, unless the rows fill more than a page (keycache_long.go). Rows that the key cache lacks are read from the
+// span that upTo returns.
+func (s *core) cachedRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows rowList, end int64, err error) {
+	if s.keyCache == nil {
 		return s.readRows(key, lo, hi, upTo)
 	}
 	hash := s.hash(key)
-	s.warmth.lookedUp(hash)
+	s.prefetching.lookedUp(hash)
 	lo = max(lo, never+1) // no row has that time, and fill needs the one before
-	newer, since := s.shelf.rowsFrom(hash, key, lo)
+	newer, since := s.keyCache.rowsFrom(hash, key, lo)
 	if lo > since {
-		if newer.Len() == 0 && lo <= s.shelf.times.Newest() {
+		if newer.Len() == 0 && lo <= s.keyCache.times.Newest() {
 			s.misses.Filtered++
 		}
 		return newer, math.MaxInt64, nil
@@ -153,9 +154,9 @@ func (s *core) heldRows(key []byte, lo, hi int64, upTo func(hi int64) (span, err
 	return s.missingRows(hash, key, lo, hi, since, newer, upTo)
 }
 
-// missingRows is heldRows where the shelf has only the newer rows, those after since.
+// missingRows is cachedRows for a key whose rows are cached only after since.
 func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
-	h := s.shelf
+	h := s.keyCache
 	h.askedLast = lo
 	if lo > h.completeAfter {
 		if rows, err := s.recall(hash, key, since, newer); rows.Len() > 0 || err != nil {
@@ -176,7 +177,7 @@ func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer r
 		rows.AppendAll(newer.Slice)
 		end = math.MaxInt64
 	}
-	if limit := s.cacheBytes(); end == math.MaxInt64 && fitsShelf(rows, limit) {
+	if limit := s.cacheBytes(); end == math.MaxInt64 && fitsKeyCache(rows, limit) {
 		h.fill(hash, key, lo, rows, limit)
 	} else {
 		h.long.add(hash, rows.bytes())
@@ -187,20 +188,19 @@ func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer r
 	return rows, end, nil
 }
 
-// readRows reads the rows of one key from lo to end from layers and base. The shelf has none of them. end is hi, unless a page
-// is full before.
+// readRows reads the uncached rows of one key, from time lo to end. end is hi, unless a page fills up first.
 func (s *core) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (list rowList, end int64, err error) {
 	sp, err := upTo(hi)
 	if err != nil {
 		return list, 0, s.failed(err)
 	}
-	sp.unchanged = s.shelf != nil && !s.shelf.hidden
+	sp.unchanged = s.keyCache != nil && !s.keyCache.hidden
 	sp.unwritten = lo > s.writtenUpTo
-	rows, page, sc := s.clock.rows, s.pageBytes(), s.openScanOf(s.layersWith(key), sp, Forward)
+	rows, page, sc := s.clock.rows, s.pageBytes(), s.openScanOf(s.buffersWith(key), sp, Forward)
 	list = s.newRows()
 	for size := int64(0); sc.next(); {
 		n := list.Len()
-		if sp.few && (n == mostHeld || size > mostHeldBytes) {
+		if sp.few && (n == maxCopiedRows || size > maxCopiedBytes) {
 			return rowList{}, 0, errors.Join(errMany, sc.close())
 		}
 		if len(sc.key) < rows.Least() {
@@ -212,7 +212,7 @@ func (s *core) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, err
 			return list, time - 1, sc.close()
 		}
 		r := list.insert(n)
-		*r = heldRow{time: time, rest: rows.Rest(sc.key), timestamp: sc.timestamp, vlen: s.valueBytes(sc.value)}
+		*r = cachedRow{time: time, rest: rows.Rest(sc.key), timestamp: sc.timestamp, vlen: s.valueBytes(sc.value)}
 		s.values.slab.Copy(r.value(), sc.value)
 		size += int64(r.vlen)
 	}

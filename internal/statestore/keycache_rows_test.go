@@ -10,7 +10,7 @@ import (
 )
 
 func TestTheBaseIsNotScannedForRowsLaterThanItsOwn(t *testing.T) {
-	open := func(b statestore.Base) *statestore.WindowStore[string, int64] {
+	open := func(b statestore.BackingStore) *statestore.WindowStore[string, int64] {
 		return statestore.OpenWindow("s", serde.String, serde.Int64, statestore.WindowOptions{Duplicates: true}, b, statestore.Options{ApplyBytes: 1 << 40})
 	}
 	put := func(s *statestore.WindowStore[string, int64], times ...int64) {
@@ -21,7 +21,7 @@ func TestTheBaseIsNotScannedForRowsLaterThanItsOwn(t *testing.T) {
 			}
 		}
 	}
-	b := &countedBase{Base: bases(t)}
+	b := &countedBase{BackingStore: bases(t)}
 	s := open(b)
 	look := func(from int64, want int, inBase bool) {
 		t.Helper()

@@ -7,26 +7,27 @@ import (
 	"errors"
 )
 
-// A scan searches the open layer, each sealed one and the base, and merges what it finds. For a few rows of one key, that
-// costs ten times as much as a copy from the shelf. A long scan stays with the layers, since it may end early.
+// A scan searches every write buffer and the backing store, and merges the results. For a few rows of one key, that
+// costs ten times as much as copying them from the key cache. A long scan does not use the cache, since it may end
+// early.
 
 const (
-	mostHeld      = 256     // rows that a scan copies from the shelf, or reads for it
-	mostHeldBytes = 1 << 20 // of the values that it reads
-	heldRest      = 64      // scans that read nothing for the shelf, after one has met more
+	maxCopiedRows  = 256     // maximum rows that a scan copies from the key cache, or reads into it
+	maxCopiedBytes = 1 << 20 // maximum bytes of the values that it reads
+	bypassScans    = 64      // scans that read nothing into the cache after one has exceeded these limits
 )
 
 var errMany = errors.New("too many rows to read at once")
 
-// fewRows is heldRows unless it would read many rows. It returns false if they need a scan of the layers, which then reports
-// any error. upTo returns the span of the times from lo to hi.
+// fewRows is cachedRows for a few rows. It returns false if there are many, or after an error: the caller then opens a
+// regular scan, which reports that error. upTo returns the span of the times from lo to hi.
 func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, error)) (rowList, bool) {
-	h := s.shelf
+	h := s.keyCache
 	if h == nil || s.fold != nil {
 		return rowList{}, false
 	}
 	resting := h.scanRest > 0
-	rows, end, err := s.heldRows(key, lo, hi, func(since int64) (span, error) {
+	rows, end, err := s.cachedRows(key, lo, hi, func(since int64) (span, error) {
 		if resting {
 			h.scanRest--
 			return span{}, errMany
@@ -36,15 +37,15 @@ func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, 
 		return sp, err
 	})
 	if errors.Is(err, errMany) && !resting {
-		h.scanRest = heldRest
+		h.scanRest = bypassScans
 	}
 	return rows, err == nil && end >= hi
 }
 
-// copyHeld opens a scan of an encoded key's rows from the shelf: those with a time in [from, to] and a rest up to mostRest. It
-// returns nil where fewRows returns false, and for many rows.
-func (s *core) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan {
-	if s.shelf == nil || s.ensureClock() != nil {
+// copyCached opens a scan over a copy of a key's cached rows that have a time in [from, to] and a rest up to maxRest.
+// It returns nil if fewRows fails, or if there are many rows.
+func (s *core) copyCached(key []byte, from, to, maxRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan {
+	if s.keyCache == nil || s.ensureClock() != nil {
 		return nil
 	}
 	lo, hi, ok := s.clock.live(from, to)
@@ -52,7 +53,7 @@ func (s *core) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo func
 		return nil
 	}
 	rows, ok := s.fewRows(key, lo, hi, upTo)
-	if !ok || rows.Len() > mostHeld && rows.at(mostHeld).time <= hi {
+	if !ok || rows.Len() > maxCopiedRows && rows.at(maxCopiedRows).time <= hi {
 		return nil
 	}
 	rows = rows.until(hi)
@@ -63,22 +64,22 @@ func (s *core) copyHeld(key []byte, from, to, mostRest int64, o Order, upTo func
 			i = rows.Len() - 1 - i
 		}
 		r := rows.at(i)
-		if r.rest > mostRest {
+		if r.rest > maxRest {
 			continue
 		}
 		if held.Append(rows.At(i)); !s.flat && r.cell > 0 && int(r.cell) <= s.young.n {
 			s.young.at(r.cell - 1).lend()
 		}
 	}
-	return &rowScan{name: s.name, key: bytes.Clone(key), held: held}
+	return &rowScan{name: s.name, key: bytes.Clone(key), cached: held}
 }
 
-// nextHeld moves to the next row of a scan from the shelf. It returns nil at the end, and for any other scan.
-func (sc *rowScan) nextHeld() *heldRow {
-	if sc.held.Len() == 0 {
+// nextCached moves to the next row of a scan from the key cache. It returns nil at the end, and for any other scan.
+func (sc *rowScan) nextCached() *cachedRow {
+	if sc.cached.Len() == 0 {
 		return nil
 	}
-	r := sc.held.at(0)
-	sc.held, sc.value, sc.timestamp = sc.held.from(1), r.value(), r.timestamp
+	r := sc.cached.at(0)
+	sc.cached, sc.value, sc.timestamp = sc.cached.from(1), r.value(), r.timestamp
 	return r
 }

@@ -2,20 +2,20 @@
 
 package statestore
 
-// A store that is opened with rows does not know their keys. For a whole window of a join, each new key would cost a
-// scan that finds nothing. Once these scans have cost about as much as one pass over the rows, the store makes that
-// pass, and notes each key as if the shelf had evicted it.
+// A store that is opened with existing rows does not know their keys. For a whole join window, each new key would cost
+// a scan that finds nothing. Once these futile scans have cost about as much as one pass over the rows, the store makes
+// that pass, the survey, and records each key as if the key cache had evicted it.
 
 const (
-	surveyRowsPerScan = 32   // rows of the pass that cost as much as one scan
-	surveyEvery       = 1024 // futile scans between two looks at the size of the base
-	// The worker does nothing else during the pass, so it gives up after so many rows or bytes.
+	surveyRowsPerScan = 32   // surveyed rows that cost as much as one scan
+	surveyEvery       = 1024 // futile scans between two checks of the size of the backing store
+	// The survey blocks the worker, so it gives up after this many rows or bytes.
 	surveyRows, surveyBytes = 2 << 20, 256 << 20
 )
 
-// countFutile counts a scan from time lo on that has found nothing, and makes the pass when it is time.
+// countFutile counts a scan from time lo on that has found nothing, and starts the survey when it is due.
 func (s *core) countFutile(lo int64) {
-	h := s.shelf
+	h := s.keyCache
 	if lo > h.unsurveyed {
 		return
 	}
@@ -32,10 +32,10 @@ func (s *core) countFutile(lo int64) {
 	}
 }
 
-// survey returns the times of all keys with rows after a time. It gives up at a limit or an error: a lookup that needs
-// the same part of the base returns that.
+// survey returns the newest time of every key that has rows after the given time. It gives up at a limit or at an
+// error. A later lookup of the same data reports that error.
 func (s *core) survey(after int64) (known evictions, ok bool) {
-	h, layout := s.shelf, s.clock.rows
+	h, layout := s.keyCache, s.clock.rows
 	sc := s.openScan(span{ranges: []keyRange{{lower: layout.Head(nil, after+1)}}}, Forward)
 	defer sc.close() //nolint:errcheck // it has only read
 	if sc.err != nil {
@@ -55,7 +55,7 @@ func (s *core) survey(after int64) (known evictions, ok bool) {
 			if !known.times.Reserve(1, after, h.timesLimit) {
 				break
 			}
-			known.times.Raise(s.hash(s.shelfKey(row)), time, h.note(time, layout.Rest(row)))
+			known.times.Raise(s.hash(s.keyCacheKey(row)), time, h.note(time, layout.Rest(row)))
 		}
 		size += len(row) + len(c.body())
 	}

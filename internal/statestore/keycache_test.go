@@ -17,18 +17,18 @@ import (
 
 // A countedBase counts reads, and keeps the writes of rows.
 type countedBase struct {
-	statestore.Base
+	statestore.BackingStore
 	reads, puts, deletes int
 }
 
 func (b *countedBase) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	b.reads++
-	return b.Base.AppendGet(dst, key)
+	return b.BackingStore.AppendGet(dst, key)
 }
 
 func (b *countedBase) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	b.reads++
-	return b.Base.Iterate(lower, upper, o)
+	return b.BackingStore.Iterate(lower, upper, o)
 }
 
 func (b *countedBase) Apply(w *statestore.Writes, h statestore.Header) error {
@@ -41,7 +41,7 @@ func (b *countedBase) Apply(w *statestore.Writes, h statestore.Header) error {
 			b.puts++
 		}
 	}
-	return b.Base.Apply(w, h)
+	return b.BackingStore.Apply(w, h)
 }
 
 const sessionGap = 1000
@@ -68,7 +68,7 @@ func bump(t testing.TB, s *statestore.SessionStore[string, int64], rows []states
 
 func openSessions(t testing.TB, o statestore.Options) (*statestore.SessionStore[string, int64], *countedBase) {
 	t.Helper()
-	b := &countedBase{Base: bases(t)}
+	b := &countedBase{BackingStore: bases(t)}
 	return statestore.OpenSession("s", serde.String, serde.Int64, statestore.SessionOptions{Gap: sessionGap, Retention: 60_000}, b, o), b
 }
 
@@ -164,7 +164,7 @@ func TestRemovalsAfterADiscardAreWritten(t *testing.T) {
 }
 
 func TestRowsThatAreGoneDoNotReachTheBase(t *testing.T) {
-	b := &countedBase{Base: bases(t)}
+	b := &countedBase{BackingStore: bases(t)}
 	o := statestore.WindowOptions{Size: 10, Retention: 10, Duplicates: true}
 	s := statestore.OpenWindow("s", serde.String, serde.Int64, o, b, statestore.Options{ApplyBytes: 1 << 40})
 	for at := range int64(20) {
@@ -181,10 +181,10 @@ func TestRowsThatAreGoneDoNotReachTheBase(t *testing.T) {
 	}
 }
 
-func TestShelfKeepsWithinItsMemory(t *testing.T) {
+func TestKeyCacheKeepsWithinItsMemory(t *testing.T) {
 	const limit = 256 << 10
 	o := statestore.WindowOptions{Size: 10, Retention: 1 << 40, Duplicates: true}
-	b := &countedBase{Base: bases(t)}
+	b := &countedBase{BackingStore: bases(t)}
 	s := statestore.OpenWindow("s", serde.String, serde.Bytes, o, b, statestore.Options{CacheBytes: limit})
 	for i := range int64(20_000) {
 		if _, err := s.Put(fmt.Sprint("k", i%5000), i, make([]byte, 100), i); err != nil {
@@ -214,7 +214,7 @@ func TestShelfKeepsWithinItsMemory(t *testing.T) {
 
 func TestOneKeyDoesNotDriveAllOthersOut(t *testing.T) {
 	o := statestore.WindowOptions{Size: 10, Retention: 1 << 40, Duplicates: true}
-	b := &countedBase{Base: bases(t)}
+	b := &countedBase{BackingStore: bases(t)}
 	s := statestore.OpenWindow("s", serde.String, serde.Int64, o, b, statestore.Options{CacheBytes: 64 << 10})
 	if _, err := s.Put("small", 0, 0, 0); err != nil {
 		t.Fatal(err)
@@ -239,7 +239,7 @@ func TestOneKeyDoesNotDriveAllOthersOut(t *testing.T) {
 	}
 }
 
-func TestShelfHotPathAllocatesNothingInTheLongRun(t *testing.T) {
+func TestKeyCacheHotPathAllocatesNothingInTheLongRun(t *testing.T) {
 	if invariant.Enabled {
 		t.Skip("invariants encode every value")
 	}
@@ -375,7 +375,7 @@ func TestExpiredRowsOfAKeyInUseMakeRoom(t *testing.T) {
 	const live, size = 100, 1000
 	for _, limit := range []int64{0, 4 * live * size * 13 / 10} { // the second has little room for expired rows
 		o := statestore.WindowOptions{Size: 10, Retention: live, Duplicates: true}
-		b := &countedBase{Base: bases(t)}
+		b := &countedBase{BackingStore: bases(t)}
 		s := statestore.OpenWindow("s", serde.String, serde.Bytes, o, b, statestore.Options{CacheBytes: limit})
 		s.Observe(0)
 		began := b.reads

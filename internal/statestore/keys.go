@@ -18,17 +18,17 @@ func (s *core) EncodeKey(p any) ([]byte, error) {
 	case s.keys.serde.IsNull(p):
 		return nil, encodingFailed(s.name, "key", serde.ErrNull)
 	}
-	b, err := s.keys.serde.Append(s.keyRoom[:0], p)
+	b, err := s.keys.serde.Append(s.keyScratch[:0], p)
 	if err != nil {
 		return nil, encodingFailed(s.name, "encode key", err)
 	}
-	if cap(b) > cap(s.keyRoom) {
-		s.keyRoom = b
+	if cap(b) > cap(s.keyScratch) {
+		s.keyScratch = b
 	}
 	return b, nil
 }
 
-// DecodeKey reads a key into *p. Any goroutine may call it.
+// DecodeKey reads a key into *p. It is safe for concurrent use.
 func (s *core) DecodeKey(p any, key []byte) error {
 	if err := s.keys.decode(p, key); err != nil {
 		return fmt.Errorf("decode key %x: %w", key, err)
@@ -39,7 +39,7 @@ func (s *core) DecodeKey(p any, key []byte) error {
 // typedKeys encodes and decodes the keys of a typed store, for its worker.
 type typedKeys[K any] struct {
 	c   *core
-	key K // on its way to or from the serde
+	key K // scratch: passed to the serde by pointer
 }
 
 // encode is [core.EncodeKey].
@@ -78,12 +78,12 @@ func oneKeyOnly(key []byte) bounds {
 func (t *typedKeys[K]) only(key K) bounds {
 	k, err := t.encode(key)
 	if err != nil {
-		return t.bounds(opt.V[K]{Value: key, OK: true}, opt.V[K]{}) // with the error of a scan
+		return t.bounds(opt.V[K]{Value: key, OK: true}, opt.V[K]{}) // to get the error in the form that a scan reports
 	}
 	return oneKeyOnly(k)
 }
 
-// bounds encodes the ends of a scan. Any goroutine may call it.
+// bounds encodes the ends of a scan. It is safe for concurrent use.
 func (t *typedKeys[K]) bounds(from, to opt.V[K]) (b bounds) {
 	if from.OK {
 		b.first, b.err = t.c.encodeBound(new(from.Value))
@@ -94,7 +94,7 @@ func (t *typedKeys[K]) bounds(from, to opt.V[K]) (b bounds) {
 	return b
 }
 
-// encodeBound returns a copy of the bytes of the key that p points to. Any goroutine may call it.
+// encodeBound returns a copy of the bytes of the key that p points to. It is safe for concurrent use.
 func (s *core) encodeBound(p any) ([]byte, error) {
 	key, err := s.keys.serde.Encode(p)
 	switch {

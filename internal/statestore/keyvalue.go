@@ -10,9 +10,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A KeyValueStore holds the latest value of each key, with its timestamp. Keys are equal if their
-// encodings are. Values given to it are frozen: neither the caller
-// nor readers may change what they refer to.
+// A KeyValueStore holds the latest value of each key, with its timestamp. Keys are equal if their encodings are.
+// Neither the caller nor a reader may modify a value after it is stored.
 //
 // It belongs to one worker, except for the view that Committed returns.
 type KeyValueStore[K, V any] struct {
@@ -20,8 +19,8 @@ type KeyValueStore[K, V any] struct {
 	keys typedKeys[K]
 }
 
-// OpenKeyValue makes the store called name on base, as [NewKeyValueCore] does.
-func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *KeyValueStore[K, V] {
+// OpenKeyValue opens the store with the given name on base, as [NewKeyValueCore] does.
+func OpenKeyValue[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base BackingStore, opt Options) *KeyValueStore[K, V] {
 	return Typed[*KeyValueStore[K, V]](NewKeyValueCore(name, CodecOf(keys), CodecOf(values), base, opt))
 }
 
@@ -38,9 +37,8 @@ func (*KeyValueStore[K, V]) on(c Core) Store {
 // Name implements [Store].
 func (s *KeyValueStore[K, V]) Name() string { return s.c.name }
 
-// Cell returns the cell of key. If key is not in the cache, its value is read from the layers and the
-// base. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the
-// store.
+// Cell returns the cell of key. If key is not in the cache, its value is read from the write buffers and the backing
+// store. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the store.
 func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
 	e, err := s.c.cellOf(s.keys.encode(key))
 	return cellAt[V](e), err
@@ -52,14 +50,14 @@ func (s *KeyValueStore[K, V]) Set(c *Cell[V], v V, timestamp int64) {
 	s.c.set((*entry)(&c.cellHead), timestamp)
 }
 
-// Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp,
-// even if there was no value; but nothing if the first value was set after the last Seal.
+// Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp, even if the key
+// had no value, unless the key was first set after the last Seal.
 func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) {
 	s.c.unset((*entry)(&c.cellHead), timestamp)
 }
 
-// OldOf returns the value that the key of c had at the last Seal, when the open layer began. For an
-// unchanged key that is the value of c. c stays valid.
+// OldOf returns the value that the key of c had at the last Seal, when the open buffer began. For an unchanged key that
+// is the value of c. c stays valid.
 func (s *KeyValueStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
 	return *slab.As[V](old), timestamp, ok, err
@@ -86,27 +84,28 @@ func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
 	return s.c.removeKey(s.c.seek(s.keys.encode(key)), timestamp, false)
 }
 
-// EachDirty calls fn for each key that the open layer has changed, in order of the first change, until
-// fn fails. c is valid during the call. fn calls no method of the store except OldOf.
+// EachDirty calls fn for each key that the open buffer has changed, in order of the first change, until fn fails. c is
+// valid during the call. fn calls no method of the store except OldOf.
 func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error {
 	return s.c.EachDirty(&s.keys.key, func(e *entry) error { return fn(s.keys.key, cellAt[V](e)) })
 }
 
-// ExpectChurn is a hint that keys come and go. A key that is removed then soon leaves the cache, unless it has come back before.
-// EachDirty may skip keys that were both added and removed since the last commit. Call it before the first change.
+// ExpectChurn is a hint that keys are short-lived. A removed key then leaves the cache soon, unless it has been set
+// again after an earlier removal. EachDirty may skip keys that were both added and removed since the last commit. Call
+// it before the first change.
 func (s *KeyValueStore[K, V]) ExpectChurn() { s.c.ExpectChurn() }
 
 // ExpectScans is a hint that the user may scan the store. If scans skip many deleted keys, the store then keeps its rows in a
 // sorted tree: see [KeyValueStore.Range].
 func (s *KeyValueStore[K, V]) ExpectScans() { s.c.waste.counts = true }
 
-// CellAt is Cell for a key that the caller has encoded, with fewer calls than a serde that wraps another one takes.
+// CellAt is Cell for a key that the caller has encoded. That is faster than a serde that wraps another one.
 func (s *KeyValueStore[K, V]) CellAt(encoded []byte) (*Cell[V], error) {
 	e, err := s.c.cell(encoded)
 	return cellAt[V](e), err
 }
 
-// NewCell is Cell for a key that has no value, as the caller knows: nothing is read.
+// NewCell is Cell for a key that the caller knows to have no value. It reads nothing.
 func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
 	if err := s.c.seek(s.keys.encode(key)); err != nil {
 		return nil, err
@@ -115,8 +114,8 @@ func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
 	return cellAt[V](e), err
 }
 
-// A Bookmark leads back to the cell of a key without a lookup. It may be kept for any time. The zero
-// Bookmark leads nowhere.
+// A Bookmark finds the cell of a key again without a lookup. It may be kept for any time. The zero Bookmark finds
+// nothing.
 type Bookmark struct {
 	rotations uint64
 	end       uint32 // index of the entry + 1
@@ -131,13 +130,13 @@ func (s *KeyValueStore[K, V]) Bookmark(c *Cell[V]) Bookmark {
 // returns nil if the key may have left the cache since.
 func (s *KeyValueStore[K, V]) Bookmarked(b Bookmark) *Cell[V] { return cellAt[V](s.c.bookmarked(b)) }
 
-// Update is Set for a cell that has a value, after the caller has assigned to c.Value or to some of its fields. That
-// saves copies of a large struct. The new value is not null, and no call on the store comes in between.
+// Update is Set for a cell that already has a value, after the caller has assigned to c.Value or its fields. That
+// avoids copying a large struct. The new value must not be null, and no other call on the store may come in between.
 func (s *KeyValueStore[K, V]) Update(c *Cell[V], timestamp int64) {
 	s.c.update((*entry)(&c.cellHead), timestamp)
 }
 
-// Drop is Unset for a key that will hardly be looked up again: the cache does not keep that it has no value.
+// Drop is Unset for a key that is unlikely to be looked up again: the cache does not remember its absence.
 func (s *KeyValueStore[K, V]) Drop(c *Cell[V], timestamp int64) {
 	s.c.remove((*entry)(&c.cellHead), timestamp, true)
 }
@@ -151,17 +150,17 @@ func (s *KeyValueStore[K, V]) SealedBytes(c *Cell[V]) int {
 	return int(c.vlen)
 }
 
-// DropKey is Delete for a key that will hardly be looked up again: see [KeyValueStore.Drop].
+// DropKey is Delete for a key that is unlikely to be looked up again: see [KeyValueStore.Drop].
 func (s *KeyValueStore[K, V]) DropKey(key K, timestamp int64) error {
 	return s.c.removeKey(s.c.seek(s.keys.encode(key)), timestamp, true)
 }
 
-// DeleteIfAny is Delete, but does nothing if the store knows without a read of the base that key has no value.
+// DeleteIfAny is Delete, but does nothing if the store knows without a read of the backing store that key has no value.
 func (s *KeyValueStore[K, V]) DeleteIfAny(key K, timestamp int64) error {
 	return s.c.removeIfAny(s.c.seek(s.keys.encode(key)), timestamp)
 }
 
-// Prefetch reads the keys that are not in the cache, in one call of the base.
+// Prefetch reads the keys that are not in the cache, in one call of the backing store.
 func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
 	var w wanted
 	for _, key := range keys {
@@ -176,24 +175,15 @@ func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
 // All scans the whole store; see Range.
 func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] { return s.scan(s.c.scan(0, bounds{}, o)) }
 
-// Range scans the keys between from and to, both included. An absent bound leaves that end open.
-// Numbers, times and strings are in their natural order, other keys in the order of their encodings. Where
-// that is not the order of the keys, as in JSON and for most structs, bounds end the scan with [ErrUnordered]. Windowed keys compare
-// by key, then window. Where one such key continues another with zero bytes and their rows are stored over 16,384 rows out of
-// order, the scan ends with ErrUnordered before it skips a row; Prefix reads them in the stored order.
-//
-// The scan sees the store as it is
-// at this call, not what is changed later, through the same store either. It must be closed unless it
-// is read to its end: the base on disk cannot close before.
-//
-// A scan passes the keys that were removed between its bounds. Where that has cost much and the rows fit an eighth of the
-// cache, a store with ExpectScans keeps them in order in memory, and scans read only those.
+// Range scans a snapshot of the keys between from and to, inclusive. An absent bound leaves that end open. The scan
+// must be closed unless it is read to its end, or the DB cannot close. The comment of state.KeyValueStore.Range
+// describes the order of keys and the cost.
 func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return s.scan(s.c.scan(0, s.keys.bounds(from, to), o))
 }
 
 // First is Range for at most n entries. Range begins by copying all keys between its bounds that have changed since the
-// last commit, so a step that often reads the head of a long queue uses First.
+// last commit, so an operator that often reads the head of a long queue uses First.
 func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, V] {
 	if n < 1 {
 		return s.scan(&rowScan{})
@@ -210,14 +200,13 @@ func (s *KeyValueStore[K, V]) scan(rows *rowScan) *Scan[K, V] {
 	return &Scan[K, V]{keyScan[K, V]{rows: rows, store: &s.c.core}}
 }
 
-// Committed returns the committed view. Any goroutine may call it.
+// Committed returns the committed view. It is safe for concurrent use.
 func (s *KeyValueStore[K, V]) Committed() View[K, V] { return View[K, V]{s} }
 
-// A View reads what is committed in a key-value store: the base and the committed layers. It takes no
-// lock of the store, and any number of goroutines may use it beside the worker. After the base is
-// closed its methods return [ErrClosed].
+// A View reads the committed data of a key-value store. It takes no lock, and is safe for concurrent use alongside the
+// worker. After the DB is closed, its methods return [ErrClosed].
 type View[K, V any] struct {
-	s *KeyValueStore[K, V] // only fields that never change, and stack.view
+	s *KeyValueStore[K, V] // only its immutable fields and stack.view are read
 }
 
 // Get returns the value of key as of the last Commit. ok is false if there is none.
@@ -230,10 +219,10 @@ func (v View[K, V]) Get(key K) (value V, timestamp int64, ok bool, err error) {
 	return value, timestamp, err == nil, v.s.c.failed(err)
 }
 
-// All scans everything that is committed; see Range.
+// All scans all committed rows; see Range.
 func (v View[K, V]) All(o Order) *Scan[K, V] { return v.s.scan(v.s.c.scanCommitted(bounds{}, o)) }
 
-// Range is [KeyValueStore.Range] over what is committed: all of one commit, and nothing of the next.
+// Range is [KeyValueStore.Range] over a snapshot of exactly one commit.
 func (v View[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return v.s.scan(v.s.c.scanCommitted(v.s.keys.bounds(from, to), o))
 }

@@ -20,9 +20,9 @@ type KeyValueCore struct{ core }
 
 var _ Readable = (*KeyValueCore)(nil)
 
-// NewKeyValueCore makes the store called name on base. It reads nothing yet. The caller checks the header
-// of the base to see whether its data are those of the store.
-func NewKeyValueCore(name string, keys, values Codec, base Base, opt Options) *KeyValueCore {
+// NewKeyValueCore opens the store with the given name on base. It reads nothing yet. The caller must check the header
+// of base, to verify that its data belong to this store.
+func NewKeyValueCore(name string, keys, values Codec, base BackingStore, opt Options) *KeyValueCore {
 	s := &KeyValueCore{}
 	s.init(name, keys, values, base, opt)
 	s.allowPacking()
@@ -48,8 +48,8 @@ func (s *KeyValueCore) Serdes() string { return s.keys.name + "," + s.values.nam
 // KeyOrder returns the order of the keys.
 func (s *KeyValueCore) KeyOrder() keyorder.Encoding { return s.keyOrder() }
 
-// Reserve asks for so many bytes in all for an index that the caller keeps beside the store. They count as part of
-// the store's cache. If they are more than the store's share, it reserves nothing and returns false.
+// Reserve reserves a total of bytes for an index that the caller keeps next to the store. They count as part of the
+// store's cache. If they exceed the store's share, it reserves nothing and returns false.
 func (s *KeyValueCore) Reserve(bytes int64) bool {
 	ok := bytes <= s.share.Beside(s.opt.CacheBytes)
 	if v := &s.packedView; ok && v.rows != nil && bytes > s.share.Room(s.opt.CacheBytes, 0)-v.bytes() {
@@ -92,7 +92,7 @@ func (s *KeyValueCore) get(key []byte, err error) (v slab.Ref, timestamp int64, 
 	return e.lend(), e.Timestamp, e.OK, nil
 }
 
-// blind returns the entry of a key without reading layers or base.
+// blind returns the entry of a key without reading write buffers or backing store.
 func (s *KeyValueCore) blind(key []byte, err error) (*entry, error) {
 	if err := s.seek(key, err); err != nil {
 		return nil, err
@@ -100,14 +100,14 @@ func (s *KeyValueCore) blind(key []byte, err error) (*entry, error) {
 	return s.cellToSet()
 }
 
-// remove removes the key of an entry. With drop it does not stay in the cache.
+// remove removes the key of an entry. With drop, the entry also leaves the cache.
 func (s *KeyValueCore) remove(e *entry, timestamp int64, drop bool) {
 	if s.unset(e, timestamp); drop {
 		s.drop(e)
 	}
 }
 
-// removeKey is remove for the key that seek has got.
+// removeKey is remove for the key in keyBuf. err is the result of seek.
 func (s *KeyValueCore) removeKey(err error, timestamp int64, drop bool) error {
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func (s *KeyValueCore) removeKey(err error, timestamp int64, drop bool) error {
 	return err
 }
 
-// removeIfAny is removeKey, unless the store knows without a read of the base that the key has no value.
+// removeIfAny is removeKey, unless the store knows without a read of the backing store that the key has no value.
 func (s *KeyValueCore) removeIfAny(err error, timestamp int64) error {
 	hash := s.hash(s.keyBuf)
 	if err != nil || s.onlyBaseKnows(hash) {
@@ -143,7 +143,7 @@ func (s *KeyValueCore) bookmarked(b Bookmark) *entry {
 	return nil
 }
 
-// scan opens a scan of so many rows between bounds; 0: of all.
+// scan opens a scan of at most most rows between bounds. 0 means no limit.
 func (s *KeyValueCore) scan(most int, b bounds, o Order) *rowScan {
 	sp, err := s.span(b, o)
 	if err != nil {

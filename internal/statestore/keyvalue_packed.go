@@ -9,35 +9,36 @@ import (
 	"github.com/millrace/millrace/internal/statestore/pack"
 )
 
-// A packedView has [packed] rows for the readers of a committed view. They take no lock, so the rows never change once the scan
-// has ended. A commit marks its keys instead, and readers look for those in layers and base.
+// A packedView holds [packed] rows for the readers of the committed view. Readers take no lock, so the rows are
+// immutable once they are published. A commit marks its keys as changed instead, and readers look those keys up in the
+// write buffers and the backing store.
 type packedView struct {
 	rows     *markedRows                // nil: there are none
 	ready    atomic.Pointer[markedRows] // the same, once the scan has ended
-	rowBytes int64                      // usual key and value of a row in the last scan
-	unpaid   atomic.Int64               // calls of [RawView.Get] until these have cost as much as that scan
+	rowBytes int64                      // average size of key and value in the last scan
+	unpaid   atomic.Int64               // remaining calls of [RawView.Get] until they have cost as much as that scan
 	filling  bool                       // from PackEarly to the next PackView
 }
 
 // markedRows are packed rows with the keys that have changed since their scan began.
 type markedRows struct {
 	packed
-	early    bool            // the rows were packed as the base got them, before any lookup needed them
-	expected int64           // rows, by the base's estimate
-	marks    []atomic.Uint32 // a bit for each class of hashes
+	early    bool            // the rows were packed as they were written, before any lookup needed them
+	expected int64           // rows, by the backing store's estimate
+	marks    []atomic.Uint32 // one bit for each bucket of hashes
 	marked   int64           // bits that are set
 }
 
 const (
-	viewSteps      = 64 // of the scan, in one call
+	viewSteps      = 64 // scan steps per call of PackView
 	viewMarkBits   = 8  // per row
-	viewStaleShare = 16 // rows are packed anew once one of so many has changed
-	viewRowsPerGet = 8  // that a scan takes in the time of one lookup
+	viewStaleShare = 16 // the rows are packed again once one in this many has changed
+	viewRowsPerGet = 8  // rows that a scan reads in the time of one lookup
 )
 
-// PackEarly has a store that is still empty pack the rows that it writes to its base, and reports whether it does so.
-// The next call of [KeyValueCore.PackView] only gives them to the readers. They give way to [KeyValueCore.Reserve], and are
-// dropped if one does not fit.
+// PackEarly makes an empty store pack the rows that it writes to its backing store, and reports whether it will. The
+// next call of [KeyValueCore.PackView] then only publishes them. They are dropped if [KeyValueCore.Reserve] needs their
+// memory, or if a row does not fit.
 func (s *KeyValueCore) PackEarly() bool {
 	if s.packing.entryBytes == 0 || !s.emptyBase() {
 		return false
@@ -46,10 +47,10 @@ func (s *KeyValueCore) PackEarly() bool {
 	return true
 }
 
-// PackView is for a caller whose readers often use [RawView.Get]. If the committed rows fit into most bytes and into the store's
-// share of the memory, it packs them for [RawView.Packed], some 250,000 in one call. It returns true while more calls are
-// needed. A later call packs the rows anew if many have changed, and Get has often been called since. After a failure of the
-// base there are no packed rows, and the next read or write there returns the error.
+// PackView is for a store whose readers often call [RawView.Get]. If the committed rows fit in most bytes and in the
+// store's share of memory, it packs them for [RawView.Packed], about 250,000 per call. It returns true while more calls
+// are needed. A later call packs the rows again if many have changed and Get has been called often since. If the
+// backing store fails, there are no packed rows, and its next read or write returns the error.
 func (s *KeyValueCore) PackView(most int64) (more bool) {
 	defer s.memory()
 	if s.packedView.filling {
@@ -60,8 +61,8 @@ func (s *KeyValueCore) PackView(most int64) (more bool) {
 	return s.beginView(most) && s.scanView(most)
 }
 
-// Packed is [RawView.Get] for the rows of [KeyValueCore.PackView]. known is false if they do not tell. The caller does not
-// change value.
+// Packed is [RawView.Get] for the rows of [KeyValueCore.PackView]. known is false if the caller must use Get. The
+// caller must not modify value.
 func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bool) {
 	rows := v.stack.packedView.ready.Load()
 	if rows == nil {
@@ -73,15 +74,15 @@ func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bo
 	}
 	body, ok, known := rows.find(hash, key)
 	if len(body) < stampLen {
-		return nil, 0, false, known && !ok // Get names the damage
+		return nil, 0, false, known && !ok // Get reports the corruption
 	}
 	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, true
 }
 
-// follows reports whether the rows get the writes to the base. Readers do not see them yet.
+// follows reports whether the rows are being filled from writes to the backing store. Readers do not see them yet.
 func (v *packedView) follows() bool { return v.filling && v.rows != nil }
 
-// endEarly gives rows that follow the base to the readers.
+// endEarly publishes the rows that PackEarly has collected.
 func (s *stack) endEarly() {
 	v := &s.packedView
 	if v.follows() && s.apply() != nil {
@@ -94,7 +95,7 @@ func (s *stack) endEarly() {
 	v.filling = false
 }
 
-// beginView begins a scan if that is worth it, and reports whether one goes on.
+// beginView starts a scan if that is worthwhile, and reports whether a scan is in progress.
 func (s *stack) beginView(most int64) bool {
 	v := &s.packedView
 	if v.rows != nil && (v.rows.scanning || v.rows.marked*viewStaleShare < v.rows.expected) {
@@ -117,7 +118,7 @@ func (r *markedRows) expect(rows int64) {
 	r.expected, r.marks = rows, make([]atomic.Uint32, rows*viewMarkBits/32+1)
 }
 
-// fit reports whether so many rows would take at most so many bytes.
+// fit reports whether the given number of rows would take at most most bytes.
 func (v *packedView) fit(rows, most int64) bool { return rows*(v.rowBytes+pack.RowBytes) <= most }
 
 // scanView takes the next steps of the scan, and reports whether it goes on.
@@ -137,8 +138,8 @@ func (s *stack) scanView(most int64) bool {
 	return v.rows.scanning
 }
 
-// markView marks the keys of a layer, before readers see it.
-func (s *stack) markView(l *Layer) {
+// markView marks the keys of a write buffer, before readers see it.
+func (s *stack) markView(l *WriteBuffer) {
 	rows := s.packedView.rows
 	for i := 0; rows != nil && !s.packedView.filling && i < l.Len(); i++ {
 		if word, bit := rows.markOf(s.hash(l.key(i))); word.Or(bit)&bit == 0 {
@@ -158,7 +159,8 @@ func (v *packedView) bytes() int64 {
 	return v.rows.rows.Bytes() + 4*int64(len(v.rows.marks))
 }
 
-// dropView drops the packed rows of the view. Early ones leave the store no claim on memory.
+// dropView drops the packed rows of the view. Rows from PackEarly do not count toward the store's future share of
+// memory.
 func (s *stack) dropView() {
 	v := &s.packedView
 	if v.rows != nil && v.rows.early {

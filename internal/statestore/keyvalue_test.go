@@ -21,7 +21,7 @@ import (
 )
 
 // open makes a store in memory.
-func open[K, V any](t testing.TB, h state.KV[K, V], o statestore.Options) (*statestore.KeyValueStore[K, V], statestore.Base) {
+func open[K, V any](t testing.TB, h state.KV[K, V], o statestore.Options) (*statestore.KeyValueStore[K, V], statestore.BackingStore) {
 	t.Helper()
 	db, err := statestore.Memory().Open("task")
 	if err != nil {
@@ -153,7 +153,7 @@ func TestDamagedValueIsAnError(t *testing.T) {
 	}
 }
 
-func TestEncodeErrorKeepsTheOpenLayer(t *testing.T) {
+func TestEncodeErrorKeepsTheOpenBuffer(t *testing.T) {
 	bad := errors.New("no encoding for 13")
 	values := serde.Int64
 	values.Append = func(dst []byte, v int64) ([]byte, error) {
@@ -201,7 +201,7 @@ func TestUseBeforeRestoredIsRefused(t *testing.T) {
 	}
 }
 
-func TestDiscardWithTwoSealedLayers(t *testing.T) {
+func TestDiscardWithTwoSealedBuffers(t *testing.T) {
 	s, _ := open(t, state.KeyValue[string, int64]("s"), statestore.Options{})
 	put := func(v int64) {
 		t.Helper()
@@ -322,20 +322,20 @@ func TestCommittedViewBesideTheWorker(t *testing.T) {
 
 // hookBase calls a function before each Iterate.
 type hookBase struct {
-	statestore.Base
+	statestore.BackingStore
 	hook func()
 }
 
 func (b *hookBase) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	b.hook()
-	return b.Base.Iterate(lower, upper, o)
+	return b.BackingStore.Iterate(lower, upper, o)
 }
 
 // TestCommittedScanAsTheBaseMovesOn: the scan has looked at the committed layers;
 // before it looks at the base, the worker commits and the base takes all.
 func TestCommittedScanAsTheBaseMovesOn(t *testing.T) {
 	_, base := open(t, state.KeyValue[string, int64]("s"), statestore.Options{})
-	hooked := &hookBase{Base: base, hook: func() {}}
+	hooked := &hookBase{BackingStore: base, hook: func() {}}
 	s := statestore.OpenKeyValue("s", serde.String, serde.Int64, hooked, statestore.Options{})
 	put := func(v int64, keys ...string) {
 		t.Helper()
@@ -424,8 +424,8 @@ func TestChangedBehindItsBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	v[0] = 'V'
-	if _, err := s.Seal(); !errors.Is(err, statestore.ErrNotFrozen) {
-		t.Errorf("Seal: %v, want ErrNotFrozen", err)
+	if _, err := s.Seal(); !errors.Is(err, statestore.ErrModified) {
+		t.Errorf("Seal: %v, want ErrModified", err)
 	}
 	if err := s.Put("k", v, 0); err != nil { // given anew it is fine
 		t.Fatal(err)
@@ -517,7 +517,7 @@ func benchKeys(n int) []string {
 	return keys
 }
 
-func TestSealThatFailsLeavesTheOpenLayerAsItWas(t *testing.T) {
+func TestSealThatFailsLeavesTheOpenBufferAsItWas(t *testing.T) {
 	values, refuse := serde.Int, false
 	values.Append = func(dst []byte, v int) ([]byte, error) {
 		if refuse && v == 2 {
@@ -538,7 +538,7 @@ func TestSealThatFailsLeavesTheOpenLayerAsItWas(t *testing.T) {
 }
 
 func TestDeleteIfAnyReadsNoBaseAndSparesNeedlessTombstones(t *testing.T) {
-	base := &countedBase{Base: bases(t)}
+	base := &countedBase{BackingStore: bases(t)}
 	s := statestore.OpenKeyValue("s", serde.String, serde.Int64, base, statestore.Options{})
 	must := func(err error) {
 		t.Helper()

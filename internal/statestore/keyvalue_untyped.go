@@ -4,9 +4,9 @@ package statestore
 
 import "github.com/millrace/millrace/internal/statestore/slab"
 
-// The operators of the DSL that all tables have are without type parameters. They use the methods here, which are those of
-// [KeyValueStore] with keys and values as pointers in an any. A nil value is none. A value that is returned is valid until the
-// next call on the store, and must not be changed.
+// The DSL's common table operators have no type parameters. They use the methods in this file, which mirror those of
+// [KeyValueStore] with keys and values as pointers in an any. A nil value means no value. A returned value is valid
+// until the next call on the store, and must not be modified.
 
 // An Entry is a [Cell] without its value.
 type Entry = entry
@@ -36,7 +36,7 @@ func (s *KeyValueCore) Get(key any) (value any, timestamp int64, err error) {
 	return s.pointer(v, ok), timestamp, err
 }
 
-// Set is [KeyValueStore.Set], or Unset for none.
+// Set is [KeyValueStore.Set], or Unset if value is nil.
 func (s *KeyValueCore) Set(e *Entry, value any, timestamp int64) {
 	if value == nil {
 		s.unset(e, timestamp)
@@ -46,7 +46,7 @@ func (s *KeyValueCore) Set(e *Entry, value any, timestamp int64) {
 	s.set(e, timestamp)
 }
 
-// Put is [KeyValueStore.Put], or Delete for none.
+// Put is [KeyValueStore.Put], or Delete if value is nil.
 func (s *KeyValueCore) Put(key, value any, timestamp int64) error {
 	e, err := s.blind(s.EncodeKey(key))
 	if err == nil {

@@ -16,13 +16,11 @@ import (
 // KindList is the [Core.Kind] of a [ListStore].
 const KindList = "list"
 
-// A ListStore holds a list of values of each key, each with a timestamp. Values are added at the end
-// and dropped at the front. Values given to it are frozen: neither the caller nor readers may change
-// what they refer to. It belongs to one worker.
+// A ListStore holds a list of values for each key, each value with a timestamp. Values are added at the end and dropped
+// from the front. Neither the caller nor a reader may modify a value after it is stored. It belongs to one worker.
 //
-// The values of a list are numbered rows, starting at 1. A further row after them holds the numbers at
-// which the list begins and ends. Adding, dropping and Len read only this row. An empty list has no
-// rows.
+// The values of a list are numbered rows, starting at 1. One more row after them holds the numbers at which the list
+// begins and ends. Append, DropFront and Len read only that row. An empty list has no rows.
 type ListStore[K, V any] struct {
 	c    *listCore
 	keys typedKeys[K]
@@ -48,9 +46,8 @@ type listRow[V any] struct {
 // before them.
 const listLast = math.MaxUint64
 
-// OpenList makes the store called name on base. It reads nothing yet. The caller checks the header of
-// the base to see whether its data are those of the store.
-func OpenList[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base Base, opt Options) *ListStore[K, V] {
+// OpenList opens the store with the given name on base, like [NewKeyValueCore].
+func OpenList[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base BackingStore, opt Options) *ListStore[K, V] {
 	c, rows := &listCore{}, CodecOf(listSerde(values))
 	if slab.IsText(reflect.TypeFor[V]()) {
 		rows.length = textLength // a row begins with its value
@@ -156,8 +153,8 @@ func (s *ListStore[K, V]) At(key K, i int) (v V, timestamp int64, ok bool, err e
 	return c.Value.value, c.Timestamp, true, nil
 }
 
-// Each calls fn for the values in the list of key, in order, until fn fails. Values that are not in the
-// cache are read from the base in one call. fn calls no method of the store.
+// Each calls fn for the values in the list of key, in order, until fn fails. Values that are not in the cache are read
+// from the backing store in one call. fn calls no method of the store.
 func (s *ListStore[K, V]) Each(key K, fn func(v V, timestamp int64) error) error {
 	ends, err := s.ends(key)
 	if err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/memdb"
 )
 
-// Memory makes a backend whose bases are sorted tables in memory, copied on write: a read
-// or an iterator works on the table of its moment and never waits. A DB's stores
-// are gone when it is closed, and restored from the changelog when it is opened again.
+// Memory returns a backend whose backing stores are sorted copy-on-write tables in memory. Reads and iterators use a
+// snapshot, and never block. The stores of a DB are lost when it is closed, and are restored from the changelog when it
+// is opened again.
 func Memory() Backend { return &memory{open: map[string]*memoryDB{}} }
 
 type memory struct {
@@ -61,7 +61,7 @@ type memoryDB struct {
 	bases map[string]*memoryBase
 }
 
-func (db *memoryDB) Base(name string) (Base, error) {
+func (db *memoryDB) Base(name string) (BackingStore, error) {
 	if !db.gate.Enter() {
 		return nil, fmt.Errorf("store %s: %w", name, ErrClosed)
 	}
@@ -88,7 +88,7 @@ func (db *memoryDB) Close() error {
 	return nil
 }
 
-// memoryState is what a base holds at a moment. It does not change.
+// memoryState is an immutable snapshot of a memoryBase.
 type memoryState struct {
 	table  *memdb.Table
 	header *Header
@@ -105,7 +105,7 @@ type memoryBase struct {
 	size atomic.Int64 // bytes applied since Flush
 }
 
-// enter gives the present state; the caller leaves the gate.
+// enter enters the gate and returns the current state. The caller must leave the gate.
 func (b *memoryBase) enter() (*memoryState, error) {
 	if !b.gate.Enter() {
 		return nil, ErrClosed

@@ -17,7 +17,7 @@ import (
 // memoryModel is a base in memory beside a map that holds the same.
 type memoryModel struct {
 	t    testing.TB
-	base statestore.Base
+	base statestore.BackingStore
 	want map[string]string
 }
 

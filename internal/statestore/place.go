@@ -4,8 +4,8 @@ package statestore
 
 import "fmt"
 
-// The methods here read and write what a [RawView] gives and takes. They use nothing but the encodings of the
-// store: any goroutine may call them, also of a store that is never filled.
+// The methods in this file encode and decode the bytes of a [RawView]. They use only the store's serdes, so they are
+// safe for concurrent use, and work on a store that is never filled.
 
 // EncodeKey returns the bytes of a key.
 func (s *KeyValueStore[K, V]) EncodeKey(key K) ([]byte, error) {
@@ -76,7 +76,7 @@ func (s *SessionStore[K, V]) DecodeRow(place, value []byte) (key K, start, end i
 	return key, start, end, v, err
 }
 
-// decodeRow reads a row; of one that was deleted, whose value is nil, only the key.
+// decodeRow decodes a row. For a tombstone, whose value is nil, it decodes only the key.
 func (s *core) decodeRow(key, v any, k, value []byte) error {
 	if err := s.DecodeKey(key, k); err != nil || value == nil {
 		return err

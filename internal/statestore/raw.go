@@ -15,48 +15,47 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
-// A RawView reads what is committed in a store of any kind, in bytes: for those that pass rows on. It takes
-// no lock of the store, and any number of goroutines may use it beside the worker. After the base is closed
-// its methods return [ErrClosed].
+// A RawView reads the committed rows of any kind of store as bytes, for queries that forward them. It takes no lock,
+// and is safe for concurrent use alongside the worker. After the DB is closed, its methods return [ErrClosed].
 //
-// A row is at a place: its key, with the time of its window or session. Places are in order
-// of key, then time, or the other way round in a window store with ByTime. The DecodeRow of the store reads them.
+// A row is identified by its place: its encoded key with the times of its window or session. Places sort by key, then
+// time, or by time first in a window store with ByTime. The store's DecodeRow decodes them.
 type RawView struct {
 	stack *stack
 	clock *clock // nil: rows do not expire
-	// ranges says where the rows of a span lie, each range in the order of places, and how many bytes of a
-	// row's key stand before its place.
+	// ranges returns the key ranges of a span, each sorted by place, and how many bytes of a stored key precede the
+	// place.
 	ranges func(k *clock, s Span) (sp span, before int)
 }
 
 // Readable is the [Core] of a store whose rows can be read in bytes.
 type Readable interface {
 	Core
-	// Raw returns the view of the store in bytes. Any goroutine may call it.
+	// Raw returns the view of the store in bytes. It is safe for concurrent use.
 	Raw() RawView
-	// Places returns what gives the place of the row that a record of the changelog is about, by the record's key.
-	// ok is false if the row is not in the span, or the record is about none.
+	// Places returns a function that maps the key of a changelog record to the place of its row. ok is false if the row
+	// is not in the span, or if the record is not a row.
 	Places(s Span) func(record []byte) (place []byte, ok bool, err error)
-	// Texts returns the encodings of keys and values, for who does not know their types.
+	// Texts returns the JSON conversions of keys and values, for callers that do not know their types.
 	Texts() (keys, values serdecore.Text)
-	// Split takes a place apart: the encoded key, and the times of its window or session, 0 if it has none.
+	// Split splits a place into the encoded key and the times of its window or session, which are 0 if it has none.
 	Split(place []byte) (key []byte, start, end int64, err error)
 }
 
-// A Span says which rows are read.
+// A Span selects the rows to read.
 type Span struct {
 	// First and Last are encoded keys, both included; nil leaves an end open.
 	First, Last []byte
-	// Prefix has First be what the keys begin with; Last is not used. Only for key-value stores.
+	// Prefix selects the keys that begin with First, and ignores Last. It is only for key-value stores.
 	Prefix bool
 	// From and To are ms since the Unix epoch: the first and the last start of windows, or the earliest end and
 	// the latest start of sessions.
 	From, To int64
 	Order    Order
-	// Keys is the order of the keys, for the packages of this module. Default: that of their encodings.
+	// Keys is the order of the keys. Default: the order of their encodings.
 	Keys keyorder.Order `json:",omitempty"`
-	// Suffix is the length of the window that ends each key of a key-value store, for the packages of this module. With it,
-	// First and Last bound the keys first, and then their windows.
+	// Suffix is the length of the window at the end of each key of a key-value store. If it is set, First and Last
+	// bound the keys first, and then their windows.
 	Suffix int `json:",omitempty"`
 }
 
@@ -180,9 +179,9 @@ func (v RawView) Get(key []byte) (value []byte, timestamp int64, ok bool, err er
 	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, nil
 }
 
-// body returns the timestamp and value of the row with a key of the base.
-func (v RawView) body(seen committedLayers, key []byte) (body []byte, ok bool, err error) {
-	body, ok, err = lookup(nil, seen.layers, v.stack.base, v.stack.hash(key), key)
+// body returns the timestamp and value of the row with a stored key.
+func (v RawView) body(seen committedBuffers, key []byte) (body []byte, ok bool, err error) {
+	body, ok, err = lookup(nil, seen.buffers, v.stack.base, v.stack.hash(key), key)
 	if err == nil && ok && len(body) < stampLen {
 		err = ErrDamaged
 	}
@@ -196,7 +195,7 @@ func (v RawView) failed(err error) error {
 	return fmt.Errorf("store %s: %w", v.stack.name, err)
 }
 
-// countedRows is up to how many rows [RawView.About] counts them.
+// countedRows is the number of rows up to which [RawView.About] counts exactly.
 const countedRows = 10_000
 
 // About returns how many rows there are: exactly for up to ten thousand, else estimated.
@@ -208,7 +207,7 @@ func (v RawView) About() (n int64, err error) {
 	for rows.Next() {
 		if n++; n > countedRows {
 			if base, ok := v.stack.base.(Counted); ok {
-				added, err := v.stack.addedByLayers()
+				added, err := v.stack.addedByBuffers()
 				return max(n, base.About()+added), errors.Join(v.failed(err), rows.Close())
 			}
 			return n, rows.Close()
@@ -217,16 +216,17 @@ func (v RawView) About() (n int64, err error) {
 	return n, rows.Err()
 }
 
-// sampledRows is about how many changes of each layer addedByLayers looks at.
+// sampledRows is about how many changes of each write buffer addedByBuffers looks at.
 const sampledRows = 256
 
-// addedByLayers estimates by how many rows the committed layers exceed the base. Any goroutine may call it.
-func (s *stack) addedByLayers() (n int64, err error) {
-	layers := s.committedView().layers
-	for i, l := range layers {
+// addedByBuffers estimates by how many rows the committed buffers exceed the backing store. It is safe for concurrent
+// use.
+func (s *stack) addedByBuffers() (n int64, err error) {
+	buffers := s.committedView().buffers
+	for i, l := range buffers {
 		step := l.Len()/sampledRows + 1
 		for at := 0; at < l.Len(); at += step {
-			_, was, err := lookup(nil, layers[:i], s.base, s.hash(l.key(at)), l.key(at))
+			_, was, err := lookup(nil, buffers[:i], s.base, s.hash(l.key(at)), l.key(at))
 			if err != nil {
 				return 0, err
 			}
@@ -240,8 +240,8 @@ func (s *stack) addedByLayers() (n int64, err error) {
 	return n, nil
 }
 
-// Scan reads the rows of a span in the order of their places: all of one commit, and nothing of the next. They
-// must be closed unless they are read to their end: the base on disk cannot close before.
+// Scan reads the rows of a span, sorted by place, from a snapshot of exactly one commit. The result must be closed
+// unless it is read to its end, or the DB cannot close.
 func (v RawView) Scan(s Span) (RawRows, error) {
 	var parts []RawRows
 	drop := func() error {
@@ -249,7 +249,7 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 		parts = nil
 		return err
 	}
-	err := v.stack.openCommitted(func(seen committedLayers) error {
+	err := v.stack.openCommitted(func(seen committedBuffers) error {
 		k := v.clock
 		if k != nil {
 			m, err := v.stack.committedMarks(seen)
@@ -269,7 +269,7 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 		for _, r := range sp.ranges {
 			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: sp.direction(r, s.Order)}}
 			parts = append(parts, part)
-			if err := part.rows.stack(seen.layers, v.stack.base, r); err != nil {
+			if err := part.rows.stack(seen.buffers, v.stack.base, r); err != nil {
 				return err
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// A rawRange reads a range of a base and of the layers above it.
+// A rawRange reads a range of a backing store and of the write buffers above it.
 type rawRange struct {
 	view   RawView
 	accept func(row []byte) bool

@@ -9,24 +9,24 @@ import (
 	"github.com/millrace/millrace/internal/encoding/keyorder"
 )
 
-// RawRows are read one by one, in bytes. They belong to one goroutine, and must be closed unless Next has returned
+// RawRows iterates over encoded rows. It is not safe for concurrent use, and must be closed unless Next has returned
 // false.
 type RawRows interface {
 	// Next moves to the next row. It returns false at the end, or after an error.
 	Next() bool
-	// Place is where the row is, see [RawView]. It is valid until Next, as Value is.
+	// Place identifies the row: see [RawView]. Like Value, it is valid until Next.
 	Place() []byte
 	// Value is the encoded value.
 	Value() []byte
-	// Timestamp is that of the value, ms since the Unix epoch.
+	// Timestamp is the timestamp of the value, in ms since the Unix epoch.
 	Timestamp() int64
-	// Err is what ended the rows early, nil at their end.
+	// Err returns the error that ended the iteration early, or nil.
 	Err() error
-	// Close frees what the rows hold. A second call does nothing.
+	// Close frees the iterator's resources. A second call does nothing.
 	Close() error
 }
 
-// Merge reads several parts of a span's rows as one. Each part is in the order of the span, and so is the whole.
+// Merge merges several parts of a span's rows. Each part must be in the order of the span, and so is the result.
 func (s Span) Merge(parts ...RawRows) RawRows {
 	return &mergedRows{order: s.Order, keys: s.Keys, parts: parts}
 }
@@ -34,8 +34,8 @@ func (s Span) Merge(parts ...RawRows) RawRows {
 type mergedRows struct {
 	order Order
 	keys  keyorder.Order
-	parts []RawRows // those that are not at their end
-	at    int       // the part that has the present row
+	parts []RawRows // the unfinished parts
+	at    int       // the part that has the current row
 	begun bool
 	err   error
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A releaser takes a row that is released: its encoded key, its time and rest as in [rowLayout], its value and timestamp.
+// A releaser receives a released row: its encoded key, its time and rest as in [rowLayout], its value and its
+// timestamp.
 type releaser = func(key []byte, time, rest int64, v slab.Ref, timestamp int64) error
 
 // release is [WindowStore.Release].
@@ -18,7 +19,7 @@ func (s *WindowCore) release(to int64, fn releaser) error {
 	}
 	has := func(waitingRow) (bool, error) { return true, nil }
 	give := func(r waitingRow) error {
-		if row := s.onShelf(r); row != nil {
+		if row := s.inKeyCache(r); row != nil {
 			return fn(r.key, r.time, 0, row.value(), row.timestamp)
 		}
 		e, err := s.cellOf(r.key, nil, r.time)
@@ -50,21 +51,21 @@ func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
 	}
 }
 
-// onShelf returns a row if the shelf has it, else nil.
-func (s *WindowCore) onShelf(r waitingRow) *heldRow {
-	if s.shelf == nil || s.options.Duplicates { // Cell refuses those
+// inKeyCache returns a row if it is in the key cache, else nil.
+func (s *WindowCore) inKeyCache(r waitingRow) *cachedRow {
+	if s.keyCache == nil || s.options.Duplicates { // Cell rejects a store with duplicates
 		return nil
 	}
-	if rows, _ := s.shelf.peekFrom(s.hash(r.key), r.key, r.time); rows.Len() > 0 && rows.at(0).time == r.time {
+	if rows, _ := s.keyCache.peekFrom(s.hash(r.key), r.key, r.time); rows.Len() > 0 && rows.at(0).time == r.time {
 		return rows.at(0)
 	}
 	return nil
 }
 
-// prepare reads the places of up to warmKeys rows together, and those rows that only the base has.
+// prepare prefetches up to prefetchKeys rows, and reads the uncached ones in one batch.
 func (s *WindowCore) prepare(rows []waitingRow) {
-	if s.shelf != nil {
-		s.warmEnded(rows)
+	if s.keyCache != nil {
+		s.prefetchEnded(rows)
 		return
 	}
 	read, _ := s.readTogether(len(rows), func(i int) { // the lookup of the row returns the error
@@ -98,13 +99,13 @@ func (s *SessionCore) release(to int64, fn releaser) error {
 		}
 		return err
 	}
-	return s.clock.releaseAll(to, has, s.warmEnded, give, func(after int64) error {
+	return s.clock.releaseAll(to, has, s.prefetchEnded, give, func(after int64) error {
 		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
 	})
 }
 
-// findEnded sets s.ended to the sessions that contain the time of r. They are hardly read again, so it does not keep them
-// on the shelf for longer.
+// findEnded sets s.ended to the sessions that contain the time of r. They are unlikely to be read again, so it does not
+// renew them in the key cache.
 func (s *SessionCore) findEnded(r waitingRow) error {
 	s.ended.Slice = s.ended.UpTo(0)
 	take := func(rows rowList) {
@@ -114,7 +115,7 @@ func (s *SessionCore) findEnded(r waitingRow) error {
 			}
 		}
 	}
-	if rows, ok := s.shelf.peekFrom(s.hash(r.key), r.key, r.time); ok {
+	if rows, ok := s.keyCache.peekFrom(s.hash(r.key), r.key, r.time); ok {
 		take(rows)
 		return nil
 	}

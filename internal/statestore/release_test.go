@@ -104,7 +104,7 @@ func TestReleaseGivesOutEachRowOnce(t *testing.T) {
 // waitingWindows returns a store with three windows of so many keys, all in its base.
 func waitingWindows(t *testing.T, keys, cache int64, listed bool) (*statestore.WindowStore[int64, int64], *orders) {
 	t.Helper()
-	base := &orders{countedBase: countedBase{Base: bases(t)}}
+	base := &orders{countedBase: countedBase{BackingStore: bases(t)}}
 	w := statestore.WindowOptions{Size: 10, Retention: 10, UntilReleased: true, Listed: listed}
 	s := statestore.OpenWindow("s", serde.Int64, serde.Int64, w, base, statestore.Options{CacheBytes: cache, ApplyBytes: 1})
 	s.Released(statestore.NoTime)

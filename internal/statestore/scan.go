@@ -30,7 +30,7 @@ func (sc *keyScan[K, V]) Key() K { return sc.key }
 // Value returns the value of the entry.
 func (sc *keyScan[K, V]) Value() V { return sc.value }
 
-// Timestamp returns that of the value, ms since the Unix epoch.
+// Timestamp returns the timestamp of the value, in ms since the Unix epoch.
 func (sc *keyScan[K, V]) Timestamp() int64 { return sc.rows.timestamp }
 
 // Err returns the error that ended the scan early, if any.
@@ -71,7 +71,7 @@ type timedScan struct {
 
 // next moves rows to the next row, and returns its encoded key. same reports that the last row had this key.
 func (t *timedScan) next(rows *rowScan) (key []byte, same, ok bool) {
-	if r := rows.nextHeld(); r != nil {
+	if r := rows.nextCached(); r != nil {
 		t.time, t.rest, same, t.started = r.time, r.rest, t.started, true
 		return rows.key, same, true
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A SessionStore holds the latest value of each key, session start and session end, with its timestamp.
-// The end is the last ms of the session. Sessions expire by their end, see [Timed]. Values given to it
-// are frozen: neither the caller nor readers may change what they refer to.
+// A SessionStore holds the latest value of each key, session start and session end, with its timestamp. The end is
+// inclusive. Sessions expire by their end: see [Timed]. Neither the caller nor a reader may modify a value after it is
+// stored.
 //
 // It belongs to one worker, except for the view that Committed returns.
 type SessionStore[K, V any] struct {
@@ -19,9 +19,8 @@ type SessionStore[K, V any] struct {
 	keys typedKeys[K]
 }
 
-// OpenSession makes the store called name on base. It reads nothing yet. The caller checks the header
-// of the base to see whether its data are those of the store.
-func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], o SessionOptions, base Base, opt Options) *SessionStore[K, V] {
+// OpenSession opens the store with the given name on base, like [NewKeyValueCore].
+func OpenSession[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], o SessionOptions, base BackingStore, opt Options) *SessionStore[K, V] {
 	return Typed[*SessionStore[K, V]](newSessionCore(name, CodecOf(keys), CodecOf(values), slab.TypeOf[typedRow[V]](), o, base, opt))
 }
 
@@ -51,8 +50,8 @@ func (s *SessionStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
 // Observe is [Timed.Observe].
 func (s *SessionStore[K, V]) Observe(t int64) { s.c.Observe(t) }
 
-// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
-// It returns false, and only counts the refusal, if the row has expired.
+// Set sets the row of c, which Cell returned, to v. If v is null, it removes the row. If the row has expired, Set only
+// counts the rejection and returns false.
 func (s *SessionStore[K, V]) Set(c *Cell[V], v V, timestamp int64) bool {
 	e := (*entry)(&c.cellHead)
 	if !s.c.admit(e) {
@@ -69,16 +68,16 @@ func (s *SessionStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
 	return s.c.remove((*entry)(&c.cellHead), timestamp)
 }
 
-// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
-// unchanged row that is the value of c. c stays valid.
+// OldOf returns the value that the row of c had at the last Seal, when the open buffer began. For an unchanged row that
+// is the value of c. c stays valid.
 func (s *SessionStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
 	return *slab.As[V](old), timestamp, ok, err
 }
 
-// Cell returns the cell of a session. If the session is not in the cache, its value is read from the
-// layers and the base. The cell is valid until the next call on the store. The cell of an expired
-// session is empty, and Set refuses it.
+// Cell returns the cell of a session. If the session is not in the cache, its value is read from the write buffers and
+// the backing store. The cell is valid until the next call on the store. The cell of an expired session is empty, and
+// Set rejects it.
 func (s *SessionStore[K, V]) Cell(key K, start, end int64) (*Cell[V], error) {
 	k, err := s.keys.encode(key)
 	e, err := s.c.cellOf(k, err, start, end)
@@ -106,9 +105,9 @@ func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, e
 	return s.c.put(k, err, start, end, false, timestamp)
 }
 
-// EachDirty calls fn for each session that the open layer has changed, in order of the first change,
-// until fn fails. Sessions that have expired since are included. c is valid during the call. fn calls
-// no method of the store except OldOf.
+// EachDirty calls fn for each session that the open buffer has changed, in order of the first change, until fn fails.
+// Sessions that have expired since are included. c is valid during the call. fn calls no method of the store except
+// OldOf.
 func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[V]) error) error {
 	return s.c.eachDirtyRow(func(k []byte, end, start int64, e *entry) error {
 		key, err := s.keys.decode(k)
@@ -125,8 +124,8 @@ func (s *SessionStore[K, V]) Released(t int64) { s.c.Released(t) }
 // NextRelease is [WindowStore.NextRelease].
 func (s *SessionStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
 
-// Await tells the store that a new session of key begins at the time at, one that joins no other.
-// Release finds it by that time, however long it grows. It is for stores with UntilReleased.
+// Await registers a new session of key that begins at the time at, and does not merge with another. Release finds it by
+// that time, however long it grows. It is for stores with UntilReleased.
 func (s *SessionStore[K, V]) Await(key K, at int64) error {
 	k, err := s.keys.encode(key)
 	return s.c.await(k, err, at)

@@ -13,14 +13,14 @@ import (
 // KindSession is the [Core.Kind] of a [SessionStore].
 const KindSession = "session"
 
-// SessionOptions are the properties of a session store beside its types.
+// SessionOptions configure a session store.
 type SessionOptions struct {
 	// Gap is the inactivity gap in ms. The store only records it.
 	Gap int64
-	// Retention is how long sessions are kept, in ms: a session expires once the observed time is
-	// Retention or more after its end. 0: sessions are kept for ever.
+	// Retention is how long sessions are kept, in ms: a session expires once the observed time is Retention or more
+	// after its end. 0: sessions are kept forever.
 	Retention int64
-	// Needed and UntilReleased are those of [WindowOptions].
+	// Needed and UntilReleased are as in [WindowOptions].
 	Needed        int64
 	UntilReleased bool
 	// Brief lets EachDirty skip sessions that were put and removed since the last Seal. They need no
@@ -41,15 +41,15 @@ var _ interface {
 	Readable
 } = (*SessionCore)(nil)
 
-func newSessionCore(name string, keys, values Codec, rows *slab.Type, o SessionOptions, base Base, opt Options) *SessionCore {
+func newSessionCore(name string, keys, values Codec, rows *slab.Type, o SessionOptions, base BackingStore, opt Options) *SessionCore {
 	length := keyenc.SegmentLength(o.Retention)
 	s := &SessionCore{options: o, rows: keyenc.Session(length)}
 	s.init(name, keys, values, rows, base, opt, newClock(s.rows, keptFor(o.Retention, o.Needed), length))
 	if s.ended = s.newRows(); o.UntilReleased {
 		s.hold()
 	}
-	s.useShelf(o.Needed)
-	s.shelf.sessions, s.shelf.reuseEntries = true, o.Brief
+	s.useKeyCache(o.Needed)
+	s.keyCache.sessions, s.keyCache.reuseEntries = true, o.Brief
 	return s
 }
 
@@ -58,8 +58,8 @@ func (s *SessionCore) sessions() *SessionCore { return s }
 // Kind implements [Core].
 func (s *SessionCore) Kind() string { return KindSession }
 
-// Serdes implements [Core]: the names of the serdes of key and value, the gap, and the length of
-// segments, which changes the bytes in a base.
+// Serdes implements [Core]: the names of the serdes of key and value, the gap, and the length of segments, which
+// changes the bytes in a backing store.
 func (s *SessionCore) Serdes() string {
 	return fmt.Sprintf("%s,%s,gap=%d,segment=%d", s.keys.name, s.values.name, s.options.Gap, int64(s.rows))
 }
@@ -77,7 +77,7 @@ func (s *SessionCore) cellOf(key []byte, err error, start, end int64) (*entry, e
 	return s.rowCell(end)
 }
 
-// put puts the passed value, or removes the session if ok is false.
+// put sets a session to s.passed, or removes it if ok is false.
 func (s *SessionCore) put(key []byte, err error, start, end int64, ok bool, timestamp int64) (bool, error) {
 	if err := s.ready(err); err != nil {
 		return false, err
@@ -86,10 +86,10 @@ func (s *SessionCore) put(key []byte, err error, start, end int64, ok bool, time
 	return s.putRow(key, end, start, ok && !s.values.isNull(s.passed), timestamp)
 }
 
-// findKey is scan for the bounds of one key, whose rows may come from the shelf.
+// findKey is scan for the bounds of one key, whose rows may come from the key cache.
 func (s *SessionCore) findKey(key bounds, earliestEnd, latestStart int64, o Order) *rowScan {
 	if key.err == nil {
-		if held := s.copyHeld(key.first, earliestEnd, math.MaxInt64, latestStart, o, func(lo, hi int64) (span, error) {
+		if held := s.copyCached(key.first, earliestEnd, math.MaxInt64, latestStart, o, func(lo, hi int64) (span, error) {
 			return s.span(s.clock, key, lo, hi, math.MaxInt64)
 		}); held != nil {
 			return held
@@ -112,7 +112,7 @@ func (s *SessionCore) eachPage(key []byte, err error, earliestEnd int64, take fu
 		return err
 	}
 	for lo, _, more := s.clock.live(earliestEnd, math.MaxInt64); more; {
-		rows, end, err := s.heldRows(key, lo, math.MaxInt64, func(hi int64) (span, error) {
+		rows, end, err := s.cachedRows(key, lo, math.MaxInt64, func(hi int64) (span, error) {
 			return s.span(s.clock, oneKeyOnly(key), lo, hi, math.MaxInt64)
 		})
 		if err != nil {

@@ -9,16 +9,16 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// FindSessions scans the sessions of key that end at earliestEnd or later and start at latestStart or
-// earlier, in order of end, then start: those that may be merged with one from earliestEnd + gap to
-// latestStart - gap. The scan sees the store as it is at this call, open layer included, and no later
-// changes. It must be closed unless it is read to its end.
+// FindSessions scans the sessions of key that end at earliestEnd or later and start at latestStart or earlier, in order
+// of end, then start: those that may be merged with one from earliestEnd + gap to latestStart - gap. The scan sees the
+// store as it is at this call, open buffer included, and no later changes. It must be closed unless it is read to its
+// end.
 func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return s.scan(s.c.findKey(s.keys.only(key), earliestEnd, latestStart, o))
 }
 
-// AppendSessions appends the sessions of a forward FindSessions to dst. Recent sessions are in memory:
-// then it allocates nothing and reads neither layers nor base.
+// AppendSessions appends the sessions of a forward FindSessions to dst. Recent sessions are in memory: then it
+// allocates nothing and reads neither write buffers nor backing store.
 func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, latestStart int64) ([]Row[V], error) {
 	k, err := s.keys.encode(key)
 	err = s.c.eachPage(k, err, earliestEnd, func(page rowList) {
@@ -37,10 +37,9 @@ func (s *SessionStore[K, V]) Fetch(key K, o Order) *SessionScan[K, V] {
 	return s.FindSessions(key, math.MinInt64, math.MaxInt64, o)
 }
 
-// FindRange is FindSessions for the keys from first to last, both included, which compare as in
-// [KeyValueStore.Range]. An absent bound leaves that end open. The sessions are in the order of the base: by
-// segment of their end, encoded key, end, start. A segment is half of the retention, but at least a
-// minute.
+// FindRange is FindSessions for the keys from first to last, both included, which compare as in [KeyValueStore.Range].
+// An absent bound leaves that end open. The sessions are in the order of the backing store: by segment of their end,
+// encoded key, end, start. A segment is half of the retention, but at least a minute.
 func (s *SessionStore[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return s.scan(s.c.scan(s.keys.bounds(first, last), earliestEnd, latestStart, o))
 }
@@ -54,23 +53,21 @@ func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
 	return s.FindRange(opt.None[K](), opt.None[K](), math.MinInt64, math.MaxInt64, o)
 }
 
-// Committed returns the committed view. Any goroutine may call it.
+// Committed returns the committed view. It is safe for concurrent use.
 func (s *SessionStore[K, V]) Committed() SessionView[K, V] { return SessionView[K, V]{s} }
 
-// A SessionView reads what is committed in a session store: the base and the committed layers, with the
-// observed time of that commit. It takes no lock of the store, and any number of goroutines may use it
-// beside the worker.
+// A SessionView reads the committed data of a session store, with the observed time of that commit. It takes no lock,
+// and is safe for concurrent use alongside the worker.
 type SessionView[K, V any] struct {
-	s *SessionStore[K, V] // only fields that never change, and stack.view
+	s *SessionStore[K, V] // only its immutable fields and stack.view are read
 }
 
-// FindSessions is [SessionStore.FindSessions] over what is committed: all of one commit, and nothing of
-// the next.
+// FindSessions is [SessionStore.FindSessions] over a snapshot of exactly one commit.
 func (v SessionView[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return v.FindRange(opt.Some(key), opt.Some(key), earliestEnd, latestStart, o)
 }
 
-// FindRange is [SessionStore.FindRange] over what is committed.
+// FindRange is [SessionStore.FindRange] over a snapshot of exactly one commit.
 func (v SessionView[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return v.s.scan(v.s.c.scanCommitted(v.s.keys.bounds(first, last), earliestEnd, latestStart, o))
 }

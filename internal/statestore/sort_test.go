@@ -13,7 +13,7 @@ import (
 )
 
 // sealedKeys are those of a layer, in its order.
-func sealedKeys(t *testing.T, l *statestore.Layer) [][]byte {
+func sealedKeys(t *testing.T, l *statestore.WriteBuffer) [][]byte {
 	t.Helper()
 	var keys [][]byte
 	if err := l.Each(func(c statestore.Change) error {
@@ -25,7 +25,7 @@ func sealedKeys(t *testing.T, l *statestore.Layer) [][]byte {
 	return keys
 }
 
-func TestLayersAreInOrderWhateverTheirKeysAre(t *testing.T) {
+func TestBuffersAreInOrderWhateverTheirKeysAre(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	random := func(n int) []byte {
 		key := make([]byte, rnd.IntN(n))

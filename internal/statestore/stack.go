@@ -11,79 +11,79 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyhash"
 )
 
-// A stack is the part of a store that handles only bytes: the base, and the sealed layers above it. It
-// belongs to the worker, except for view and what packedView has ready.
+// A stack is the part of a store that handles only bytes: the backing store, and the sealed write buffers above it. It
+// belongs to the worker, except for view and packedView.ready.
 type stack struct {
 	name          string
-	base          Base
+	base          BackingStore
 	opt           Options
 	share         budget.Share
 	seed          *keyhash.Seed
-	layers        []*Layer // oldest first: the committed ones, then those that are sealed only
-	committed     int      // number of committed layers
-	cachedLayers  int      // number of newest layers whose keys are all in the young generation of the cache
-	commits       []commit // of each of them
-	maxCommitted  int      // at this number of committed layers, some are merged
-	keepNewer     bool     // apply only the older half of them: most rows are removed or expire before their turn
-	header        Header   // of the last commit
-	headerPending bool     // the base does not have header yet
-	layerBytes    int64    // memory of all layers
-	laggingBytes  int64    // memory of the committed layers, without that of a restore
-	prunedBefore  []byte   // rows before this key were removed from the base since it was opened
-	writtenUpTo   int64    // with a clock: no row of the base has a later time
-	baseReads     int      // lookups that went to the base or its filter since it was last written
-	cold          bool     // before that write there were many for its rows: the state is larger than the cache
-	lookups       int64    // of single keys, wherever they are found
-	scans         int      // ranges that the worker has scanned since the last commit
+	buffers       []*WriteBuffer // oldest first: the committed ones, then the uncommitted ones
+	committed     int            // number of committed buffers
+	cachedBuffers int            // number of newest buffers whose keys are all in the young generation of the cache
+	commits       []commit       // one for each committed buffer
+	maxCommitted  int            // at this number of committed buffers, some are merged
+	keepNewer     bool           // write only the older half of them: most rows are deleted or expire before their turn
+	header        Header         // of the last commit
+	headerPending bool           // the backing store does not have header yet
+	bufferBytes   int64          // memory of all write buffers
+	laggingBytes  int64          // memory of the committed buffers, without that of a restore
+	prunedBefore  []byte         // rows before this key were removed from the backing store since it was opened
+	writtenUpTo   int64          // with a clock: no row of the backing store has a later time
+	baseReads     int            // lookups that went to the backing store or its filter since it was last written
+	cold          bool           // there were many such reads before the last write: the state is larger than the cache
+	lookups       int64          // all lookups of single keys, including cache hits
+	scans         int            // ranges that the worker has scanned since the last commit
 	packed        packed
 	packing       packing
 	packedView    packedView
 	misses        Misses
-	top           top
+	top           keyBound
 	filter        keyFilter
 	ahead         ahead
 	resumed       *marks // marks set by Resume, until the next commit
-	// loading is the last part of a restore until the base has it. It is the first of layers.
+	// loading is the last part of a restore until the backing store has it. It is the first of write buffers.
 	loading *loading
-	// view is read by other goroutines; nil: everything committed is in the base.
-	view atomic.Pointer[committedLayers]
+	// view is read by other goroutines; nil: everything committed is in the backing store.
+	view atomic.Pointer[committedBuffers]
 }
 
-// committedLayers is an immutable view of what is committed and may not be in the base.
-type committedLayers struct {
-	layers  []*Layer // oldest first; one is dropped only after the base has it
-	resumed *marks   // marks that replace those of layers and base; nil: none do
+// committedBuffers is an immutable view of the committed data that may not be in the backing store yet.
+type committedBuffers struct {
+	buffers []*WriteBuffer // oldest first; one is dropped only after the backing store has it
+	resumed *marks         // marks that replace those of write buffers and backing store; nil: none do
 }
 
-// A commit is what the base lacks with a committed layer.
+// A commit describes a committed write buffer that has not been written yet.
 type commit struct {
-	header Header // of the last commit that the layer has
-	logged int64  // bytes in the changelog; a merged layer has fewer
+	header Header // of the last commit that the write buffer has
+	logged int64  // bytes in the changelog; a merged buffer has fewer
 }
 
-// The limits on the number of committed layers. A key that is not in the cache is looked for in each of
-// them. A store with a shelf seldom does so.
+// The limits on the number of committed buffers. An uncached key is looked up in each of them. A store with a key cache
+// rarely needs that, so it may have more.
 const (
-	maxCommittedLayers    = 8
-	maxCommittedWithShelf = 32
+	maxCommittedBuffers      = 8
+	maxCommittedWithKeyCache = 32
 )
 
-func (s *stack) init(name string, base Base, opt Options) {
-	s.name, s.base, s.opt, s.maxCommitted, s.seed = name, base, opt, maxCommittedLayers, keyhash.NewSeed()
+func (s *stack) init(name string, base BackingStore, opt Options) {
+	s.name, s.base, s.opt, s.maxCommitted, s.seed = name, base, opt, maxCommittedBuffers, keyhash.NewSeed()
 	s.writtenUpTo = Latest
 	s.share.Begin(opt.Budget)
 }
 
 func (s *stack) hash(key []byte) uint64 { return s.seed.Sum(key) }
 
-// uncachedLayers returns the layers that may have a key which the cache lacks. While nothing is evicted, a new key is
-// looked for in none of them.
-func (s *stack) uncachedLayers() []*Layer { return s.layers[:len(s.layers)-s.cachedLayers] }
+// uncachedBuffers returns the buffers that may have a key which is not cached. As long as nothing has been evicted,
+// there are none.
+func (s *stack) uncachedBuffers() []*WriteBuffer { return s.buffers[:len(s.buffers)-s.cachedBuffers] }
 
-// lookup appends the value of key in layers or base to dst, with its timestamp before it. layers are all of the stack
-// that may have the key.
-func (s *stack) lookup(dst []byte, layers []*Layer, hash uint64, key []byte) ([]byte, bool, error) {
-	if body, ok, found := inLayers(layers, hash, key); found {
+// lookup appends the timestamp and value of key to dst, from the buffers or the backing store. buffers must include
+// every buffer that may have the key.
+func (s *stack) lookup(dst []byte, buffers []*WriteBuffer, hash uint64, key []byte) ([]byte, bool, error) {
+	if body, ok, found := inBuffers(buffers, hash, key); found {
 		return append(dst, body...), ok, nil
 	}
 	if s.beyondBase(key) {
@@ -106,7 +106,7 @@ func (s *stack) lookup(dst []byte, layers []*Layer, hash uint64, key []byte) ([]
 	return dst, ok, err
 }
 
-// needsBase reports whether a lookup of a key that the cache lacks would read the base.
+// needsBase reports whether a lookup of a key that the cache lacks would read the backing store.
 func (s *stack) needsBase(hash uint64, key []byte) bool {
 	if s.beyondBase(key) || s.filter.lacks(hash, key) {
 		return false
@@ -114,11 +114,11 @@ func (s *stack) needsBase(hash uint64, key []byte) bool {
 	if _, _, known := s.packed.find(hash, key); known {
 		return false
 	}
-	_, _, found := inLayers(s.uncachedLayers(), hash, key)
+	_, _, found := inBuffers(s.uncachedBuffers(), hash, key)
 	return !found
 }
 
-// inBase is lookup for a key that no layer has.
+// inBase is lookup for a key that no write buffer has.
 func (s *stack) inBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
 	if s.filter.lacks(hash, key) {
 		s.misses.Filtered++
@@ -127,7 +127,7 @@ func (s *stack) inBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 	return s.readBase(dst, hash, key)
 }
 
-// readBase reads a key from the base, unless that was done ahead.
+// readBase reads a key from the backing store, unless that was done ahead.
 func (s *stack) readBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
 	if body, ok, read := s.ahead.find(hash, key); read {
 		s.misses.Batched++
@@ -137,17 +137,17 @@ func (s *stack) readBase(dst []byte, hash uint64, key []byte) ([]byte, bool, err
 	return s.base.AppendGet(dst, key)
 }
 
-// lookup is that of a stack for any goroutine.
-func lookup(dst []byte, layers []*Layer, base Base, hash uint64, key []byte) ([]byte, bool, error) {
-	if body, ok, found := inLayers(layers, hash, key); found {
+// lookup is stack.lookup without the worker's caches and counters, so it is safe for concurrent use.
+func lookup(dst []byte, buffers []*WriteBuffer, base BackingStore, hash uint64, key []byte) ([]byte, bool, error) {
+	if body, ok, found := inBuffers(buffers, hash, key); found {
 		return append(dst, body...), ok, nil
 	}
 	return base.AppendGet(dst, key)
 }
 
-// inLayers returns the newest change of key; ok is false for a removal, and found if there is no change.
-func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found bool) {
-	for _, l := range slices.Backward(layers) {
+// inBuffers returns the newest change of key. ok is false for a tombstone, and found is false if there is no change.
+func inBuffers(buffers []*WriteBuffer, hash uint64, key []byte) (body []byte, ok, found bool) {
+	for _, l := range slices.Backward(buffers) {
 		l = l.inOrder()
 		if at := l.find(hash, key); at >= 0 {
 			body, ok = l.body(at)
@@ -157,7 +157,7 @@ func inLayers(layers []*Layer, hash uint64, key []byte) (body []byte, ok, found 
 	return nil, false, false
 }
 
-// forgetKeys drops what is known of the keys in the base. It is called when a restore writes there.
+// forgetKeys drops all cached knowledge of the backing store's keys. It is called when a restore writes to it.
 func (s *stack) forgetKeys() {
 	s.top.known, s.writtenUpTo = false, Latest
 	s.filter.drop()
@@ -166,16 +166,16 @@ func (s *stack) forgetKeys() {
 	s.ahead.forget()
 }
 
-func (s *stack) addSealed(l *Layer) {
-	s.layers = append(s.layers, l)
-	s.layerBytes += l.bytes()
+func (s *stack) addSealed(l *WriteBuffer) {
+	s.buffers = append(s.buffers, l)
+	s.bufferBytes += l.bytes()
 }
 
-// commit marks l, the oldest layer that is not committed, as committed.
-func (s *stack) commit(l *Layer, h Header) error {
-	limit := s.lagBesidePack(s.share.Lag(s.opt.ApplyBytes, s.laggingBytes, s.cold)) // while the budget knows this size
+// commit marks l, the oldest buffer that is not committed, as committed.
+func (s *stack) commit(l *WriteBuffer, h Header) error {
+	limit := s.lagBesidePack(s.share.Lag(s.opt.ApplyBytes, s.laggingBytes, s.cold)) // computed first, while the budget still has this size
 	if l != nil {
-		if s.committed >= len(s.layers) || s.layers[s.committed] != l {
+		if s.committed >= len(s.buffers) || s.buffers[s.committed] != l {
 			return fmt.Errorf("commit store %s: %w", s.name, ErrOrder)
 		}
 		s.markView(l)
@@ -190,24 +190,23 @@ func (s *stack) commit(l *Layer, h Header) error {
 }
 
 func (s *stack) publish() {
-	s.view.Store(&committedLayers{append([]*Layer(nil), s.layers[:s.committed]...), s.resumed})
+	s.view.Store(&committedBuffers{append([]*WriteBuffer(nil), s.buffers[:s.committed]...), s.resumed})
 }
 
-// committedView returns the committed layers. Any goroutine may call it.
-func (s *stack) committedView() committedLayers {
+// committedView returns the committed buffers. It is safe for concurrent use.
+func (s *stack) committedView() committedBuffers {
 	if p := s.view.Load(); p != nil {
 		return *p
 	}
-	return committedLayers{}
+	return committedBuffers{}
 }
 
-// openCommitted calls open until what it has opened is one commit, and drop before it calls it again. Any
-// goroutine may call it.
+// openCommitted calls open until the iterators that it opens see exactly one commit. It calls drop before each retry.
+// It is safe for concurrent use.
 //
-// The worker writes layers to the base, then drops them from the view. If the view is the same as before,
-// the base under the iterators has nothing that these layers lack. Otherwise the iterators may see a later
-// commit than the layers.
-func (s *stack) openCommitted(open func(committedLayers) error, drop func() error) error {
+// The worker writes buffers to the backing store, and then drops them from the view. If the view is unchanged after
+// open, the iterators see nothing that these buffers lack. Otherwise they may see a later commit than the buffers.
+func (s *stack) openCommitted(open func(committedBuffers) error, drop func() error) error {
 	for {
 		seen := s.view.Load()
 		if err := open(s.committedView()); err != nil || s.view.Load() == seen {
@@ -219,22 +218,22 @@ func (s *stack) openCommitted(open func(committedLayers) error, drop func() erro
 	}
 }
 
-// committedMarks are those of a commit.
-func (s *stack) committedMarks(seen committedLayers) (marks, error) {
+// committedMarks returns the marks of a committed view.
+func (s *stack) committedMarks(seen committedBuffers) (marks, error) {
 	if seen.resumed != nil {
 		return *seen.resumed, nil
 	}
-	m, err := s.readMarks(seen.layers)
+	m, err := s.readMarks(seen.buffers)
 	return m.withObserved(), err
 }
 
-// dropSealed removes and returns the layers that are not committed.
-func (s *stack) dropSealed() []*Layer {
-	dropped := s.layers[s.committed:]
+// dropSealed removes and returns the write buffers that are not committed.
+func (s *stack) dropSealed() []*WriteBuffer {
+	dropped := s.buffers[s.committed:]
 	for _, l := range dropped {
-		s.layerBytes -= l.bytes()
+		s.bufferBytes -= l.bytes()
 	}
-	s.layers, s.cachedLayers = append([]*Layer(nil), s.layers[:s.committed]...), 0
+	s.buffers, s.cachedBuffers = append([]*WriteBuffer(nil), s.buffers[:s.committed]...), 0
 	return dropped
 }
 

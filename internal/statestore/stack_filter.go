@@ -9,46 +9,47 @@ import (
 	"github.com/millrace/millrace/internal/statestore/bloom"
 )
 
-// A keyFilter tells of most keys that the base lacks them. A base on disk has a filter in each table, and asks them all
-// for each new key: an order's id, a record that is no duplicate, a key that a join does not find.
+// A keyFilter is a Bloom filter of all keys in the backing store. On disk, each table has a filter of its own, and a
+// lookup of a new key checks them all. Order ids, records that are not duplicates, and join keys without a match are
+// such keys.
 //
-// A store makes the filter once many lookups find nothing. It scans the base in short steps, each of which costs about
-// as much as the futile lookups since the last. So a start waits for no scan, and nothing is stored. Keys that are written
-// are added. Those that are removed or expire stay, until the filter is crowded and is made anew. A base whose first write
-// is large gets its filter then, without a scan.
+// A store builds the filter once many lookups find nothing. It scans the backing store in short steps, each of which
+// costs about as much as the futile lookups since the last step. So a start waits for no scan, and nothing is
+// persisted. Written keys are added. Deleted and expired keys stay, until the filter is too full and is rebuilt. If the
+// first write to a backing store is large, the filter is built from that write, without a scan.
 type keyFilter struct {
 	bits      *bloom.Filter // nil: there is none
-	complete  bool          // bits has all keys of the base
-	unscanned []byte        // else it has those below this one
+	complete  bool          // bits has all keys of the backing store
+	unscanned []byte        // otherwise bits has the keys below this one
 	scanned   int64         // keys so far
-	leastKeys int64         // what the base is taken to have, after its own estimate was too low
-	rest      int64         // steps until the base is asked for its estimate again, for which it may look at each table
-	onTrial   bool          // it was made for a first write, and no step has followed
+	minKeys   int64         // lower bound on the number of keys, after the backing store's estimate proved too low
+	rest      int64         // steps until the next call of About, which may visit every table
+	onTrial   bool          // built for a first write, and no step has followed
 
-	lookups, absent int64 // since the last step: those beyond the layers, and those of them that found nothing
+	lookups, absent int64 // since the last step: lookups that missed the buffers, and how many of them found nothing
 }
 
 const (
-	filterStepEvery = 256                 // lookups that find nothing
-	filterStepKeys  = 8 * filterStepEvery // that a step scans
-	filterStepBytes = 256 << 10           // of rows, after which it ends earlier
-	filterFromKeys  = 16 << 10            // a smaller base answers fast enough
-	filterFromShare = 8                   // a filter is made if one of so many lookups finds nothing
-	filterIdle      = 256 << 10           // it is dropped after so many lookups without a step
+	filterStepEvery = 256                 // futile lookups per step
+	filterStepKeys  = 8 * filterStepEvery // keys that a step scans
+	filterStepBytes = 256 << 10           // bytes of rows after which a step ends early
+	filterFromKeys  = 16 << 10            // with fewer keys, the backing store is fast enough
+	filterFromShare = 8                   // a filter is built if at least one in this many lookups finds nothing
+	filterIdle      = 256 << 10           // it is dropped after this many lookups without a step
 
-	filterRoomyBits, filterLeastBits = 64, 6    // per key of a new filter: with room to grow, and at its limit
-	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill at which it is replaced by a larger one, and in any case
+	filterRoomyBits, filterLeastBits = 64, 6    // bits per key of a new filter: preferred, and minimum
+	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill ratio at which it is rebuilt if it can grow, and in any case
 )
 
-// lacks reports that the base certainly does not have the key.
+// lacks reports that the backing store certainly does not have the key.
 func (f *keyFilter) lacks(hash uint64, key []byte) bool {
 	return f.bits != nil && f.bits.Lacks(hash) && (f.complete || bytes.Compare(key, f.unscanned) < 0)
 }
 
 // drop frees the filter.
-func (f *keyFilter) drop() { *f = keyFilter{leastKeys: f.leastKeys, rest: f.rest} }
+func (f *keyFilter) drop() { *f = keyFilter{minKeys: f.minKeys, rest: f.rest} }
 
-// countLookup counts a lookup beyond the layers, and works on the filter when it is time.
+// countLookup counts a lookup that missed the buffers, and advances the filter when a step is due.
 func (s *stack) countLookup(found bool) {
 	f := &s.filter
 	if f.lookups++; !found {
@@ -63,22 +64,23 @@ func (s *stack) countLookup(found bool) {
 	}
 }
 
-// stepFilter makes a filter or drops one that does not fit, and goes on with the scan.
+// stepFilter creates the filter or drops an unfit one, and continues the scan.
 func (s *stack) stepFilter() {
 	f, limit := &s.filter, s.share.Beside(s.opt.CacheBytes)/2
 	f.rest, f.onTrial = f.rest-1, false
 	if f.bits != nil {
 		f.dropUnfit(limit)
 	} else if base, ok := s.base.(Counted); ok && f.rest < 0 && f.lookups <= filterFromShare*f.absent {
-		f.begin(max(base.About(), f.leastKeys), limit)
+		f.begin(max(base.About(), f.minKeys), limit)
 	}
 	if f.bits != nil && !f.complete && s.scanIntoFilter() != nil {
-		f.drop() // a lookup that needs the same part of the base returns the error
+		f.drop() // a later lookup of the same data returns the error
 	}
 }
 
-// filterBefore is called before so many rows are written. It makes a filter for an empty base, if many of the rows were looked
-// for. The next write drops it unless it was needed: keys may come in ascending order.
+// filterBefore is called before a write of the given number of rows. If the backing store is empty and many of the rows
+// were looked up, it creates the filter. The next write drops the filter unless it was needed, since keys may come in
+// ascending order.
 func (s *stack) filterBefore(rows int64) {
 	switch f := &s.filter; {
 	case f.onTrial && rows >= filterFromKeys:
@@ -89,31 +91,32 @@ func (s *stack) filterBefore(rows int64) {
 	}
 }
 
-// begin makes an empty filter for so many keys, if they need one and it has room in limit bytes.
+// begin creates an empty filter for the given number of keys, if they need one and it fits in limit bytes.
 func (f *keyFilter) begin(keys, limit int64) {
 	f.rest = max(keys, filterFromKeys) / filterStepKeys
 	if keys >= filterFromKeys && keys*filterLeastBits/8 <= limit {
 		size := keys * filterRoomyBits / 8
-		if size > limit/4 { // a step to the limit would not be worth its scan
+		if size > limit/4 { // growing to the limit later would not be worth another scan
 			size = limit
 		}
 		f.bits = bloom.New(size)
 	}
 }
 
-// dropUnfit drops a filter that is crowded, or far above its limit, which falls when more stores are opened.
+// dropUnfit drops a filter that is too full, or far above its memory limit. The limit falls when more stores are
+// opened.
 func (f *keyFilter) dropUnfit(limit int64) {
 	fill, size := f.bits.Fill(), f.bits.Bytes()
 	crowded := fill > filterCrowdedAt || fill > filterGrowsAt && 3*size <= 2*limit
 	if crowded && !f.complete {
-		f.leastKeys = 2 * f.scanned
+		f.minKeys = 2 * f.scanned
 	}
 	if crowded || 2*size > 3*limit {
 		f.drop()
 	}
 }
 
-// scanIntoFilter adds the next keys of the base.
+// scanIntoFilter adds the next keys of the backing store.
 func (s *stack) scanIntoFilter() error {
 	f := &s.filter
 	it, err := s.base.Iterate(f.unscanned, nil, Forward)
@@ -130,7 +133,7 @@ func (s *stack) scanIntoFilter() error {
 	if more {
 		f.unscanned = bytes.Clone(it.Key())
 	} else {
-		f.complete, f.leastKeys = true, 0
+		f.complete, f.minKeys = true, 0
 	}
 	return errors.Join(it.Err(), it.Close())
 }

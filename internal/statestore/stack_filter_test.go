@@ -29,7 +29,7 @@ const filteredCache = 256 << 10
 
 func openFiltered(t *testing.T, keys int64) *filtered {
 	t.Helper()
-	f := &filtered{countedBase: countedBase{Base: bases(t)}, t: t}
+	f := &filtered{countedBase: countedBase{BackingStore: bases(t)}, t: t}
 	f.store = statestore.OpenKeyValue("s", serde.Int64, serde.Int64, f, statestore.Options{CacheBytes: filteredCache, ApplyBytes: 1, RestoreBytes: 1 << 10})
 	f.put(0, keys)
 	return f
@@ -39,19 +39,19 @@ func (f *filtered) About() int64 {
 	if f.asked++; f.estimate > 0 {
 		return f.estimate
 	}
-	return f.Base.(statestore.Counted).About()
+	return f.BackingStore.(statestore.Counted).About()
 }
 
 func (f *filtered) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if lower != nil && f.scanErr != nil {
 		return nil, f.scanErr
 	}
-	return f.Base.Iterate(lower, upper, o)
+	return f.BackingStore.Iterate(lower, upper, o)
 }
 
 func (f *filtered) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error {
 	f.prefetched += len(keys)
-	return f.Base.MultiGet(keys, each)
+	return f.BackingStore.MultiGet(keys, each)
 }
 
 func mixedKey(n int64) int64 { return n * 0x1e3779b97f4a7c15 }

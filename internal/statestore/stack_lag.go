@@ -9,14 +9,15 @@ import (
 	"slices"
 )
 
-// The changelog has all that is committed, so the base may lag. Committed layers wait in memory and are merged there.
-// The base gets each key once per many commits, in key order, and mostly as one finished table.
+// The changelog has all committed data, so the backing store may lag behind. Committed buffers wait in memory and are
+// merged there. Each key is then written once per many commits, in key order, and usually as part of one finished
+// table.
 
-// loadBytes is the size from which changes go into the base by Load. A table of its own costs less per key than Apply,
-// but has a fixed cost.
+// loadBytes is the size from which changes are written with Load. Building a table costs less per key than Apply, but
+// has a fixed cost.
 const loadBytes = 512 << 10
 
-// boundLag keeps the committed layers within limit bytes, and few.
+// boundLag keeps the committed buffers within limit bytes, and their number within maxCommitted.
 func (s *stack) boundLag(limit int64) error {
 	s.dropExpired()
 	s.mergeScanned()
@@ -31,15 +32,16 @@ func (s *stack) boundLag(limit int64) error {
 	return nil
 }
 
-// mergedPerSearch is about how many records are merged in the time that a scan spends on one more layer.
+// mergedPerSearch is about how many records are merged in the time that a scan spends on one more write buffer.
 const mergedPerSearch = 6
 
-// mergeScanned merges the newest committed layers if the scans since the last commit have spent more on their number.
+// mergeScanned merges the newest committed buffers, if searching them separately has cost the scans since the last
+// commit more than the merge would.
 func (s *stack) mergeScanned() {
 	scans, from, size := s.scans, s.committed, 0
 	s.scans = 0
 	for i := s.committed - 1; i > 0 || i == 0 && s.loading == nil; i-- {
-		if size += s.layers[i].Len(); size < scans*mergedPerSearch*(s.committed-1-i) {
+		if size += s.buffers[i].Len(); size < scans*mergedPerSearch*(s.committed-1-i) {
 			from = i
 		}
 	}
@@ -48,50 +50,50 @@ func (s *stack) mergeScanned() {
 	}
 }
 
-// dropExpired frees the oldest committed layers if all their rows have expired. One layer with their marks and their
-// header takes their place.
+// dropExpired frees the oldest committed buffers if all their rows have expired. One write buffer with their marks and
+// their header takes their place.
 func (s *stack) dropExpired() {
 	if s.committed == 0 || s.loading != nil {
 		return
 	}
-	_, floor, expires := s.layers[s.committed-1].Times()
+	_, floor, expires := s.buffers[s.committed-1].Times()
 	n, rows := 0, 0
-	for ; expires && n < s.committed && s.layers[n].marks.reach <= floor; n++ {
-		rows += s.layers[n].Len() - s.layers[n].firstRow()
+	for ; expires && n < s.committed && s.buffers[n].marks.reach <= floor; n++ {
+		rows += s.buffers[n].Len() - s.buffers[n].firstRow()
 	}
 	if rows > 0 {
-		s.keepMerged(0, n, marksOf(s.layers[:n]))
+		s.keepMerged(0, n, marksOf(s.buffers[:n]))
 	}
 }
 
-// alikeFrom returns the first of the newest committed layers that are worth merging: none is larger than those after
-// it together. A key is so copied a logarithmic number of times.
+// alikeFrom returns the first of the newest committed buffers that are worth merging: none is larger than all newer
+// ones together. A key is therefore copied a logarithmic number of times.
 func (s *stack) alikeFrom() int {
 	first := 0
 	if s.loading != nil {
 		first = 1
 	}
-	after := s.layers[s.committed-1].bytes()
+	after := s.buffers[s.committed-1].bytes()
 	from := s.committed - 2
 	for i := from; i >= first; i-- {
-		if s.layers[i].bytes() <= after {
+		if s.buffers[i].bytes() <= after {
 			from = i
 		}
-		after += s.layers[i].bytes()
+		after += s.buffers[i].bytes()
 	}
 	return from
 }
 
-// makeRoom frees a quarter of limit by a merge if it can, and else writes to the base. With keepNewer it leaves the
-// newer half alone: those rows may still expire or be removed, and then are never written.
+// makeRoom frees a quarter of limit by merging, if it can, and otherwise writes to the backing store. With keepNewer it
+// leaves the newer half alone: those rows may still expire or be deleted, and then need never be written.
 func (s *stack) makeRoom(limit int64) error {
 	if err := s.waitLoaded(); err != nil {
 		return err
 	}
 	n, kept := s.committed, int64(0)
-	for s.keepNewer && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.layers[n-1].bytes() <= limit/2 {
+	for s.keepNewer && n > 1 && s.committed-n < s.maxCommitted/2 && kept+s.buffers[n-1].bytes() <= limit/2 {
 		n--
-		kept += s.layers[n].bytes()
+		kept += s.buffers[n].bytes()
 	}
 	m := s.merge(0, n)
 	if n > 1 && kept+m.bytes() < limit/4*3 {
@@ -101,7 +103,7 @@ func (s *stack) makeRoom(limit int64) error {
 	return s.write(m)
 }
 
-// apply writes all committed layers to the base.
+// apply writes all committed buffers to the backing store.
 func (s *stack) apply() error {
 	if err := s.waitLoaded(); err != nil || !s.headerPending {
 		return err
@@ -109,53 +111,53 @@ func (s *stack) apply() error {
 	return s.write(s.merge(0, s.committed))
 }
 
-// merge returns the last change of each key in the committed layers [from, to). It skips rows that have expired as of
-// the last commit, even if these layers end with an earlier one: a restore from there also restores the later
+// merge returns the last change of each key in the committed buffers [from, to). It skips rows that have expired as of
+// the last commit, even if these write buffers end with an earlier one: a restore from there also restores the later
 // observed time.
 func (s *stack) merge(from, to int) *merged {
 	gone := func([]byte) bool { return false }
-	if s.committed > 0 && s.layers[s.committed-1].rows != nil {
-		keep, newest := newestKeepFrom(s.layers[:s.committed]), s.layers[s.committed-1]
+	if s.committed > 0 && s.buffers[s.committed-1].rows != nil {
+		keep, newest := newestKeepFrom(s.buffers[:s.committed]), s.buffers[s.committed-1]
 		gone = func(key []byte) bool { return expired(key, keep) || newest.hides(key) }
 	}
-	return mergeLayers(s.layers[from:to], gone)
+	return mergeBuffers(s.buffers[from:to], gone)
 }
 
-// keepMerged replaces the committed layers [from, to) by one.
+// keepMerged replaces the committed buffers [from, to) by one.
 func (s *stack) keepMerged(from, to int, m *merged) {
-	l, c := m.layer(s.seed), commit{header: s.commits[to-1].header}
+	l, c := m.buffer(s.seed), commit{header: s.commits[to-1].header}
 	for _, one := range s.commits[from:to] {
 		c.logged += one.logged
 	}
-	s.replace(from, to, []*Layer{l}, []commit{c})
+	s.replace(from, to, []*WriteBuffer{l}, []commit{c})
 }
 
-// replace replaces the committed layers [from, to).
-func (s *stack) replace(from, to int, layers []*Layer, commits []commit) {
-	change := bytesOf(layers) - bytesOf(s.layers[from:to])
-	s.layerBytes += change
+// replace replaces the committed buffers [from, to).
+func (s *stack) replace(from, to int, buffers []*WriteBuffer, commits []commit) {
+	change := bytesOf(buffers) - bytesOf(s.buffers[from:to])
+	s.bufferBytes += change
 	s.laggingBytes += change
-	s.committed += len(layers) - (to - from)
-	if s.cachedLayers >= len(s.layers)-from {
-		s.cachedLayers += len(layers) - (to - from)
+	s.committed += len(buffers) - (to - from)
+	if s.cachedBuffers >= len(s.buffers)-from {
+		s.cachedBuffers += len(buffers) - (to - from)
 	} else {
-		s.cachedLayers = min(s.cachedLayers, len(s.layers)-to)
+		s.cachedBuffers = min(s.cachedBuffers, len(s.buffers)-to)
 	}
-	s.layers = slices.Concat(s.layers[:from], layers, s.layers[to:]) // scans may hold the old slice
+	s.buffers = slices.Concat(s.buffers[:from], buffers, s.buffers[to:]) // scans may hold the old slice
 	s.commits = slices.Replace(s.commits, from, to, commits...)
 	s.publish()
 }
 
-func bytesOf(layers []*Layer) (n int64) {
-	for _, l := range layers {
+func bytesOf(buffers []*WriteBuffer) (n int64) {
+	for _, l := range buffers {
 		n += l.bytes()
 	}
 	return n
 }
 
-// write hands the oldest committed layers to the base, and removes expired rows there.
+// write hands the oldest committed buffers to the backing store, and removes expired rows there.
 func (s *stack) write(m *merged) error {
-	n, h := len(m.layers), s.header
+	n, h := len(m.buffers), s.header
 	if n < s.committed {
 		h = s.commits[n-1].header
 	}
@@ -164,7 +166,7 @@ func (s *stack) write(m *merged) error {
 	if w.Len() > 0 {
 		s.filterBefore(int64(w.Len()))
 		s.top.raise(m.write(m.picks[w.Len()-1]).Key)
-		s.writtenUpTo = s.layers[n-1].marks.reach
+		s.writtenUpTo = s.buffers[n-1].marks.reach
 	}
 	s.noteWritten(m)
 	var err error
@@ -172,7 +174,7 @@ func (s *stack) write(m *merged) error {
 		err, w = s.base.Load(w, h), nil
 	}
 	if err == nil {
-		err = s.applyAndPrune(w, h, newestKeepFrom(s.layers[:s.committed]))
+		err = s.applyAndPrune(w, h, newestKeepFrom(s.buffers[:s.committed]))
 	}
 	if err != nil {
 		return fmt.Errorf("apply to store %s: %w", s.name, err)
@@ -182,7 +184,7 @@ func (s *stack) write(m *merged) error {
 	return nil
 }
 
-// applyAndPrune applies w to the base, and removes the rows before keep in the same step. Both may be nil.
+// applyAndPrune applies w to the backing store, and removes the rows before keep in the same step. Both may be nil.
 func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
 	if bytes.Compare(keep, s.prunedBefore) > 0 {
 		w = cmp.Or(w, &Writes{})
@@ -200,7 +202,7 @@ func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
 	return nil
 }
 
-// noteWritten tells the filter, the packed rows and the keys that were read ahead of changes to the base.
+// noteWritten updates the filter, the packed rows and the read-ahead lists for changes to the backing store.
 func (s *stack) noteWritten(m *merged) {
 	followers := make([]*packed, 0, 2)
 	if s.packed.rows != nil {
@@ -209,12 +211,12 @@ func (s *stack) noteWritten(m *merged) {
 	if s.packedView.follows() {
 		followers = append(followers, &s.packedView.rows.packed)
 	}
-	if s.filter.bits == nil && len(followers) == 0 && len(s.ahead.lanes) == 0 {
+	if s.filter.bits == nil && len(followers) == 0 && len(s.ahead.streams) == 0 {
 		return
 	}
-	var hashes [warmKeys]uint64
-	set, limit := make([]uint64, 0, warmKeys), s.packLimit()
-	for picks := range slices.Chunk(m.picks, warmKeys) {
+	var hashes [prefetchKeys]uint64
+	set, limit := make([]uint64, 0, prefetchKeys), s.packLimit()
+	for picks := range slices.Chunk(m.picks, prefetchKeys) {
 		set = set[:0]
 		for i, p := range picks {
 			c := m.write(p)
@@ -238,9 +240,9 @@ func (s *stack) noteWritten(m *merged) {
 	}
 }
 
-// newestKeepFrom returns the keepFrom of the newest layer that has one, else nil.
-func newestKeepFrom(layers []*Layer) []byte {
-	for _, l := range slices.Backward(layers) {
+// newestKeepFrom returns the keepFrom of the newest buffer that has one, else nil.
+func newestKeepFrom(buffers []*WriteBuffer) []byte {
+	for _, l := range slices.Backward(buffers) {
 		if l.keepFrom != nil {
 			return l.keepFrom
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestLayersAreMergedEarlyIfScansSpendMoreOnThem(t *testing.T) {
+func TestBuffersAreMergedEarlyIfScansSpendMoreOnThem(t *testing.T) {
 	for scans, want := range map[int]int{0: 6, 5: 6, 500: 2} {
 		s, l := filled(t, 20_000)
 		for commit := range 6 {

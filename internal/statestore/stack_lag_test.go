@@ -33,12 +33,12 @@ type loadedBase struct {
 func (b *loadedBase) Load(w *statestore.Writes, h statestore.Header) error {
 	b.loads++
 	b.puts += w.Len()
-	return b.Base.Load(w, h)
+	return b.BackingStore.Load(w, h)
 }
 
 func TestKeysThatFitAreWrittenOnceHoweverOftenTheyChange(t *testing.T) {
 	const keys, limit = 1000, 128 << 10
-	base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
+	base := &loadedBase{countedBase: countedBase{BackingStore: bases(t)}}
 	s := statestore.OpenKeyValue("s", serde.Int, serde.Int, base, statestore.Options{ApplyBytes: limit, CacheBytes: 1})
 	rnd, want := rand.New(rand.NewPCG(1, 2)), map[int]int{}
 	for position := range int64(300) {
@@ -64,7 +64,7 @@ func TestKeysThatFitAreWrittenOnceHoweverOftenTheyChange(t *testing.T) {
 
 // deletesBase counts the deletions that a base gets.
 type deletesBase struct {
-	statestore.Base
+	statestore.BackingStore
 	deletes int
 }
 
@@ -74,11 +74,11 @@ func (b *deletesBase) Apply(w *statestore.Writes, h statestore.Header) error {
 			b.deletes++
 		}
 	}
-	return b.Base.Apply(w, h)
+	return b.BackingStore.Apply(w, h)
 }
 
 func TestOnlyKeysThatTheBaseHasAreDeletedThere(t *testing.T) {
-	base := &deletesBase{Base: bases(t)}
+	base := &deletesBase{BackingStore: bases(t)}
 	s := statestore.OpenKeyValue("s", serde.String, serde.Int, base, statestore.Options{})
 	position := int64(0)
 	change := func(set bool, keys ...string) {
@@ -99,14 +99,14 @@ func TestOnlyKeysThatTheBaseHasAreDeletedThere(t *testing.T) {
 	change(true, "old", "back", "brief")
 	change(false, "old", "back", "brief")
 	noError(t, s.Flush())
-	if n := base.Base.(statestore.Counted).About(); base.deletes != 2 || n != 0 {
+	if n := base.BackingStore.(statestore.Counted).About(); base.deletes != 2 || n != 0 {
 		t.Errorf("after %d deletions the base has %d keys, want 2 and none", base.deletes, n)
 	}
 }
 
 func TestManyChangesAreLoadedAndExpiredRowsRemoved(t *testing.T) {
 	const minute, rows = 60_000, 100
-	base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
+	base := &loadedBase{countedBase: countedBase{BackingStore: bases(t)}}
 	s := statestore.OpenWindow("s", serde.Int, serde.String, statestore.WindowOptions{Retention: minute}, base, statestore.Options{ApplyBytes: 1})
 	for round := range int64(3) {
 		for key := range rows {
@@ -116,7 +116,7 @@ func TestManyChangesAreLoadedAndExpiredRowsRemoved(t *testing.T) {
 		commit(t, s, round)
 	}
 	const marks = 1
-	if n := base.Base.(statestore.Counted).About(); base.loads != 3 || n != rows+marks {
+	if n := base.BackingStore.(statestore.Counted).About(); base.loads != 3 || n != rows+marks {
 		t.Errorf("after %d loads the base has %d entries, want 3 loads and the last %d rows", base.loads, n, rows)
 	}
 	if h, _, err := base.Header(); h.Position != 2 || err != nil {
@@ -157,7 +157,7 @@ func TestStoresShareTheRoomForWhatWaitsForTheirBases(t *testing.T) {
 func TestAStoreThatReadsItsBaseWritesLargerTables(t *testing.T) {
 	writes := func(read bool) int {
 		b := statestore.NewBudget(12 << 20)
-		base := &loadedBase{countedBase: countedBase{Base: bases(t)}}
+		base := &loadedBase{countedBase: countedBase{BackingStore: bases(t)}}
 		s := statestore.OpenKeyValue("s", serde.Int, serde.String, base, statestore.Options{Budget: b})
 		rnd := rand.New(rand.NewPCG(1, 2))
 		for position := range int64(400) {
@@ -199,7 +199,7 @@ func TestEstimateOfRowsIncludesThoseThatWaitForTheBase(t *testing.T) {
 
 func TestKeysThatFitTheCacheAreReadOnce(t *testing.T) {
 	const keys = 5000
-	base := &countedBase{Base: bases(t)}
+	base := &countedBase{BackingStore: bases(t)}
 	s := statestore.OpenKeyValue("s", serde.Int, serde.Int, base, statestore.Options{CacheBytes: 90 * keys})
 	noError(t, s.Put(2*keys, 0, 0)) // the others are below it, and so looked for
 	commit(t, s, 1)
@@ -225,7 +225,7 @@ func TestKeysThatFitTheCacheAreReadOnce(t *testing.T) {
 	}
 }
 
-func TestScansOfTheOpenLayerSeeKeysAddedBetweenThem(t *testing.T) {
+func TestScansOfTheOpenBufferSeeKeysAddedBetweenThem(t *testing.T) {
 	s, _ := open(t, state.KeyValue[uint32, int]("s"), statestore.Options{})
 	rnd, want := rand.New(rand.NewPCG(1, 2)), map[uint32]bool{}
 	for range 300 {
@@ -247,7 +247,7 @@ func TestScansOfTheOpenLayerSeeKeysAddedBetweenThem(t *testing.T) {
 
 // A key that the cache lacks is not looked for in layers whose keys are all in the cache. Here the base has an older
 // value of each key, and keys leave the cache in every way while layers are merged and written.
-func TestAKeyThatLeavesTheCacheIsFoundInItsLayer(t *testing.T) {
+func TestAKeyThatLeavesTheCacheIsFoundInItsBuffer(t *testing.T) {
 	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 12) {
 		rnd, want := rand.New(rand.NewPCG(seed, 1)), map[int]int{}
@@ -283,7 +283,7 @@ func TestAKeyThatLeavesTheCacheIsFoundInItsLayer(t *testing.T) {
 	}
 }
 
-func TestLayersOfExpiredRowsAreFreedAtOnce(t *testing.T) {
+func TestBuffersOfExpiredRowsAreFreedAtOnce(t *testing.T) {
 	const live, size = 5, 10_000
 	o, base := statestore.WindowOptions{Size: 1, Retention: live, Duplicates: true}, bases(t)
 	s := statestore.OpenWindow("s", serde.String, serde.Bytes, o, base, statestore.Options{})
@@ -314,13 +314,13 @@ func TestLayersOfExpiredRowsAreFreedAtOnce(t *testing.T) {
 
 // inspectedBase shows what is applied to a function first.
 type inspectedBase struct {
-	statestore.Base
+	statestore.BackingStore
 	inspect func(*statestore.Writes)
 }
 
 func (b inspectedBase) Apply(w *statestore.Writes, h statestore.Header) error {
 	b.inspect(w)
-	return b.Base.Apply(w, h)
+	return b.BackingStore.Apply(w, h)
 }
 
 func TestABaseOfAProgramSeesTheWritesOfAStoreLikeAnyOthers(t *testing.T) {

@@ -7,48 +7,48 @@ import (
 	"slices"
 )
 
-// A loading is the last part of a restore, which the base does not have yet. It is the store's oldest
-// layer, so the store can be used while the base loads it.
+// A loading is the last part of a restore, which is not in the backing store yet. It is also the store's oldest write
+// buffer, so the store is usable during the bulk load.
 type loading struct {
-	layer  *Layer
+	buffer *WriteBuffer
 	header Header
 	done   chan struct{} // closed when the load has ended; nil before it starts
 	err    error         // valid once done is closed
 }
 
-// leastLoading: a layer smaller than RestoreBytes / leastLoading is loaded at once.
-const leastLoading = 16
+// minLoading sets the size below which a buffer is loaded synchronously: RestoreBytes / minLoading.
+const minLoading = 16
 
-// addRestored takes the last part of a restore. The base loads it in the background once no other store
-// is being restored. If it is small, or memory is short, the base loads it before addRestored returns.
-func (s *stack) addRestored(l *Layer) error {
+// addRestored takes the last part of a restore. It is loaded in the background once no other store is being restored.
+// If it is small, or memory is short, it is loaded before addRestored returns.
+func (s *stack) addRestored(l *WriteBuffer) error {
 	if !s.headerPending {
 		return nil
 	}
 	s.dropView()
-	s.loading, s.headerPending = &loading{layer: l, header: s.header}, false
-	s.layers, s.commits, s.committed = []*Layer{l}, []commit{{s.header, l.bytes()}}, 1
-	s.layerBytes, s.cachedLayers = s.layerBytes+l.bytes(), 0
+	s.loading, s.headerPending = &loading{buffer: l, header: s.header}, false
+	s.buffers, s.commits, s.committed = []*WriteBuffer{l}, []commit{{s.header, l.bytes()}}, 1
+	s.bufferBytes, s.cachedBuffers = s.bufferBytes+l.bytes(), 0
 	s.publish()
-	if l.bytes() < s.opt.RestoreBytes/leastLoading || !s.opt.Budget.MayLoad() {
+	if l.bytes() < s.opt.RestoreBytes/minLoading || !s.opt.Budget.MayLoad() {
 		return s.waitLoaded()
 	}
 	return nil
 }
 
-// load writes a layer into a base that holds all that came before the layer.
-func load(base Base, l *Layer, h Header) error { return base.Load(allOf(l).writes(), h) }
+// load writes a buffer into a backing store that has all earlier changes.
+func load(base BackingStore, l *WriteBuffer, h Header) error { return base.Load(allOf(l).writes(), h) }
 
-// start loads the layer in a goroutine, which waitLoaded waits for.
-func (p *loading) start(base Base) {
+// start loads the write buffer in a goroutine, which waitLoaded waits for.
+func (p *loading) start(base BackingStore) {
 	p.done = make(chan struct{})
 	go func() {
 		defer close(p.done)
-		p.err = load(base, p.layer, p.header)
+		p.err = load(base, p.buffer, p.header)
 	}()
 }
 
-// pollLoading starts the load if it is time for it, and drops the layer if the base has it.
+// pollLoading starts the load if it is due, and drops the buffer once the load has finished.
 func (s *stack) pollLoading() {
 	switch p := s.loading; {
 	case p == nil:
@@ -59,13 +59,13 @@ func (s *stack) pollLoading() {
 	default:
 		select {
 		case <-p.done:
-			_ = s.waitLoaded() // the next call that changes the base returns the failure
+			_ = s.waitLoaded() // the next call that changes the backing store returns the failure
 		default:
 		}
 	}
 }
 
-// waitLoaded waits until the base has the last part of the restore.
+// waitLoaded waits until the backing store has the last part of the restore.
 func (s *stack) waitLoaded() error {
 	p := s.loading
 	if p == nil {
@@ -80,9 +80,9 @@ func (s *stack) waitLoaded() error {
 	}
 	s.loading = nil
 	s.forgetKeys()
-	s.layers, s.commits = slices.Clone(s.layers[1:]), s.commits[1:]
+	s.buffers, s.commits = slices.Clone(s.buffers[1:]), s.commits[1:]
 	s.committed--
-	s.layerBytes -= p.layer.bytes()
+	s.bufferBytes -= p.buffer.bytes()
 	s.publish()
 	return nil
 }

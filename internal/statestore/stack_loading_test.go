@@ -19,7 +19,7 @@ import (
 // A slowBase loads nothing before it is let, and then perhaps fails, as it does if what
 // it is given is not in order or has a key twice.
 type slowBase struct {
-	statestore.Base
+	statestore.BackingStore
 	let chan error
 }
 
@@ -30,7 +30,7 @@ func (b *slowBase) Load(w *statestore.Writes, h statestore.Header) error {
 	if list := w.List(); !slices.IsSortedFunc(list, byKey) || len(slices.CompactFunc(slices.Clone(list), sameKey)) < len(list) {
 		return errors.New("not in order, or a key twice")
 	}
-	return b.Base.Load(w, h)
+	return b.BackingStore.Load(w, h)
 }
 
 func byKey(a, b statestore.Write) int    { return bytes.Compare(a.Key, b.Key) }
@@ -44,7 +44,7 @@ func restoredKey(i int) string { return fmt.Sprintf("key-%04d", i) }
 
 // restoring restores some keys into a store on base, each twice, with every tenth
 // removed, but for the last call.
-func restoring(t *testing.T, base statestore.Base, o statestore.Options) *statestore.KeyValueStore[string, int64] {
+func restoring(t *testing.T, base statestore.BackingStore, o statestore.Options) *statestore.KeyValueStore[string, int64] {
 	t.Helper()
 	s := statestore.OpenKeyValue("s", serde.String, serde.Int64, base, o)
 	var log []statestore.Change

@@ -12,37 +12,38 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A packed is an encoded copy of the rows of a base on disk. It takes the place of most of the decoded cache, and holds up to
-// twice as many rows. A lookup there costs a tenth of a read of the base, and the decoding.
+// A packed is an in-memory copy of the encoded rows of a backing store on disk. It replaces most of the entry cache,
+// and holds up to twice as many rows. A lookup in it costs a tenth of a read of the backing store, plus the decoding.
 //
-// The base is scanned into it in steps between reads, and later writes to the base change it too. Nothing is evicted: rows
-// that do not fit stay outside. stack_packing.go decides when a store has one.
+// It is filled by a scan that runs in steps between reads, and later writes to the backing store update it. Nothing is
+// evicted: rows that do not fit are left out. stack_packing.go decides when a store has one.
 type packed struct {
 	rows      *pack.Table // nil: there are none
 	scanning  bool
 	unscanned []byte // the key at which the scan goes on
 	partial   bool   // a row did not fit
 
-	scanned, scannedBytes int64 // rows so far, and their keys and values
+	scanned, scannedBytes int64 // rows scanned so far, and the bytes of their keys and values
 
-	written int64            // rows that the base has got since the scan began
-	lookups int              // that have come as far as the packed rows
-	inUse   distinct.Counter // their keys
+	written int64            // rows written to the backing store since the scan began
+	lookups int              // lookups that have reached the packed rows
+	inUse   distinct.Counter // counts their distinct keys
 }
 
 const (
-	packStepRows  = 4 << 10 // that a step of the scan takes
-	packStepBytes = 4 << 20 // after which it ends earlier
+	packStepRows  = 4 << 10 // rows per step of the scan
+	packStepBytes = 4 << 20 // bytes after which a step ends early
 
-	// The cache admits the row of one lookup in so many. These are primes, so that few rounds of keys keep step with them.
+	// The entry cache admits the row of one in this many lookups. These are primes, so that a cyclic access pattern
+	// rarely aligns with them.
 	packAdmitsOneOf       = 17
 	packAdmitsOneCopiedOf = 257 // if a hit saves only a copy of the value
 )
 
-// complete reports whether the base has no other rows.
+// complete reports whether all rows of the backing store are packed.
 func (p *packed) complete() bool { return p.rows != nil && !p.scanning && !p.partial }
 
-// find returns what the base has under key, if that is known.
+// find returns the stored body of key. known is false if the packed rows cannot tell.
 func (p *packed) find(hash uint64, key []byte) (body []byte, ok, known bool) {
 	if p.rows == nil {
 		return nil, false, false
@@ -51,7 +52,7 @@ func (p *packed) find(hash uint64, key []byte) (body []byte, ok, known bool) {
 	return body, ok, ok || p.complete()
 }
 
-// note copies a change of the base.
+// note applies a change of the backing store.
 func (p *packed) note(hash uint64, c Write, limit int64) {
 	if p.written++; c.Delete {
 		p.rows.Delete(hash, c.Key)
@@ -60,8 +61,8 @@ func (p *packed) note(hash uint64, c Write, limit int64) {
 	}
 }
 
-// scan adds the next rows of the base. It ends with the base or with the room.
-func (p *packed) scan(base Base, seed *keyhash.Seed, limit int64) error {
+// scan adds the next rows of the backing store. Scanning ends at the last row, or at the memory limit.
+func (p *packed) scan(base BackingStore, seed *keyhash.Seed, limit int64) error {
 	it, err := base.Iterate(p.unscanned, nil, Forward)
 	if err != nil {
 		return err
@@ -82,16 +83,18 @@ func (p *packed) scan(base Base, seed *keyhash.Seed, limit int64) error {
 
 func (p *packed) drop() { *p = packed{} }
 
-// packLimit returns the limit of the packed rows. The rest of the store's part is for the rows that are used most.
+// packLimit returns the memory limit of the packed rows. The rest of the store's share is for the hottest decoded rows.
 func (s *stack) packLimit() int64 { return s.share.Room(s.opt.CacheBytes, 0) / 16 * 15 }
 
-// packCeiling returns the size at which packed rows are dropped. It is above their limit, which moves with the other stores.
+// packCeiling returns the size at which packed rows are dropped. It is above packLimit, which fluctuates with the other
+// stores.
 func (s *stack) packCeiling() int64 { return s.packLimit() / 8 * 9 }
 
 // packedBytes returns the memory of the packed rows, also those of the view.
 func (s *stack) packedBytes() int64 { return s.packed.rows.Bytes() + s.packedView.bytes() }
 
-// dropUnfitPack drops packed rows above their ceiling, or when layers take all memory, as they do while the brokers are away.
+// dropUnfitPack drops the packed rows if they exceed their ceiling, or if write buffers take all memory, as they do
+// while the brokers are unreachable.
 func (s *stack) dropUnfitPack() {
 	if packed := s.packedBytes(); packed > 0 && (packed > s.packCeiling() || s.opt.Budget != nil && s.opt.Budget.Full()) {
 		s.dropView()
@@ -99,7 +102,7 @@ func (s *stack) dropUnfitPack() {
 	}
 }
 
-// lagBesidePack returns the limit of the committed layers, which have to make room for packed rows.
+// lagBesidePack returns the memory limit of the committed buffers, reduced to leave space for packed rows.
 func (s *stack) lagBesidePack(usual int64) int64 {
 	if s.packedBytes() == 0 || s.opt.CacheBytes > 0 {
 		return usual
@@ -108,8 +111,8 @@ func (s *stack) lagBesidePack(usual int64) int64 {
 	return min(usual, max(room-s.packedBytes(), room/8))
 }
 
-// passesCache reports whether the next lookup, which only reads, is to leave its row out of the cache. Beside packed rows,
-// adding a row and evicting another cost more than most rows save. One that is often read gets in soon enough.
+// passesCache reports whether the next read-only lookup should bypass the entry cache. With packed rows, adding one
+// entry and evicting another costs more than most entries save. A hot row is still admitted soon enough.
 func (s *stack) passesCache() bool {
 	switch {
 	case s.packed.rows == nil:
@@ -124,13 +127,13 @@ func (s *stack) passesCache() bool {
 func (s *core) peek() (v slab.Ref, timestamp int64, ok bool, err error) {
 	hash := s.hash(s.keyBuf)
 	s.lookups++
-	s.warmth.next++
-	s.warmth.lookedUp(hash)
+	s.prefetching.next++
+	s.prefetching.lookedUp(hash)
 	if e := s.cached(hash); e != nil {
 		return e.lend(), e.Timestamp, e.OK, nil
 	}
 	if s.fold != nil {
 		return s.noValue(ErrRestoring)
 	}
-	return s.decoded(s.uncachedLayers(), hash, s.keyBuf)
+	return s.decoded(s.uncachedBuffers(), hash, s.keyBuf)
 }

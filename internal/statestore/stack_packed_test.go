@@ -27,7 +27,7 @@ type packing struct {
 const packingCache = 1 << 20
 
 func openPacking(t *testing.T, values serde.Serde[string], o statestore.Options, keys int64) *packing {
-	p := &packing{countedBase: countedBase{Base: bases(t)}, t: t, rows: map[int64]string{}, rnd: rand.New(rand.NewPCG(1, 2))}
+	p := &packing{countedBase: countedBase{BackingStore: bases(t)}, t: t, rows: map[int64]string{}, rnd: rand.New(rand.NewPCG(1, 2))}
 	p.store = statestore.OpenKeyValue("s", serde.Int64, values, p, o)
 	for n := range keys {
 		p.put(n, fmt.Sprintf("%020d", n))
@@ -42,13 +42,13 @@ func packingOf(t *testing.T, keys int64) *packing {
 	return openPacking(t, serde.String, statestore.Options{CacheBytes: packingCache, ApplyBytes: 20 << 10}, keys)
 }
 
-func (p *packing) About() int64 { return p.Base.(statestore.Counted).About() }
+func (p *packing) About() int64 { return p.BackingStore.(statestore.Counted).About() }
 
 func (p *packing) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if lower != nil && p.scanErr != nil {
 		return nil, p.scanErr
 	}
-	return p.Base.Iterate(lower, upper, o)
+	return p.BackingStore.Iterate(lower, upper, o)
 }
 
 func (p *packing) put(n int64, value string) {
@@ -173,17 +173,17 @@ func TestAScanThatFailsPacksNothing(t *testing.T) {
 func TestRowsArePackedOnlyWhereThatPays(t *testing.T) {
 	for name, c := range map[string]struct {
 		keys, inUse int64
-		leastPacked float64 // share of the lookups; 0: none
-		mostRead    float64
+		minPacked   float64 // share of the lookups; 0: none
+		maxRead     float64
 	}{
 		"all fit decoded":            {keys: 8000, inUse: 8000},
 		"those in use fit decoded":   {keys: 16_000, inUse: 5000},
-		"most fit packed":            {keys: 24_000, inUse: 24_000, leastPacked: 0.6, mostRead: 0.3},
-		"less than half fits packed": {keys: 50_000, inUse: 50_000, mostRead: 1},
+		"most fit packed":            {keys: 24_000, inUse: 24_000, minPacked: 0.6, maxRead: 0.3},
+		"less than half fits packed": {keys: 50_000, inUse: 50_000, maxRead: 1},
 	} {
 		p := packingOf(t, c.keys)
 		p.look(150_000, c.inUse)
-		if read, packed := p.look(5000, c.inUse); read > c.mostRead || packed < c.leastPacked || packed > 0 && c.leastPacked == 0 {
+		if read, packed := p.look(5000, c.inUse); read > c.maxRead || packed < c.minPacked || packed > 0 && c.minPacked == 0 {
 			t.Errorf("%s: %.2f of the lookups read the base, and %.2f packed rows", name, read, packed)
 		}
 	}
@@ -222,7 +222,7 @@ func TestAStoreThatIsWrittenMuchPacksOnlyIfNearlyAllFits(t *testing.T) {
 
 func TestRowsThatAreCostlyToDecodeStayDecoded(t *testing.T) {
 	type row struct{ Text string }
-	base := &packing{countedBase: countedBase{Base: bases(t)}}
+	base := &packing{countedBase: countedBase{BackingStore: bases(t)}}
 	s := statestore.OpenKeyValue("s", serde.Int64, serde.JSON[row](), base, statestore.Options{CacheBytes: 4 << 20, ApplyBytes: 1})
 	for n := range int64(8000) { // a fifth too many
 		noError(t, s.Put(n, row{strings.Repeat("x", 500)}, 0))

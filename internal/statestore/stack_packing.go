@@ -7,23 +7,23 @@ import (
 	"github.com/millrace/millrace/internal/statestore/pack"
 )
 
-// A packing decides when a key-value store has [packed] rows. It begins once they would cost less than the reads of the base,
-// and at least half of them fit. The decoded cache gets its room back if too many reads remain, or if it could hold all keys
-// in use.
+// A packing decides when a key-value store has [packed] rows. Packing begins once it would cost less than the reads of
+// the backing store, and at least half of the rows fit. It ends if too many reads remain, or if the entry cache could
+// hold all keys in use.
 type packing struct {
-	entryBytes int64 // of a decoded row in the cache; 0: the store does not pack
-	outside    bool  // its value takes memory beside that
-	decodes    bool  // that is more than a copy
+	entryBytes int64 // size of a decoded row in the cache; 0: the store never packs
+	outside    bool  // values take memory outside their entries
+	decodes    bool  // decoding a value is more than a copy
 
 	period packPeriod
 	rest   int64 // periods until the next try
 
 	began        int64   // stack.lookups, when the try began
-	decodedBytes int64   // of a usual row at that time
-	mostReads    float64 // per lookup, with which the try is worth it
+	decodedBytes int64   // size of an average decoded row at that time
+	maxReads     float64 // reads per lookup up to which packing pays off
 }
 
-// A packPeriod counts the reads of the base that find a row.
+// A packPeriod counts the reads of the backing store that find a row.
 type packPeriod struct {
 	began                      int64 // stack.lookups
 	reads, keyBytes, bodyBytes int64
@@ -31,33 +31,35 @@ type packPeriod struct {
 }
 
 const (
-	packPeriodReads = 4 << 10 // after which a store decides anew
-	packStepReads   = 128     // after which the scan goes on
-	packUsualRow    = 1 << 10 // longer rows take about as much room decoded
-	packSample      = 4       // lookups for each packed row, in which the keys in use are counted
-	packRest        = 16      // reads for each packed row, before a try that has ended is repeated
+	packPeriodReads = 4 << 10 // reads after which a store decides again
+	packStepReads   = 128     // reads after which the scan takes a step
+	packUsualRow    = 1 << 10 // longer rows take about as much memory decoded
+	packSample      = 4       // lookups per packed row over which the keys in use are counted
+	packRest        = 16      // reads per packed row before packing is tried again
 
-	// The costs of a row in about ns: from the base, from the packed rows, and for each byte that is decoded.
+	// Approximate costs in ns: a row from the backing store, a packed row, and one decoded byte.
 	baseCost, packedCost, decodeCost = 2500, 200, 5
-	// What a written row costs more, in reads of the base: packed rows leave little room for layers, so the base compacts more often.
+	// The extra cost of a written row, in reads of the backing store. Packed rows leave little memory for write
+	// buffers, so the backing store compacts more often.
 	writeCost = 0.4
 )
 
-// allowPacking is for a store whose rows do not expire. A base in memory is hardly slower than packed rows.
+// allowPacking enables packing for a store whose rows do not expire. An in-memory backing store is hardly slower than
+// packed rows, so it never packs.
 func (s *core) allowPacking() {
 	if _, inMemory := s.base.(*memoryBase); !inMemory {
 		s.packing = packing{entryBytes: s.entries.bytes(&entry{}), outside: !s.flat, decodes: s.values.length == nil}
 	}
 }
 
-// countRead counts a read of the base that has found a row, and works on the packed rows when it is time.
+// countRead counts a read of the backing store that has found a row, and advances packing when a step is due.
 func (s *stack) countRead(keyBytes, bodyBytes int) {
 	p := &s.packing.period
 	p.reads, p.keyBytes, p.bodyBytes = p.reads+1, p.keyBytes+int64(keyBytes), p.bodyBytes+int64(bodyBytes)
 	switch {
 	case s.packed.scanning && p.reads >= packStepReads:
 		if s.packed.scan(s.base, s.seed, s.packLimit()) != nil {
-			s.endPacking() // a lookup that needs the same part of the base returns the error
+			s.endPacking() // a later lookup of the same data returns the error
 		} else if s.packed.complete() {
 			s.filter.drop()
 		}
@@ -75,19 +77,19 @@ func (s *stack) countRead(keyBytes, bodyBytes int) {
 	*p = packPeriod{began: s.lookups}
 }
 
-// packPays reports whether the reads that remain and the writes cost little enough beside packed rows.
+// packPays reports whether the remaining reads and the writes are cheap enough to keep the packed rows.
 func (s *stack) packPays() bool {
 	k := &s.packing
 	writes := float64(s.packed.written) / float64(s.lookups-k.began+1)
-	return k.period.readsPer(s.lookups)+writeCost*writes <= k.mostReads
+	return k.period.readsPer(s.lookups)+writeCost*writes <= k.maxReads
 }
 
-// readsPer returns the share of the period's lookups that have read the base.
+// readsPer returns the share of the period's lookups that have read the backing store.
 func (p *packPeriod) readsPer(lookups int64) float64 {
 	return float64(p.reads) / float64(max(lookups-p.began, p.reads))
 }
 
-// tryPacking begins to pack rows, if the last period says that it pays.
+// tryPacking begins to pack rows, if the last period suggests that it will pay off.
 func (s *stack) tryPacking() {
 	k := &s.packing
 	base, counted := s.base.(Counted)
@@ -99,11 +101,11 @@ func (s *stack) tryPacking() {
 	if k.decodes {
 		decoding = decodeCost * float64(body-stampLen)
 	}
-	reads, cost := k.period.readsPer(s.lookups), (packedCost+decoding)/(baseCost+decoding) // per lookup, in reads of the base
+	reads, cost := k.period.readsPer(s.lookups), (packedCost+decoding)/(baseCost+decoding) // per lookup, in reads of the backing store
 	if reads < 1.5*cost {
 		return
 	}
-	k.decodedBytes, k.mostReads = k.decoded(key, body), 0.75*reads-cost
+	k.decodedBytes, k.maxReads = k.decoded(key, body), 0.75*reads-cost
 	rows, limit := base.About(), s.packLimit()
 	if size := rows * (key + body + pack.RowBytes); !s.fitDecoded(rows) && (size <= limit || size <= 2*limit && k.period.evicted) {
 		s.packed, k.began = packed{rows: pack.New(s.seed), scanning: true}, s.lookups
@@ -122,12 +124,12 @@ func (k *packing) decoded(keyBytes, bodyBytes int64) int64 {
 	return n
 }
 
-// fitDecoded reports whether the cache would hold so many usual rows, were there no packed ones.
+// fitDecoded reports whether the entry cache could hold the given number of average rows, if there were no packed rows.
 func (s *stack) fitDecoded(rows int64) bool {
 	return rows*s.packing.decodedBytes <= s.share.Cache(s.opt.CacheBytes)
 }
 
-// countPacked counts a lookup that has come as far as the packed rows.
+// countPacked counts a lookup that has reached the packed rows.
 func (s *stack) countPacked(hash uint64) {
 	p := &s.packed
 	p.inUse.Add(hash)

@@ -7,17 +7,17 @@ import (
 	"errors"
 )
 
-// A top is an upper bound of the keys in a base. New keys often come in ascending order: ids from a counter or a
-// clock, and rows of a new segment of time. Looking for a key above the bound costs no read of the base.
-type top struct {
+// A keyBound is an upper bound of the keys in a backing store. New keys often come in ascending order: ids from a
+// counter or a clock, or rows of a new time segment. A lookup above the bound needs no read.
+type keyBound struct {
 	key    []byte
-	empty  bool  // the base has no key
+	empty  bool  // the backing store has no key
 	passed int64 // lookups that ended here
-	known  bool  // false until the base is asked, and after a restore has written to it
+	known  bool  // false until the first lookup, and after a restore has written
 }
 
-// beyondBase reports whether the base has neither key nor a greater one. After an error it reports false, and leaves
-// the error to the caller's read.
+// beyondBase reports whether key is greater than all keys of the backing store. After an error it returns false, so the
+// caller's own read reports the error.
 func (s *stack) beyondBase(key []byte) bool {
 	if !s.top.known {
 		it, err := s.base.Iterate(nil, nil, Backward)
@@ -32,14 +32,14 @@ func (s *stack) beyondBase(key []byte) bool {
 	return s.top.known && bytes.Compare(key, s.top.key) > 0
 }
 
-// emptyBase reports whether the base certainly has no key.
+// emptyBase reports whether the backing store certainly has no key.
 func (s *stack) emptyBase() bool {
 	s.beyondBase(nil)
 	return s.top.known && s.top.empty
 }
 
-// raise notes a key that is written to the base.
-func (t *top) raise(key []byte) {
+// raise notes a key that is written to the backing store.
+func (t *keyBound) raise(key []byte) {
 	if t.empty = false; bytes.Compare(key, t.key) > 0 {
 		t.key = append(t.key[:0], key...)
 	}

@@ -22,7 +22,7 @@ func TestOnlyKeysUpToTheGreatestAreLookedForInTheBase(t *testing.T) {
 	commit(t, earlier, 1)
 	must(earlier.Flush())
 
-	base := &countedBase{Base: memory}
+	base := &countedBase{BackingStore: memory}
 	s := statestore.OpenKeyValue("s", serde.String, serde.String, base, statestore.Options{RestoreBytes: 1 << 10})
 	defer s.Close()
 	// check looks for the greatest key, and for the one after it.

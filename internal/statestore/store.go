@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// A Store is a store of any kind, with the types of its keys and values, as the steps of a topology use it.
+// A Store is a typed store of any kind, as the DSL's operators use it.
 type Store interface {
 	// Name is the store's name, unique in its application.
 	Name() string
@@ -54,74 +54,70 @@ func otherTypes(c Core) string {
 	return fmt.Sprintf("state: store %s is used with another kind or other types than it has", c.Name())
 }
 
-// A Core is a store as the engine drives it, without types. It belongs to one
-// worker; only the committed view, which each kind gives in its own way, may be
-// read by other goroutines.
+// A Core is a store without its types, as the engine drives it. It belongs to one worker. Other goroutines may read
+// only its committed view.
 //
-// The life of a change:
+// A change passes through these stages:
 //
-//	Set -> open layer -> Seal -> sealed layer -> Commit -> committed layer -> base
-//	           \------------ Discard ------/
+//	Set -> open buffer -> Seal -> sealed buffer -> Commit -> committed buffer -> backing store
+//	           \------------ Discard -------/
 type Core interface {
 	// Name is the store's name, unique in its application.
 	Name() string
 	// Kind is the kind of store: "keyvalue", "window", "session", "list".
 	Kind() string
-	// Serdes names the encodings of key and value: the fingerprint in a [Header].
+	// Serdes returns the format fingerprint for a [Header], which names the encodings of keys and values.
 	Serdes() string
 
-	// Dirty returns the number of keys that the open layer has changed.
+	// Dirty returns the number of keys that the open buffer has changed.
 	Dirty() int
-	// Seal ends the open layer: every changed key is encoded once, and stands
-	// in the layer that is returned. Nil if nothing changed. Values stay
-	// decoded in the cache. After an error the open layer is as it was.
-	Seal() (*Layer, error)
-	// Commit says that l, the oldest layer that is sealed and not committed, is
-	// acknowledged in the changelog up to h.Position. The store hands it to the
-	// base with h, perhaps later together with others. It may be nil, which only
-	// moves the header on.
-	Commit(l *Layer, h Header) error
-	// Discard drops the open layer and all sealed ones that are not committed, with
-	// every decoded value that they touched: the store is as after the last Commit.
+	// Seal freezes the open buffer: it encodes each changed key once, and returns the result, or nil if nothing
+	// changed. Values stay decoded in the cache. After an error, the open buffer is unchanged.
+	Seal() (*WriteBuffer, error)
+	// Commit reports that the changelog has acknowledged l, the oldest uncommitted buffer, up to h.Position. The store
+	// writes l and h to the backing store, possibly later and merged with other buffers. l may be nil, which only
+	// advances the header.
+	Commit(l *WriteBuffer, h Header) error
+	// Discard drops the open buffer and all uncommitted ones, with every decoded value that they touched. The store is
+	// then as it was after the last Commit.
 	Discard()
-	// Flush hands all committed layers to the base and makes them durable.
+	// Flush writes all committed buffers to the backing store and makes them durable.
 	Flush() error
-	// Apply is Flush, but does not wait until the layers are durable.
+	// Apply is Flush, but does not wait until the write buffers are durable.
 	Apply() error
-	// Checkpoint copies the DB of the base, as [Base] does. Any goroutine may call it.
+	// Checkpoint is [BackingStore.Checkpoint]. It is safe for concurrent use.
 	Checkpoint(dir string) error
-	// Unflushed is about how many committed bytes are not durable yet: what would
-	// have to be restored after a crash.
+	// Unflushed returns about how many committed bytes are not durable yet, and would have to be restored after a
+	// crash.
 	Unflushed() int64
 
-	// Restore folds changelog records, in their order, into the base: at the start,
-	// before any use of the store. h.Position is that after them. No slice of recs
-	// is kept.
+	// Restore applies changelog records, in order. It is called before any other use of the store. h.Position is the
+	// offset after the records. It retains none of their slices.
 	Restore(recs []Change, h Header) error
-	// Follow makes the restore one that may go on for any time, as that of a standby does. It is called before the first
-	// Restore, and again as the time goes on. Until Restored, the records wait for the base
-	// as committed layers do; Apply and Flush hand them over. Rows that have expired at the observed time leave the base
-	// then, even those that wait for Release: the store must never be resumed at an earlier time. With [NoTime] all stay.
+	// Follow turns the restore into that of a standby, which may go on indefinitely. Call it before the first Restore,
+	// and again as the observed time advances. Until Restored, records stay in memory like committed buffers; Apply and
+	// Flush write them. Rows that have expired at the observed time are then deleted, even if they wait for Release, so
+	// the store must never be resumed at an earlier time. With [NoTime], no rows are deleted.
 	Follow(observed int64)
-	// Restored ends the restore: the store may be used. Much of what was restored last
-	// is handed to the base beside that; the next call that changes the base waits for
-	// it, as Flush and Close do, and gives its error.
+	// Restored ends the restore, and the store may be used. The last restored records may still be loading in the
+	// background. The next call that changes the backing store, such as Flush or Close, waits for that load and returns
+	// its error.
 	Restored() error
 
-	// Bytes is the memory of the open, sealed and committed layers, and that of
-	// clean entries, which Shrink can free. Values that are not encoded yet are estimated.
+	// Bytes returns the memory of the open, sealed and committed buffers, and the memory of clean entries, which Shrink
+	// can free. The size of values that are not encoded yet is estimated.
 	Bytes() (dirty, cached int64)
-	// Lagging returns the part of the dirty Bytes that is committed and waits for the base.
+	// Lagging returns the part of the dirty Bytes that is committed but not written yet.
 	Lagging() int64
 	// Misses returns the counts since the store was opened.
 	Misses() Misses
 	// Shrink evicts clean entries until they take no more than about target bytes.
 	Shrink(target int64)
-	// Trim evicts entries if the [Budget] is crowded and the store has more than its share, because others have grown. A store
-	// that gets new keys does so by itself.
+	// Trim evicts entries if the [Budget] is tight and the store exceeds its share, because other stores have grown. A
+	// store that gets new keys does this by itself.
 	Trim()
-	// Close hands committed layers to the base, drops the others and frees the
-	// memory. The base stays open: it is closed, and made durable, by its DB.
+	// Close writes the committed buffers to the backing store, drops the others, and frees the memory. The backing
+	// store stays open: its DB closes it and makes it durable.
 	Close() error
 
 	bound() *any

@@ -30,20 +30,20 @@ func PastOf(name string, keys, values Codec, history time.Duration) Past {
 }
 
 // Open makes the store on base.
-func (h Past) Open(base Base, opt Options) Core { return openPast(h, base, opt) }
+func (h Past) Open(base BackingStore, opt Options) Core { return openPast(h, base, opt) }
 
-// A VersionedStore keeps the latest value of each key, and the earlier ones for a time: the history. Values may be put
-// in any order of their timestamps. Timestamps count from the highest one that the store has seen; a value that is
-// older than the history is refused, even if its key has no later one. It belongs to one worker.
+// A VersionedStore holds the latest value of each key, and its earlier values for the duration of the history. Values
+// may be put in any order of time. The history is measured back from the highest timestamp seen. An older value is
+// rejected, even if its key has no later one. It belongs to one worker.
 type VersionedStore[K, V any] struct {
 	c *VersionedCore
-	// These are on their way to or from c.
+	// Scratch values, passed to c by pointer.
 	key        K
 	value, old V
 }
 
-// VersionsIn returns the versioned store that consists of a store of the latest values and the store of a [Past].
-// refused, if not nil, is told by how many ms a value is older than the history.
+// VersionsIn returns the versioned store that consists of a store of the latest values and the store of a [Past]. For
+// each rejected value it calls refused, if not nil, with how many ms the value is older than the history.
 func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
 	c := NewVersionedCore(latest, past, refused)
 	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
@@ -52,13 +52,13 @@ func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedS
 	return &VersionedStore[K, V]{c: c}
 }
 
-// A Version is a value with the time for which it holds, in ms since the Unix epoch: from From on, and before To.
+// A Version is a value and the interval [From, To) in which it is valid, in ms since the Unix epoch.
 type Version[V any] struct {
 	Value    V
 	From, To int64 // To is Latest if no later value is known
 }
 
-// Latest is the end of a value that still holds.
+// Latest is the end of the interval of a value that is still valid.
 const Latest = math.MaxInt64
 
 // Get returns the latest value of key. ok is false if there is none.
@@ -83,7 +83,7 @@ func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
 }
 
 // Put sets the value that key has from a time on, until the time of the next one. That time is returned: [Latest] if
-// there is none. kept is false if the value is refused, because it is older than the history.
+// there is none. kept is false if the value is rejected, because it is older than the history.
 func (s *VersionedStore[K, V]) Put(key K, v V, from int64) (to int64, kept bool, err error) {
 	w, err := s.Write(key, opt.Some(v), from)
 	return w.To, !w.Refused, err
@@ -97,14 +97,14 @@ func (s *VersionedStore[K, V]) Delete(key K, at int64) (v Version[V], ok bool, e
 	return v, ok, err
 }
 
-// A Written says what Write has done.
+// A Written is the result of Write.
 type Written[V any] struct {
 	Refused bool     // the value is older than the history
 	To      int64    // when the value ends
-	Old     opt.V[V] // what the latest value was
+	Old     opt.V[V] // the previous latest value
 }
 
-// Write is Put and Delete in one: none ends the value of key.
+// Write is Put, or Delete if row is absent.
 func (s *VersionedStore[K, V]) Write(key K, row opt.V[V], from int64) (Written[V], error) {
 	var value any
 	if s.key, s.value = key, row.Value; row.OK {

@@ -79,7 +79,7 @@ type Replaced struct {
 	Old     bool // there was a latest value
 }
 
-// Write is [VersionedStore.Write]. It copies the latest value so far to *old.
+// Write is [VersionedStore.Write]. It copies the previous latest value to *old.
 func (s *VersionedCore) Write(k, value any, from int64, old any) (w Replaced, err error) {
 	if late := s.past.admit(from); late > 0 {
 		if s.refused != nil {
@@ -129,7 +129,7 @@ func (s *VersionedCore) write(key []byte, e *entry, value any, from int64) (to i
 	return to, s.past.end(key, from)
 }
 
-// encode returns a value as the history has it, valid until the next call.
+// encode returns a value in the form that the history stores, valid until the next call.
 func (s *VersionedCore) encode(value any, from int64) (p pastValue, err error) {
 	if s.buf = s.buf[:0]; value != nil {
 		s.buf, err = s.latest.values.serde.Append(s.buf, value)

@@ -46,11 +46,11 @@ type pastStore struct {
 	typed   *WindowStore[[]byte, pastValue]
 	of      Past
 	deleted int64  // time of the latest deletion since the store was opened
-	room    []byte // for the next values, which saves an allocation for each
+	room    []byte // spare memory for the next values, which saves an allocation for each
 }
 
 // openPast opens a history.
-func openPast(h Past, base Base, opt Options) Core {
+func openPast(h Past, base BackingStore, opt Options) Core {
 	encoded := serde.Serde[[]byte]{Name: h.keys.name, Append: serde.Bytes.Append, Decode: serde.Bytes.Decode}
 	rows := serde.Serde[pastValue]{Name: "past(" + h.values.name + ")", Append: appendPast, Decode: decodePast}
 	typed := OpenWindow(h.Name(), encoded, rows, WindowOptions{Retention: max(h.history.Milliseconds(), 1)}, base, opt)
@@ -102,20 +102,20 @@ func (s *pastStore) covers(at int64) bool {
 	return observed == NoTime || at >= observed-s.options.Retention
 }
 
-// mostSteps is how many lookups of earlier values cost less than a scan.
-const mostSteps = 4
+// maxSteps is how many lookups of earlier values cost less than a scan.
+const maxSteps = 4
 
-// A value ends when the next one begins, unless its key is deleted. So endsAfter steps back from the latest value, and scans
-// only if the time is many values behind, or before a deletion. Where it often does, the store lists the values of each key.
+// endsAfter steps back from the latest value, since a value ends when the next one begins unless its key is deleted. It
+// scans only if the time is many values back, or before a deletion. If it scans often, the store enables its key cache.
 func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
 	if at >= max(s.ObservedTime(), s.clock.now.reach) {
 		return p, 0, false, nil
 	}
-	if s.shelf != nil {
+	if s.keyCache != nil {
 		return s.listedAfter(key, at)
 	}
 	for steps := 0; since < Latest; steps++ {
-		if steps == mostSteps {
+		if steps == maxSteps {
 			return s.scanAfter(key, at)
 		}
 		before, _, found, err := s.typed.Get(key, since)

@@ -14,7 +14,7 @@ import (
 )
 
 // openVersions opens a versioned store. save commits it, which writes all rows to the bases.
-func openVersions(t *testing.T, latest, past statestore.Base) (s *statestore.VersionedStore[int, int], save func()) {
+func openVersions(t *testing.T, latest, past statestore.BackingStore) (s *statestore.VersionedStore[int, int], save func()) {
 	t.Helper()
 	o := statestore.Options{ApplyBytes: 1}
 	rows := statestore.OpenKeyValue("s", serde.Int, serde.Int, latest, o)
@@ -68,7 +68,7 @@ func lookUpVersions(t *testing.T, back, commits int) {
 }
 
 func TestRecentVersionsAreFoundWithoutAScan(t *testing.T) {
-	past := &orders{countedBase: countedBase{Base: bases(t)}}
+	past := &orders{countedBase: countedBase{BackingStore: bases(t)}}
 	s, save := openVersions(t, bases(t), past)
 	for at := range 300 {
 		_, _, err := s.Put(2*(at%100), at, int64(at))
@@ -87,7 +87,7 @@ func TestRecentVersionsAreFoundWithoutAScan(t *testing.T) {
 }
 
 func TestOldVersionsThatAreOftenAskedForAreFoundWithoutAScan(t *testing.T) {
-	past := &orders{countedBase: countedBase{Base: bases(t)}}
+	past := &orders{countedBase: countedBase{BackingStore: bases(t)}}
 	s, save := openVersions(t, bases(t), past)
 	var scans [10]int
 	for at := range 1000 {

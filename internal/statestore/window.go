@@ -9,9 +9,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A WindowStore holds the latest value of each key and window start, with its timestamp. With
-// Duplicates it holds every value. Rows expire, see [Timed]. Values given to it are frozen: neither the
-// caller nor readers may change what they refer to.
+// A WindowStore holds the latest value of each key and window start, with its timestamp. With Duplicates it holds every
+// value. Rows expire: see [Timed]. Neither the caller nor a reader may modify a value after it is stored.
 //
 // It belongs to one worker, except for the view that Committed returns.
 type WindowStore[K, V any] struct {
@@ -19,9 +18,8 @@ type WindowStore[K, V any] struct {
 	keys typedKeys[K]
 }
 
-// OpenWindow makes the store called name on base. It reads nothing yet. The caller checks the header of
-// the base to see whether its data are those of the store.
-func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], w WindowOptions, base Base, opt Options) *WindowStore[K, V] {
+// OpenWindow opens the store with the given name on base, like [NewKeyValueCore].
+func OpenWindow[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], w WindowOptions, base BackingStore, opt Options) *WindowStore[K, V] {
 	return Typed[*WindowStore[K, V]](newWindowCore(name, CodecOf(keys), CodecOf(values), slab.TypeOf[typedRow[V]](), w, base, opt))
 }
 
@@ -51,8 +49,8 @@ func (s *WindowStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
 // Observe is [Timed.Observe].
 func (s *WindowStore[K, V]) Observe(t int64) { s.c.Observe(t) }
 
-// Set sets the row of c, which Cell returned, to v. If v is the null of its type, it removes the row.
-// It returns false, and only counts the refusal, if the row has expired.
+// Set sets the row of c, which Cell returned, to v. If v is null, it removes the row. If the row has expired, Set only
+// counts the rejection and returns false.
 func (s *WindowStore[K, V]) Set(c *Cell[V], v V, timestamp int64) bool {
 	e := (*entry)(&c.cellHead)
 	if !s.c.admit(e) {
@@ -69,17 +67,16 @@ func (s *WindowStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
 	return s.c.remove((*entry)(&c.cellHead), timestamp)
 }
 
-// OldOf returns the value that the row of c had at the last Seal, when the open layer began. For an
-// unchanged row that is the value of c. c stays valid.
+// OldOf returns the value that the row of c had at the last Seal, when the open buffer began. For an unchanged row that
+// is the value of c. c stays valid.
 func (s *WindowStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
 	return *slab.As[V](old), timestamp, ok, err
 }
 
-// Cell returns the cell of the row of key and start. If the row is not in the cache, its value is read
-// from the layers and the base. Cell allocates nothing for a row in the cache. The cell is valid until
-// the next call on the store. The cell of an expired row is empty, and Set refuses it. Not for stores
-// with Duplicates.
+// Cell returns the cell of the row of key and start. If the row is not in the cache, its value is read from the write
+// buffers and the backing store. Cell allocates nothing for a row in the cache. The cell is valid until the next call
+// on the store. The cell of an expired row is empty, and Set rejects it. Not for stores with Duplicates.
 func (s *WindowStore[K, V]) Cell(key K, start int64) (*Cell[V], error) {
 	k, err := s.keys.encode(key)
 	e, err := s.c.cellOf(k, err, start)
@@ -94,8 +91,8 @@ func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bo
 	return *slab.As[V](value), timestamp, ok, err
 }
 
-// CellIfAny is Cell for a row that seldom exists. If there is none, it returns nil: the cache does not keep that, and
-// cells stay valid. Not for stores with Duplicates.
+// CellIfAny is Cell for a row that rarely exists. If there is none, it returns nil without caching the absence, and
+// other cells stay valid. Not for stores with Duplicates.
 func (s *WindowStore[K, V]) CellIfAny(key K, start int64) (*Cell[V], error) {
 	k, err := s.keys.encode(key)
 	e, err := s.c.existing(k, err, start)
@@ -118,9 +115,8 @@ func (s *WindowStore[K, V]) Delete(key K, start, timestamp int64) (bool, error) 
 	return s.c.delete(k, err, start, timestamp)
 }
 
-// EachDirty calls fn for each row that the open layer has changed, in order of the first change, until
-// fn fails. Rows that have expired since are included. c is valid during the call. fn calls no method
-// of the store except OldOf.
+// EachDirty calls fn for each row that the open buffer has changed, in order of the first change, until fn fails. Rows
+// that have expired since are included. c is valid during the call. fn calls no method of the store except OldOf.
 func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) error) error {
 	return s.c.eachDirtyRow(func(k []byte, start, _ int64, e *entry) error {
 		key, err := s.keys.decode(k)
@@ -131,15 +127,15 @@ func (s *WindowStore[K, V]) EachDirty(fn func(key K, start int64, c *Cell[V]) er
 	})
 }
 
-// Released tells the store up to which time Release returned all rows before the store was opened;
-// [NoTime] if it never did. Stores with UntilReleased need the call before any use.
+// Released sets the time up to which Release had returned all rows before the store was opened, or [NoTime] if it never
+// ran. A store with UntilReleased needs this call before any other use.
 func (s *WindowStore[K, V]) Released(t int64) { s.c.Released(t) }
 
 // NextRelease returns a time before which no row waits for Release, math.MaxInt64 if none does.
 func (s *WindowStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
 
-// Await tells the store that the row of key and start is new, so that Release finds it. It is for
-// stores with UntilReleased. Cells stay valid.
+// Await registers the new row of key and start, so that Release finds it. It is for stores with UntilReleased. Cells
+// stay valid.
 func (s *WindowStore[K, V]) Await(key K, start int64) error {
 	k, err := s.keys.encode(key)
 	return s.c.await(k, err, start)

@@ -15,15 +15,15 @@ import (
 // KindWindow is the [Core.Kind] of a [WindowStore].
 const KindWindow = "window"
 
-// WindowOptions are the properties of a window store beside its types.
+// WindowOptions configure a window store.
 type WindowOptions struct {
 	// Size is the length of a window in ms. The store only records it.
 	Size int64
-	// Retention is how long rows are kept, in ms: a row expires once the observed time is Retention or
-	// more after its start. 0: rows are kept for ever.
+	// Retention is how long rows are kept, in ms: a row expires once the observed time is Retention or more after its
+	// start. 0: rows are kept forever.
 	Retention int64
-	// Needed is the least time that rows are kept, in ms. A shorter Retention counts as Needed, except
-	// for 0. The layout of keys does not depend on it. A Listed store may drop older rows from its cache.
+	// Needed is the minimum time for which rows are kept, in ms. It raises a shorter Retention, except 0. The layout of
+	// keys does not depend on it. A Listed store may drop older rows from its cache.
 	Needed int64
 	// UntilReleased keeps each row, whatever its time, until Release has returned it.
 	UntilReleased bool
@@ -35,9 +35,9 @@ type WindowOptions struct {
 	ByTime bool
 	// Calendar is the rule of calendar windows, whose lengths differ from Size. It is zero for others.
 	Calendar window.TimeSpec
-	// Listed keeps the recent rows of each key together in memory, for a step that calls Fetch or AppendRows with
-	// each record. Duplicates implies it. Without it a store begins to do so after a commit, once such calls are
-	// frequent. It changes nothing that is stored.
+	// Listed enables the key cache, for an operator that calls Fetch or AppendRows for each record. Duplicates implies
+	// it. Otherwise a store enables the cache at a commit, once such calls are frequent. It does not affect stored
+	// data.
 	Listed bool
 	// Advance is the time between the starts of hopping windows, in ms. It is a hint that each record looks up its rows in
 	// all of them, the earliest first. It changes nothing that is stored.
@@ -68,7 +68,7 @@ var _ interface {
 	Readable
 } = (*WindowCore)(nil)
 
-func newWindowCore(name string, keys, values Codec, rows *slab.Type, w WindowOptions, base Base, opt Options) *WindowCore {
+func newWindowCore(name string, keys, values Codec, rows *slab.Type, w WindowOptions, base BackingStore, opt Options) *WindowCore {
 	length := keyenc.SegmentLength(w.Retention)
 	s := &WindowCore{options: w, rows: keyenc.Window{Segment: length, ByTime: w.ByTime}}
 	s.init(name, keys, values, rows, base, opt, newClock(s.rows, keptFor(w.Retention, w.Needed), length))
@@ -76,8 +76,8 @@ func newWindowCore(name string, keys, values Codec, rows *slab.Type, w WindowOpt
 		s.hold()
 	}
 	if w.Duplicates || w.Listed {
-		s.useShelf(w.Needed)
-		s.shelf.numbered = w.Duplicates
+		s.useKeyCache(w.Needed)
+		s.keyCache.numbered = w.Duplicates
 	}
 	return s
 }
@@ -87,8 +87,8 @@ func (s *WindowCore) windows() *WindowCore { return s }
 // Kind implements [Core].
 func (s *WindowCore) Kind() string { return KindWindow }
 
-// Serdes implements [Core]: the names of the serdes of key and value, the size of windows, and the
-// options that change the bytes in a base.
+// Serdes implements [Core]: the names of the serdes of key and value, the size of windows, and the options that change
+// the bytes in a backing store.
 func (s *WindowCore) Serdes() string {
 	text := fmt.Sprintf("%s,%s,size=%d,segment=%d", s.keys.name, s.values.name, s.options.Size, s.rows.Segment)
 	if s.options.Duplicates {
@@ -138,7 +138,7 @@ func (s *WindowCore) existing(key []byte, err error, start int64) (*entry, error
 	return s.cellIfAny()
 }
 
-// put puts the passed value.
+// put stores s.passed.
 func (s *WindowCore) put(key []byte, err error, start, timestamp int64) (bool, error) {
 	null := s.values.isNull(s.passed)
 	if null && s.options.Duplicates {
@@ -194,10 +194,10 @@ func (s *WindowCore) delete(key []byte, err error, start, timestamp int64) (bool
 	return live, nil
 }
 
-// fetchKey is scan for the bounds of one key, whose rows may come from the shelf.
+// fetchKey is scan for the bounds of one key, whose rows may come from the key cache.
 func (s *WindowCore) fetchKey(key bounds, from, to int64, o Order) *rowScan {
 	if s.listing.fetches++; key.err == nil {
-		if held := s.copyHeld(key.first, from, to, math.MaxInt64, o, func(lo, hi int64) (span, error) { return s.span(s.clock, key, lo, hi) }); held != nil {
+		if held := s.copyCached(key.first, from, to, math.MaxInt64, o, func(lo, hi int64) (span, error) { return s.span(s.clock, key, lo, hi) }); held != nil {
 			return held
 		}
 	}
@@ -222,16 +222,16 @@ func (s *WindowCore) firstRows(key []byte, err error, from, to int64) (rows rowL
 	if !ok {
 		return rowList{}, to, nil
 	}
-	rows, end, err = s.heldRows(key, lo, hi, func(hi int64) (span, error) { return s.span(s.clock, oneKeyOnly(key), lo, hi) })
+	rows, end, err = s.cachedRows(key, lo, hi, func(hi int64) (span, error) { return s.span(s.clock, oneKeyOnly(key), lo, hi) })
 	if err != nil {
 		return rowList{}, to, err
 	}
 	rows = rows.until(hi)
-	for i := 0; s.warmValue != nil && i < rows.Len(); i++ {
-		s.warmValue(rows.at(i).value())
+	for i := 0; s.prefetchValue != nil && i < rows.Len(); i++ {
+		s.prefetchValue(rows.at(i).value())
 	}
-	if s.shelf != nil {
-		s.shelf.long.list(rows.Len())
+	if s.keyCache != nil {
+		s.keyCache.long.list(rows.Len())
 	}
 	if end >= hi {
 		end = to

@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// Fetch scans the rows of key whose start is in [from, to], in order of start and, with Duplicates, of
-// their Put. The scan sees the store as it is at this call, open layer included, and no later changes.
-// It must be closed unless it is read to its end. In a store that is Listed or often fetched, up to 256
-// recent rows come from memory, at a tenth of the cost.
+// Fetch scans the rows of key whose start is in [from, to], in order of start and, with Duplicates, of their Put. The
+// scan sees the store as it is at this call, open buffer included, and no later changes. It must be closed unless it is
+// read to its end. In a store that is Listed or often fetched, up to 256 recent rows come from memory, at a tenth of
+// the cost.
 func (s *WindowStore[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K, V] {
 	return s.scan(s.c.fetchKey(s.keys.only(key), from, to, o))
 }
 
-// AppendRows appends the rows of a forward Fetch of key to dst. In a store that is Listed or often fetched,
-// recent rows are in memory: then AppendRows allocates nothing and reads neither layers nor base.
+// AppendRows appends the rows of a forward Fetch of key to dst. In a store that is Listed or often fetched, recent rows
+// are in memory: then AppendRows allocates nothing and reads neither write buffers nor backing store.
 func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]Row[V], error) {
 	for {
 		rows, end, err := s.AppendFirstRows(dst, key, from, to)
@@ -38,16 +38,17 @@ func (s *WindowStore[K, V]) AppendFirstRows(dst []Row[V], key K, from, to int64)
 	rows, had := slab.Elements[typedRow[V]](list.Slice), len(dst)
 	dst = slices.Grow(dst, len(rows))[:had+len(rows)]
 	for i := range rows {
-		// Field by field: a whole struct is copied in wider words than it was written in, which stalls the processor.
+		// Copied field by field: copying the whole struct would read wider words than were written, which stalls the
+		// CPU.
 		r, row := &rows[i], &dst[had+i]
 		row.Start, row.End, row.Value, row.Timestamp = r.head.time, 0, r.value, r.head.timestamp
 	}
 	return dst, end, err
 }
 
-// FetchAll scans the rows of all keys whose start is in [from, to], in the order of the base: by
-// segment, encoded key, start, as Kafka Streams does on RocksDB, or with ByTime by start, encoded key.
-// A segment is half of the retention, but at least a minute. See Fetch.
+// FetchAll scans the rows of all keys whose start is in [from, to], in the order of the backing store: by segment,
+// encoded key, start, as Kafka Streams does on RocksDB, or with ByTime by start, encoded key. A segment is half of the
+// retention, but at least a minute. See Fetch.
 func (s *WindowStore[K, V]) FetchAll(from, to int64, o Order) *WindowScan[K, V] {
 	return s.scan(s.c.scan(bounds{}, from, to, o))
 }
@@ -67,14 +68,13 @@ func (s *WindowStore[K, V]) scan(rows *rowScan) *WindowScan[K, V] {
 	return &WindowScan[K, V]{keyScan[K, V]{rows: rows, store: &s.c.core}, timedScan{store: &s.c.timedCore}}
 }
 
-// Committed returns the committed view. Any goroutine may call it.
+// Committed returns the committed view. It is safe for concurrent use.
 func (s *WindowStore[K, V]) Committed() WindowView[K, V] { return WindowView[K, V]{s} }
 
-// A WindowView reads what is committed in a window store: the base and the committed layers, with the
-// observed time of that commit. It takes no lock of the store, and any number of goroutines may use it
-// beside the worker.
+// A WindowView reads the committed data of a window store, with the observed time of that commit. It takes no lock, and
+// is safe for concurrent use alongside the worker.
 type WindowView[K, V any] struct {
-	s *WindowStore[K, V] // only fields that never change, and stack.view
+	s *WindowStore[K, V] // only its immutable fields and stack.view are read
 }
 
 // Get returns the value of the row of key and start as of the last Commit.
@@ -89,12 +89,12 @@ func (v WindowView[K, V]) Get(key K, start int64) (value V, timestamp int64, ok 
 	return value, timestamp, ok, err
 }
 
-// Fetch is [WindowStore.Fetch] over what is committed: all of one commit, and nothing of the next.
+// Fetch is [WindowStore.Fetch] over a snapshot of exactly one commit.
 func (v WindowView[K, V]) Fetch(key K, from, to int64, o Order) *WindowScan[K, V] {
 	return v.FetchRange(opt.Some(key), opt.Some(key), from, to, o)
 }
 
-// FetchRange is [WindowStore.FetchRange] over what is committed.
+// FetchRange is [WindowStore.FetchRange] over a snapshot of exactly one commit.
 func (v WindowView[K, V]) FetchRange(first, last opt.V[K], from, to int64, o Order) *WindowScan[K, V] {
 	return v.s.scan(v.s.c.scanCommitted(v.s.keys.bounds(first, last), from, to, o))
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // bases gives a base in memory that is closed after the test.
-func bases(t testing.TB) statestore.Base {
+func bases(t testing.TB) statestore.BackingStore {
 	t.Helper()
 	db, err := statestore.Memory().Open("task")
 	if err != nil {

@@ -7,20 +7,19 @@ import (
 	"slices"
 )
 
-// A Write is one change of a base: Value under Key, or nothing under Key if Delete,
-// or nothing under all keys of [Key, Value) if Range.
+// A Write is one change of a backing store. It sets Key to Value, or deletes Key if Delete is set, or deletes all keys
+// in [Key, Value) if Range is set.
 type Write struct {
 	Key, Value []byte
 	Delete     bool
 	Range      bool
 }
 
-// Writes is a list of changes that a base takes in one atomic step. It refers to
-// the slices given to it and copies none: they must stay as they are until the
-// base's Apply or Load has returned. Of several writes to a key the last counts.
-// The zero value is ready. Not safe for concurrent use.
+// Writes is a batch of changes that a backing store applies atomically. It does not copy the slices passed to it, so
+// they must not change until Apply or Load has returned. The last write to a key wins. The zero value is ready to use.
+// It is not safe for concurrent use.
 type Writes struct {
-	merged merged // the first changes, which stay in their layers: a Write takes more memory than a short row
+	merged merged // the first changes, left in their buffers: a Write takes more memory than a short row
 	list   []Write
 	bytes  int64
 	ranges bool
@@ -45,7 +44,7 @@ func (w *Writes) DeleteRange(lower, upper []byte) {
 	w.ranges = true
 }
 
-// Ranges tells whether there is a DeleteRange among the changes.
+// Ranges reports whether the changes include a DeleteRange.
 func (w *Writes) Ranges() bool { return w.ranges }
 
 // Len is the number of changes.
@@ -58,7 +57,7 @@ func (w *Writes) Bytes() int64 { return w.bytes }
 func (w *Writes) All() iter.Seq[Write] {
 	return func(yield func(Write) bool) {
 		for i, p := range w.merged.picks {
-			w.merged.warmAfter(i)
+			w.merged.prefetchAfter(i)
 			if !yield(w.merged.write(p)) {
 				return
 			}
@@ -71,8 +70,8 @@ func (w *Writes) All() iter.Seq[Write] {
 	}
 }
 
-// List gives the changes in the order in which they were added. It is valid until
-// the next call of another method.
+// List returns the changes in the order in which they were added. The result is valid until the next call of another
+// method.
 func (w *Writes) List() []Write {
 	if len(w.merged.picks) > 0 {
 		w.list = slices.AppendSeq(make([]Write, 0, w.Len()), w.All())

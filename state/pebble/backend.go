@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pebble keeps the bases of stores in Pebble, an LSM tree in Go: one DB a
-// task, in which each store has a prefix of keys. There is no write-ahead log: what
-// a crash leaves is what was flushed, and since all stores of a task share one
-// tree it is one moment of the whole task.
+// Package pebble is a storage backend that keeps stores on disk in Pebble, an LSM tree written in Go. It needs no cgo.
 //
-// Where cgo is there, Pebble keeps its cache and write buffers in the C library's memory.
-// What package rocksdb says about tuning malloc then applies here too.
+//	cfg.Stores = pebble.At("/var/lib/app/state")
 //
-// Two failures are Pebble's own: while the disk is full writes wait, and a
-// manifest that can't be written ends the process.
+// Each task has one database, in which each store has its own key prefix. There is no write-ahead log, because the
+// changelog serves as one: after a crash, the database has the data of its last flush. All stores of a task share one
+// tree, so they are consistent with each other.
+//
+// In a program built with cgo, Pebble allocates its cache and memtables with malloc. The advice on tuning malloc in
+// package rocksdb then applies here too.
+//
+// Pebble handles two failures itself: writes block while the disk is full, and the process exits if the manifest cannot
+// be written.
 package pebble
 
 import (
@@ -31,29 +34,29 @@ import (
 
 const kind = "pebble"
 
-// An Option changes a backend.
+// An Option configures the backend. If you pass any option, the application's memory limit does not size the backend,
+// and the other setting has its fixed default.
 type Option interface{ apply(*backend) }
 
 type option func(*backend)
 
 func (o option) apply(b *backend) { o(b) }
 
-// BlockCache sets the memory of the cache of blocks that all DBs of the backend
-// share, in bytes. The default is 64 MiB.
+// BlockCache sets the size in bytes of the block cache that all databases of the backend share. Default: a share of the
+// application's memory limit, or else 64 MiB.
 func BlockCache(bytes int64) Option {
 	return option(func(b *backend) { b.cacheBytes, b.chosen = bytes, true })
 }
 
-// WriteBuffer sets up to which size in bytes a task's writes gather in memory before
-// they are written to a file. The default is 16 MiB.
+// WriteBuffer sets the size in bytes of a task's memtable, which collects writes before they go to a file. Default: a
+// share of the application's memory limit, or else 16 MiB.
 func WriteBuffer(bytes int64) Option {
 	return option(func(b *backend) { b.memtableBytes, b.chosen = bytes, true })
 }
 
-// budgetLimits sets both by the parts of b. What tasks have in their write buffers Pebble
-// takes off the cache of blocks, so that this one has both parts, but for what malloc may
-// lose: blocks that come and go leave holes. A single buffer gets no more than a sixteenth
-// of its own.
+// budgetLimits derives both sizes from b. Pebble charges memtables to the block cache, so the cache gets the shares of
+// both, less an allowance for the fragmentation of malloc. One memtable gets at most a sixteenth of the share for write
+// buffers.
 func budgetLimits(b *statestore.Budget) Option {
 	return option(func(to *backend) {
 		to.cacheBytes = (b.BlockCache() + b.WriteBuffers()) / 8 * 5
@@ -62,8 +65,8 @@ func budgetLimits(b *statestore.Budget) Option {
 	})
 }
 
-// At makes a backend whose DBs lie in folders below dir. Nothing is touched before
-// the first Open.
+// At returns a backend that keeps its databases in subdirectories of dir. It does not access the disk until a task
+// opens its stores.
 func At(dir string, opts ...Option) state.Backend {
 	b := &backend{root: storedir.At(dir, kind), cacheBytes: 64 << 20, memtableBytes: 16 << 20}
 	for _, o := range opts {
@@ -75,10 +78,10 @@ func At(dir string, opts ...Option) state.Backend {
 type backend struct {
 	root                      *storedir.Root
 	cacheBytes, memtableBytes int64
-	chosen                    bool // by options: UseBudget leaves them
+	chosen                    bool // options have set the sizes, so UseBudget leaves them
 
 	mu    sync.Mutex
-	cache *pebble.Cache // made by the first Open
+	cache *pebble.Cache // created by the first Open
 }
 
 func (b *backend) String() string { return kind }
@@ -90,12 +93,12 @@ func (b *backend) UseBudget(to *statestore.Budget, dbs int) {
 	defer b.mu.Unlock()
 	if b.cache == nil && !b.chosen {
 		budgetLimits(to).apply(b)
-		// One that is written, and one that is filled meanwhile.
+		// Each DB has two memtables: one is flushed while the other fills.
 		b.memtableBytes = min(b.memtableBytes, max(to.WriteBuffers()/2/int64(max(dbs, 1)), 128<<10))
 	}
 }
 
-// blocks gives the cache that all DBs share.
+// blocks returns the block cache that all DBs share.
 func (b *backend) blocks() *pebble.Cache {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -123,7 +126,7 @@ func (b *backend) Open(path string) (statestore.DB, error) {
 func (b *backend) SetAside(path, cause string) error { return b.root.SetAside(path, cause) }
 
 func (b *backend) Close() error {
-	err := b.root.Close() // and with it all DBs
+	err := b.root.Close() // this closes all DBs
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.cache != nil {
@@ -133,7 +136,7 @@ func (b *backend) Close() error {
 	return err
 }
 
-// openDB opens the DB in the folder full of fsys.
+// openDB opens the DB in the directory full of fsys.
 func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 	d := &db{dir: full, fs: fsys, flushed: make(chan error, 1), bases: map[string]*base{}}
 	if err := d.prepareFolder(); err != nil {
@@ -150,7 +153,7 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 		L0StopWritesThreshold:       24,
 		Logger:                      quiet{},
 		EventListener: &pebble.EventListener{
-			// Corruption is told by the read that met it; the default ends the process.
+			// The read that finds corruption returns an error. The default handler would exit the process.
 			DataCorruption: func(pebble.DataCorruptionInfo) {},
 			FlushEnd:       d.flushEnd,
 		},
@@ -171,7 +174,7 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 	return d, nil
 }
 
-// classify marks the errors that a rebuild heals: damage, and files that are gone.
+// classify wraps ErrUnusable around the errors that a rebuild fixes: corruption and missing files.
 func classify(err error) error {
 	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) || os.IsNotExist(err) {
 		return fmt.Errorf("%w: %w", statestore.ErrUnusable, err)
@@ -179,12 +182,12 @@ func classify(err error) error {
 	return err
 }
 
-// loadFile is where a base writes what it loads, before it is a file of the DB.
+// loadFile returns the path of the temporary table that a bulk load writes before the DB ingests it.
 func (d *db) loadFile(number uint32) string {
 	return filepath.Join(d.dir, fmt.Sprintf("load-%d.tmp", number))
 }
 
-// prepareFolder creates the folder if it is missing, and removes what a crash has left of loads.
+// prepareFolder creates the directory if it is missing, and removes the temporary tables that a crash has left.
 func (d *db) prepareFolder() error {
 	files, err := d.fs.List(d.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -204,11 +207,11 @@ func (d *db) prepareFolder() error {
 	return err
 }
 
-// quiet drops Pebble's log: what matters comes back as an error.
+// quiet discards Pebble's log. Failures are also returned as errors.
 type quiet struct{}
 
 func (quiet) Infof(string, ...any)  {}
 func (quiet) Errorf(string, ...any) {}
 
-// Fatalf must not return: Pebble's state is not to be used any more.
+// Fatalf must not return, because Pebble is unusable afterwards.
 func (quiet) Fatalf(format string, args ...any) { panic("pebble: " + fmt.Sprintf(format, args...)) }

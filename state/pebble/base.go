@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore/storedir"
 )
 
-// base is the base of one store.
+// base is the backing store of one store.
 type base struct {
 	db        *db
 	number    uint32
@@ -45,7 +45,7 @@ func (b *base) appendKey(dst []byte, kind byte, key []byte) []byte {
 // keys holds buffers for the keys of readers.
 var keys = sync.Pool{New: func() any { return new([]byte) }}
 
-// AppendGet implements [statestore.Base].
+// AppendGet implements [statestore.BackingStore].
 func (b *base) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	if !b.db.gate.Enter() {
 		return dst, false, statestore.ErrClosed
@@ -72,13 +72,13 @@ func (b *base) get(dst []byte, kind byte, key []byte) ([]byte, bool, error) {
 	return dst, true, nil
 }
 
-// MultiGet implements [statestore.Base].
+// MultiGet implements [statestore.BackingStore].
 func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
-	it, err := b.db.p.NewIter(nil) // ascending keys find it at the right index, and often at the right block
+	it, err := b.db.p.NewIter(nil) // with ascending keys, the iterator is already at the right index, and often at the right block
 	if err != nil {
 		return fmt.Errorf("pebble multi-get: %w", classify(err))
 	}
@@ -101,7 +101,7 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	return nil
 }
 
-// About implements [statestore.Counted] by the tables on disk: what is in memory only is not counted.
+// About implements [statestore.Counted]. It counts only the tables on disk, not the memtables.
 func (b *base) About() int64 {
 	if !b.db.gate.Enter() {
 		return 0
@@ -120,7 +120,7 @@ func (b *base) About() int64 {
 	return max(0, n)
 }
 
-// Iterate implements [statestore.Base].
+// Iterate implements [statestore.BackingStore].
 func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if !b.db.gate.Enter() {
 		return nil, statestore.ErrClosed
@@ -139,7 +139,7 @@ func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iter
 	return &iterator{db: b.db, it: it, order: o}, nil
 }
 
-// Apply implements [statestore.Base].
+// Apply implements [statestore.BackingStore].
 func (b *base) Apply(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -177,8 +177,8 @@ func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	return nil
 }
 
-// Load implements [statestore.Base]. A big load becomes one table, header included, that
-// is put into the tree as a whole.
+// Load implements [statestore.BackingStore]. A large load becomes one table, including the header, which is ingested
+// atomically.
 func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -187,7 +187,7 @@ func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if w.Ranges() {
 		return fmt.Errorf("pebble load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
-	if w.Bytes() < ingestBytes || b.db.measure() >= mostNewTables {
+	if w.Bytes() < ingestBytes || b.db.measure() >= maxNewTables {
 		return b.apply(w, h)
 	}
 	if !b.numbered.Load() {
@@ -210,8 +210,7 @@ func (b *base) writeTable(w *statestore.Writes, h statestore.Header) (err error)
 	if err != nil {
 		return err
 	}
-	// Not the options of the lowest level: in a table written with those a deletion
-	// hides nothing.
+	// Use the options of level 0: in a table written with those of the lowest level, a deletion has no effect.
 	opts := b.db.opts.MakeWriterOptions(0, b.db.p.TableFormat())
 	tw := sstable.NewWriter(objstorageprovider.NewFileWritable(buffered(f)), opts)
 	defer func() { err = errors.Join(err, tw.Close()) }()
@@ -233,7 +232,7 @@ func (b *base) writeTable(w *statestore.Writes, h statestore.Header) (err error)
 	return nil
 }
 
-// Header implements [statestore.Base].
+// Header implements [statestore.BackingStore].
 func (b *base) Header() (statestore.Header, bool, error) {
 	if !b.db.gate.Enter() {
 		return statestore.Header{}, false, statestore.ErrClosed
@@ -242,7 +241,7 @@ func (b *base) Header() (statestore.Header, bool, error) {
 	return storedir.Header(b.get(nil, headerKey, nil))
 }
 
-// Flush implements [statestore.Base]. It makes all stores of the task durable.
+// Flush implements [statestore.BackingStore]. It makes all stores of the task durable.
 func (b *base) Flush() error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -254,10 +253,10 @@ func (b *base) Flush() error {
 	return nil
 }
 
-// Unflushed implements [statestore.Base].
+// Unflushed implements [statestore.BackingStore].
 func (b *base) Unflushed() int64 { return b.unflushed.Load() }
 
-// Checkpoint implements [statestore.Base].
+// Checkpoint implements [statestore.BackingStore].
 func (b *base) Checkpoint(dir string) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed

@@ -18,26 +18,26 @@ import (
 	"github.com/millrace/millrace/internal/statestore/storedir"
 )
 
-// db is the DB of one task. Its keys:
+// db is the DB of one task. Its keys are:
 //
 //	store uint32 | 0        the header of a store
-//	store uint32 | 1 | key  an entry of it
+//	store uint32 | 1 | key  an entry of that store
 //	0 uint32 | name         the number of the store with this name, uint32
 //
-// A store gets its number when it is first asked for. Writes become durable in their order, but a table that is loaded
-// may overtake them, so the number is flushed before the store's first one.
+// A store gets its number when it is first requested. Writes become durable in order, but an ingested table may
+// overtake them, so the number is flushed before the store's first table is ingested.
 type db struct {
 	dir     string
 	fs      vfs.FS
 	opts    *pebble.Options
 	p       *pebble.DB
 	gate    gate.Gate
-	flushMu sync.Mutex // one Flush at a time; holds nothing else
-	flushed chan error // a flush has failed; one place, so that Pebble never waits
+	flushMu sync.Mutex // serializes flushes, and guards nothing else
+	flushed chan error // the error of a failed flush; buffered, so that Pebble never blocks
 	numbers map[string]uint32
 	bases   map[string]*base
 	large   atomic.Bool // see plainBytes
-	left    func()      // gives the folder back
+	left    func()      // releases the directory
 }
 
 const directory = uint32(0)
@@ -69,7 +69,7 @@ func (d *db) readDirectory() error {
 }
 
 // Base implements [statestore.DB].
-func (d *db) Base(name string) (statestore.Base, error) {
+func (d *db) Base(name string) (statestore.BackingStore, error) {
 	if !d.gate.Enter() {
 		return nil, fmt.Errorf("store %s: %w", name, statestore.ErrClosed)
 	}
@@ -119,7 +119,7 @@ func (d *db) flush() error {
 	}
 	select {
 	case <-done:
-	case err := <-d.flushed: // Pebble tries again for ever
+	case err := <-d.flushed: // Pebble retries forever
 		return classify(err)
 	}
 	for b, n := range bases {
@@ -130,7 +130,7 @@ func (d *db) flush() error {
 	return nil
 }
 
-// applied tells how much each base has taken up to now.
+// applied returns the unflushed bytes of each backing store.
 func (d *db) applied() map[*base]int64 {
 	sizes := map[*base]int64{}
 	for _, b := range d.bases {
@@ -139,7 +139,7 @@ func (d *db) applied() map[*base]int64 {
 	return sizes
 }
 
-// markCheckpoint writes into the folder of a checkpoint whose files these are, as in that of the DB.
+// markCheckpoint writes the backend's kind file into the directory of a checkpoint.
 func (d *db) markCheckpoint(dir string) error {
 	f, err := d.fs.Create(filepath.Join(dir, storedir.KindFile), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -157,7 +157,7 @@ func (d *db) markCheckpoint(dir string) error {
 }
 
 func (d *db) flushEnd(info pebble.FlushInfo) {
-	// Flushing nothing is told as an error that has no name, and succeeds.
+	// Pebble reports a flush of nothing as an error without an exported value, although it succeeds.
 	if info.Err != nil && info.Err.Error() != "pebble: empty table" {
 		select {
 		case d.flushed <- info.Err:

@@ -10,12 +10,12 @@ import (
 
 // Numbers of tables that overlap in level 0.
 const (
-	// patientTables start a compaction, which rewrites the whole level below. A lookup passes a table by its filter. Where
-	// scans meet many, Pebble compacts them earlier.
+	// patientTables trigger a compaction, which rewrites the whole level below. A lookup skips a table by its filter.
+	// If scans read many tables, Pebble compacts them earlier.
 	patientTables = 6
-	// From mostNewTables on, compaction is behind and Load writes no table. Pebble stops ordinary writes a little later, but
-	// takes any number of tables.
-	mostNewTables = 16
+	// At maxNewTables, compaction has fallen behind and Load stops ingesting tables. Pebble stalls ordinary writes a
+	// little later, but would ingest any number of tables.
+	maxNewTables = 16
 )
 
 const (

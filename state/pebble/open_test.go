@@ -35,7 +35,7 @@ func openIn(t *testing.T, fs vfs.FS) *db {
 	return d
 }
 
-func baseOf(t testing.TB, d statestore.DB, name string) statestore.Base {
+func baseOf(t testing.TB, d statestore.DB, name string) statestore.BackingStore {
 	t.Helper()
 	b, err := d.Base(name)
 	check(t, err)

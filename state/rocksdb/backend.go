@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rocksdb keeps the bases of stores in RocksDB: one DB a task, a column
-// family a store. It is compiled in with -tags rocksdb (and grocksdb_clean_link),
-// which needs cgo and the library; without the tag Open answers [ErrNotBuilt].
+// Package rocksdb is a storage backend that keeps stores on disk in RocksDB. It needs cgo, the RocksDB library, and the
+// build tags rocksdb and grocksdb_clean_link. Without the tags, opening a store fails with [ErrNotBuilt].
 //
-// There is no write-ahead log. Families are flushed one by one, so after a crash
-// two stores of a task may be of two moments; each one's header lies in its own
-// family and was written in one batch with its data, so each says truly of which.
+//	cfg.Stores = rocksdb.At("/var/lib/app/state")
 //
-// All DBs of a backend share one cache, to which their write buffers, and the indexes
-// and filters of their tables are charged. Outside of it are some 100 KiB a DB, what a
-// flush or a compaction has in its hands (two run at a time, a few MiB each), and what
-// the C library keeps of what was freed. With glibc that would grow with the number of
-// threads, so millrace.Main tunes malloc. Other programs set MALLOC_ARENA_MAX=1,
-// MALLOC_MMAP_THRESHOLD_=32768 and MALLOC_TRIM_THRESHOLD_=1048576 in the environment.
+// Each task has one database, with one column family for each store. There is no write-ahead log, because the changelog
+// serves as one. Column families are flushed separately, so after a crash two stores of a task may be at different
+// positions. Each store records its own changelog position atomically with its data, and is restored from there.
+//
+// # Memory
+//
+// All databases of a backend share one cache, to which their memtables and the indexes and filters of their tables are
+// charged. The cache does not cover about 100 KiB per database, the working memory of flushes and compactions (two at a
+// time, a few MiB each), or the freed memory that malloc retains.
+//
+// With glibc, that retained memory grows with the number of threads, so millrace.Main tunes malloc. A program that does
+// not use Main should run with MALLOC_ARENA_MAX=1, MALLOC_MMAP_THRESHOLD_=32768 and MALLOC_TRIM_THRESHOLD_=1048576 in
+// its environment.
 package rocksdb
 
 import (
@@ -28,13 +32,14 @@ import (
 
 const kind = "rocksdb"
 
-// ErrNotBuilt says that this program was compiled without RocksDB.
+// ErrNotBuilt is wrapped by the error for opening a store in a program that was built without RocksDB.
 var ErrNotBuilt = errors.New("this program was built without RocksDB (build with -tags rocksdb,grocksdb_clean_link, or use Pebble)")
 
-// Built tells whether RocksDB is compiled in.
+// Built reports whether RocksDB is compiled in.
 const Built = built
 
-// An Option changes a backend.
+// An Option configures the backend. If you pass any option, the application's memory limit does not size the backend,
+// and the other setting has its fixed default.
 type Option interface{ apply(*limits) }
 
 type option func(*limits)
@@ -45,23 +50,21 @@ func (o option) apply(l *limits) { o(l) }
 type limits struct {
 	blockCache, writeBuffers int64
 
-	dbs    int64 // that share them, 0 if that is not known
-	chosen bool  // by options: UseBudget leaves them
+	dbs    int64 // number of DBs that share them, or 0 if unknown
+	chosen bool  // options have set the limits, so UseBudget leaves them
 }
 
-// memtable is up to which size in bytes the writes of one store gather: every one has
-// structures in proportion to it from the first write on, which many DBs would fill
-// the write buffers with.
+// memtable returns the size in bytes of one store's memtable. Each memtable allocates structures in proportion to that
+// size at its first write, so with many DBs it must be small.
 func (l *limits) memtable() int64 {
 	share := 4 * l.writeBuffers / max(l.dbs, 1) // some are busier than others
 	return min(max(min(share, l.writeBuffers/2), 1<<20), 64<<20)
 }
 
-// arenaBlock is how much memory in bytes a memtable takes at once.
+// arenaBlock returns how many bytes a memtable allocates at once.
 func (l *limits) arenaBlock() int64 { return min(max(l.memtable()/16, 64<<10), 256<<10) }
 
-// shardBits is the logarithm of the number of parts of the cache, each with a lock: a
-// filter of a big table must fit well into one of them.
+// shardBits returns log2 of the number of cache shards. The filter of a large table must fit well into one shard.
 func (l *limits) shardBits() int {
 	bits := 0
 	for bits < 6 && (l.blockCache+l.writeBuffers)>>(bits+1) >= 16<<20 {
@@ -70,29 +73,29 @@ func (l *limits) shardBits() int {
 	return bits
 }
 
-// BlockCache sets the memory of the cache of blocks that all DBs of the backend
-// share, in bytes: indexes and filters of tables are in it. The default is 64 MiB. What
-// write buffers leave of their own part is used for blocks as well.
+// BlockCache sets the size in bytes of the block cache that all databases of the backend share. It also holds the
+// indexes and filters of tables, and grows by the memory that memtables leave unused. Default: a share of the
+// application's memory limit, or else 64 MiB.
 func BlockCache(bytes int64) Option {
 	return option(func(l *limits) { l.blockCache, l.chosen = bytes, true })
 }
 
-// WriteBuffers sets up to which size in bytes the writes of all DBs of the backend
-// gather in memory before they are written to files. The default is 128 MiB.
+// WriteBuffers sets the total size in bytes of the memtables of all databases, which collect writes before they go to
+// files. Default: a share of the application's memory limit, or else 128 MiB.
 func WriteBuffers(bytes int64) Option {
 	return option(func(l *limits) { l.writeBuffers, l.chosen = bytes, true })
 }
 
-// budgetLimits sets both to what their parts of b have room for: blocks that come and go leave
-// holes in the C library's memory, which may take as much as the blocks.
+// budgetLimits derives both sizes from b. It allows for the fragmentation of malloc, which can take as much memory as
+// the cached blocks.
 func budgetLimits(b *statestore.Budget) Option {
 	return option(func(l *limits) {
 		l.blockCache, l.writeBuffers, l.chosen = b.BlockCache()/2, b.WriteBuffers()/4*3, true
 	})
 }
 
-// At makes a backend whose DBs lie in folders below dir. Nothing is touched before
-// the first Open.
+// At returns a backend that keeps its databases in subdirectories of dir. It does not access the disk until a task
+// opens its stores.
 func At(dir string, opts ...Option) state.Backend {
 	b := &backend{root: storedir.At(dir, kind), limits: limits{blockCache: 64 << 20, writeBuffers: 128 << 20}}
 	for _, o := range opts {
@@ -152,7 +155,7 @@ func (b *backend) OpenFor(path string, stores []string) (statestore.DB, error) {
 func (b *backend) SetAside(path, cause string) error { return b.root.SetAside(path, cause) }
 
 func (b *backend) Close() error {
-	err := b.root.Close() // and with it all DBs
+	err := b.root.Close() // this closes all DBs
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.shared != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// base is the base of one store. In its family lie:
+// base is the backing store of one store. The keys of its column family are:
 //
 //	0        the header
 //	1 | key  an entry
@@ -29,7 +29,7 @@ type base struct {
 	db        *db
 	family    *grocksdb.ColumnFamilyHandle
 	unflushed atomic.Int64
-	pending   atomic.Bool  // something was applied since the last Flush, if only a header
+	pending   atomic.Bool  // something was applied since the last Flush, even if only a header
 	scans     atomic.Int64 // iterators since the last loaded table
 	patient   bool         // see paceCompaction
 	spare     spare
@@ -43,7 +43,7 @@ const (
 // ingestBytes is the size from which Load writes a table of its own.
 const ingestBytes = 512 << 10
 
-// lookKeys bounds how many keys one call of the library looks up. Each holds its block in memory meanwhile.
+// lookKeys limits the keys per call of the library. Each key pins its block in memory during the call.
 const lookKeys = 64
 
 func appendKey(dst []byte, kind byte, key []byte) []byte {
@@ -53,7 +53,7 @@ func appendKey(dst []byte, kind byte, key []byte) []byte {
 // keys holds buffers for the keys of readers.
 var keys = sync.Pool{New: func() any { return new([]byte) }}
 
-// AppendGet implements [statestore.Base].
+// AppendGet implements [statestore.BackingStore].
 func (b *base) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	if !b.db.gate.Enter() {
 		return dst, false, statestore.ErrClosed
@@ -84,11 +84,11 @@ func (b *base) About() int64 {
 		return 0
 	}
 	defer b.db.gate.Leave()
-	n, _ := b.db.r.GetIntPropertyCF("rocksdb.estimate-num-keys", b.family) // 0 without an answer
+	n, _ := b.db.r.GetIntPropertyCF("rocksdb.estimate-num-keys", b.family) // 0 if the property is unavailable
 	return int64(n)
 }
 
-// MultiGet implements [statestore.Base].
+// MultiGet implements [statestore.BackingStore].
 func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -107,7 +107,7 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	return nil
 }
 
-// Apply implements [statestore.Base].
+// Apply implements [statestore.BackingStore].
 func (b *base) Apply(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -138,17 +138,16 @@ func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	}
 	b.unflushed.Add(w.Bytes())
 	b.pending.Store(true)
-	if int64(b.db.shared.buffers.MemoryUsage()) <= b.db.shared.mostBuffers {
+	if int64(b.db.shared.buffers.MemoryUsage()) <= b.db.shared.maxBuffers {
 		return nil
 	}
-	// Files are written more slowly than what is applied comes: wait for this one, and
-	// those before it. The library's own way would wait for ever, if what takes the memory
-	// were in DBs that nothing is written to any more.
+	// Flushes are slower than the incoming writes, so wait for this flush and the earlier ones. RocksDB's own write
+	// stall would wait forever if idle DBs held the memory.
 	return b.flush()
 }
 
-// Load implements [statestore.Base]. A big load becomes one table, header included, that
-// is put into the tree as a whole and durable at once, unless compaction is behind.
+// Load implements [statestore.BackingStore]. A large load becomes one table, including the header, which is ingested atomically
+// and is durable at once, unless compaction has fallen behind.
 func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -158,7 +157,7 @@ func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if w.Ranges() {
 		return fmt.Errorf("rocksdb load with a range that is deleted: %w", errors.ErrUnsupported)
 	}
-	if w.Bytes() < ingestBytes || b.newTables() >= mostNewTables {
+	if w.Bytes() < ingestBytes || b.newTables() >= maxNewTables {
 		return b.apply(w, h)
 	}
 	b.paceCompaction(w.Len())
@@ -171,7 +170,7 @@ func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	return nil
 }
 
-// Header implements [statestore.Base].
+// Header implements [statestore.BackingStore].
 func (b *base) Header() (statestore.Header, bool, error) {
 	if !b.db.gate.Enter() {
 		return statestore.Header{}, false, statestore.ErrClosed
@@ -180,13 +179,13 @@ func (b *base) Header() (statestore.Header, bool, error) {
 	return storedir.Header(b.get(nil, headerKey, nil))
 }
 
-// Flush implements [statestore.Base].
+// Flush implements [statestore.BackingStore].
 func (b *base) Flush() error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
-	defer b.spare.writing()() // a cursor would keep the write buffer
+	defer b.spare.writing()() // a cursor would pin the memtable
 	return b.flush()
 }
 
@@ -200,10 +199,10 @@ func (b *base) flush() error {
 	return nil
 }
 
-// Unflushed implements [statestore.Base].
+// Unflushed implements [statestore.BackingStore].
 func (b *base) Unflushed() int64 { return b.unflushed.Load() }
 
-// Checkpoint implements [statestore.Base].
+// Checkpoint implements [statestore.BackingStore].
 func (b *base) Checkpoint(dir string) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed
@@ -223,7 +222,7 @@ func (b *base) Checkpoint(dir string) error {
 	return nil
 }
 
-// markCheckpoint writes into the folder of a checkpoint whose files these are, as in that of the DB.
+// markCheckpoint writes the backend's kind file into the directory of a checkpoint.
 func markCheckpoint(dir string) error {
 	f, err := os.Create(filepath.Join(dir, storedir.KindFile))
 	if err != nil {

@@ -11,33 +11,30 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// Kinds of entries of a write batch (WriteBatch and ValueType in RocksDB's dbformat.h):
-// those that name their column family.
+// The kinds of write batch entries that name their column family (WriteBatch and ValueType in RocksDB's dbformat.h).
 const (
 	entryDelete      = 0x04
 	entryPut         = 0x05
 	entryDeleteRange = 0x0e
 )
 
-// batchHead is what a write batch begins with: sequence number uint64 | entries uint32,
-// little endian. The number is given when the batch is written.
+// batchHead is the size of a write batch's header: sequence number uint64 | entries uint32, little-endian. RocksDB
+// assigns the sequence number when it writes the batch.
 const batchHead = 8 + 4
 
-// A batch is a write batch as RocksDB holds one in memory, of one family: a head, and
-// for each entry
+// A batch is a write batch for one column family, in RocksDB's in-memory format. After the header, each entry is
 //
 //	kind | family | length, key | length, value or end of the range
 //
-// with numbers as varints. So a batch costs one call of the library, and not one each
-// entry.
+// with numbers as varints. Building it in Go costs one cgo call per batch instead of one per entry.
 type batch struct {
 	family uint32
 	n      uint32
 	data   []byte
 }
 
-// mostSpare is how large a batch may have become for its memory to be kept.
-const mostSpare = 8 << 20
+// maxSpare is the maximum capacity of a batch that is kept for reuse.
+const maxSpare = 8 << 20
 
 // batches keeps the memory of batches for the next ones.
 var batches = sync.Pool{New: func() any { return new(batch) }}
@@ -48,9 +45,9 @@ func newBatch(family uint32) *batch {
 	return b
 }
 
-// release gives the batch's memory back.
+// release returns the batch to the pool.
 func (b *batch) release() {
-	if cap(b.data) <= mostSpare {
+	if cap(b.data) <= maxSpare {
 		batches.Put(b)
 	}
 }
@@ -62,7 +59,7 @@ func (b *batch) entry(kind byte, key []byte) {
 	b.bytes(dataKey, key)
 }
 
-// bytes adds a key of the base behind the kind of what lies under it.
+// bytes appends a key with its one-byte kind prefix.
 func (b *batch) bytes(kind byte, key []byte) {
 	b.data = append(binary.AppendUvarint(b.data, uint64(len(key)+1)), kind)
 	b.data = append(b.data, key...)
@@ -80,7 +77,7 @@ func (b *batch) deleteRange(lower, upper []byte) {
 	b.bytes(dataKey, upper)
 }
 
-// header sets what lies under the header's key.
+// header appends the entry that sets the store's header.
 func (b *batch) header(value []byte) {
 	b.n++
 	b.data = binary.AppendUvarint(append(b.data, entryPut), uint64(b.family))
@@ -92,7 +89,7 @@ func (b *batch) value(value []byte) {
 	b.data = append(binary.AppendUvarint(b.data, uint64(len(value))), value...)
 }
 
-// native copies the batch into the library, whose caller destroys it.
+// native copies the batch into the library. The caller destroys the result.
 func (b *batch) native() *grocksdb.WriteBatch {
 	binary.LittleEndian.PutUint32(b.data[8:], b.n)
 	return grocksdb.WriteBatchFrom(b.data)

@@ -12,21 +12,22 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// A cursor is an iterator of the library. It has a part for each table, so to make and destroy one costs as much as a short
-// scan. A base is seldom written, and until then the next scan takes the cursor of the last one, with other bounds.
+// A cursor is a RocksDB iterator. It has a sub-iterator for each table, so creating and destroying one costs as much as
+// a short scan. A backing store is rarely written, and until it is, each scan reuses the cursor of the last one with
+// new bounds.
 type cursor struct {
 	it       *grocksdb.Iterator
 	native   nativeIterator // of it
 	opts     *grocksdb.ReadOptions
-	version  int64 // of the base
+	version  int64 // of the backing store
 	from, to []byte
 	pins     runtime.Pinner // the library keeps the bounds, not copies
 }
 
-// spareLife bounds how long a cursor is used again. It holds on to tables that a compaction has replaced.
+// spareLife limits how long a cursor is reused, because it pins tables that a compaction has replaced.
 const spareLife = time.Second
 
-// A spare has the cursor that no scan uses. Its methods are called inside the gate of the DB, or after that was closed.
+// A spare holds the idle cursor. Its methods are called inside the gate of the DB, or after the gate was closed.
 type spare struct {
 	cursor  atomic.Pointer[cursor]
 	version atomic.Int64 // odd during a write
@@ -72,7 +73,7 @@ func (s *spare) keep(c *cursor) {
 	}
 }
 
-// writing is called before the base is written, and its result afterwards.
+// writing is called before a write, and the function that it returns is called afterwards.
 func (s *spare) writing() (done func()) {
 	s.advance(1)
 	return func() { s.advance(1) }

@@ -22,23 +22,23 @@ import (
 
 const built = true
 
-// shared is what all DBs of a backend use together.
+// shared holds the resources that all DBs of a backend share.
 type shared struct {
 	cache   *grocksdb.Cache
 	buffers *grocksdb.WriteBufferManager
-	// mostBuffers is where those who write wait for room in buffers: half of the cache
-	// is left for blocks.
-	mostBuffers int64
-	memtable    int64
+	// maxBuffers is the memtable memory at which writers wait for a flush. It leaves half of the block cache for
+	// blocks.
+	maxBuffers int64
+	memtable   int64
 
 	table  *grocksdb.BlockBasedTableOptions
 	opts   *grocksdb.Options
 	large  *grocksdb.Options // opts for the open of a DB with manyTables
-	unused *grocksdb.Options // of the family that each DB has and that no store is in
+	unused *grocksdb.Options // for the default column family, which no store uses
 	plain  *grocksdb.Options // of plain tables: see writeTable
 	env    *grocksdb.EnvOptions
 	read   *grocksdb.ReadOptions
-	pass   *grocksdb.ReadOptions // read that leaves no block in the cache
+	pass   *grocksdb.ReadOptions // like read, but does not fill the block cache
 	write  *grocksdb.WriteOptions
 	flush  *grocksdb.FlushOptions
 	ingest *grocksdb.IngestExternalFileOptions
@@ -49,9 +49,9 @@ const (
 	formatVersion = 6
 	levels        = 7
 	filterBits    = 10 // per key
-	// readaheadBytes is what a compaction reads at once of each of its inputs.
+	// readaheadBytes is how much a compaction reads at once from each input.
 	readaheadBytes = 256 << 10
-	// partitionBytes is the size of the pieces of filters and indexes, below that from which malloc maps memory.
+	// partitionBytes is the size of the partitions of filters and indexes. It is below malloc's mmap threshold.
 	partitionBytes = 24 << 10
 	// From manyTables on, tableOpeners threads open the tables of a DB. RocksDB starts all of them for each family, even an
 	// empty one, which adds about half to the cost of opening a small DB.
@@ -62,20 +62,20 @@ func newShared(l limits) *shared {
 	cache := newCache(l)
 	s := &shared{
 		cache: cache,
-		// Charged to the cache, which gives up blocks for them: the sum is bounded.
-		buffers:     grocksdb.NewWriteBufferManagerWithCache(int(l.writeBuffers), cache, false),
-		mostBuffers: l.writeBuffers + l.blockCache/2,
-		memtable:    l.memtable(),
-		table:       grocksdb.NewDefaultBlockBasedTableOptions(),
-		opts:        grocksdb.NewDefaultOptions(),
-		unused:      grocksdb.NewDefaultOptions(),
-		plain:       plainOptions(),
-		env:         grocksdb.NewDefaultEnvOptions(),
-		read:        grocksdb.NewDefaultReadOptions(),
-		pass:        grocksdb.NewDefaultReadOptions(),
-		write:       grocksdb.NewDefaultWriteOptions(),
-		flush:       grocksdb.NewDefaultFlushOptions(),
-		ingest:      grocksdb.NewDefaultIngestExternalFileOptions(),
+		// Memtables are charged to the cache, which evicts blocks for them, so the sum is bounded.
+		buffers:    grocksdb.NewWriteBufferManagerWithCache(int(l.writeBuffers), cache, false),
+		maxBuffers: l.writeBuffers + l.blockCache/2,
+		memtable:   l.memtable(),
+		table:      grocksdb.NewDefaultBlockBasedTableOptions(),
+		opts:       grocksdb.NewDefaultOptions(),
+		unused:     grocksdb.NewDefaultOptions(),
+		plain:      plainOptions(),
+		env:        grocksdb.NewDefaultEnvOptions(),
+		read:       grocksdb.NewDefaultReadOptions(),
+		pass:       grocksdb.NewDefaultReadOptions(),
+		write:      grocksdb.NewDefaultWriteOptions(),
+		flush:      grocksdb.NewDefaultFlushOptions(),
+		ingest:     grocksdb.NewDefaultIngestExternalFileOptions(),
 	}
 	s.setTable()
 	s.setOptions(l)
@@ -89,8 +89,8 @@ func newShared(l limits) *shared {
 	return s
 }
 
-// newCache makes the cache of blocks, which holds the write buffers too. A read never
-// fails for want of room in it: blocks that are in use may exceed it for a moment.
+// newCache creates the block cache, to which memtables are charged too. A read never fails because the cache is full:
+// blocks in use may briefly exceed its capacity.
 func newCache(l limits) *grocksdb.Cache {
 	opts := grocksdb.NewLRUCacheOptions()
 	defer opts.Destroy()
@@ -105,7 +105,7 @@ func (s *shared) setTable() {
 	s.table.SetFilterPolicy(grocksdb.NewBloomFilterFull(filterBits))
 	s.table.SetCacheIndexAndFilterBlocks(true) // so that the cache bounds them too
 	s.table.SetPinL0FilterAndIndexBlocksInCache(true)
-	// In one piece, a filter or an index that the cache has dropped would cost megabytes of reading per lookup.
+	// Without partitions, a filter or index that the cache has evicted would cost megabytes of reading per lookup.
 	s.table.SetIndexType(grocksdb.KTwoLevelIndexSearchIndexType)
 	s.table.SetPartitionFilters(true)
 	s.table.SetMetadataBlockSize(partitionBytes)
@@ -137,8 +137,8 @@ func (s *shared) setOptions(l limits) {
 	s.opts.CompactionReadaheadSize(readaheadBytes)
 }
 
-// readOf returns the options for a read of so many keys. A full cache gets the blocks of one long read in fillEvery: most
-// would leave it unused, and those that are needed often get in soon enough.
+// readOf returns the options for a read of the given number of keys. If the cache is full, only one long read in
+// fillEvery adds its blocks: most blocks would be evicted unused, and hot ones get in soon enough.
 func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
 	const fillEvery = 8
 	if keys > lookKeys && rand.IntN(fillEvery) > 0 && s.cache.GetUsage() > s.cache.GetCapacity()/8*7 {
@@ -171,7 +171,7 @@ type db struct {
 	families map[string]*grocksdb.ColumnFamilyHandle
 	gate     gate.Gate
 	bases    map[string]*base
-	left     func() // gives the folder back
+	left     func() // releases the directory
 }
 
 // openDB opens the DB in dir with all its families, and creates those of stores that are missing.
@@ -214,8 +214,8 @@ func openDB(dir string, stores []string, s *shared, left func()) (statestore.DB,
 	return d, nil
 }
 
-// classify marks the errors that a rebuild heals: damage, and files that are gone.
-// RocksDB tells its kinds of errors by their text only.
+// classify wraps ErrUnusable around the errors that a rebuild fixes: corruption and missing files. RocksDB
+// distinguishes errors only by their text.
 func classify(err error) error {
 	text := err.Error()
 	if strings.Contains(text, "Corruption: ") || strings.Contains(text, "No such file or directory") {
@@ -224,12 +224,13 @@ func classify(err error) error {
 	return err
 }
 
-// loadFile is where a base writes what it loads, before it is a file of the DB.
+// loadFile returns the path of the temporary table that a bulk load writes before the DB ingests it.
 func (d *db) loadFile(family uint32) string {
 	return filepath.Join(d.dir, fmt.Sprintf("load-%d.tmp", family))
 }
 
-// survey reports whether the folder has a DB, and counts its tables. It removes what a crash has left of loads.
+// survey reports whether the directory has a DB, and counts its tables. It removes the temporary tables that a crash
+// has left.
 func (d *db) survey() (exists bool, tables int, err error) {
 	files, err := os.ReadDir(d.dir)
 	for _, file := range files {
@@ -246,7 +247,7 @@ func (d *db) survey() (exists bool, tables int, err error) {
 }
 
 // Base implements [statestore.DB].
-func (d *db) Base(name string) (statestore.Base, error) {
+func (d *db) Base(name string) (statestore.BackingStore, error) {
 	if !d.gate.Enter() {
 		return nil, fmt.Errorf("store %s: %w", name, statestore.ErrClosed)
 	}

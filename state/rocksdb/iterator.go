@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// Iterate implements [statestore.Base].
+// Iterate implements [statestore.BackingStore].
 func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if !b.db.gate.Enter() {
 		return nil, statestore.ErrClosed

@@ -19,7 +19,7 @@ func TestManyStoresShareTheMemory(t *testing.T) {
 	at := statestore.BackendOf(At(t.TempDir()))
 	at.(statestore.Budgeted).UseBudget(budget, dbs)
 	var all []statestore.DB
-	var bases []statestore.Base
+	var bases []statestore.BackingStore
 	for i := range dbs {
 		db, err := at.Open(fmt.Sprint("task", i))
 		if err != nil {
@@ -50,8 +50,8 @@ func TestManyStoresShareTheMemory(t *testing.T) {
 	}
 	for round := range 20 {
 		put(round, 256<<10)
-		if n := s.buffers.MemoryUsage(); int64(n) > s.mostBuffers+1<<20 { // and what came last
-			t.Errorf("round %d: %d of %d bytes are in write buffers", round, n, s.mostBuffers)
+		if n := s.buffers.MemoryUsage(); int64(n) > s.maxBuffers+1<<20 { // and what came last
+			t.Errorf("round %d: %d of %d bytes are in write buffers", round, n, s.maxBuffers)
 		}
 	}
 	for _, db := range all {

@@ -45,7 +45,7 @@ func (s *openScene) open(stores ...string) {
 	s.check(err)
 }
 
-func (s *openScene) base(store string) statestore.Base {
+func (s *openScene) base(store string) statestore.BackingStore {
 	s.Helper()
 	b, err := s.db.Base(store)
 	s.check(err)

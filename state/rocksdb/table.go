@@ -14,14 +14,15 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// plainFirstBytes is the size up to which the first table of a base is a plain one too.
+// plainFirstBytes is the size up to which the first table of a backing store is a plain one too.
 const plainFirstBytes = 16 << 20
 
-// writeTable writes the file of a load.
+// writeTable writes the table of a load.
 //
-// The first table of a base goes to the last level, and may stay there for long. Later ones go to level 0, which every lookup
-// passes, and are soon compacted. The cache never drops filter and index of a table there that is no larger than a memtable.
-// So such a table is a plain one: not compressed, with both in one piece, which is faster to write and to search.
+// The first table of a store goes to the last level, and may stay there for long. Later tables go to level 0, which
+// every lookup checks, and are soon compacted. The cache pins the filter and index of a level 0 table that is no larger
+// than a memtable. So such a table is written as a plain one: uncompressed, with an unpartitioned filter and index,
+// which is faster to write and to search.
 func (b *base) writeTable(w *statestore.Writes, h statestore.Header) error {
 	opts := b.db.shared.opts
 	if w.Bytes() <= b.db.shared.memtable && (w.Bytes() <= plainFirstBytes || b.About() > 0) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bloom is a Bloom filter over hashes. The four bits of a hash lie in one word, so a lookup misses the
-// processor's cache at most once. With 8 bits per hash, one answer in thirty is a false yes.
+// Package bloom is a Bloom filter over hashes. The four bits of a hash are in one word, so a lookup misses the CPU
+// cache at most once. With 8 bits per hash, the false positive rate is one in thirty.
 package bloom
 
 import (
@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/internal/statestore/prefetch"
 )
 
-// A Filter is a set of hashes that may seem to have more than were added.
+// A Filter is a set of hashes that may report false positives.
 type Filter struct {
 	words []uint64
 	ones  int64 // bits that are set
 }
 
-// New returns an empty filter of about so many bytes.
+// New returns an empty filter of about the given size.
 func New(bytes int64) *Filter { return &Filter{words: make([]uint64, max(bytes/8, 1))} }
 
 // Bytes returns the filter's memory, 0 for nil.
@@ -34,7 +34,7 @@ func (f *Filter) Add(hash uint64) {
 	*w |= m
 }
 
-// AddAll adds hashes. Their misses of the processor's cache overlap.
+// AddAll adds hashes. Their CPU cache misses overlap.
 func (f *Filter) AddAll(hashes []uint64) {
 	for _, hash := range hashes {
 		f.Add(hash)
@@ -47,10 +47,10 @@ func (f *Filter) Lacks(hash uint64) bool { return mask(hash)&^*f.word(hash) != 0
 // Prefetch is a hint that the hash is looked up soon.
 func (f *Filter) Prefetch(hash uint64) { prefetch.Value(f.word(hash)) }
 
-// Fill returns the share of bits that are set. That of false answers is a little above its fourth power.
+// Fill returns the fraction of bits that are set. The false positive rate is a little above its fourth power.
 func (f *Filter) Fill() float64 { return float64(f.ones) / float64(8*f.Bytes()) }
 
-// word goes by the high bits of a hash, and mask by the low ones.
+// word is chosen by the high bits of a hash, and mask by the low bits.
 func (f *Filter) word(hash uint64) *uint64 {
 	i, _ := bits.Mul64(hash, uint64(len(f.words)))
 	return &f.words[i]

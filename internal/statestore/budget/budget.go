@@ -5,72 +5,73 @@ package budget
 
 import "sync/atomic"
 
-// A Budget is the memory that all stores of a process may take together. Stores
-// that are opened with it report to it at each Seal, Commit and call of
-// Bytes, and keep less in their caches when it is used up. Large stores get the room
-// that small ones leave, and an idle one gives it back by Trim. What is open or sealed no
-// store can give back by itself: see [Budget.CommitSoon] and [Budget.Full]. A
-// backend takes its own part, as BlockCache and WriteBuffers tell. What the
-// bases in memory hold is not counted. Safe for concurrent use.
+// A Budget is the memory limit of all stores of a process together. Stores report their memory to it at each Seal,
+// Commit and call of Bytes, and shrink their caches when it is used up. Large stores get the memory that small ones
+// leave, and an idle store returns it in Trim. A store cannot free uncommitted changes by itself: see
+// [Budget.CommitSoon] and [Budget.Full].
+//
+// The backend has its own shares: BlockCache and WriteBuffers. The data of in-memory backing stores are not counted. A
+// Budget is safe for concurrent use.
 type Budget struct {
 	limit  int64
 	dirty  atomic.Int64
 	cached atomic.Int64
-	// lagging is the part of dirty that is committed and waits for the bases.
+	// lagging is the part of dirty that is committed but not written to the backing stores yet.
 	lagging atomic.Int64
-	packed  atomic.Int64 // the part of cached that does not shrink as layers grow
+	packed  atomic.Int64 // the part of cached that does not shrink as write buffers grow
 	stores  atomic.Int64
-	claims  atomic.Int64 // of all stores: see Share
+	claims  atomic.Int64 // sum over all stores: see Share
 	// restores is how many of the stores are being restored.
 	restores atomic.Int64
 }
 
-// New makes a budget of limit bytes. Half is for layers and caches of stores, a
-// quarter for the cache of blocks of the backend, a quarter for its write buffers.
+// New returns a budget of limit bytes. Half is for the stores' write buffers and caches, a quarter for the backend's
+// block cache, and a quarter for its memtables.
 func New(limit int64) *Budget { return &Budget{limit: limit} }
 
-// Limit is the whole budget in bytes.
+// Limit returns the whole budget in bytes.
 func (b *Budget) Limit() int64 { return b.limit }
 
-// Layers is the part of the stores in bytes: open, sealed and committed layers, and
-// the entries that they keep decoded.
+// Layers returns the share of the stores in bytes. It covers their open, sealed and committed write buffers, and their
+// decoded entries.
 func (b *Budget) Layers() int64 { return b.limit / 2 }
 
-// atWork is what stores at work keep of Layers, in bytes. The rest is room for the layers of the next commit.
+// atWork returns how many bytes of Layers active stores keep. The rest is headroom for the write buffers of the next
+// commit.
 func (b *Budget) atWork() int64 { return b.Layers() * 3 / 4 }
 
-// mayLag is the part of Layers for those that are committed, in bytes. Cold stores may take twice as much.
+// mayLag returns the part of Layers for committed write buffers, in bytes. Cold stores may take twice as much.
 func (b *Budget) mayLag() int64 { return b.Layers() / 3 }
 
-// BlockCache is the part of a backend's cache of blocks in bytes.
+// BlockCache returns the share of the backend's block cache in bytes.
 func (b *Budget) BlockCache() int64 { return b.limit / 4 }
 
-// WriteBuffers is the part of a backend's write buffers in bytes.
+// WriteBuffers returns the share of the backend's memtables in bytes.
 func (b *Budget) WriteBuffers() int64 { return b.limit / 4 }
 
-// Used is what the stores have last reported, in bytes: layers, and what Shrink can
-// free.
+// Used returns the bytes that the stores last reported: their write buffers, and the caches that Shrink can free.
 func (b *Budget) Used() (dirty, cached int64) { return b.dirty.Load(), b.cached.Load() }
 
-// Lagging is the part of the layers' bytes that is committed and waits for the bases.
+// Lagging returns the bytes of the write buffers that are committed but not written yet.
 func (b *Budget) Lagging() int64 { return b.lagging.Load() }
 
-// CommitSoon tells that layers which are not committed take more than half of the room that
-// they have: a commit makes room.
+// CommitSoon reports whether uncommitted changes take more than half of the memory available to them. A commit frees
+// it.
 func (b *Budget) CommitSoon() bool {
 	lagging := b.lagging.Load()
 	return b.dirty.Load()-lagging > max(b.Layers()-lagging-b.packed.Load(), b.Layers()/8)/2
 }
 
-// Full tells that layers take all of the part of the stores: processing is to stop
-// until a commit has come through.
+// Full reports whether write buffers take the whole share of the stores. Processing must then pause until a commit
+// completes.
 func (b *Budget) Full() bool { return b.dirty.Load() >= b.Layers() }
 
-// Crowded reports whether caches and layers take well more than stores at work would keep: idle ones are to be trimmed.
+// Crowded reports whether caches and write buffers take well more than active stores would keep. Idle stores should
+// then be trimmed.
 func (b *Budget) Crowded() bool { return b.dirty.Load()+b.cached.Load() > (b.atWork()+b.Layers())/2 }
 
-// RestoreLimit gives up to which size a store folds its changelog, that is allowed own by
-// itself. All that are restored at once leave half of the memory to those at work.
+// RestoreLimit returns how many bytes of changelog records a store may collect before it loads them. own is the store's
+// own limit. All concurrent restores together leave half of the memory to active stores.
 func (b *Budget) RestoreLimit(own int64) int64 {
 	if b == nil {
 		return own
@@ -78,9 +79,9 @@ func (b *Budget) RestoreLimit(own int64) int64 {
 	return min(own, b.Layers()/max(16, 2*b.restores.Load()))
 }
 
-// MayLoad tells whether what was restored may wait for the base beside a store at work.
+// MayLoad reports whether the last part of a restore may stay in memory while the store is in use.
 func (b *Budget) MayLoad() bool { return b == nil || !b.CommitSoon() }
 
-// ShouldLoad tells whether what waits so should go into the base: other stores are
-// restored first, while there is room.
+// ShouldLoad reports whether such a part should be loaded now. While there is memory, the restores of other stores go
+// first.
 func (b *Budget) ShouldLoad() bool { return b == nil || b.restores.Load() == 0 || b.CommitSoon() }

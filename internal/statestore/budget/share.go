@@ -4,44 +4,45 @@ package budget
 
 import "sync/atomic"
 
-// A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so stores do
-// not count alike. A large store has a whole claim, and a small one a fraction by its size. Each store may take what it
-// would get with a whole claim, so none gets less than an equal part.
+// A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so stores are
+// weighted. A large store has a whole claim, and a small one a fraction in proportion to its size. Each store may take
+// what it would get with a whole claim, so none gets less than an equal part.
 type Share struct {
-	of                     *Budget // nil: there is none
-	dirty, cached, lagging int64   // as the budget knows them
+	of                     *Budget // nil: no budget
+	dirty, cached, lagging int64   // as last reported to the budget
 	packed                 int64   // the same
 	restores               bool
-	peak                   int64 // most bytes of decoded rows and indexes so far: evictions do not make a store small
+	peak                   int64 // peak bytes of decoded rows and indexes: evictions do not make a store count as small
 	claim                  int64 // up to wholeClaim
 }
 
 const (
 	wholeClaim = 1 << 12
-	// A store claims so many times its size. It has room to grow before others must give way.
+	// A store claims this many times its size, so it can grow before others must shrink.
 	claimFactor = 4
 )
 
-// LeastCache is what a store may keep in its cache at least, in bytes.
+// LeastCache is the minimum size of a store's cache, in bytes.
 const LeastCache = 64 << 10
 
-// Begin makes the store one of those of a budget, which may be nil.
+// Begin registers the store with a budget, which may be nil.
 func (r *Share) Begin(of *Budget) {
 	if r.of = of; of != nil {
 		of.stores.Add(1)
 	}
 }
 
-// part returns the store's part of so many bytes.
+// part returns the store's part of the given bytes.
 func (r *Share) part(bytes int64) int64 {
 	return int64(float64(bytes) * wholeClaim / float64(r.of.claims.Load()-r.claim+wholeClaim))
 }
 
-// Steady returns the usual limit of the store's cache. Unlike the present one, it does not move with each commit.
+// Steady returns the typical limit of the store's cache. Unlike Cache, it does not change with each commit.
 func (r *Share) Steady() int64 { return max(r.part(r.of.Layers()/2), LeastCache) }
 
-// Cache returns how many bytes of clean entries a store may keep, that is allowed own by itself: all of it while there is
-// room, then its part of what layers leave. Own of 0 is that part.
+// Cache returns how many bytes of clean entries the store may keep. own is its configured limit, which applies while
+// the budget has enough memory. Otherwise, or if own is 0, the limit is the store's part of the memory that write
+// buffers leave.
 func (r *Share) Cache(own int64) int64 {
 	b := r.of
 	if b == nil {
@@ -59,8 +60,8 @@ func (r *Share) Cache(own int64) int64 {
 	}
 }
 
-// Room is Cache for a store whose layers take dirty bytes, and which keeps some of them as its cache. The limit of both
-// together does not move with the layers of other stores.
+// Room is Cache for a store whose write buffers take dirty bytes, and which uses some of them as its cache. The limit
+// of both together does not depend on the write buffers of other stores.
 func (r *Share) Room(own, dirty int64) int64 {
 	if r.of == nil || own > 0 {
 		return r.Cache(own)
@@ -68,17 +69,19 @@ func (r *Share) Room(own, dirty int64) int64 {
 	return r.part(r.of.atWork()) - dirty
 }
 
-// Exceeded reports whether the budget is crowded, and the store's cache larger than its part could be, even without layers.
+// Exceeded reports whether the budget is crowded, and the store's cache is larger than its part would be even without
+// any write buffers.
 func (r *Share) Exceeded() bool {
 	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.atWork()), LeastCache)
 }
 
-// Lag returns the limit of a store's committed layers, which take used bytes and may take own by themselves. All stores
-// together have a third of their part. A store gets what the others leave of that, and at least an equal share. While all
-// together have less than two thirds, it gets its part: an idle store keeps its layers until it is flushed.
+// Lag returns the limit of a store's committed write buffers. They take used bytes, and own is their configured limit.
+// All stores together have a third of Layers. A store gets what the others leave of that, and at least an equal share.
+// While all together use less than two thirds, it gets its weighted part, since an idle store keeps its buffers until
+// it is flushed.
 //
-// A cold store then gets twice its part, at the cost of the caches. Layers hold twice as many rows per byte, and tables of
-// twice the size halve the base's compaction.
+// A cold store then gets twice its part, at the expense of the caches. Write buffers hold twice as many rows per byte,
+// and tables of twice the size halve the cost of compaction.
 func (r *Share) Lag(own, used int64, cold bool) int64 {
 	b := r.of
 	if b == nil {
@@ -92,7 +95,7 @@ func (r *Share) Lag(own, used int64, cold bool) int64 {
 	return max(r.LeastLag(own, used), min(own, part, 2*all-others))
 }
 
-// LeastLag is Lag without the store's part: what the others leave, or an equal share.
+// LeastLag is Lag without the weighted part: the memory that the others leave, or an equal share.
 func (r *Share) LeastLag(own, used int64) int64 {
 	b := r.of
 	if b == nil {
@@ -101,7 +104,8 @@ func (r *Share) LeastLag(own, used int64) int64 {
 	return min(own, max(b.mayLag()/b.stores.Load(), b.mayLag()-b.lagging.Load()+used))
 }
 
-// Beside returns the limit of an index beside a store whose cache may take own bytes, or its part if own is 0.
+// Beside returns the limit of an index that is kept next to a store. own is the configured limit of the store's cache,
+// or 0.
 func (r *Share) Beside(own int64) int64 {
 	if r.of != nil && own == 0 {
 		own = r.Steady()
@@ -109,7 +113,7 @@ func (r *Share) Beside(own int64) int64 {
 	return min(own, 1<<30)
 }
 
-// Restoring notes whether the store is being restored.
+// Restoring records whether the store is being restored.
 func (r *Share) Restoring(is bool) {
 	if r.of == nil || is == r.restores {
 		return
@@ -147,7 +151,7 @@ func report(sum *atomic.Int64, term *int64, to int64) {
 // ForgetPeak lets the store count as small again, until it grows.
 func (r *Share) ForgetPeak() { r.peak = 0 }
 
-// End gives all back.
+// End unregisters the store from the budget.
 func (r *Share) End() {
 	if r.of == nil {
 		return

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package distinct estimates how many different hashes it has seen, in 512 bytes.
+// Package distinct estimates the number of distinct hashes in a stream, in 512 bytes.
 package distinct
 
-// A Counter keeps the greatest hash of each of 128 classes: the more there are, the nearer it comes to the end of the range.
-// The zero value has seen none.
+// A Counter keeps the greatest hash of each of 128 buckets. The more hashes a bucket gets, the closer its maximum is to
+// the end of the range. The zero value is empty.
 type Counter struct{ greatest [128]uint32 }
 
 // Add counts a hash, unless it was counted before.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package expiryqueue keeps keys until their times. A time with few keys, as the end of a session, has an entry in a heap for
-// each. The many keys that share the end of a window lie side by side on a page, and are sorted once, when they are taken.
+// Package expiryqueue is a priority queue of keys by due time. If a time has few keys, like the end of a session, each
+// key has an entry in a heap. The many keys that share the end of a window are stored together on a page, and are
+// sorted once, when they are taken.
 package expiryqueue
 
 import (
@@ -10,34 +11,34 @@ import (
 	"slices"
 )
 
-// MostBytes is the size above which an agenda has to be cut: positions on a page have 32 bits.
+// MostBytes is the size above which a queue must be cut, because positions on a page have 32 bits.
 const MostBytes = 1 << 30
 
-// Ahead is the number of keys that Take announces together, at most.
+// Ahead is the maximum number of keys that Take announces in one call.
 const Ahead = 64
 
 const (
-	entryBytes = 40 // with its share of the heap's spare room
+	entryBytes = 40 // including its share of the heap's spare capacity
 	chunkBytes = 4 << 10
-	crowd      = 32 // keys of one time, after which it gets a page
+	crowd      = 32 // number of keys at which a time gets a page
 	tallyBits  = 6
 )
 
-// An Agenda has encoded keys by time. The zero value is empty.
-type Agenda struct {
+// A Queue holds encoded keys by time. The zero value is empty.
+type Queue struct {
 	queue   queue
 	pages   map[int64]*page
-	tallies [1 << tallyBits]struct{ time, keys int64 } // of recent times without a page, by their hash
+	tallies [1 << tallyBits]struct{ time, keys int64 } // key counts of recent times without a page, by the hash of the time
 	bytes   int64
 	chunk   []byte   // the next keys of entries are copied here
 	taken   [][]byte // reused
 }
 
-// Bytes returns the agenda's memory.
-func (a *Agenda) Bytes() int64 { return a.bytes }
+// Bytes returns the queue's memory.
+func (a *Queue) Bytes() int64 { return a.bytes }
 
 // Add adds a copy of key.
-func (a *Agenda) Add(time int64, key []byte) {
+func (a *Queue) Add(time int64, key []byte) {
 	if p := a.pages[time]; p != nil {
 		a.bytes += p.add(key)
 		return
@@ -52,7 +53,7 @@ func (a *Agenda) Add(time int64, key []byte) {
 	}
 }
 
-func (a *Agenda) addEntry(time int64, key []byte) {
+func (a *Queue) addEntry(time int64, key []byte) {
 	if len(key) >= len(a.chunk) {
 		a.chunk = make([]byte, max(len(key), chunkBytes))
 	}
@@ -62,7 +63,7 @@ func (a *Agenda) addEntry(time int64, key []byte) {
 	a.bytes += entryBytes + int64(n)
 }
 
-func (a *Agenda) addPage(time int64, p *page) {
+func (a *Queue) addPage(time int64, p *page) {
 	if a.pages == nil {
 		a.pages = map[int64]*page{}
 	}
@@ -71,7 +72,7 @@ func (a *Agenda) addPage(time int64, p *page) {
 	a.bytes += p.bytes()
 }
 
-func (a *Agenda) bytesOf(e entry) int64 {
+func (a *Queue) bytesOf(e entry) int64 {
 	if e.key == nil {
 		return a.pages[e.time].bytes()
 	}
@@ -79,13 +80,13 @@ func (a *Agenda) bytesOf(e entry) int64 {
 }
 
 // Due reports whether there is a key up to a time.
-func (a *Agenda) Due(to int64) bool {
+func (a *Queue) Due(to int64) bool {
 	e := a.queue.first()
 	return e != nil && e.time <= to
 }
 
 // First returns the earliest time, math.MaxInt64 if there is none.
-func (a *Agenda) First() int64 {
+func (a *Queue) First() int64 {
 	if e := a.queue.first(); e != nil {
 		return e.time
 	}
@@ -93,7 +94,7 @@ func (a *Agenda) First() int64 {
 }
 
 // Count returns the number of keys up to a time, each as often as it was added.
-func (a *Agenda) Count(to int64) int {
+func (a *Queue) Count(to int64) int {
 	n := a.countFrom(0, to)
 	for _, e := range a.queue.front[a.queue.gone:] {
 		if e.time > to {
@@ -104,7 +105,7 @@ func (a *Agenda) Count(to int64) int {
 	return n
 }
 
-func (a *Agenda) countFrom(i int, to int64) int {
+func (a *Queue) countFrom(i int, to int64) int {
 	h := a.queue.heap
 	if i >= len(h) || h[i].time > to {
 		return 0
@@ -112,16 +113,17 @@ func (a *Agenda) countFrom(i int, to int64) int {
 	return a.keysOf(h[i]) + a.countFrom(2*i+1, to) + a.countFrom(2*i+2, to)
 }
 
-func (a *Agenda) keysOf(e entry) int {
+func (a *Queue) keysOf(e entry) int {
 	if e.key == nil {
 		return a.pages[e.time].n
 	}
 	return 1
 }
 
-// Take removes the earliest time, and calls fn once for each of its keys, in their order. fn may keep the key, and may
-// call Add and Cut. soon gets most keys shortly before, several at a time, also those of the next calls.
-func (a *Agenda) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) {
+// Take removes the earliest time, and calls fn once for each of its distinct keys, in key order. fn may keep the key,
+// and may call Add and Cut. For prefetching, soon gets most keys shortly before fn does, in batches that may include
+// keys of later calls.
+func (a *Queue) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) {
 	a.announce(soon)
 	time, keys := a.queue.first().time, a.taken[:0]
 	for a.Due(time) {
@@ -149,8 +151,8 @@ func (a *Agenda) Take(soon func(keys [][]byte), fn func(time int64, key []byte))
 	}
 }
 
-// announce gives soon the keys of the earliest entries, unless it has got them before.
-func (a *Agenda) announce(soon func([][]byte)) {
+// announce passes the keys of the earliest entries to soon, unless it has done so already.
+func (a *Queue) announce(soon func([][]byte)) {
 	for some := range slices.Chunk(a.queue.advance(Ahead/2), Ahead) {
 		a.taken = a.taken[:0]
 		for _, e := range some {
@@ -163,7 +165,7 @@ func (a *Agenda) announce(soon func([][]byte)) {
 }
 
 // Cut keeps the earliest times that fit into limit bytes. It returns the first time that it has dropped, if there is one.
-func (a *Agenda) Cut(limit int64) (from int64, ok bool) {
+func (a *Queue) Cut(limit int64) (from int64, ok bool) {
 	entries, pages := a.queue.sorted(), a.pages
 	over := slices.IndexFunc(entries, func(e entry) bool {
 		limit -= a.bytesOf(e)
@@ -172,7 +174,7 @@ func (a *Agenda) Cut(limit int64) (from int64, ok bool) {
 	if over < 0 {
 		return 0, false
 	}
-	*a, from = Agenda{queue: queue{heap: make(heap, 0, over)}}, entries[over].time
+	*a, from = Queue{queue: queue{heap: make(heap, 0, over)}}, entries[over].time
 	for i := 0; entries[i].time < from; i++ {
 		if e := entries[i]; e.key == nil {
 			a.addPage(e.time, pages[e.time])

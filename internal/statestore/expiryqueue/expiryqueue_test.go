@@ -17,7 +17,7 @@ import (
 func TestKeysComeOnceByTimeAndInOrder(t *testing.T) {
 	testkit.Sequential(t)
 	for _, seed := range testkit.Seeds(t, 16) {
-		var a expiryqueue.Agenda
+		var a expiryqueue.Queue
 		rnd, model := rand.New(rand.NewPCG(seed, 1)), map[int64][]string{}
 		add := func(n int) {
 			for range n {
@@ -68,7 +68,7 @@ func TestKeysComeOnceByTimeAndInOrder(t *testing.T) {
 func TestKeysAreAnnouncedOnceShortlyBeforeTheyAreTaken(t *testing.T) {
 	const keys = 3000
 	for _, perTime := range []int{1, 20, 1000} {
-		var a expiryqueue.Agenda
+		var a expiryqueue.Queue
 		for _, n := range rand.New(rand.NewPCG(1, 1)).Perm(keys) {
 			a.Add(int64(n/perTime), fmt.Append(nil, n))
 		}

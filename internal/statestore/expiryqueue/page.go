@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-const pageBytes = 100 // without its keys, with its places in heap and map
+const pageBytes = 100 // overhead of a page, including its heap and map entries
 
-// A page has keys of one time, each behind its length as a uvarint.
+// A page holds the keys of one time, each prefixed with its length as a uvarint.
 type page struct {
 	keys []byte
 	n    int
@@ -35,7 +35,8 @@ func (p *page) at(i uint32) (key []byte, next uint32) {
 	return p.keys[i:next:next], next
 }
 
-// each calls fn once for each key, in their order. soon gets them before, in keys, which has room for Ahead.
+// each calls fn once for each distinct key, in key order. It first passes each batch to soon, using keys, which has
+// capacity for Ahead keys.
 func (p *page) each(keys [][]byte, soon func(keys [][]byte), fn func(key []byte)) {
 	key := func(i uint32) []byte {
 		key, _ := p.at(i)
@@ -57,5 +58,5 @@ func (p *page) each(keys [][]byte, soon func(keys [][]byte), fn func(key []byte)
 			fn(key)
 		}
 	}
-	clear(keys[:Ahead]) // they would keep the page
+	clear(keys[:Ahead]) // they would keep the page alive
 }

@@ -7,11 +7,12 @@ import (
 	"slices"
 )
 
-// A queue has entries by time. The earliest ones leave its heap together, so that their keys are known ahead.
+// A queue orders entries by time. The earliest entries leave its heap in batches, so that their keys are known in
+// advance.
 type queue struct {
 	heap  heap
 	front []entry // in order; an entry that was pushed since may be earlier
-	gone  int     // so many of front were popped
+	gone  int     // number of entries popped from front
 }
 
 // first returns the earliest entry, or nil.
@@ -37,7 +38,8 @@ func (q *queue) pop() entry {
 	return q.front[q.gone-1]
 }
 
-// advance returns a new front if the last is used up: at least n entries if there are so many, and all of their times.
+// advance returns a new front if the last one is used up. It has at least n entries, if that many exist, and all
+// entries of each time in it.
 func (q *queue) advance(n int) []entry {
 	if q.gone < len(q.front) {
 		return nil

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gate lets readers in until a place is closed, and makes the one who
-// closes it wait until the last reader has left. Unlike with an RWMutex a reader
-// who is inside and tries to enter again while Close waits is refused, not
-// blocked, and entering takes no lock.
+// Package gate guards a resource that can be closed while readers use it. Close waits until the last reader has left.
+// Unlike with an RWMutex, entering takes no lock, and a reader that enters again while Close waits is rejected instead
+// of blocked.
 package gate
 
 import (
@@ -20,7 +19,7 @@ type Gate struct {
 	empty chan struct{} // one token at most: the last reader has left
 }
 
-// Enter reports whether the gate is open. Each true is paid back with a Leave.
+// Enter reports whether the gate is open. If it is, the caller must call Leave.
 func (g *Gate) Enter() bool {
 	if g.state.Add(1)&closed == 0 {
 		return true
@@ -29,10 +28,10 @@ func (g *Gate) Enter() bool {
 	return false
 }
 
-// Leave ends what an Enter began.
+// Leave undoes a successful Enter.
 func (g *Gate) Leave() {
 	if g.state.Add(-1) == closed {
-		// A late Enter that was refused may come to zero again: one token is enough.
+		// A rejected Enter may bring the count to zero again. One token is enough.
 		select {
 		case g.empty <- struct{}{}:
 		default:
@@ -48,7 +47,7 @@ func (g *Gate) Close() bool {
 	if g.state.Load()&closed != 0 {
 		return false
 	}
-	g.empty = make(chan struct{}, 1) // seen by all who see the closed bit
+	g.empty = make(chan struct{}, 1) // visible to every goroutine that sees the closed bit
 	if g.state.Add(closed) != closed {
 		<-g.empty
 	}

@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package keyenc is the layout of the keys of windowed stores and lists: how they
-// lie in a base, ordered as bytes, and how in a changelog, where they are those of
-// Kafka Streams (WindowKeySchema.java, SessionKeySchema.java).
+// Package keyenc defines the key layouts of window, session and list stores. In a backing store, keys sort as bytes. In
+// a changelog, they have the layout of Kafka Streams (WindowKeySchema.java, SessionKeySchema.java).
 //
-//	in a base                                            in a changelog
+//	in a backing store                                   in a changelog
 //	segment | escaped key | start | seq uint32           key | start | seq     windows
 //	start | escaped key | seq uint32                     key | start | seq     windows, by time
 //	segment | escaped key | end | start                  key | end | start     sessions
 //	escaped key | seq uint64                             the same              lists
 //
-// Times are ms since the Unix epoch: int64, in a base with the sign bit turned, so
-// that they are in order as bytes, in a changelog as they are. A segment is
-// floor(time / its length), of the start of a window and of the end of a session.
-// A key is escaped so that its end is seen and no key is a prefix of another: a
-// zero byte becomes 00 ff, and 00 01 follows the last one. The order stays.
+// Times are int64 ms since the Unix epoch. In a backing store their sign bit is flipped, so that they sort as bytes. A
+// segment is floor(time / segment length), where time is the start of a window or the end of a session.
+//
+// Keys are escaped so that their end can be found, and no key is a prefix of another: a zero byte becomes 00 ff, and 00
+// 01 terminates the key. Escaping preserves the order.
 package keyenc
 
 import (
@@ -23,13 +22,13 @@ import (
 	"errors"
 )
 
-// ErrBad says that bytes are no key of the layout.
+// ErrBad means that bytes are not a valid key of the layout.
 var ErrBad = errors.New("keyenc: not a key of this layout")
 
 const (
 	zero     = 0x00
-	escaped  = 0xff // after a zero: it is one of the key's
-	ended    = 0x01 // after a zero: the key is over
+	escaped  = 0xff // after a zero: the zero belongs to the key
+	ended    = 0x01 // after a zero: the key ends
 	timeLen  = 8
 	flipSign = 1 << 63
 )
@@ -42,7 +41,7 @@ func AppendTime(dst []byte, t int64) []byte {
 // Time reads what AppendTime wrote. b has at least 8 bytes.
 func Time(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ flipSign) }
 
-// AppendEscaped appends key, escaped and ended.
+// AppendEscaped appends key, escaped and terminated.
 func AppendEscaped(dst, key []byte) []byte {
 	le, at, n := binary.LittleEndian, len(dst), len(key)
 	if n >= 8 && n <= 16 && at+n+2 <= cap(dst) { // two words hold it
@@ -60,7 +59,7 @@ func AppendEscaped(dst, key []byte) []byte {
 // hasZero reports whether a byte of word is zero: the lowest such byte gains its top bit when one is subtracted from each.
 func hasZero(word uint64) bool { return (word-0x0101010101010101)&^word&0x8080808080808080 != 0 }
 
-// Escape escapes b[from:] where it is and ends it.
+// Escape escapes b[from:] in place, and terminates it.
 func Escape(b []byte, from int) []byte {
 	if len(b)-from <= shortKey {
 		return escapeShort(b, from)
@@ -86,7 +85,7 @@ func escapeShort(b []byte, from int) []byte {
 	return append(b[:from], out[:n+2]...)
 }
 
-// spread makes room after each of the n zeros of b[from:], from the end on.
+// spread inserts the escape byte after each of the n zeros of b[from:], working backward.
 func spread(b []byte, from, n int) []byte {
 	read := len(b) - 1
 	for range n {

@@ -13,7 +13,7 @@ type Window struct {
 	ByTime  bool  // start first
 }
 
-// SegmentLength is that of a store that keeps rows for retention ms, 0 for ever.
+// SegmentLength returns the segment length of a store that keeps rows for retention ms. 0 means forever.
 func SegmentLength(retention int64) int64 {
 	if retention <= 0 {
 		return math.MaxInt64
@@ -23,7 +23,7 @@ func SegmentLength(retention int64) int64 {
 
 // SegmentOf is the number of the segment of t.
 func SegmentOf(t, length int64) int64 {
-	if uint64(t|length) < 1<<52 { // the quotient is exact enough, and older processors divide floats four times as fast
+	if uint64(t|length) < 1<<52 { // the quotient is exact enough, and older CPUs divide floats four times as fast
 		return int64(float64(t) / float64(length))
 	}
 	n := t / length
@@ -33,7 +33,7 @@ func SegmentOf(t, length int64) int64 {
 	return n
 }
 
-// Head appends what the keys of all rows of a time begin with.
+// Head appends the common prefix of the keys of all rows with the given start.
 func (w Window) Head(dst []byte, start int64) []byte {
 	if w.ByTime {
 		return AppendTime(dst, start)
@@ -50,7 +50,7 @@ func (w Window) Append(dst, key []byte, start int64, seq uint32) []byte {
 	return binary.BigEndian.AppendUint32(b, seq)
 }
 
-// Time reads the start of a row that has the least length.
+// Time reads the start of a row. b must have at least Least bytes.
 func (w Window) Time(b []byte) int64 {
 	if w.ByTime {
 		return Time(b)
@@ -58,13 +58,13 @@ func (w Window) Time(b []byte) int64 {
 	return Time(b[len(b)-timeLen-4:])
 }
 
-// Seq reads the number of a row that has the least length.
+// Seq reads the sequence number of a row. b must have at least Least bytes.
 func (w Window) Seq(b []byte) uint32 { return binary.BigEndian.Uint32(b[len(b)-4:]) }
 
-// Rest reads what rows of the same key and start differ by: their number.
+// Rest reads the number that orders rows with the same key and start: their sequence number.
 func (w Window) Rest(b []byte) int64 { return int64(w.Seq(b)) }
 
-// Key is the escaped key of a row that has the least length.
+// Key returns the escaped key of a row. b must have at least Least bytes.
 func (w Window) Key(b []byte) []byte {
 	if w.ByTime {
 		return b[timeLen : len(b)-4]
@@ -107,8 +107,7 @@ func (w Window) AppendChangelog(dst, b []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint32(dst, seq), nil
 }
 
-// FromChangelog makes the key of a row from that of the changelog, in dst from its
-// front.
+// FromChangelog converts a changelog key to the stored key of a row. It overwrites dst.
 func (w Window) FromChangelog(dst, b []byte) ([]byte, error) {
 	n := len(b) - timeLen - 4
 	if n < 0 {
@@ -124,7 +123,7 @@ type Session int64
 
 const sessionLeast = timeLen + 2 + 2*timeLen
 
-// Head appends what the keys of all rows of a time begin with.
+// Head appends the common prefix of the keys of all rows with the given end.
 func (s Session) Head(dst []byte, end int64) []byte {
 	return AppendTime(dst, SegmentOf(end, int64(s)))
 }
@@ -137,19 +136,19 @@ func (s Session) Append(dst, key []byte, end, start int64) []byte {
 // Least is the length of the shortest key of a row.
 func (s Session) Least() int { return sessionLeast }
 
-// Time reads the end of a row that has the least length.
+// Time reads the end of a row. b must have at least Least bytes.
 func (s Session) Time(b []byte) int64 { return Time(b[len(b)-2*timeLen:]) }
 
 // Seq is 0: no two rows have the same key, start and end.
 func (s Session) Seq([]byte) uint32 { return 0 }
 
-// Rest reads what rows of the same key and end differ by: their start.
+// Rest reads the number that orders rows with the same key and end: their start.
 func (s Session) Rest(b []byte) int64 { return s.Start(b) }
 
-// Key is the escaped key of a row that has the least length.
+// Key returns the escaped key of a row. b must have at least Least bytes.
 func (s Session) Key(b []byte) []byte { return b[timeLen : len(b)-2*timeLen] }
 
-// Start reads the start of a row that has the least length.
+// Start reads the start of a row. b must have at least Least bytes.
 func (s Session) Start(b []byte) int64 { return Time(b[len(b)-timeLen:]) }
 
 // Parse takes the key of a row apart. key is a part of b, or written to dst.
@@ -175,8 +174,7 @@ func (s Session) AppendChangelog(dst, b []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(dst, uint64(start)), nil
 }
 
-// FromChangelog makes the key of a row from that of the changelog, in dst from its
-// front.
+// FromChangelog converts a changelog key to the stored key of a row. It overwrites dst.
 func (s Session) FromChangelog(dst, b []byte) ([]byte, error) {
 	n := len(b) - 2*timeLen
 	if n < 0 {
@@ -196,8 +194,8 @@ func ParseList(dst, b []byte) (key []byte, seq uint64, err error) {
 	return key, binary.BigEndian.Uint64(rest), nil
 }
 
-// ParsePlace takes apart what is behind the segment in the key of a row, or with ByTime all of it. key is a part
-// of b, or a copy.
+// ParsePlace parses the part of a stored key after the segment, or with ByTime the whole key. key is a part of b, or a
+// copy.
 func (w Window) ParsePlace(b []byte) (key []byte, start int64, err error) {
 	if w.ByTime {
 		key, start, _, err = w.Parse(nil, b)
@@ -210,7 +208,7 @@ func (w Window) ParsePlace(b []byte) (key []byte, start int64, err error) {
 	return key, Time(rest), nil
 }
 
-// ParsePlace takes apart what is behind the segment in the key of a row. key is a part of b, or a copy.
+// ParsePlace parses the part of a stored key after the segment. key is a part of b, or a copy.
 func (Session) ParsePlace(b []byte) (key []byte, end, start int64, err error) {
 	key, rest, err := Unescape(nil, b)
 	if err != nil || len(rest) != 2*timeLen {

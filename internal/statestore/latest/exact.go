@@ -6,20 +6,21 @@ import "github.com/millrace/millrace/internal/statestore/prefetch"
 
 const (
 	slotBytes = 4 + 8 + 4
-	// In eighths of the slots: a table is made anew at full, and is then at most crowded.
+	// Load factors, in eighths: a table is rebuilt when it reaches full, and is then at most crowded.
 	full, crowded = 7, 6
 )
 
-// An exact table has a time for each hash, and a note for as long as nothing else is said of it. The zero value is empty, and has no room.
+// An exact table maps each hash to a time, and to a note that is dropped if the hash is raised again. The zero value is
+// empty, and has no capacity.
 type exact struct {
-	tags   []uint32 // addressed openly; 0 is free. Apart from facts, since most lookups find nothing
+	tags   []uint32 // open addressing; 0 is free. Separate from facts, since most lookups find nothing
 	facts  []fact
 	used   int
 	stale  int64 // of the last Reserve
 	newest int64
 }
 
-// A fact is what a slot says of its hash. The halves of the time need no padding.
+// A fact is the value of a slot. The time is split in halves to avoid padding.
 type fact struct {
 	time [2]uint32
 	note uint32
@@ -59,8 +60,8 @@ func (t *exact) Prefetch(hashes []uint64) {
 	}
 }
 
-// Raise sets the time and the note of a hash. If it has a time that is not stale, it keeps the later one and no note.
-// Reserve has made room for it.
+// Raise sets the time and the note of a hash. If the hash already has a time that is not stale, it keeps the later time
+// and no note. The caller has called Reserve.
 func (t *exact) Raise(hash uint64, time int64, note uint32) {
 	t.newest = max(t.Newest(), time)
 	tag := tagOf(hash)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package latest keeps the latest time of many keys in little memory. It knows a key by 31 bits of its hash, so an answer
-// may be that of another key: too late, but never too early.
+// Package latest keeps the latest time of many keys in little memory. It identifies a key by 31 bits of its hash, so a
+// result may belong to another key: it can be too late, but never too early.
 package latest
 
 import (
@@ -14,14 +14,14 @@ import (
 // Never is the time of a key that has none.
 const Never = math.MinInt64
 
-// A Table has a time for each hash. That time is exact, and may have a note, until the table is full. Then its hashes move to
-// an era, where they take a tenth of the memory. The zero value is empty, and has no room.
+// A Table maps each hash to a time. The time is exact, and may have a note, until the table is full. Its hashes then
+// move to an era, where they take a tenth of the memory. The zero value is empty, and has no capacity.
 type Table struct {
 	exact
 	eras []era
 }
 
-// An era has hashes that came one after another. They all count as having the latest of their times.
+// An era is a Bloom filter of hashes that were added in one period. They all count as having the latest of their times.
 type era struct {
 	hashes  *bloom.Filter
 	n, room int
@@ -30,7 +30,7 @@ type era struct {
 
 const (
 	eraBits  = 12 // per hash
-	eraShare = 3  // a new era has room for at least one in so many of the hashes of all: a lookup asks each era
+	eraShare = 3  // a new era holds at least 1/eraShare of all hashes in eras, since a lookup checks every era
 )
 
 // spread makes a hash for a filter. The exact table, whose hashes move to an era, has only their tags.

@@ -8,7 +8,7 @@ type Scan struct {
 	block, i int
 }
 
-// Scan returns a scan, which Seek or Last must place.
+// Scan returns a scan, which must be positioned with Seek or Last.
 func (t *Table) Scan() Scan { return Scan{t: t} }
 
 // At reports whether the scan is at an entry.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package memdb has the sorted table that holds a base in memory.
+// Package memdb implements the sorted table of the in-memory backend.
 package memdb
 
 import (
@@ -39,12 +39,12 @@ type blockRec struct {
 	klen uint32
 }
 
-// A block has at least leastBlock bytes, unless it is the last one, and at most mostBlock, unless it
+// A block has at least minBlock bytes, unless it is the last one, and at most maxBlock, unless it
 // holds a single entry.
 const (
-	goodBlock  = 4 << 10
-	leastBlock = goodBlock / 4
-	mostBlock  = 2 * goodBlock
+	goodBlock = 4 << 10
+	minBlock  = goodBlock / 4
+	maxBlock  = 2 * goodBlock
 )
 
 func (b *block) key(i int) []byte {
@@ -150,7 +150,7 @@ func (t *Table) With(list []Change) *Table {
 		at := t.seek(m.first())
 		m.keep(at)
 		m.mergeBlock()
-		for len(m.data) > 0 && len(m.data) < leastBlock && m.at < len(t.blocks) {
+		for len(m.data) > 0 && len(m.data) < minBlock && m.at < len(t.blocks) {
 			m.mergeBlock()
 		}
 		m.cut()
@@ -249,7 +249,7 @@ func (m *tableMaker) copy(b *block, from, to int) {
 
 // bound cuts blocks early if much was added: offsets have 32 bits.
 func (m *tableMaker) bound() {
-	if len(m.data) >= 16*mostBlock {
+	if len(m.data) >= 16*maxBlock {
 		m.cut()
 	}
 }
@@ -257,13 +257,13 @@ func (m *tableMaker) bound() {
 // cut makes blocks of about equal size from the added entries.
 func (m *tableMaker) cut() {
 	pieces := 1
-	if len(m.data) > mostBlock {
+	if len(m.data) > maxBlock {
 		pieces = len(m.data) / goodBlock
 	}
 	size := len(m.data) / pieces
 	for from := 0; from < len(m.recs); {
 		begin, to := m.recs[from].off, from+1
-		for to < len(m.recs) && int(m.recs[to].off-begin) < size && int(m.end(to)-begin) <= mostBlock {
+		for to < len(m.recs) && int(m.recs[to].off-begin) < size && int(m.end(to)-begin) <= maxBlock {
 			to++
 		}
 		m.block(from, to)
@@ -310,8 +310,8 @@ func (m *tableMaker) done() *Table {
 	return t
 }
 
-// sortChanges returns the last change of each key, by its position in the list, in key order. Changes
-// come in sorted runs, one per layer, which are merged.
+// sortChanges returns the last change of each key, by its position in the list, in key order. Changes come in sorted
+// runs, one per write buffer, which are merged.
 func sortChanges(list []Change) []keysort.Item {
 	key := func(at uint32) []byte { return list[at].Key }
 	return keysort.LastOfEach(keysort.Merge(keysort.Numbered(nil, len(list)), key), key)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pack is a hash table of short encoded rows. They lie side by side without pointers, and each takes 14 to 19 bytes
-// beside its key and value.
+// Package pack is a hash table of short encoded rows. The rows are stored contiguously without pointers, with an
+// overhead of 14 to 19 bytes each.
 package pack
 
 import (
@@ -13,21 +13,21 @@ import (
 )
 
 const (
-	// RowBytes is the usual memory of a row beside its key and value.
+	// RowBytes is the typical overhead of a row.
 	RowBytes = headLen + 12
-	// LongestRow is the most bytes of key and value together.
+	// LongestRow is the maximum size of key and value together.
 	LongestRow = chunkLen/8 - headLen
 
-	chunkLen   = 32 << 10
-	mostChunks = 1<<32/chunkLen - 1 // a place has 32 bits
-	headLen    = 4                  // two uint16: bytes of the key, and of the value
-	removed    = 1 << 15            // in the first of them
+	chunkLen  = 32 << 10
+	maxChunks = 1<<32/chunkLen - 1 // a position has 32 bits
+	headLen   = 4                  // two uint16: bytes of the key, and of the value
+	removed   = 1 << 15            // in the first of them
 )
 
 // A Table maps keys to values. Its methods take the key's hash by the seed of [New]. Many goroutines may read a table that none changes.
 type Table struct {
 	seed   *keyhash.Seed
-	slots  []uint64 // addressed openly: upper half of the hash | place of the row + 1; 0 is free
+	slots  []uint64 // open addressing: upper half of the hash | position of the row + 1; 0 is free
 	n      int
 	chunks []chunk
 	tail   int // the chunk that takes new rows
@@ -45,7 +45,7 @@ func New(seed *keyhash.Seed) *Table {
 	return &Table{seed: seed, slots: make([]uint64, 64), chunks: []chunk{{data: make([]byte, 0, chunkLen)}}}
 }
 
-// Len returns the number of rows. That of a nil table is 0.
+// Len returns the number of rows, or 0 if t is nil.
 func (t *Table) Len() int {
 	if t == nil {
 		return 0
@@ -53,7 +53,7 @@ func (t *Table) Len() int {
 	return t.n
 }
 
-// Bytes returns the table's memory. That of a nil table is 0.
+// Bytes returns the table's memory, or 0 if t is nil.
 func (t *Table) Bytes() int64 {
 	if t == nil {
 		return 0
@@ -97,7 +97,7 @@ func (t *Table) Delete(hash uint64, key []byte) {
 	}
 }
 
-// Prefetch asks for the slots and rows of hashes, and returns how many of them probably have one.
+// Prefetch prefetches the slots and rows of hashes, and returns how many of them probably have a row.
 func (t *Table) Prefetch(hashes []uint64) (found int) {
 	for _, hash := range hashes {
 		prefetch.Value(&t.slots[t.home(hash)])
@@ -198,13 +198,13 @@ func (t *Table) roomForSlot(limit int64) bool {
 	return true
 }
 
-// roomForRow makes sure that the tail has size bytes left. Holes are used again once they are a quarter of the memory, or an
-// eighth at the limit. A row so costs the moves of a few others at most.
+// roomForRow makes sure that the tail has size bytes left. Holes are reused once they make up a quarter of the memory,
+// or an eighth at the limit. An insertion therefore moves at most a few other rows, amortized.
 func (t *Table) roomForRow(size int, limit int64) bool {
 	if len(t.chunks[t.tail].data)+size <= chunkLen {
 		return true
 	}
-	full, usual := t.Bytes()+chunkLen > limit || len(t.chunks) == mostChunks, t.holes/len(t.chunks)
+	full, usual := t.Bytes()+chunkLen > limit || len(t.chunks) == maxChunks, t.holes/len(t.chunks)
 	switch {
 	case usual >= chunkLen/4 || full && usual >= chunkLen/8:
 		for t.chunks[t.tail].holes < usual {

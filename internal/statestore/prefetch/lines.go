@@ -6,7 +6,7 @@ package prefetch
 
 import "unsafe"
 
-// lines asks for the first, the middle and the last of n bytes at p. It never faults.
+// lines prefetches the first, the middle and the last of n bytes at p. It never faults.
 //
 //go:noescape
 func lines(p unsafe.Pointer, n int)

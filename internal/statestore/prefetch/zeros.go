@@ -7,8 +7,9 @@ import "unsafe"
 // pageBytes is the least size of a page of memory.
 const pageBytes = 4 << 10
 
-// Zeros makes the slots of a hash table, and writes to each of their pages. A page that is read first costs two faults: the
-// system maps its shared page of zeros, and replaces that at the first write, for which it interrupts the other processors.
+// Zeros allocates the slots of a hash table, and writes to each of their pages. A page that is read first costs two
+// faults: the kernel maps its shared zero page, and replaces it at the first write, for which it interrupts the other
+// CPUs.
 func Zeros[T uint32 | uint64](n int) []T {
 	slots := make([]T, n)
 	for i := 0; i < n; i += pageBytes / int(unsafe.Sizeof(slots[0])) {

@@ -84,19 +84,19 @@ func (t *Type) Move(dst, src Ref) {
 	t.Clear(src)
 }
 
-// Prefetch asks for a value.
+// Prefetch prefetches a value.
 func (t *Type) Prefetch(r Ref) { prefetch.Lines(r.p, int(t.size)) }
 
-// mostPointers bounds the pointers of a value that are followed. A program may read only one of many.
-const mostPointers = 4
+// maxPointers bounds the pointers of a value that are followed. A program may read only one of many.
+const maxPointers = 4
 
-// Behind returns the function that asks for what a value of t points to, or nil if it knows no pointer in t.
+// Behind returns a function that prefetches the memory that a value of t points to, or nil if it knows no pointer in t.
 func Behind(t reflect.Type) func(Ref) {
 	if IsText(t) {
 		return func(r Ref) { prefetch.Text(*As[string](r)) }
 	}
 	offsets, _ := pointers.Of(t) // those up to the first that leads to more
-	if offsets = offsets[:min(len(offsets), mostPointers)]; len(offsets) == 0 {
+	if offsets = offsets[:min(len(offsets), maxPointers)]; len(offsets) == 0 {
 		return nil
 	}
 	return func(r Ref) {

@@ -127,7 +127,7 @@ func (s Slice) Clone(n int) Slice {
 	return c
 }
 
-// Prefetch asks for both ends and the middle of the values.
+// Prefetch prefetches both ends and the middle of the values.
 func (s Slice) Prefetch() {
 	if s.len > 0 {
 		prefetch.Lines(s.p, s.Len()*int(s.of.size))

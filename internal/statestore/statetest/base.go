@@ -43,9 +43,9 @@ func Base(t *testing.T, r Rig) {
 	}
 }
 
-// model is what a base must hold, at each position that it has ever had.
+// model is what a backing store must hold, at each position that it has ever had.
 type model struct {
-	base     statestore.Base
+	base     statestore.BackingStore
 	now      map[string]string
 	position int64                       // of the header; 0 is fresh
 	flushed  int64                       // at least this one survives a crash
@@ -60,7 +60,7 @@ func (m *model) applied(position int64) {
 	m.position, m.at[position] = position, maps.Clone(m.now)
 }
 
-// baseModel compares two bases of one task with maps.
+// baseModel compares two backing stores of one task with maps.
 func baseModel(t *testing.T, r Rig) {
 	rnd := testkit.Rand(t)
 	k := r.open(t, t.TempDir())
@@ -176,7 +176,7 @@ func scribble(b []byte) {
 	}
 }
 
-// recover finds out at which position the base came back, and that it is a fair one.
+// recover finds out at which position the backing store came back, and that it is a fair one.
 func (m *model) recover(t *testing.T, r Rig, name string) {
 	t.Helper()
 	h, ok, err := m.base.Header()
@@ -200,7 +200,7 @@ func (m *model) recover(t *testing.T, r Rig, name string) {
 	m.now, m.position, m.flushed = maps.Clone(held), h.Position, h.Position
 }
 
-// compare looks at the base in every way there is.
+// compare looks at the backing store in every way there is.
 func (m *model) compare(t *testing.T, rnd *rand.Rand) {
 	t.Helper()
 	h, ok, err := m.base.Header()
@@ -254,7 +254,7 @@ func (m *model) compare(t *testing.T, rnd *rand.Rand) {
 	}
 }
 
-func entries(t *testing.T, b statestore.Base, lower, upper []byte, o statestore.Order) []string {
+func entries(t *testing.T, b statestore.BackingStore, lower, upper []byte, o statestore.Order) []string {
 	t.Helper()
 	it, err := b.Iterate(lower, upper, o)
 	if err != nil {
@@ -271,7 +271,7 @@ func entries(t *testing.T, b statestore.Base, lower, upper []byte, o statestore.
 	return got
 }
 
-func contents(t *testing.T, b statestore.Base) map[string]string {
+func contents(t *testing.T, b statestore.BackingStore) map[string]string {
 	t.Helper()
 	m := map[string]string{}
 	it, err := b.Iterate(nil, nil, statestore.Forward)
@@ -304,7 +304,7 @@ func fresh(t *testing.T, r Rig) {
 }
 
 // put applies one entry.
-func put(t *testing.T, b statestore.Base, key, value string, position int64) {
+func put(t *testing.T, b statestore.BackingStore, key, value string, position int64) {
 	t.Helper()
 	var w statestore.Writes
 	w.Put([]byte(key), []byte(value))
@@ -356,7 +356,7 @@ func closedBackend(t *testing.T, r Rig) {
 	}
 	done := make(chan error)
 	go func() { done <- k.backend.Close() }()
-	for err == nil { // until the gate of the base is closed
+	for err == nil { // until the gate of the backing store is closed
 		_, _, err = b.AppendGet(nil, []byte("a"))
 	}
 	if !it.Next() || string(it.Value()) != "1" {
@@ -383,7 +383,7 @@ func closedBackend(t *testing.T, r Rig) {
 	}
 }
 
-func answersClosed(t *testing.T, k task, b statestore.Base) {
+func answersClosed(t *testing.T, k task, b statestore.BackingStore) {
 	t.Helper()
 	_, _, get := b.AppendGet(nil, []byte("a"))
 	_, iterate := b.Iterate(nil, nil, statestore.Forward)

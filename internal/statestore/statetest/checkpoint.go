@@ -22,7 +22,7 @@ func checkpoint(t *testing.T, r Rig) {
 	k := r.open(t, t.TempDir())
 	names := []string{"one", "two"}
 	var applied [2]atomic.Int64
-	var bases []statestore.Base
+	var bases []statestore.BackingStore
 	for _, name := range names {
 		bases = append(bases, k.base(t, name))
 	}
@@ -67,7 +67,7 @@ func checkpoint(t *testing.T, r Rig) {
 }
 
 // writeUntil writes to bases in turn, as written tells, and flushes them now and then.
-func writeUntil(stop <-chan struct{}, bases []statestore.Base, applied *[2]atomic.Int64) error {
+func writeUntil(stop <-chan struct{}, bases []statestore.BackingStore, applied *[2]atomic.Int64) error {
 	for p := int64(1); ; p++ {
 		select {
 		case <-stop:

@@ -11,23 +11,23 @@ import (
 
 // A watchedBase counts the keys that are looked up in it.
 type watchedBase struct {
-	statestore.Base
+	statestore.BackingStore
 	statestore.Counted
 	reads int
 }
 
 func (b *watchedBase) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	b.reads++
-	return b.Base.AppendGet(dst, key)
+	return b.BackingStore.AppendGet(dst, key)
 }
 
-// newKeys checks that a large window store finds all its rows, and soon stops looking for others in the base.
+// newKeys checks that a large window store finds all its rows, and soon stops looking for others in the backing store.
 func newKeys(t *testing.T, r Rig) {
 	const rows = 20_000
 	k := r.open(t, t.TempDir())
 	defer k.close(t)
-	base := &watchedBase{Base: k.base(t, "s")}
-	base.Counted = base.Base.(statestore.Counted)
+	base := &watchedBase{BackingStore: k.base(t, "s")}
+	base.Counted = base.BackingStore.(statestore.Counted)
 	s, err := Open[*statestore.WindowStore[int64, int64]](state.Window[int64, int64]("s", state.WindowOptions{Size: 10, Retention: 1000}), base, statestore.Options{CacheBytes: 256 << 10})
 	must(t, err)
 	for key := int64(0); key < 2*rows; key += 2 {

@@ -170,7 +170,7 @@ func rotten(t *testing.T, r Rig) {
 	}
 }
 
-// firstError is that of opening a base or of looking into it.
+// firstError is that of opening a backing store or of looking into it.
 func firstError(b statestore.Backend) error {
 	db, err := b.Open(path)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// List runs what a list store must hold to, on the bases of r.
+// List runs what a list store must hold to, on the backing stores of r.
 func List(t *testing.T, r Rig) {
 	for range r.runs() {
 		listModel(t, r)
@@ -35,7 +35,7 @@ type listRun struct {
 func listModel(t *testing.T, r Rig) {
 	s := &listRun{}
 	s.rig, s.rnd, s.clone = r, testkit.Rand(t), maps.Clone[lists]
-	s.life.open = func(base statestore.Base, o statestore.Options) statestore.Store {
+	s.life.open = func(base statestore.BackingStore, o statestore.Options) statestore.Store {
 		s.s = statestore.OpenList("s", serde.String, serde.String, base, o)
 		return s.s
 	}

@@ -5,7 +5,7 @@ package statetest
 import "github.com/millrace/millrace/internal/statestore"
 
 // Open opens the store of a handle of package state, with all the methods that the engine uses.
-func Open[S statestore.Store](handle any, base statestore.Base, opt statestore.Options) (s S, err error) {
+func Open[S statestore.Store](handle any, base statestore.BackingStore, opt statestore.Options) (s S, err error) {
 	c, err := statestore.DefinitionOf(handle).Open(base, opt)
 	if err != nil {
 		return s, err

@@ -32,7 +32,7 @@ func (r Rig) runs() int {
 	return testkit.Size(1, 4, 4)
 }
 
-// steps is how long one is, of n on bases in memory.
+// steps is how long one is, of n on backing stores in memory.
 func (r Rig) steps(n int) int {
 	n = testkit.Size(n/4, n, n)
 	if r.Durable {
@@ -60,7 +60,7 @@ func (r Rig) open(t testing.TB, dir string) task {
 	return task{b, db, dir}
 }
 
-func (k task) base(t testing.TB, name string) statestore.Base {
+func (k task) base(t testing.TB, name string) statestore.BackingStore {
 	t.Helper()
 	b, err := k.db.Base(name)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Store runs what a key-value store must hold to, on the bases of r.
+// Store runs what a key-value store must hold to, on the backing stores of r.
 func Store(t *testing.T, r Rig) {
 	t.Run("random operations, string values", func(t *testing.T) {
 		for range r.runs() {
@@ -42,11 +42,11 @@ type stamped[V any] struct {
 
 type contentsOf[V any] map[string]stamped[V]
 
-// sealedModel is a layer that waits, and what the store holds with it.
+// sealedModel is a write buffer that waits, and what the store holds with it.
 type sealedModel[V any] struct {
-	layer *statestore.Layer
-	held  contentsOf[V]
-	end   int // of its changes in the changelog
+	buffer *statestore.WriteBuffer
+	held   contentsOf[V]
+	end    int // of its changes in the changelog
 }
 
 // storeRun is a store beside a plain map.
@@ -58,17 +58,17 @@ type storeRun[V any] struct {
 	opt    statestore.Options
 
 	task  task
-	base  statestore.Base
+	base  statestore.BackingStore
 	store *statestore.KeyValueStore[string, V]
 	core  statestore.Core
 
-	now       contentsOf[V]    // with the open layer
+	now       contentsOf[V]    // with the open buffer
 	before    contentsOf[V]    // after the last Seal
 	committed contentsOf[V]    // after the last Commit
-	dirty     []string         // keys of the open layer, in order of first change
-	removed   map[string]int64 // timestamps of tombstones of the open layer
+	dirty     []string         // keys of the open buffer, in order of first change
+	removed   map[string]int64 // timestamps of tombstones of the open buffer
 	sealed    []sealedModel[V]
-	changelog []statestore.Change // with those of layers that are not committed
+	changelog []statestore.Change // with those of write buffers that are not committed
 	end       int                 // of the committed part
 }
 
@@ -266,7 +266,7 @@ func (s *storeRun[V]) eachDirty(t *testing.T) {
 	}
 }
 
-// seal checks that the layer has each changed key once, in order, with its last value.
+// seal checks that the write buffer has each changed key once, in order, with its last value.
 func (s *storeRun[V]) seal(t *testing.T) {
 	t.Helper()
 	l, err := s.core.Seal()
@@ -327,12 +327,12 @@ func (s *storeRun[V]) commit(t *testing.T) {
 		return
 	}
 	if len(s.sealed) > 1 && s.rnd.IntN(5) == 0 {
-		if err := s.core.Commit(s.sealed[1].layer, header(0)); err == nil {
+		if err := s.core.Commit(s.sealed[1].buffer, header(0)); err == nil {
 			t.Fatal("a layer was committed before an older one")
 		}
 	}
 	oldest := s.sealed[0]
-	must(t, s.core.Commit(oldest.layer, header(int64(oldest.end))))
+	must(t, s.core.Commit(oldest.buffer, header(int64(oldest.end))))
 	s.sealed, s.committed, s.end = s.sealed[1:], oldest.held, oldest.end
 }
 
@@ -384,7 +384,7 @@ func (s *storeRun[V]) reopen(t *testing.T) {
 	}
 	restore(t, s.rnd, s.core, s.changelog[:s.end], at, statestore.NoTime)
 	if s.rnd.IntN(2) == 0 {
-		return // its base may not have all yet
+		return // its backing store may not have all yet
 	}
 	must(t, s.core.Flush())
 	if h, _, err := s.base.Header(); err != nil || h.Position != int64(s.end) {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// Timed runs what window and session stores must hold to, on the bases of r.
+// Timed runs what window and session stores must hold to, on the backing stores of r.
 func Timed(t *testing.T, r Rig) {
 	t.Run("new keys beside many rows", func(t *testing.T) { newKeys(t, r) })
 	for _, retention := range []int64{0, 100_000, 300_000} {
@@ -47,8 +47,8 @@ type timed struct {
 	seq      uint32
 	written  [3]int64      // observed, reach, seq as the changelog has them
 	marked   int64         // observed as the changelog has it; NoTime: by its rows
-	removed  map[row]int64 // timestamps of tombstones of the open layer
-	dirty    []row         // of the open layer, in order of first change
+	removed  map[row]int64 // timestamps of tombstones of the open buffer
+	dirty    []row         // of the open buffer, in order of first change
 }
 
 func newTimed() *timed {
@@ -59,7 +59,7 @@ func newTimed() *timed {
 
 func (m *timed) marks() [3]int64 { return [3]int64{m.observed, m.reach, int64(m.seq)} }
 
-// clone is that of a store without an open layer.
+// clone is that of a store without an open buffer.
 func (m *timed) clone() *timed {
 	c := *m
 	c.rows, c.removed, c.dirty = maps.Clone(m.rows), map[row]int64{}, nil
@@ -72,7 +72,7 @@ func (m *timed) gone(t, retention int64) bool {
 
 // A timedKind is a kind of store, as far as the tests of all kinds need it.
 type timedKind struct {
-	open       func(base statestore.Base, o statestore.Options) timedStore
+	open       func(base statestore.BackingStore, o statestore.Options) timedStore
 	duplicates bool
 	listed     bool
 	segment    int64 // rows lie in order of it first; 0: in order of time
@@ -124,7 +124,7 @@ type timedRun struct {
 func timedModel(t *testing.T, r Rig, kind timedKind, retention int64) {
 	s := &timedRun{kind: kind, retention: retention}
 	s.rig, s.rnd, s.clone, s.check, s.resume = r, testkit.Rand(t), (*timed).clone, s.sealed1, s.resumed
-	s.life.open = func(base statestore.Base, o statestore.Options) statestore.Store {
+	s.life.open = func(base statestore.BackingStore, o statestore.Options) statestore.Store {
 		s.s = kind.open(base, o)
 		s.refused = 0
 		return s.s
@@ -179,7 +179,7 @@ func (s *timedRun) row() row {
 func (s *timedRun) write(t *testing.T) {
 	t.Helper()
 	r, ts := s.row(), s.rnd.Int64N(1e6)
-	if n := len(s.now.dirty); n > 0 && s.rnd.IntN(3) == 0 { // what comes and goes in one layer
+	if n := len(s.now.dirty); n > 0 && s.rnd.IntN(3) == 0 { // what comes and goes in one write buffer
 		r = s.now.dirty[s.rnd.IntN(n)]
 		r.Seq = 0
 	}
@@ -286,7 +286,7 @@ func (s *timedRun) get(t *testing.T) {
 	s.same(t, r, c)
 }
 
-// sorted gives the rows that show, as they lie in the base.
+// sorted gives the rows that show, as they lie in the backing store.
 func (s *timedRun) sorted(m *timed, which func(row) bool) []row {
 	var rows []row
 	for r := range m.rows {
@@ -436,7 +436,8 @@ func (s *timedRun) dirties(t *testing.T) {
 	}
 }
 
-// sealed1 checks that a layer has each changed row that is not gone, then the observed time if there is a new one.
+// sealed1 checks that a write buffer has each changed row that is not gone, then the observed time if there is a new
+// one.
 func (s *timedRun) sealed1(t *testing.T, got []statestore.Change) {
 	t.Helper()
 	var want []statestore.Change
@@ -460,7 +461,7 @@ func (s *timedRun) sealed1(t *testing.T, got []statestore.Change) {
 		value = binary.BigEndian.AppendUint32(value, m.seq)
 		want = append(want, statestore.Change{Key: []byte("clock"), Value: value, Timestamp: max(m.observed, 0)})
 	}
-	if s.kind.duplicates && len(m.removed) == 0 { // a layer of new rows only may have any order
+	if s.kind.duplicates && len(m.removed) == 0 { // a write buffer of new rows only may have any order
 		got = slices.Clone(got)
 		n := slices.IndexFunc(got, func(c statestore.Change) bool { return c.Value == nil || string(c.Key) == "clock" })
 		if n < 0 {

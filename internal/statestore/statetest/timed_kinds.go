@@ -32,7 +32,7 @@ func timedKinds(retention int64) map[string]timedKind {
 		if o.ByTime {
 			k.segment = 0
 		}
-		k.open = func(base statestore.Base, opt statestore.Options) timedStore {
+		k.open = func(base statestore.BackingStore, opt statestore.Options) timedStore {
 			return windowStore{statestore.OpenWindow("s", serde.String, serde.String, o, base, opt), name == fetchedWindows}
 		}
 		kinds[name] = k
@@ -40,7 +40,7 @@ func timedKinds(retention int64) map[string]timedKind {
 	for name, brief := range map[string]bool{"sessions": false, "brief sessions": true} {
 		kinds[name] = timedKind{
 			session: true, brief: brief, segment: segmentOf(retention), record: sessionRecord, parse: parseSession,
-			open: func(base statestore.Base, opt statestore.Options) timedStore {
+			open: func(base statestore.BackingStore, opt statestore.Options) timedStore {
 				o := statestore.SessionOptions{Gap: 5_000, Retention: retention, Brief: brief}
 				return sessionStore{statestore.OpenSession("s", serde.String, serde.String, o, base, opt)}
 			},
@@ -103,7 +103,7 @@ func (s windowStore) eachDirty(fn func(r row, c *statestore.Cell[string]) error)
 
 func (s windowStore) scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan {
 	switch {
-	case first.OK && first == last && from%4 != 0: // Fetch may not read the layers
+	case first.OK && first == last && from%4 != 0: // Fetch may not read the write buffers
 		s.weigh()
 		return windowScan{s.Fetch(first.Value, from, to, o)}
 	case !first.OK && !last.OK:
@@ -151,7 +151,7 @@ func (s sessionStore) eachDirty(fn func(r row, c *statestore.Cell[string]) error
 }
 
 func (s sessionStore) scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan {
-	if first.OK && first == last && from%4 != 0 { // FindSessions may not read the layers
+	if first.OK && first == last && from%4 != 0 { // FindSessions may not read the write buffers
 		return sessionScan{s.FindSessions(first.Value, from, to, o)}
 	}
 	return sessionScan{s.FindRange(first, last, from, to, o)}

@@ -34,8 +34,8 @@ func (s *timedRun) lists(t *testing.T) {
 	}
 }
 
-// unwritten tells whether the removal of a row that was put and removed between two
-// seals is not in what was sealed. A store with a shelf may leave it out, and any may have taken one.
+// unwritten reports whether the removal of a row that was put and removed between two seals is not in what was sealed.
+// A store with a key cache may leave it out, and any may have taken one.
 func (s *timedRun) unwritten(r row, got []statestore.Change) bool {
 	_, is := s.now.rows[r]
 	_, was := s.before.rows[r]

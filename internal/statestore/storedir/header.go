@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// Header returns the header that a base on disk has read: its arguments are the results of the read.
-// If the header is damaged, the whole DB is to be set aside: the error is a statestore.ErrUnusable.
+// Header parses the header of a backing store on disk. Its arguments are the results of reading it. If the header is
+// corrupt, the error wraps statestore.ErrUnusable, so that the whole DB is set aside.
 func Header(body []byte, ok bool, err error) (statestore.Header, bool, error) {
 	if err != nil || !ok {
 		return statestore.Header{}, false, err

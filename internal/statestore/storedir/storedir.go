@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package storedir keeps the folders of the bases on disk:
+// Package storedir manages the directories of the backends on disk:
 //
 //	<root>/LOCK                      held while the backend is open
 //	<root>/<path>/BACKEND            the kind that wrote the DB: "rocksdb", "pebble"
 //	<root>/<path>/...                the DB's own files
 //	<root>/<path>.aside/             the newest DB that was set aside
-//	<root>/<path>.aside/CAUSE        and why
+//	<root>/<path>.aside/CAUSE        the reason for that
 //
-// It also holds the code that these bases share.
+// It also has the code that these backends share.
 package storedir
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// KindFile is the name of the file in the folder of a DB that says which kind of backend wrote it.
+// KindFile is the name of the file in the directory of a DB that says which kind of backend wrote it.
 const KindFile = "BACKEND"
 
 const (
@@ -34,29 +34,29 @@ const (
 	aside     = ".aside"
 )
 
-// A Root is a backend's root folder. Safe for concurrent use.
+// A Root is a backend's root directory. Safe for concurrent use.
 type Root struct {
 	dir, kind string
 
 	mu   sync.Mutex
-	left sync.Cond            // a DB was opened or given back; on mu
+	left sync.Cond            // signals that a DB was opened or released; uses mu
 	lock io.Closer            // not nil once a DB has been opened
 	open map[string]io.Closer // the DBs by path, nil while one is being opened or closed
 	shut bool
 }
 
-// At gives the root dir for a backend of a kind. It does not touch the disk.
+// At returns the root directory dir for a kind of backend. It does not access the disk.
 func At(dir, kind string) *Root {
 	r := &Root{dir: dir, kind: kind, open: map[string]io.Closer{}}
 	r.left.L = &r.mu
 	return r
 }
 
-// Dir is the root folder.
+// Dir is the root directory.
 func (r *Root) Dir() string { return r.dir }
 
-// Take makes the folder of the DB at path and gives its full name. It is the
-// caller's until Leave. The errors are those of state.Backend.Open.
+// Take creates the directory of the DB at path, and returns its full name. The caller owns it until Leave. The errors
+// are those of [statestore.Backend.Open].
 func (r *Root) Take(path string) (string, error) {
 	full, err := r.join(path)
 	if err != nil {
@@ -83,7 +83,7 @@ func (r *Root) Take(path string) (string, error) {
 	return full, nil
 }
 
-// Opened says which DB lies at a path that was taken. Close closes it if it is open still.
+// Opened registers the DB at a path that was taken. Close closes it if it is still open.
 func (r *Root) Opened(path string, db io.Closer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +91,7 @@ func (r *Root) Opened(path string, db io.Closer) {
 	r.left.Broadcast()
 }
 
-// Leave gives the folder of path back.
+// Leave releases the directory of path.
 func (r *Root) Leave(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,8 +99,7 @@ func (r *Root) Leave(path string) {
 	r.left.Broadcast()
 }
 
-// Close closes the DBs that are open, and gives the root back when the last one has left. A second
-// call does nothing.
+// Close closes the open DBs, and unlocks the root once all are released. A second call does nothing.
 func (r *Root) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,7 +125,7 @@ func (r *Root) Close() error {
 	return errors.Join(errs...)
 }
 
-// opened gives one of the DBs that are open. Under the lock.
+// opened returns one of the open DBs. The caller holds mu.
 func (r *Root) opened() (path string, db io.Closer) {
 	for path, db := range r.open {
 		if db != nil {
@@ -136,7 +135,7 @@ func (r *Root) opened() (path string, db io.Closer) {
 	return "", nil
 }
 
-// SetAside is state.Backend.SetAside.
+// SetAside is [statestore.Backend.SetAside].
 func (r *Root) SetAside(path, cause string) error {
 	full, err := r.join(path)
 	if err != nil {
@@ -172,7 +171,7 @@ func (r *Root) join(path string) (string, error) {
 	return filepath.Join(r.dir, path), nil
 }
 
-// takeRoot keeps other processes out of the root.
+// takeRoot locks the root against other processes.
 func (r *Root) takeRoot() error {
 	if r.lock != nil {
 		return nil
@@ -191,8 +190,8 @@ func (r *Root) takeRoot() error {
 	return nil
 }
 
-// mark notes the kind of backend in a new folder and compares it in an old one: the
-// file names of one kind mean something else to another.
+// mark records the kind of backend in a new directory, and checks it in an existing one. One backend would misread the
+// files of another.
 func (r *Root) mark(full string) error {
 	name := filepath.Join(full, KindFile)
 	was, err := os.ReadFile(name)

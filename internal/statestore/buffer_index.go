@@ -11,29 +11,31 @@ import (
 	"github.com/millrace/millrace/internal/statestore/prefetch"
 )
 
-// A layerIndex is the hash table of a layer. While the cache has all keys of a layer, only queries look into it. So
-// lookups begin with a binary search, and the table is made once they are many.
-type layerIndex struct {
+// A bufferIndex is the hash table of a write buffer. While all keys of the buffer are cached, only queries read it. So
+// lookups use binary search at first, and the table is built once there have been many.
+type bufferIndex struct {
 	seed     *keyhash.Seed
-	size     int          // slots that the table has or will have; 0: the layer gets none
+	size     int          // slots that the table has or will have; 0: the write buffer gets none
 	searches atomic.Int64 // so far
-	// slots are addressed openly. Each has the position in recs + 1 in its low bits, and bits of the hash in the others; 0 is free.
+	// slots uses open addressing. A slot has the position in recs + 1 in its low bits, and bits of the hash in the
+	// others; 0 is free.
 	slots atomic.Pointer[[]uint32]
 }
 
-// keysPerSearch: the table is made after one search per so many keys, which have then cost about a quarter of its time.
+// keysPerSearch sets when the table is built: after one search per this many keys. The searches have then cost about a
+// quarter as much as building it.
 const keysPerSearch = 64
 
-// allowIndex lets the layer have a hash table, at most two thirds full. Its memory counts from now on.
-func (l *Layer) allowIndex(seed *keyhash.Seed) {
+// allowIndex lets the write buffer have a hash table, at most two thirds full. Its memory counts from now on.
+func (l *WriteBuffer) allowIndex(seed *keyhash.Seed) {
 	l.index.seed, l.index.size = seed, 4
 	for l.index.size*2 < len(l.recs)*3 {
 		l.index.size *= 2
 	}
 }
 
-// find returns the position of key, or -1 if the layer does not change it.
-func (l *Layer) find(hash uint64, key []byte) int {
+// find returns the position of key, or -1 if the write buffer does not change it.
+func (l *WriteBuffer) find(hash uint64, key []byte) int {
 	table := l.index.slots.Load()
 	if table == nil {
 		return l.search(key)
@@ -52,8 +54,8 @@ func (l *Layer) find(hash uint64, key []byte) int {
 	}
 }
 
-// search is find without the table. One caller makes it when it is time, and others search meanwhile.
-func (l *Layer) search(key []byte) int {
+// search is find without the table. One caller builds the table when it is due, while others continue to search.
+func (l *WriteBuffer) search(key []byte) int {
 	if l.index.size > 0 && l.index.searches.Add(1) == int64(len(l.recs)/keysPerSearch+1) {
 		l.makeIndex()
 	}
@@ -63,10 +65,10 @@ func (l *Layer) search(key []byte) int {
 	return -1
 }
 
-func (l *Layer) makeIndex() {
+func (l *WriteBuffer) makeIndex() {
 	slots := prefetch.Zeros[uint32](l.index.size)
 	mask := uint32(len(slots) - 1)
-	var hashes [64]uint64 // computed first, so that the misses of the processor's cache overlap below
+	var hashes [64]uint64 // computed first, so that the CPU cache misses overlap below
 	for from := 0; from < len(l.recs); from += len(hashes) {
 		some := hashes[:min(len(hashes), len(l.recs)-from)]
 		for i := range some {
@@ -83,18 +85,18 @@ func (l *Layer) makeIndex() {
 	l.index.slots.Store(&slots)
 }
 
-// warmLayers asks for the newest records of at most warmKeys hashes, in those layers that have a table. It returns the hashes that
-// have none, in the place of the given ones.
-func warmLayers(layers []*Layer, hashes []uint64) (missing []uint64) {
-	for _, l := range layers {
+// prefetchBuffers prefetches the newest records of at most prefetchKeys hashes, in the buffers that have a hash table.
+// It returns the hashes without a record, reusing the memory of hashes.
+func prefetchBuffers(buffers []*WriteBuffer, hashes []uint64) (missing []uint64) {
+	for _, l := range buffers {
 		slots := l.index.slots.Load()
 		for i := 0; slots != nil && i < len(hashes); i++ {
 			prefetch.Value(&(*slots)[uint32(hashes[i])&uint32(len(*slots)-1)])
 		}
 	}
-	var found [warmKeys]struct{ layer, at int32 }
+	var found [prefetchKeys]struct{ buffer, at int32 }
 	n := 0
-	for layer, l := range slices.Backward(layers) {
+	for buffer, l := range slices.Backward(buffers) {
 		slots := l.index.slots.Load()
 		if slots == nil {
 			continue
@@ -105,18 +107,18 @@ func warmLayers(layers []*Layer, hashes []uint64) (missing []uint64) {
 				missing = append(missing, hash)
 			} else {
 				prefetch.Value(&l.recs[at])
-				found[n].layer, found[n].at, n = int32(layer), int32(at), n+1
+				found[n].buffer, found[n].at, n = int32(buffer), int32(at), n+1
 			}
 		}
 		hashes = missing
 	}
 	for _, f := range found[:n] {
-		layers[f.layer].warmRecord(int(f.at))
+		buffers[f.buffer].prefetchRecord(int(f.at))
 	}
 	return hashes
 }
 
-// firstAlike returns the position of the first record whose slot fits to hash, or -1.
+// firstAlike returns the position of the first record whose slot matches hash, or -1.
 func firstAlike(slots []uint32, hash uint64) int {
 	mask := uint32(len(slots) - 1)
 	at := uint32(hash) & mask

@@ -11,7 +11,7 @@ import (
 )
 
 // filled returns a store with the even keys below n, in one sealed layer.
-func filled(t *testing.T, n int) (*KeyValueStore[string, int], *Layer) {
+func filled(t *testing.T, n int) (*KeyValueStore[string, int], *WriteBuffer) {
 	t.Helper()
 	db, err := Memory().Open("task")
 	if err != nil {
@@ -29,7 +29,7 @@ func filled(t *testing.T, n int) (*KeyValueStore[string, int], *Layer) {
 	return s, l
 }
 
-func TestALayerGetsItsTableWhileManyLookIntoIt(t *testing.T) {
+func TestABufferGetsItsTableWhileManyLookIntoIt(t *testing.T) {
 	const keys = 20_000
 	s, l := filled(t, keys)
 	if err := s.Commit(l, Header{}); err != nil {
@@ -58,10 +58,10 @@ func TestALayerGetsItsTableWhileManyLookIntoIt(t *testing.T) {
 
 func TestOnlyHintsThatNobodyLooksUpPauseWarm(t *testing.T) {
 	for key, pauses := range map[string]bool{"hinted": false, "another": true} {
-		s, _ := filled(t, 4*warmEntries)
+		s, _ := filled(t, 4*prefetchEntries)
 		s.Prefetcher()([][]byte{[]byte("hinted")}, nil)
-		if _, err := s.Cell(key); err != nil || (s.c.warmth.rest > 0) != pauses {
-			t.Errorf("after a lookup of %s, %d hints are skipped: %v", key, s.c.warmth.rest, err)
+		if _, err := s.Cell(key); err != nil || (s.c.prefetching.rest > 0) != pauses {
+			t.Errorf("after a lookup of %s, %d hints are skipped: %v", key, s.c.prefetching.rest, err)
 		}
 	}
 }

@@ -16,29 +16,29 @@ type life[M any] struct {
 	rig   Rig
 	rnd   *rand.Rand
 	opt   statestore.Options
-	open  func(base statestore.Base, opt statestore.Options) statestore.Store // keeps the typed store too
+	open  func(base statestore.BackingStore, opt statestore.Options) statestore.Store // keeps the typed store too
 	clone func(M) M
-	// check compares the changes of a sealed layer with the model.
+	// check compares the changes of a sealed buffer with the model.
 	check func(t *testing.T, got []statestore.Change)
 	// resume is told that the store was restored, to a changelog that ends with
 	// records that were not committed, perhaps none; it brings now up to them.
 	resume func(t *testing.T, tail []statestore.Change)
 
 	task      task
-	base      statestore.Base
+	base      statestore.BackingStore
 	store     statestore.Core
-	now       M // with the open layer
+	now       M // with the open buffer
 	before    M // after the last Seal
 	committed M // after the last Commit
 	sealed    []sealedLife[M]
-	changelog []statestore.Change // with those of layers that are not committed
+	changelog []statestore.Change // with those of write buffers that are not committed
 	end       int                 // of the committed part
 }
 
 type sealedLife[M any] struct {
-	layer *statestore.Layer
-	held  M
-	end   int // of its changes in the changelog
+	buffer *statestore.WriteBuffer
+	held   M
+	end    int // of its changes in the changelog
 }
 
 func (l *life[M]) begin(t *testing.T, m M) {
@@ -91,25 +91,25 @@ func (l *life[M]) step(t *testing.T) {
 
 func (l *life[M]) seal(t *testing.T) {
 	t.Helper()
-	layer, err := l.store.Seal()
+	buffer, err := l.store.Seal()
 	must(t, err)
 	var got []statestore.Change
-	if layer != nil {
-		must(t, layer.Each(func(c statestore.Change) error {
+	if buffer != nil {
+		must(t, buffer.Each(func(c statestore.Change) error {
 			got = append(got, c)
 			return nil
 		}))
-		if layer.Len() != len(got) {
-			t.Fatalf("Len = %d, and %d changes", layer.Len(), len(got))
+		if buffer.Len() != len(got) {
+			t.Fatalf("Len = %d, and %d changes", buffer.Len(), len(got))
 		}
 	}
 	l.check(t, got)
 	l.before = l.clone(l.now)
-	if layer == nil {
+	if buffer == nil {
 		return
 	}
 	l.changelog = append(l.changelog, got...)
-	l.sealed = append(l.sealed, sealedLife[M]{layer, l.before, len(l.changelog)})
+	l.sealed = append(l.sealed, sealedLife[M]{buffer, l.before, len(l.changelog)})
 }
 
 func (l *life[M]) commit(t *testing.T) {
@@ -119,7 +119,7 @@ func (l *life[M]) commit(t *testing.T) {
 		return
 	}
 	oldest := l.sealed[0]
-	must(t, l.store.Commit(oldest.layer, header(int64(oldest.end))))
+	must(t, l.store.Commit(oldest.buffer, header(int64(oldest.end))))
 	l.sealed, l.committed, l.end = l.sealed[1:], oldest.held, oldest.end
 }
 
@@ -130,10 +130,9 @@ func (l *life[M]) back() {
 	l.changelog = l.changelog[:l.end]
 }
 
-// restart loses what a crash loses, and restores from the changelog. The crash may
-// come at any step of a commit: after some of the records of the layers were
-// written (transactions take those back, without them they stay), before the
-// store was told of the commit, before the base was, before it was flushed.
+// restart loses what a crash loses, and restores from the changelog. The crash may come at any step of a commit: after
+// some of the records of the write buffers were written (transactions take those back, without them they stay), before
+// the store was told of the commit, before the backing store was, before it was flushed.
 func (l *life[M]) restart(t *testing.T) {
 	t.Helper()
 	switch l.rnd.IntN(5) {
@@ -170,7 +169,7 @@ func (l *life[M]) reopen(t *testing.T) {
 	}
 	restore(t, l.rnd, l.store, l.changelog[:l.end], at, l.settled())
 	if l.rnd.IntN(2) == 0 {
-		return // its base may not have all yet
+		return // its backing store may not have all yet
 	}
 	must(t, l.store.Flush())
 	if h, _, err := l.base.Header(); err != nil || h.Position != int64(l.end) {

@@ -49,14 +49,14 @@ func (s *core) Bytes() (dirty, cached int64) { return s.memory() }
 // Lagging implements [Core].
 func (s *core) Lagging() int64 { return s.laggingBytes }
 
-// Misses counts the lookups of a store that found their key neither in the cache nor in a layer. Scans and queries are
-// not counted, nor are keys greater than all in the base.
+// Misses counts the lookups that found their key neither in the cache nor in a write buffer. It does not count scans,
+// queries, or keys greater than all keys of the backing store.
 type Misses struct {
-	Filtered int64 // a filter knew that the key is new, or has no rows of the time
-	Batched  int64 // the base was read ahead, for many keys in one call
-	Single   int64 // the base was read for this key alone
-	Packed   int64 // an encoded copy of the base's rows in memory had the answer
-	Long     int64 // the key has too many rows to keep them in memory: some were read by a scan
+	Filtered int64 // a filter showed that the key is new, or has no rows in the time range
+	Batched  int64 // the key was read ahead, in a batch
+	Single   int64 // the key was read by itself
+	Packed   int64 // the packed rows in memory served the lookup
+	Long     int64 // the key has too many rows to cache, so some were read by a scan
 }
 
 // Misses implements [Core].

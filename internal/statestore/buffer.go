@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/internal/statestore/prefetch"
 )
 
-// A Layer is a sealed layer: the changes of one store between two commits, each key once, encoded.
-// It is immutable and may be read by many goroutines.
-type Layer struct {
-	records              // in key order, unless sorted is set
-	sorted  *sortedLayer // nil: recs are in key order
-	index   layerIndex
-	keys    layerKeys // only the store's worker uses it
+// A WriteBuffer is a sealed write buffer: the encoded changes of one store between two commits, with each key once. It
+// is immutable and safe for concurrent use.
+type WriteBuffer struct {
+	records               // in key order, unless sorted is set
+	sorted  *sortedBuffer // nil: recs are in key order
+	index   bufferIndex
+	keys    bufferKeys // only the store's worker uses it
 
 	gone     int       // number of tombstones in recs
 	layout   layout    // of the keys; nil: they are the same in the changelog
@@ -28,48 +28,51 @@ type Layer struct {
 	keepFrom []byte    // all rows before this key have expired; nil: none have
 	rows     rowLayout // layout of the keys if the store has a clock; else nil
 	floor    int64     // rows up to this time have expired
-	fresh    []bool    // of each record: the key did not exist before the layer; nil: unknown
+	fresh    []bool    // of each record: the key did not exist before the write buffer; nil: unknown
 }
 
 // records are encoded changes.
 type records struct {
-	recs []layerRec
+	recs []bufferRec
 	data []byte // of each record: key | timestamp int64 | value
 }
 
-// layerRec says where a change lies in a layer's data.
-type layerRec struct {
+// bufferRec is the position of a change in a buffer's data.
+type bufferRec struct {
 	off  int    // of the key
 	klen uint32 // bytes of the key
 	vlen int32  // bytes of the value, or tombstone
 }
 
 // size returns the bytes of the record in data.
-func (r *layerRec) size() int { return int(r.klen) + stampLen + max(int(r.vlen), 0) }
+func (r *bufferRec) size() int { return int(r.klen) + stampLen + max(int(r.vlen), 0) }
 
 const (
 	tombstone = int32(-1)
 	stampLen  = 8 // the timestamp before each value
 
-	placeBytes = int64(unsafe.Sizeof(layerRec{})) + 1 // of a record in recs and fresh
+	placeBytes = int64(unsafe.Sizeof(bufferRec{})) + 1 // of a record in recs and fresh
 )
 
 // Len returns the number of changed keys.
-func (l *Layer) Len() int { return len(l.recs) }
+func (l *WriteBuffer) Len() int { return len(l.recs) }
 
-// Times returns two times of a store whose rows expire, as of the layer: no row that was ever put or
-// removed is later than newest, and all rows up to gone have expired. ok is false for other stores.
-func (l *Layer) Times() (newest, gone int64, ok bool) { return l.marks.reach, l.floor, l.rows != nil }
+// Times returns two times as of this buffer: no row that was ever put or removed is later than newest, and all rows up
+// to gone have expired. ok is false if the store's rows do not expire.
+func (l *WriteBuffer) Times() (newest, gone int64, ok bool) {
+	return l.marks.reach, l.floor, l.rows != nil
+}
 
-// Each calls fn for every change until fn fails: first for the keys that are set, in order of the keys
-// in the base, then in reverse order for those that are removed, last for a store's observed time. New rows
-// of a store with duplicates may come in the order of their Put.
-// Without transactions a changelog may end in the middle of a commit. In this order it then has too
-// many rows rather than too few, for example while rows are merged into one. The slices of c never
-// change. Keeping one keeps the memory of the whole layer.
-func (l *Layer) Each(fn func(c Change) error) error {
+// Each calls fn for every change, until fn fails. First come the keys that are set, in stored order, then the removed
+// keys in reverse order, and last the store's marks. In a store with duplicates, new rows may come in insertion order.
+//
+// Without transactions, a changelog may end in the middle of a commit. This order then leaves too many rows rather than
+// too few, for example when sessions are merged.
+//
+// The slices in c never change. Retaining one retains the memory of the whole buffer.
+func (l *WriteBuffer) Each(fn func(c Change) error) error {
 	gone := make([]int, 0, l.gone)
-	var keys []byte // keys of the changelog, which are not longer
+	var keys []byte // the changelog keys, which are never longer than the stored keys
 	if l.layout != nil {
 		n := 0
 		for i := range l.recs {
@@ -108,7 +111,7 @@ func (l *Layer) Each(fn func(c Change) error) error {
 }
 
 // value returns nil for a tombstone.
-func (l *Layer) value(i int) []byte {
+func (l *WriteBuffer) value(i int) []byte {
 	r := &l.recs[i]
 	if r.vlen == tombstone {
 		return nil
@@ -123,15 +126,15 @@ func (l *records) key(i int) []byte {
 	return l.data[r.off:end:end]
 }
 
-// add appends a copy of another layer's record.
-func (l *Layer) add(from *Layer, i int) {
+// add appends a copy of another write buffer's record.
+func (l *WriteBuffer) add(from *WriteBuffer, i int) {
 	r := from.recs[i]
-	l.recs = append(l.recs, layerRec{off: len(l.data), klen: r.klen, vlen: r.vlen})
+	l.recs = append(l.recs, bufferRec{off: len(l.data), klen: r.klen, vlen: r.vlen})
 	l.data = append(l.data, from.data[r.off:r.off+r.size()]...)
 }
 
-// warmRecord asks for a record, if the layer has so many.
-func (l *Layer) warmRecord(i int) {
+// prefetchRecord prefetches record i, if it exists.
+func (l *WriteBuffer) prefetchRecord(i int) {
 	if i < len(l.recs) {
 		r := &l.recs[i]
 		prefetch.Text(l.data[r.off : r.off+r.size()])
@@ -143,7 +146,7 @@ func (l *records) stamp(i int) int64 {
 	return int64(binary.BigEndian.Uint64(l.data[r.off+int(r.klen):]))
 }
 
-// body returns timestamp and value as a base stores them; false for a tombstone.
+// body returns the timestamp and value in their stored form, or false for a tombstone.
 func (l *records) body(i int) ([]byte, bool) {
 	r := &l.recs[i]
 	if r.vlen == tombstone {
@@ -155,7 +158,7 @@ func (l *records) body(i int) ([]byte, bool) {
 }
 
 // firstRow returns the position of the first record that does not hold the store's marks.
-func (l *Layer) firstRow() int {
+func (l *WriteBuffer) firstRow() int {
 	if l.rows != nil && l.Len() > 0 && bytes.Equal(l.key(0), marksKey) {
 		return 1
 	}
@@ -164,16 +167,16 @@ func (l *Layer) firstRow() int {
 
 // seek returns the position of the first record whose key is not less than key. nil is less than every
 // key.
-func (l *Layer) seek(key []byte) int {
+func (l *WriteBuffer) seek(key []byte) int {
 	if key == nil {
 		return 0
 	}
-	invariant.Check(l.sorted == nil, "a search in a layer that is not in key order")
+	invariant.Check(l.sorted == nil, "a search in a write buffer that is not in key order")
 	return sort.Search(len(l.recs), func(i int) bool { return bytes.Compare(l.key(i), key) >= 0 })
 }
 
 // within returns the positions [lo, hi) of the keys of [lower, upper); nil leaves an end open.
-func (l *Layer) within(lower, upper []byte) (lo, hi int) {
+func (l *WriteBuffer) within(lower, upper []byte) (lo, hi int) {
 	n := len(l.recs)
 	if n == 0 || bytes.Compare(l.key(n-1), lower) < 0 {
 		return n, n
@@ -181,7 +184,7 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 	if lo = l.seek(lower); upper == nil {
 		return lo, n
 	}
-	// Most ranges are short. Their end is found in growing steps, among records that the search has just read.
+	// Most ranges are short, so a galloping search finds their end among records that are already in the CPU cache.
 	beyond := func(i int) bool { return bytes.Compare(l.key(i), upper) >= 0 }
 	from, step := lo, 1
 	for ; from+step <= n && !beyond(from+step-1); step *= 2 {
@@ -190,10 +193,10 @@ func (l *Layer) within(lower, upper []byte) (lo, hi int) {
 	return lo, from + sort.Search(min(step-1, n-from), func(i int) bool { return beyond(from + i) })
 }
 
-// bytes returns the layer's memory.
-func (l *Layer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(layerRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.sortedBytes() + int64(cap(l.fresh))
+// bytes returns the write buffer's memory.
+func (l *WriteBuffer) bytes() int64 {
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(bufferRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.sortedBytes() + int64(cap(l.fresh))
 }
 
-// hides reports whether the row under key has expired as of the layer.
-func (l *Layer) hides(key []byte) bool { return l.rows != nil && goneRow(l.rows, key, l.floor) }
+// hides reports whether the row under key has expired as of the write buffer.
+func (l *WriteBuffer) hides(key []byte) bool { return l.rows != nil && goneRow(l.rows, key, l.floor) }

@@ -58,7 +58,7 @@ type batchedBase struct {
 
 func (b *batchedBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) error {
 	b.together += len(keys)
-	return b.Base.MultiGet(keys, each)
+	return b.BackingStore.MultiGet(keys, each)
 }
 
 type warmedStore struct {
@@ -69,7 +69,7 @@ type warmedStore struct {
 // coldStore has the value i under the keys of coldKey(i), all in the base and none in the cache.
 func coldStore(t *testing.T, keys int) (warmedStore, *batchedBase) {
 	t.Helper()
-	base := &batchedBase{countedBase: countedBase{Base: bases(t)}}
+	base := &batchedBase{countedBase: countedBase{BackingStore: bases(t)}}
 	s := statestore.OpenKeyValue("s", serde.String, serde.Int, base, statestore.Options{CacheBytes: 1, ApplyBytes: 1})
 	for i := range keys {
 		noError(t, s.Put(coldKey(i), i, 0))

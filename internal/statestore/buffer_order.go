@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"sync"
+
+	"github.com/millrace/millrace/internal/sys/keysort"
+)
+
+// The buffer of a journal has its rows in insertion order. That suits the changelog, and the key cache serves most
+// lookups. Only the remaining lookups and merges need key order, and the rows of a short join window expire before
+// either happens.
+
+// A sortedBuffer is the twin of such a buffer in key order, built on demand. The two share their data.
+type sortedBuffer struct {
+	once   sync.Once
+	buffer *WriteBuffer
+}
+
+// inOrder returns the write buffer with its records in key order. It is safe for concurrent use.
+func (l *WriteBuffer) inOrder() *WriteBuffer {
+	if l.sorted == nil {
+		return l
+	}
+	return l.twin()
+}
+
+func (l *WriteBuffer) twin() *WriteBuffer {
+	l.sorted.once.Do(func() { l.sorted.buffer = l.sort() })
+	return l.sorted.buffer
+}
+
+func (l *WriteBuffer) sort() *WriteBuffer {
+	twin := &WriteBuffer{
+		recs: make([]bufferRec, l.Len()), fresh: make([]bool, l.Len()), data: l.data,
+		layout: l.layout, marks: l.marks, keepFrom: l.keepFrom, rows: l.rows, floor: l.floor,
+	}
+	first := copy(twin.recs, l.recs[:l.firstRow()]) // the marks share no prefix with the rows
+	room := keysort.NewRoom()
+	defer room.Free()
+	items := keysort.Numbered(room.For(l.Len()), l.Len()-first)
+	for i, it := range keysort.Sort(items, func(row uint32) []byte { return l.key(first + int(row)) }) {
+		twin.recs[first+i], twin.fresh[first+i] = l.recs[first+int(it.Index)], l.fresh[first+int(it.Index)]
+	}
+	return twin
+}
+
+// sortedBytes returns the memory that the twin has or will have.
+func (l *WriteBuffer) sortedBytes() int64 {
+	if l.sorted == nil {
+		return 0
+	}
+	return int64(l.Len()) * placeBytes
+}
+
+// allInOrder returns inOrder of each write buffer.
+func allInOrder(buffers []*WriteBuffer) []*WriteBuffer {
+	sorted := make([]*WriteBuffer, len(buffers))
+	for i, l := range buffers {
+		sorted[i] = l.inOrder()
+	}
+	return sorted
+}
