@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package avro reads and writes Avro through a schema registry.
+// Package avro encodes keys and values as Avro, with schemas in a schema registry.
 //
-// The schema is given with [schema.Text], or derived from the Go type and its tags:
+// Pass the schema with [schema.Text], or let it be derived from the Go type and its tags:
 //
 //	type Order struct {
 //		ID       string    `avro:"id"`
-//		Placed   time.Time `avro:"placed"`                // timestamp-micros, or the unit that the subject has
+//		Placed   time.Time `avro:"placed"`                // timestamp-micros, or the unit in the subject's schema
 //		Total    big.Rat   `avro:"total,decimal(12,2)"`
-//		Note     *string   `avro:"note"`                  // may be null
-//		Currency string    `avro:"currency,default=EUR"`  // older writers lack it
+//		Note     *string   `avro:"note"`                  // nullable
+//		Currency string    `avro:"currency,default=EUR"`  // missing in records of older producers
 //	}
 //
-// Package [github.com/twmb/avro] lists all tags and types. Data of other schemas is resolved into the type by the rules
-// of Avro. With opt.V[Order] or *Order as the type, an absent value is a tombstone.
+// Package [github.com/twmb/avro] lists all tags and types. Records with other schemas are converted to the type by
+// Avro's schema resolution. If the type is opt.V[Order] or *Order, an absent value is a tombstone.
 package avro
 
 import (

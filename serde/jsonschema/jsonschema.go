@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsonschema reads and writes JSON with a JSON Schema in a schema registry.
+// Package jsonschema encodes keys and values as JSON, with a JSON Schema in a schema registry.
 //
-// Values are those of [serde.JSON]. With an opt.V or a pointer as the type, an absent value is a tombstone. The schema
-// is given with [schema.Text], or derived from the Go type. A derived schema requires no property and allows no others,
-// so that adding a field is backward compatible.
+// Values are encoded as by [serde.JSON]. If the type is an opt.V or a pointer, an absent value is a tombstone. Pass the
+// schema with [schema.Text], or let it be derived from the Go type. A derived schema has no required properties and
+// allows no additional ones, so adding a field is backward compatible.
 //
-// A value is validated before it is written, unless its schema is the derived one. Values that are read only have to
-// fit the Go type.
+// A value is validated before it is written, unless the schema is the derived one. A value that is read is not
+// validated: it only has to fit the Go type.
 package jsonschema
 
 import (

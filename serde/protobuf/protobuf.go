@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package protobuf reads and writes Protobuf through a schema registry.
+// Package protobuf encodes keys and values as Protobuf, with schemas in a schema registry.
 //
-// The type is a pointer to a generated message, and nil is a tombstone. The schema is the message's file. Each file
-// that it imports is registered under its path, except those of Google and Confluent that registries know. Fields of
-// newer writers stay in the message as unknown fields.
+// The Go type is a pointer to a generated message, and nil is a tombstone. The schema is the message's .proto file.
+// Each file that it imports is registered under its path, except for the standard files of Google and Confluent, which
+// registries have built in. Fields that newer producers have added are kept in the message as unknown fields.
 package protobuf
 
 import (

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package avrocodec implements package serde/avro. It also converts data of any schema from and to JSON, for connectors and
-// commands.
+// Package avrocodec implements package serde/avro. It also converts data of any schema to and from JSON, for connectors
+// and commands.
 package avrocodec
 
 import (

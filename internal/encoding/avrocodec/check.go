@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// These checks refuse what the library would accept, and then lose or change without an error.
+// These checks reject types and schemas that the library would accept, but whose data it would silently lose or change.
 
 var errOptField = errors.New("a field that may be null is a pointer, not an opt.V")
 
-// stored describes to stores what a schema loses of a value.
+// stored describes which parts of a value a schema loses, so that stores can keep them.
 func stored(root *avro.SchemaNode) *lossless.Format {
 	f := &lossless.Format{
 		Tag: "avro", Precision: time.Millisecond, Hidden: func(reflect.Type) string { return "" },
@@ -100,8 +100,8 @@ func (c fieldCheck) record(n *avro.SchemaNode, t reflect.Type) error {
 	return nil
 }
 
-// checkUnits refuses times of different units. Avro resolves them as plain numbers, so that microseconds would be
-// read as milliseconds.
+// checkUnits rejects times with different units. Avro resolves them as plain numbers, so microseconds would be read as
+// milliseconds.
 func checkUnits(writer, reader *avro.SchemaNode) error {
 	return unitCheck{namesIn(writer), namesIn(reader), map[[2]any]bool{}}.value(writer, reader)
 }

@@ -17,7 +17,7 @@ import (
 // A codec moves values of T to and from the library.
 type codec[T any] struct {
 	own     *avro.Schema
-	open    []timePlace  // where the times of own take the unit of another schema
+	open    []timePlace  // the time fields of own that adopt the unit of another schema
 	present reflect.Type // T without opt.V or pointer
 	cells   sync.Pool    // of *cell[T], which hold the zero value
 }
@@ -57,7 +57,7 @@ func (c *codec[T]) encoder(own *avro.Schema) schemaclient.Encoder[T] {
 	}
 }
 
-// beside returns another schema, and the program's with the units of that one.
+// beside parses another schema, and returns it together with the program's schema adapted to its time units.
 func (c *codec[T]) beside(doc *schemaclient.Doc) (other, own *avro.Schema, err error) {
 	if other, err = parse(doc); err == nil {
 		own, err = withUnitsOf(c.own, c.open, other)

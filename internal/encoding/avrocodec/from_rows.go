@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// FromRows returns the reverse of [Rows]. It refuses a field that the schema lacks.
+// FromRows returns the reverse of [Rows]. It rejects a field that the schema lacks.
 func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
 	s, err := parse(doc)
 	if err != nil {
@@ -146,7 +146,7 @@ func fromScalar(n *avro.SchemaNode, v jsondoc.Value) (native any, ok bool) {
 	return native, err == nil
 }
 
-// fromDecimal refuses a number that would lose digits.
+// fromDecimal rejects a number that would lose digits.
 func fromDecimal(n *avro.SchemaNode, text []byte) (any, bool) {
 	if jsondoc.Of(text).Kind() != jsondoc.KindNumber {
 		return nil, false

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// toJSON is for people: Avro's own JSON has decimals as bytes and times as numbers.
+// toJSON returns human-readable JSON. Avro's own JSON encoding has decimals as bytes and times as numbers.
 func toJSON(v any) ([]byte, error) { return json.Marshal(v, readable) }
 
 var readable = json.JoinOptions(json.Deterministic(true), jsontext.AllowInvalidUTF8(true), json.WithMarshalers(json.JoinMarshalers(

@@ -25,7 +25,7 @@ const (
 )
 
 // Rows returns a function that converts the data of a schema to JSON, with fields in the schema's order, and dates and
-// times in ISO 8601. It is for the connectors and commands of this module.
+// times in ISO 8601.
 func Rows(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	s, err := parse(doc)
 	if err != nil {

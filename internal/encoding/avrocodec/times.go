@@ -11,15 +11,15 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// A time.Time without a tag has no unit of its own. In a derived schema it takes the unit that the other schema has
-// there: that of a writer, or of the subject. Where there is none, it takes microseconds.
+// A time.Time without a tag has no unit of its own. In a derived schema it adopts the unit of the same field in the
+// writer's or the subject's schema. Without such a schema, it uses microseconds.
 
 const (
 	millis = "timestamp-millis"
 	micros = "timestamp-micros"
 )
 
-// A timePlace is a field of a record that holds times. The zero one is the value itself.
+// A timePlace is a record field that holds times. The zero value stands for the top-level value.
 type timePlace struct{ record, field string }
 
 // eachTime visits the timestamps of a schema, each with all names of its place.
@@ -48,7 +48,8 @@ func eachTime(root *avro.SchemaNode, visit func(places []timePlace, n *avro.Sche
 	below(root, []timePlace{{}})
 }
 
-// openTimes returns the places of a derived schema whose unit no tag gives. The library derives milliseconds for them.
+// openTimes returns the time fields of a derived schema that have no unit in their tag. The library derives
+// milliseconds for them.
 func openTimes(root *avro.SchemaNode, tagged map[timePlace]bool) (open []timePlace) {
 	eachTime(root, func(places []timePlace, n *avro.SchemaNode) {
 		if n.LogicalType == millis && !tagged[places[0]] {
@@ -84,7 +85,7 @@ func withUnitsOf(own *avro.Schema, open []timePlace, other *avro.Schema) (*avro.
 func (c *codec[T]) like(doc *schemaclient.Doc) (*schemaclient.Doc, error) {
 	var other *avro.Schema
 	if doc != nil {
-		other, _ = parse(doc) // one of another format gives no units
+		other, _ = parse(doc) // a schema of another format has no units
 	}
 	own, err := withUnitsOf(c.own, c.open, other)
 	if err != nil {

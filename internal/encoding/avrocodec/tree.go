@@ -34,7 +34,7 @@ func walk(n *avro.SchemaNode, visit func(*avro.SchemaNode)) {
 	}
 }
 
-// element returns what an array or a map holds, or nil.
+// element returns the element type of an array or a map, or nil.
 func element(n *avro.SchemaNode) *avro.SchemaNode { return cmp.Or(n.Items, n.Values) }
 
 // names has the named types of a schema by their full names, and by their short names where these are unambiguous.

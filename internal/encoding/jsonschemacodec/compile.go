@@ -24,7 +24,7 @@ func compile(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
 	return c.Compile(rootURL)
 }
 
-// references is the compiler's only source of schemas: it reads no file and asks no host.
+// references is the compiler's only source of schemas, so it never reads a file or contacts a host.
 type references []schemaclient.Ref
 
 // Load returns the reference with the longest name that location ends with: a relative "$ref" comes with its base.
@@ -58,7 +58,7 @@ func target(s *jsonschema.Schema) *jsonschema.Schema {
 	return s
 }
 
-// types returns those that s names, without null, and with integers as numbers.
+// types returns the types that s allows, without null, and with integer counted as number.
 func types(s *jsonschema.Schema) (all []string) {
 	if s.Types == nil {
 		return nil
@@ -78,7 +78,7 @@ func items(s *jsonschema.Schema) *jsonschema.Schema {
 	return s.Items2020
 }
 
-// checkTypes refuses a property of which no value fits both schemas.
+// checkTypes rejects a property for which no value is valid in both schemas.
 func checkTypes(other, own *jsonschema.Schema, seen map[[2]*jsonschema.Schema]bool) error {
 	other, own = target(other), target(own)
 	pair := [2]*jsonschema.Schema{other, own}

@@ -28,7 +28,7 @@ func derive(t reflect.Type, title string) (*schemaclient.Doc, error) {
 	return &schemaclient.Doc{Type: sr.TypeJSON, Text: string(text)}, err
 }
 
-// enclosing has the JSON pointers of the types that are being derived, for those that contain themselves.
+// enclosing has the JSON pointers of the types that are being derived, for references in recursive types.
 type enclosing map[reflect.Type]string
 
 func (e enclosing) schema(t reflect.Type, at string) object {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsonschemacodec implements package serde/jsonschema. It also converts data of any schema from and to JSON, for connectors and
-// commands.
+// Package jsonschemacodec implements package serde/jsonschema. It also validates JSON against any schema, for
+// connectors.
 package jsonschemacodec
 
 import (

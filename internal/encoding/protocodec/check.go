@@ -23,7 +23,8 @@ func encoding(f protoreflect.FieldDescriptor) protoreflect.Kind {
 	return cmp.Or(readsLike[f.Kind()], f.Kind())
 }
 
-// checkFields refuses a field number with two encodings. Protobuf would leave such a field empty, without an error.
+// checkFields rejects a field number that has different wire encodings in the two messages. Protobuf would silently
+// leave such a field empty.
 func checkFields(other, own protoreflect.MessageDescriptor, seen map[[2]protoreflect.FullName]bool) error {
 	pair := [2]protoreflect.FullName{other.FullName(), own.FullName()}
 	if seen[pair] {
@@ -56,7 +57,7 @@ func appendShape(dst []byte, m protoreflect.MessageDescriptor, seen map[protoref
 	return append(dst, '}')
 }
 
-// fields returns those of m by number.
+// fields returns the fields of m, sorted by number.
 func fields(m protoreflect.MessageDescriptor) (all []protoreflect.FieldDescriptor) {
 	for i := range m.Fields().Len() {
 		all = append(all, m.Fields().Get(i))

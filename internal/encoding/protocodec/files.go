@@ -23,7 +23,7 @@ func builtIn(path string) bool {
 	return slices.ContainsFunc([]string{"google/protobuf/", "google/type/", "confluent/"}, func(p string) bool { return strings.HasPrefix(path, p) })
 }
 
-// docOf returns the schema of a file. done has those of the imports so far.
+// docOf returns the schema of a file. done has the schemas of the imports seen so far.
 func docOf(file protoreflect.FileDescriptor, done map[string]*schemaclient.Doc) (*schemaclient.Doc, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(file))
 	if err != nil {
@@ -58,8 +58,8 @@ func parse(doc *schemaclient.Doc) (protoreflect.FileDescriptor, *protoregistry.F
 	return file, files, err
 }
 
-// addFile takes imports without a reference from those that the program has linked. The messages of any others have
-// no fields.
+// addFile adds a file. An import that has no reference is resolved from the files linked into the program. If it is not
+// among them, its messages have no fields.
 func addFile(files *protoregistry.Files, path, text string) (protoreflect.FileDescriptor, error) {
 	if file, err := files.FindFileByPath(path); err == nil {
 		return file, nil

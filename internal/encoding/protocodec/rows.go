@@ -31,7 +31,7 @@ func Rows(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	}, err
 }
 
-// unquoteMessage also removes the spaces that protojson strews in.
+// unquoteMessage also removes the random spaces that protojson inserts.
 func unquoteMessage(m protoreflect.MessageDescriptor, v jsondoc.Value) jsondoc.Value {
 	switch name := m.FullName(); {
 	case name == "google.protobuf.Int64Value" || name == "google.protobuf.UInt64Value":
@@ -78,7 +78,7 @@ func unquote(f protoreflect.FieldDescriptor, v jsondoc.Value) jsondoc.Value {
 }
 
 // FromRows returns the reverse of [Rows] for a message of the schema, by its full name, or for the first if that is "".
-// It refuses a field that the message lacks.
+// It rejects a field that the message lacks.
 func FromRows(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte], error) {
 	file, files, err := parse(doc)
 	if err != nil {

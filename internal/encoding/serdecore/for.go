@@ -12,7 +12,7 @@ import (
 // Find is serde.For, or serde.ForKey if key is true, without a type parameter.
 func Find(t Type, key bool) (Untyped, error) { return find(t, key, packed) }
 
-// find looks for a serde by type. last makes that of a type that no other line fits.
+// find looks for a serde by type. last builds the serde of a type that matches no other rule.
 func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Untyped, error) {
 	t := of.Reflect()
 	got, ok, err := provided(t, key)
@@ -61,7 +61,7 @@ func knownEncoding(t reflect.Type, key bool) (builtin unsafe.Pointer, m *marshal
 	return byKind(t), nil, nil
 }
 
-// keyKind refuses what cannot be a key, whatever it holds and marshals.
+// keyKind rejects the kinds of types that can never be keys, even with marshaling methods.
 func keyKind(t reflect.Type) error {
 	switch t.Kind() {
 	case reflect.Float32, reflect.Float64:
@@ -72,8 +72,7 @@ func keyKind(t reflect.Type) error {
 	return nil
 }
 
-// pointerKind refuses a pointer to what a serde here writes by its kind: opt.V
-// says the same, and says it.
+// pointerKind rejects *time.Time and *uuid.UUID, for which opt.V is the explicit way to allow null.
 func pointerKind(t reflect.Type) error {
 	if t.Kind() != reflect.Pointer {
 		return nil

@@ -27,11 +27,11 @@ func (j *jsonType) serde(t Type) Untyped {
 	return s
 }
 
-// A jsonType is what the JSON serde knows of its type.
+// A jsonType is the state of the JSON serde of one type.
 type jsonType struct {
 	name    string
 	kind    reflect.Kind
-	err     error // why there is no JSON of the type
+	err     error // why the type cannot be represented in JSON
 	reading json.Options
 	quick   *quickjson.Codec
 	isOpt   bool     // the type is an opt.V, and the text is that of its Value
@@ -68,7 +68,7 @@ func (j *jsonType) read(text []byte, p any) (err error) {
 	return err
 }
 
-// The way of encoding/json, but for what the comment of serde.JSON lists.
+// The options of encoding/json, except for the differences that the comment of serde.JSON lists.
 var (
 	writing = quickjson.Writing
 	reading = json.JoinOptions(jsonv1.DefaultOptionsV1(),
@@ -86,7 +86,7 @@ func wholeNumber(d *jsontext.Decoder, v *any) error {
 	return err
 }
 
-// outputs holds buffers, each without memory of its own between two uses.
+// outputs is a pool of buffers, which hold no memory between uses.
 var outputs = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func (j *jsonType) append(dst []byte, p any) ([]byte, error) {

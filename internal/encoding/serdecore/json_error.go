@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// jsonError says in which field a value is not what its type wants, and why.
+// jsonError reports which field does not match its Go type, and why.
 type jsonError struct {
 	err  error
 	text []byte // what was read; nil while writing
@@ -39,7 +39,7 @@ func (e jsonError) Error() string {
 	return inField(bad.JSONPointer, misfit(bad))
 }
 
-// misfit says why a value has no place in its Go type, or the other way round.
+// misfit describes the mismatch between a JSON value and its Go type.
 func misfit(e *json.SemanticError) string {
 	value := string(e.JSONValue)
 	if len(value) > 100 {

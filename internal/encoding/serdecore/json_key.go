@@ -25,7 +25,7 @@ func JSONKeyOf(t Type) (Untyped, error) {
 	})
 }
 
-// keyTimes are the ways to the times in a key: indexes of fields and of the elements of arrays.
+// keyTimes are the paths to the times in a key, as indexes of fields and array elements.
 type keyTimes [][]int
 
 func timesIn(t reflect.Type) (all keyTimes) {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// jsonShape says why JSON cannot carry t, before a record has met it.
+// jsonShape returns an error if JSON cannot represent t, so that the problem is found before the first record.
 func jsonShape(t reflect.Type, key bool) error {
 	w := jsonWalker{key: key, seen: map[reflect.Type]bool{}}
 	if err := w.walk(t, t.String()); err != nil {
@@ -73,7 +73,7 @@ var jsonWriters = []reflect.Type{
 	reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[jsonv1.Marshaler](), reflect.TypeFor[encoding.TextAppender](), reflect.TypeFor[encoding.TextMarshaler](),
 }
 
-// ownJSON tells whether t says itself how it is written.
+// ownJSON reports whether t has its own JSON or text marshaling methods.
 func ownJSON(t reflect.Type) bool {
 	return slices.ContainsFunc(jsonWriters, reflect.PointerTo(t).Implements)
 }

@@ -7,10 +7,10 @@ import (
 	"unsafe"
 )
 
-// A builtin is one of the serdes of this package: erased, so that one table serves
-// all types and a program is not compiled a copy of it for each.
+// A builtin is a built-in serde with its type erased, so that one table serves all types, and programs compile no copy
+// of it.
 type builtin struct {
-	t     reflect.Type   // whose serde it is
+	t     reflect.Type   // the type that it encodes
 	serde unsafe.Pointer // to a Serde of that type
 }
 
@@ -35,10 +35,9 @@ func exact(t reflect.Type) unsafe.Pointer {
 	return nil
 }
 
-// byKind returns the built-in serde of the kind of t, for named types, or nil. It
-// can be read as a Serde of t: the two types have the same layout in memory, so
-// that functions of the one are called in the same way as those of the other. A
-// conversion through any would say the same and allocate at each call.
+// byKind returns the built-in serde for the underlying kind of a named type t, or nil. The result can be used as a
+// Serde of t: the two types have the same memory layout, so their functions are called in the same way. A conversion
+// through any would allocate at each call.
 func byKind(t reflect.Type) unsafe.Pointer {
 	for _, b := range builtins {
 		switch {

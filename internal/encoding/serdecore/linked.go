@@ -30,7 +30,7 @@ func (u Untyped) Wrap(wrap func(Untyped) Untyped) Untyped {
 type linked struct {
 	link schemabinding.Link
 	at   func(schemabinding.Place) Untyped
-	// The serde had this name and these functions: a program may have changed its copy since.
+	// The name and functions that the serde had when it was linked. A program may have changed its copy since.
 	name  string
 	funcs funcs
 }
@@ -49,7 +49,7 @@ func (u Untyped) Link() schemabinding.Link {
 	return u.linked.link
 }
 
-// At returns u for a place. Only serdes with a registry differ by place.
+// At returns u as bound to a topic or store. Only a serde with a registry depends on where it is used.
 func (u Untyped) At(p schemabinding.Place) Untyped {
 	if u.linked == nil || u.Err != nil {
 		return u
@@ -65,7 +65,7 @@ func (u Untyped) At(p schemabinding.Place) Untyped {
 	return there
 }
 
-// Kept returns u for the stores and internal topics of an application, and notes that use.
+// Kept returns u as bound to the stores and internal topics of an application, and records that use.
 func (u Untyped) Kept(by *schemabinding.Uses, key bool) Untyped {
 	if u.linked == nil || by == nil {
 		return u

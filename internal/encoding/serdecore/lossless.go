@@ -15,7 +15,7 @@ type twin struct {
 	of       funcs // of the variant that has the twin; a program may have changed the functions of its copy since
 	lossless bool  // which one that is
 	other    func() Untyped
-	copies   bool // both decode by code of this module, which keeps nothing of its input
+	copies   bool // both variants decode with this module's code, which retains nothing of its input
 }
 
 // Lossless returns the variant of u for stores and repartition topics. It also writes what the bytes of u would lose, such
@@ -35,7 +35,8 @@ func (u Untyped) variant(lossless bool) Untyped {
 	return u
 }
 
-// Noted returns u with a lossless variant, which writes notes before the bytes of u.
+// Noted returns u with a lossless variant. That variant prefixes the bytes of u with notes, which record what those
+// bytes lose.
 func (u Untyped) Noted(format *lossless.Format) Untyped {
 	plain := u
 	u.twin = &twin{of: plain.funcs, copies: true, other: func() Untyped {

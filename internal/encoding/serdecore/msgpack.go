@@ -43,8 +43,8 @@ func (p *packer) decode(at any, src []byte) error {
 	return err
 }
 
-// A packer encodes and decodes one type by MessagePack. It guards the library,
-// which takes the lengths that it reads at their word and panics on some input.
+// A packer encodes and decodes one type as MessagePack. It guards the library, which trusts the lengths that it reads
+// and panics on some input.
 type packer struct {
 	name    string
 	key     bool
@@ -73,8 +73,7 @@ func newPacker(t reflect.Type, key bool) (*packer, error) {
 	return p, nil
 }
 
-// try encodes and decodes a zero value, to meet here what the library does not
-// like about a type.
+// try encodes and decodes a zero value, to find out early whether the library rejects the type.
 func (p *packer) try(t reflect.Type) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -105,8 +104,8 @@ type encoder struct {
 	scratch []byte // for canonical
 }
 
-// maxKept is the longest input, in bytes, after which a decoder or a scratch
-// buffer is used again: both have grown to the size of what they held.
+// maxKept is the maximum input, in bytes, after which a decoder or a scratch buffer is still reused. Both grow to the
+// size of their input.
 const maxKept = 64 << 10
 
 // output is what an encoder writes to.
@@ -184,7 +183,7 @@ func (p *packer) readWhole(src []byte, v any) error {
 	return p.run(src, func(d *msgpack.Decoder) error { return d.Decode(v) })
 }
 
-// checkRanges returns an error if t has no room for an integer in src, which the library has read.
+// checkRanges returns an error if an integer in src overflows its field in t. The library has already read src.
 func (p *packer) checkRanges(src []byte, t reflect.Type) error {
 	if _, err := rangesOf(t).check(src); err != nil {
 		return fmt.Errorf("%s: %w", p.name, err)

@@ -11,10 +11,10 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// The library cuts an integer down to the size of its variable. So the integers in its input are also compared with
-// their types.
+// The library silently truncates an integer to the size of its variable. So the integers in its input are also checked
+// against their types.
 
-// A ranges says which integers a type has room for, and where. The nil ranges allows all.
+// A ranges describes the valid range of each integer in a type. The nil ranges allows all values.
 type ranges struct {
 	integer   reflect.Value // a zero one, if the type is an integer
 	key, elem *ranges

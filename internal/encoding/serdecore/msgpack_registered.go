@@ -11,8 +11,9 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// registered reports whether a program may have given the library its own functions for t. The library does not tell.
-// But such a function is on the stack when the first byte is written or read. Later bytes may be those of fields.
+// registered reports whether the program may have registered its own functions for t with the library. The library has
+// no query for that, but such a function is on the call stack when the first byte is written or read. Later bytes may
+// belong to fields.
 func registered(t reflect.Type) (foreign bool) {
 	var out, in spy
 	defer func() {
@@ -27,7 +28,7 @@ func registered(t reflect.Type) (foreign bool) {
 	return
 }
 
-// A spy is a buffer that notes whether only the library lies between its first call and [registered].
+// A spy is a buffer that records whether only the library's frames lie between its first call and [registered].
 type spy struct {
 	bytes.Buffer
 	called, byLibrary bool

@@ -13,8 +13,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// maxDepth is how deep MessagePack values may be nested, both ways: the library
-// recurses, and a stack that is used up ends the process.
+// maxDepth limits the nesting of MessagePack values, in both directions. The library recurses, and a stack overflow
+// would end the process.
 const maxDepth = 1000
 
 var (
@@ -126,8 +126,8 @@ func holding(src []byte, head int, n uint64, isMap bool) (item, error) {
 	return item{size: head, values: int(n), isMap: isMap}, nil
 }
 
-// skip returns the length of the value at the start of src. An error means that
-// there is none that is whole: after skip, every length inside is a true one.
+// skip returns the length of the value at the start of src, or an error if that value is incomplete. After skip, every
+// length inside the value is known to be valid.
 func skip(src []byte) (int, error) {
 	var shallow [16]int
 	open := shallow[:0] // values that are still to come, of each value around
@@ -244,8 +244,8 @@ func (in *input) UnreadByte() error {
 	return nil
 }
 
-// inPayload tells whether the next byte is in the payload of an extension. It
-// walks along with the reads, an item at a time.
+// inPayload reports whether the next byte is in the payload of an extension. It walks along with the reads, an item at
+// a time.
 func (in *input) inPayload() bool {
 	for in.seen <= in.pos && in.seen < len(in.src) {
 		it, err := next(in.src[in.seen:])

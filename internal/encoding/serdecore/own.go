@@ -56,8 +56,8 @@ func unmarshalBinary(src []byte, p any) error {
 	return p.(encoding.BinaryUnmarshaler).UnmarshalBinary(src)
 }
 
-// whole refuses a struct that has its marshalling from an embedded field, which
-// knows nothing of the other fields: they would be lost without a word.
+// whole rejects a struct that inherits its marshaling methods from an embedded field. These would silently lose the
+// other fields.
 func whole(t reflect.Type, promoted func(reflect.Type) bool) error {
 	if t.Kind() == reflect.Struct && t.NumField() > 1 && promoted(t) {
 		return errors.New("it is marshalled by a field embedded in it, without its other fields: give it methods of its own")
@@ -110,9 +110,8 @@ func promotedProto(t reflect.Type) bool {
 	return isPromoted(v, onValue, p)
 }
 
-// isPromoted tells whether a method is one that the compiler made for an
-// embedded field: those alone have no place in a file. It looks at the method of
-// the value first, because that of the pointer is made from it in any case.
+// isPromoted reports whether a method is one that the compiler made for an embedded field: those alone have no place in
+// a file. It looks at the method of the value first, because that of the pointer is made from it in any case.
 func isPromoted(onValue reflect.Method, has bool, onPointer reflect.Method) bool {
 	m := onPointer
 	if has {

@@ -13,7 +13,8 @@ type (
 	keyProvider interface{ KeySerde() (any, error) }
 )
 
-// provided returns what the method of a type that brings its serde along returns. ok is false if it has no such method.
+// provided calls the Serde or KeySerde method of a type that provides its own serde. ok is false if it has no such
+// method.
 func provided(t reflect.Type, key bool) (got any, ok bool, err error) {
 	zero := receiver(t)
 	values, ofValues := zero.(provider)

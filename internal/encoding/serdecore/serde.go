@@ -35,7 +35,7 @@ func none(typ any, format string, args ...any) error {
 	return fmt.Errorf("serde: %w for %v: %s", ErrNone, typ, fmt.Sprintf(format, args...))
 }
 
-// badLength says that src has another length than every encoding of name.
+// badLength returns the error for an input whose length differs from the fixed length of the encoding.
 func badLength(name string, src []byte, want int) error {
 	if src == nil {
 		return fmt.Errorf("%s: %w", name, ErrNull)

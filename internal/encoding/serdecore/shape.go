@@ -13,7 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A shape is what the MessagePack serde has to know of a type.
+// A shape is the information that the MessagePack serde needs about a type.
 type shape struct {
 	layout    string // of a key: names and types of all fields, in order
 	maps      bool   // there is a map in it
@@ -59,8 +59,7 @@ type place struct {
 	addressable bool
 }
 
-// walk checks t, found at path. addressable tells whether the encoder meets it
-// where it can call methods of *t.
+// walk checks t, found at path. addressable reports whether the encoder meets it where it can call methods of *t.
 func (w *walker) walk(t reflect.Type, path string, addressable bool) error {
 	if own, err := w.own(t, path, addressable); own || err != nil {
 		return err
@@ -200,8 +199,7 @@ func (w *walker) field(t reflect.Type, f reflect.StructField, path string) (stri
 	return name, nil
 }
 
-// embeds tells whether t is outer or embeds it, directly or not: the encoder
-// would never end to look for its fields.
+// embeds reports whether t is outer or embeds it, directly or indirectly. The encoder would then recurse forever.
 func embeds(t, outer reflect.Type, seen map[reflect.Type]bool) bool {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -221,7 +219,7 @@ func embeds(t, outer reflect.Type, seen map[reflect.Type]bool) bool {
 	return false
 }
 
-// A marshalling is a way by which a type encodes itself inside MessagePack.
+// A marshalling is an interface by which a type encodes itself inside MessagePack.
 type marshalling struct {
 	encode, decode reflect.Type
 	promoted       func(reflect.Type) bool
@@ -235,7 +233,7 @@ var marshallings = [...]marshalling{
 	{reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](), promotedMarshalText},
 }
 
-// own tells whether t encodes itself, so that what is in it need not be known.
+// own reports whether t encodes itself, so that its contents need no check.
 func (w *walker) own(t reflect.Type, path string, addressable bool) (bool, error) {
 	if t == timeType {
 		w.layout.WriteString("time")

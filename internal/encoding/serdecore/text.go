@@ -17,15 +17,16 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// A Text is a [Serde] between its bytes and JSON, for programs that show values of any type: a console, an HTTP API.
+// A Text converts the bytes of a serde to and from JSON, for the console and the HTTP API, which show values of any
+// type.
 //
-// What JSON cannot carry, such as a NaN or a string that is not UTF-8, is {"$bytes": "..."}, the encoded bytes in
-// Base64. A []byte that is UTF-8 is a string.
+// A value that JSON cannot represent, such as NaN or invalid UTF-8, becomes {"$bytes": "..."}, with the encoded bytes
+// in Base64. A []byte that is valid UTF-8 becomes a string.
 type Text struct {
 	// ToJSON returns encoded bytes as JSON.
 	ToJSON func(src []byte) (jsontext.Value, error)
-	// FromText returns the encoded bytes of what a person has written: of a string or []byte the text itself, of other
-	// types their JSON, with or without the quotes.
+	// FromText encodes a value that a person has typed. For a string or []byte, text is the value itself. For other
+	// types it is JSON, with or without quotes.
 	FromText func(text string) ([]byte, error)
 
 	encoding storeformat.Encoding
@@ -112,7 +113,7 @@ func (s texter) plainText() Text {
 	}
 }
 
-// textBy is the Text of a type that marshal and unmarshal carry; nil: nothing does.
+// textBy returns the Text of a type that marshal and unmarshal convert. They are nil if JSON cannot represent the type.
 func (s texter) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {
@@ -180,7 +181,7 @@ func fromBytesJSON(text string) ([]byte, bool) {
 	return b.Bytes, err == nil && b.Bytes != nil
 }
 
-// Guess is the Text of bytes whose encoding is not known: JSON stays what it is, and other text is a string.
+// Guess is the Text for bytes of an unknown encoding: valid JSON is unchanged, and other text becomes a string.
 var Guess = Text{
 	ToJSON: func(src []byte) (jsontext.Value, error) {
 		switch text := jsontext.Value(bytes.Clone(src)); {

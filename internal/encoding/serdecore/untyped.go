@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// An Untyped is a [Serde] without its type parameter, so that programs do not compile its users for each of their types. Its
-// methods take values as pointers: a *T in an any.
+// An Untyped is a serde without its type parameter, so that the code that uses it is not compiled for each type in a
+// program. Its methods take values as pointers: a *T in an any.
 type Untyped struct {
 	Name   string
 	Suffix int
@@ -69,10 +69,10 @@ func Restore[T any](u Untyped) Serde[T] {
 	return s
 }
 
-// Valid is [Serde.Valid].
+// Valid is serde.Serde.Valid.
 func (u Untyped) Valid() bool { return u.Name != "" && u.append != nil && u.decode != nil }
 
-// Nullable is [Serde.Nullable].
+// Nullable is serde.Serde.Nullable.
 func (u Untyped) Nullable() bool { return u.isNull != nil }
 
 // IsNull reports whether *p is the null of its type. It is false if the type has none.
@@ -81,7 +81,7 @@ func (u *Untyped) IsNull(p any) bool { return u.isNull != nil && u.Type.isNull(u
 // Append appends the bytes of *p, which is not null.
 func (u *Untyped) Append(dst []byte, p any) ([]byte, error) { return u.Type.append(u.append, dst, p) }
 
-// Encode is [Serde.Encode].
+// Encode is serde.Serde.Encode.
 func (u *Untyped) Encode(p any) ([]byte, error) {
 	if u.IsNull(p) {
 		return nil, nil
@@ -129,7 +129,7 @@ func (c codec) serde(t Type, name string) Untyped {
 	return u
 }
 
-// A Type is all that code without type parameters needs of a type.
+// A Type describes a Go type to code that has no type parameters.
 type Type interface {
 	// Reflect returns the type.
 	Reflect() reflect.Type

@@ -94,8 +94,8 @@ type upgrade struct {
 	stored, plain Untyped
 }
 
-// mark and the number of the version stand before a value. No MessagePack, JSON, protobuf or UTF-8 begins so, and the
-// two are longer than any number.
+// mark, followed by the version number, prefixes an upgraded value. No MessagePack, JSON, protobuf or UTF-8 begins with
+// it, and the prefix is longer than any encoded number.
 const mark = "\xc1\xf5\xed\xf2\xf5\xf0\xe7\xf2"
 
 func versionOf(src []byte) byte {
@@ -105,7 +105,7 @@ func versionOf(src []byte) byte {
 	return 1
 }
 
-// upgraded reads an old value into *was, and sets *p to what f makes of it.
+// upgraded decodes an old value into *was, and sets *p to the result of f.
 func upgraded(p, was any, src []byte, old *Untyped, f func(b, a any), now *Untyped) (err error) {
 	if err := old.Decode(was, src); err != nil {
 		return err

@@ -21,13 +21,14 @@ func (r *Rule) Accepts(text []byte) bool {
 	return c.fits(r, 0, 0) && !c.unsure
 }
 
-// A check is the way through one text. Its methods are exact both ways, since "not" and "oneOf" turn results around.
+// A check is the state of validating one text. Its methods must have no false negatives either, since "not" and "oneOf"
+// invert results.
 type check struct {
 	*jsontape.Tape
-	unsure bool // only the library can tell, and all results since mean nothing
+	unsure bool // only the library can decide; all later results are meaningless
 }
 
-// maxHops is the most rules in a row that pass one value on. A schema may refer to itself without an end.
+// maxHops limits how many rules in a row may delegate one value, since a schema may refer to itself endlessly.
 const maxHops = 32
 
 // fits reports whether the value i fits r, which may be nil. hops counts the rules that have passed it on.
@@ -95,7 +96,7 @@ func within(n int, least, most *int) bool {
 	return (least == nil || n >= *least) && (most == nil || n <= *most)
 }
 
-// exactDigits is the most digits of an integer that is always a float64.
+// exactDigits is the number of digits up to which every integer is exact as a float64.
 const exactDigits = 15
 
 // holdsNumber reports whether a number is known to be within the limits, and whole if it must be.

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package quickschema checks JSON against a compiled JSON Schema without making Go values of it.
+// Package quickschema validates JSON against a compiled JSON Schema without decoding it into Go values.
 //
-// The library defines the result. So this package has no errors of its own: the caller asks the library about each text
-// that it does not accept.
+// It is a fast path that can only accept. The caller passes every text that it does not accept to the library, which
+// defines the result and the error.
 package quickschema
 
 import (
@@ -16,10 +16,10 @@ import (
 
 // A Rule is a schema. Any goroutine may use it. The nil Rule accepts nothing.
 type Rule struct {
-	// own has the keywords that are about the value itself, and name no other schema. The library judges them where
-	// the fields below don't tell.
+	// own has the keywords that apply to the value itself and name no other schema. The library checks those that the
+	// fields below do not cover.
 	own *jsonschema.Schema
-	// asksLibrary has the kinds of values about which own says more than the fields below.
+	// asksLibrary has the kinds of values for which own has such keywords.
 	kinds, asksLibrary kinds
 
 	whole       bool            // numbers are integers
@@ -27,9 +27,9 @@ type Rule struct {
 	choices     map[string]bool // of strings; nil: all
 
 	members    map[string]member
-	required   int // members that are
+	required   int // number of required members
 	patterns   []pattern
-	additional *Rule // for the other members; nil: they are free
+	additional *Rule // for all other members; nil: they are unconstrained
 	items      *Rule
 
 	all, any, one        []*Rule
@@ -38,7 +38,7 @@ type Rule struct {
 
 type member struct {
 	rule     *Rule // nil: it is only required
-	required int   // its number among those, from 1; 0: it is not
+	required int   // its number among the required members, from 1; 0: it is optional
 }
 
 type pattern struct {

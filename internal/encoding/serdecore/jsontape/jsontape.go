@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsontape lists where the values of a JSON text lie, so that they can be visited in any order without
-// an allocation for each. It checks no syntax: the text is one that a library has just written or accepted.
+// Package jsontape indexes the positions of the values in a JSON text, so that they can be visited in any order without
+// allocating. It checks no syntax: the text must be one that a library has just written or accepted.
 package jsontape
 
 import (
@@ -24,7 +24,7 @@ type value struct {
 	escaped  bool // a string with a backslash
 }
 
-// maxKept is the most values after which a tape is used again.
+// maxKept is the maximum capacity, in values, of a tape that is kept for reuse.
 const maxKept = 16 << 10
 
 var tapes = sync.Pool{New: func() any { return new(Tape) }}

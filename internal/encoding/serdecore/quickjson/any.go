@@ -69,7 +69,7 @@ func writeAny(e *jsontext.Encoder, v any) error {
 	return e.WriteValue(text)
 }
 
-// maxDepth ends the way into a map or a slice that contains itself.
+// maxDepth stops the recursion into a map or a slice that contains itself.
 const maxDepth = 100
 
 func appendAny(dst []byte, v any, depth int) ([]byte, error) {

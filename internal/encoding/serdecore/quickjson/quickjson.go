@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package quickjson writes and reads JSON with goccy/go-json, which takes less than half the time of the standard library.
+// Package quickjson writes and reads JSON with goccy/go-json, which takes less than half the time of the standard
+// library.
 //
-// The standard library defines the result. So this package takes only types for which both are tested to agree, and it
-// has no errors of its own: after a failure, the caller asks the standard library.
+// It is only a fast path: the standard library defines the result. It accepts only types for which tests show that both
+// agree, and has no errors of its own. After a failure, the caller uses the standard library.
 package quickjson
 
 import (
@@ -25,7 +26,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// Writing has the standard library's options for package serde: those of encoding/json, but for what serde.JSON lists.
+// Writing has the standard library's options for package serde: those of encoding/json, except for the differences that
+// serde.JSON lists.
 var Writing = std.JoinOptions(stdv1.DefaultOptionsV1(),
 	std.Deterministic(true), stdv1.ReportErrorsWithLegacySemantics(false), stdtext.AllowInvalidUTF8(false),
 	stdtext.EscapeForHTML(false), stdtext.EscapeForJS(false))

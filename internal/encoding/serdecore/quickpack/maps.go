@@ -10,7 +10,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// A mapRoom is the memory in which one map at a time is written or read.
+// A mapRoom is the scratch memory for writing or reading one map at a time.
 type mapRoom struct {
 	key, value reflect.Value // addressable; zero between uses
 	bytes      []byte        // of the entries, in the order in which Go hands them out
@@ -23,7 +23,7 @@ type entry struct {
 	order, orderTo int // the bytes that it is sorted by
 }
 
-// mostKept is the most bytes of entries after which a mapRoom is used again.
+// mostKept is the maximum size, in bytes, of a mapRoom that is kept for reuse.
 const mostKept = 64 << 10
 
 func (p *Plan) planMap(t reflect.Type) {

@@ -62,7 +62,7 @@ const (
 	asStruct
 )
 
-// ofType has the types whose way does not follow from their kind.
+// ofType has the types whose encoding does not follow from their kind.
 var ofType = map[reflect.Type]way{
 	reflect.TypeFor[[]byte](): asBytes, reflect.TypeFor[time.Time](): asTime, reflect.TypeFor[uuid.UUID](): asByteArray,
 }

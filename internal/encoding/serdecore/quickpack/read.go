@@ -10,8 +10,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// mostClaimed is the most entries of a map or a slice that get their memory before they are read, as in the library. The
-// length may be damaged.
+// mostClaimed limits how many entries of a map or a slice are allocated before they are read, as in the library,
+// because the length may be corrupt.
 const mostClaimed = 1_000_000
 
 // Read reads the value at the start of src into v, which is zero. It keeps nothing of src. After a failure, v may have a
