@@ -49,7 +49,8 @@ func (s *KeyValueStore[K, V]) Name() string { return (*statestore.KeyValueStore[
 
 // Get returns the value of key and its timestamp. ok is false if the key has no value.
 func (s *KeyValueStore[K, V]) Get(key K) (v V, timestamp int64, ok bool, err error) {
-	return (*statestore.KeyValueStore[K, V])(s).Get(key)
+	v, timestamp, ok, err = (*statestore.KeyValueStore[K, V])(s).Get(key)
+	return // a bare return keeps the method small enough to be inlined
 }
 
 // Put sets key to v, without reading the old value. If v represents null, Put deletes the key.

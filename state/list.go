@@ -59,7 +59,8 @@ func (s *ListStore[K, V]) Len(key K) (int, error) {
 
 // At returns the value at index i of the list of key. The first index is 0. ok is false if i is out of range.
 func (s *ListStore[K, V]) At(key K, i int) (v V, timestamp int64, ok bool, err error) {
-	return (*statestore.ListStore[K, V])(s).At(key, i)
+	v, timestamp, ok, err = (*statestore.ListStore[K, V])(s).At(key, i)
+	return // a bare return keeps the method small enough to be inlined
 }
 
 // Each calls fn for each value in the list of key, in order, and stops at the first error. fn must not use the store.

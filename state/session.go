@@ -60,7 +60,8 @@ func (s *SessionStore[K, V]) Name() string { return (*statestore.SessionStore[K,
 
 // Get returns the value of a session. ok is false if there is none.
 func (s *SessionStore[K, V]) Get(key K, start, end int64) (v V, timestamp int64, ok bool, err error) {
-	return (*statestore.SessionStore[K, V])(s).Get(key, start, end)
+	v, timestamp, ok, err = (*statestore.SessionStore[K, V])(s).Get(key, start, end)
+	return // a bare return keeps the method small enough to be inlined
 }
 
 // Put sets the value of a session, without reading the old value. If v represents null, Put deletes the session. It returns

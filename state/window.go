@@ -74,7 +74,8 @@ func (s *WindowStore[K, V]) Name() string { return (*statestore.WindowStore[K, V
 // Get returns the value of key in the window that begins at start. ok is false if there is none. Do not call it on a store
 // with Duplicates.
 func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bool, err error) {
-	return (*statestore.WindowStore[K, V])(s).Get(key, start)
+	v, timestamp, ok, err = (*statestore.WindowStore[K, V])(s).Get(key, start)
+	return // a bare return keeps the method small enough to be inlined
 }
 
 // Put sets the value of key in the window that begins at start, without reading the old value. If v represents null, Put
