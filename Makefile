@@ -49,7 +49,7 @@ demo: ## the main job: word count over the Go source tree on the bundled broker;
 integration  = test/e2e test/chaos broker/internal/difftest
 databases    = connect/mysql connect/postgres connect/redis
 # The engine, state, queries and the broker, which CI runs under the race detector.
-concurrent   = ./internal/engine/... ./state/... ./query/... ./broker/...
+concurrent   = ./internal/engine/... ./internal/statestore/... ./state/... ./query/... ./broker/...
 # So it runs each package that imports unsafe: -race checks pointer arithmetic too.
 with_unsafe  = $$(go list -f '{{range .Imports}}{{if eq . "unsafe"}}{{$$.ImportPath}}{{end}}{{end}}' ./serde/... ./internal/...)
 # $(call without,PATTERNS,DIRECTORIES) lists packages.
@@ -108,7 +108,7 @@ test-long: ## hours: all tests in their long form, with random seeds and in rand
 	@cd tools && go test -count=1 ./...
 	@$(with_rocksdb) TEST_GUARANTEE=exactly-once $(gotest) -short ./internal/engine
 	@$(MAKE) test-older-kafka
-	@MILLRACE_TIER= CGO_ENABLED=0 go test -short . ./state/... ./test/upgrade
+	@MILLRACE_TIER= CGO_ENABLED=0 go test -short . ./internal/statestore/... ./state/... ./test/upgrade
 	@$(call in,. $(modules),MILLRACE_TIER= $(gotest) -race -shuffle=on -timeout 1h ./...)
 	@$(MAKE) failpoints mutants test-clients
 	@$(call in,test/conformance,$(gotest) ./console ./link && $(gotest) -timeout 2h -parallel 10 -run '^Test(Cluster|OperatorTools)' ./clients)

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/encoding/lossless"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -218,7 +219,7 @@ func serdeOf[V any]() (*serde.Serde[V], error) {
 	}
 	s, err := serde.For[V]()
 	if err == nil {
-		s = serde.Lossless(s)
+		s = serdeconv.Lossless(s)
 		err = s.Err
 	}
 	if err == nil {

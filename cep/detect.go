@@ -11,11 +11,11 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/timers"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // Detect finds the matches of a pattern among the records of each key, and emits the result of of for each match.
@@ -89,19 +89,19 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.PatternRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: stamps(machines), DropsOthers: o.drop},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenKeyValue(name, rowKeys(keys), rows, base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenKeyValue(name, rowKeys(keys), rows, base, opt))
 		},
-		Prefetchers: plan.NoPrefetchers, Shown: showRows(keys.Text(), values, rows, machines),
+		Prefetchers: plan.NoPrefetchers, Shown: showRows(serdeconv.Text(keys), values, rows, machines),
 	})
 	nullValue, asItCame := flow.NullValue[V](in), values
 	if in.Values.Valid() {
-		asItCame = serde.Restore[V](in.Values)
+		asItCame = serdeconv.Restore[V](in.Values)
 	}
-	out := in.ThenWithLate("detect", name, "late", in.With(state.TypeOf[found[V]]()), aside, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+	out := in.ThenWithLate("detect", name, "late", in.With(statestore.TypeOf[found[V]]()), aside, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		d := &detection[K, V]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue, settings: o, cache: &testCache[V]{}, present: newKeyFilter(keys), origins: origins{env: env, hashes: map[string]origin{}},
-			store: state.Typed[*state.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Send[K, found[V]](flow.Guard(env, n, next)), late: flow.Send[K, V](late), ends: env.Ends(n),
+			store: statestore.Typed[*statestore.KeyValueStore[rowKey[K], *row[V]]](env.Store(name)), next: flow.Send[K, found[V]](flow.Guard(env, n, next)), late: flow.Send[K, V](late), ends: env.Ends(n),
 		}
 		for i, m := range machines {
 			matcher := newMatcher(m, d.cache)
@@ -111,7 +111,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 				d.starts.add(matcher)
 			}
 		}
-		core := state.KeyValueCoreOf(env.Store(name))
+		core := statestore.KeyValueCoreOf(env.Store(name))
 		core.ExpectChurn()
 		d.early, d.letter = newEarlyEvents(d.store, core.PrefetcherOf(nil, nil), keys), letterOf(&d.waited, keys, asItCame)
 		scanTimers := timers.InvertedScan(d.store, timerKey[K], func(k rowKey[K]) (int64, K) { return k.at, k.key })
@@ -127,7 +127,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		env.InPortions(n, &d.chunks)
 		return flow.Take(d.process)
 	}, def)
-	out.Keys, out.Node.Use.TakesHeaders = serde.Erase(keys), o.lateness > 0
+	out.Keys, out.Node.Use.TakesHeaders = serdeconv.Erase(keys), o.lateness > 0
 	for _, m := range machines {
 		out.Node.DelayMs = max(out.Node.DelayMs, o.lateness+m.within+1) // a match may wait for a preferred one
 	}
@@ -176,7 +176,7 @@ type detection[K, V any] struct {
 	cache    *testCache[V]
 	starts   starts[V]
 	matchers []*matcher[V] // one per pattern
-	store    *state.KeyValueStore[rowKey[K], *row[V]]
+	store    *statestore.KeyValueStore[rowKey[K], *row[V]]
 	present  *keyFilter[K] // the keys that have a row
 	next     flow.Next[K, found[V]]
 	late     flow.Next[K, V]
@@ -264,7 +264,7 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 
 // update advances the partial matches of a key to the time now. If event is not nil, it then matches the current event,
 // and event is its origin.
-func (d *detection[K, V]) update(key K, c *state.Cell[*row[V]], now int64, event *origin) error {
+func (d *detection[K, V]) update(key K, c *statestore.Cell[*row[V]], now int64, event *origin) error {
 	r, own := d.rowToChange(c)
 	others, due := r.others, r.timer != 0 && r.timer <= now
 	r.others, d.results = d.others[:0], d.results[:0]
@@ -307,7 +307,7 @@ func (d *detection[K, V]) update(key K, c *state.Cell[*row[V]], now int64, event
 
 // rowToChange returns the row of a cell, or a copy if others may hold the row or a failure must leave it unchanged. own
 // says that nobody else holds the memory that the row points to.
-func (d *detection[K, V]) rowToChange(c *state.Cell[*row[V]]) (r *row[V], own bool) {
+func (d *detection[K, V]) rowToChange(c *statestore.Cell[*row[V]]) (r *row[V], own bool) {
 	if c.OK && !c.Lent() && d.ends {
 		return c.Value, true
 	}
@@ -359,7 +359,7 @@ func (d *detection[K, V]) done(s *matcher[V], was *partials[V], own bool) {
 }
 
 // put stores the row of a key in its cell, with a timer no later than the first timeout of its partial matches.
-func (d *detection[K, V]) put(key K, c *state.Cell[*row[V]], r *row[V], soonest, now int64) error {
+func (d *detection[K, V]) put(key K, c *statestore.Cell[*row[V]], r *row[V], soonest, now int64) error {
 	if r.isNothing() && len(r.others) == 0 {
 		*r = row[V]{others: r.others}
 		d.free.give(r)

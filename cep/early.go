@@ -7,15 +7,15 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/dsl/timers"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // earlyEvents buffers the events of a task while earlier events may still arrive. Each is a row in the detection's
 // store.
 type earlyEvents[K, V any] struct {
-	store    *state.KeyValueStore[rowKey[K], *row[V]]
+	store    *statestore.KeyValueStore[rowKey[K], *row[V]]
 	queue    *timers.Queue[earlyKey[K]]
 	restored int64             // the latest time of an event from before the task's start
 	unplaced int64             // the number of events without an origin so far
@@ -35,9 +35,9 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 	return rowKey[K]{kind: earlyRow, at: time, number: k.number, key: k.key}
 }
 
-func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], prefetch state.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
+func newEarlyEvents[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], prefetch statestore.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
-	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), state.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
+	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), statestore.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
 		e.restored = timers.Never // the read of that row returns the error
 	}
 	e.queue = timers.NewQueue(func(from int64, first *earlyKey[K], fn func(at, number int64, row earlyKey[K]) bool) error {
@@ -45,7 +45,7 @@ func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], pr
 		if first != nil {
 			begin = first.at(from)
 		}
-		return scan(store, earlyRow, begin, state.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
+		return scan(store, earlyRow, begin, statestore.Backward, func(k rowKey[K]) bool { return fn(k.at, k.number, earlyKey[K]{k.number, k.key}) })
 	}, nil)
 	e.queue.Announce(func(dst []byte, at int64, k earlyKey[K]) ([]byte, error) { return places.Append(dst, k.at(at)) }, prefetch)
 	return e
@@ -54,7 +54,7 @@ func newEarlyEvents[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], pr
 // add buffers an event. An event that is reprocessed after a crash gets the same row as before.
 func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 	k := earlyKey[K]{int64(from), r.Key}
-	var c *state.Cell[*row[V]]
+	var c *statestore.Cell[*row[V]]
 	for c == nil || c.OK && from < 0 {
 		if from < 0 { // take any free row after the existing ones
 			e.unplaced++
@@ -78,7 +78,7 @@ func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 }
 
 // cell returns the cell for an event that this task has not added yet.
-func (e *earlyEvents[K, V]) cell(k rowKey[K]) (*state.Cell[*row[V]], error) {
+func (e *earlyEvents[K, V]) cell(k rowKey[K]) (*statestore.Cell[*row[V]], error) {
 	if k.at > e.restored {
 		return e.store.NewCell(k)
 	}

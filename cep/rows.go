@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // The rows of a detection's store, in key order:
@@ -70,7 +70,7 @@ func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
 		Decode: func(src []byte) (r rowKey[K], err error) {
 			head := [...]int{timerRow: 9, earlyRow: 17, keyRow: 1}
 			if len(src) == 0 || src[0] > keyRow || len(src) < head[src[0]] {
-				return r, fmt.Errorf("key of a pattern's state, %d bytes: %w", len(src), state.ErrDamaged)
+				return r, fmt.Errorf("key of a pattern's state, %d bytes: %w", len(src), statestore.ErrDamaged)
 			}
 			r.kind = src[0]
 			if r.kind != keyRow {
@@ -161,7 +161,7 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 	}
 }
 
-var errDamaged = fmt.Errorf("partial matches: %w", state.ErrDamaged)
+var errDamaged = fmt.Errorf("partial matches: %w", statestore.ErrDamaged)
 
 // encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), and then, as varints:
 //

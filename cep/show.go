@@ -7,6 +7,8 @@ import (
 	"encoding/json/v2"
 	"slices"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/serde"
 )
@@ -24,8 +26,8 @@ type shownEvent struct {
 }
 
 // showRows defines how queries display a detection's store: the partial matches of each key.
-func showRows[T any](keys serde.Text, events serde.Serde[T], rows serde.Serde[*row[T]], patterns []*machine[T]) *plan.Shown {
-	text := events.Text()
+func showRows[T any](keys serdecore.Text, events serde.Serde[T], rows serde.Serde[*row[T]], patterns []*machine[T]) *plan.Shown {
+	text := serdeconv.Text(events)
 	show := func(n *node[T], of *names) (m shownMatch, err error) {
 		for m.Pattern = of.pattern; n != nil && err == nil; n = n.before {
 			e := shownEvent{Stage: of.stages[n.stage], Timestamp: n.time}
@@ -38,7 +40,7 @@ func showRows[T any](keys serde.Text, events serde.Serde[T], rows serde.Serde[*r
 		slices.Reverse(m.Events)
 		return m, err
 	}
-	return &plan.Shown{Prefix: []byte{keyRow}, Keys: keys, Values: serde.Text{ToJSON: func(src []byte) (jsontext.Value, error) {
+	return &plan.Shown{Prefix: []byte{keyRow}, Keys: keys, Values: serdecore.Text{ToJSON: func(src []byte) (jsontext.Value, error) {
 		r, err := rows.Decode(src)
 		if err != nil || r == nil {
 			return jsontext.Value("null"), err

@@ -7,10 +7,10 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // Two kinds of rows are ordered by time: buffered events that wait for earlier ones, and one timer for each key whose
@@ -143,7 +143,7 @@ func rowsFrom[K any](kind byte, from int64) rowKey[K] {
 
 // scan calls fn for the rows of a kind that are not earlier than from, until fn returns false. With state.Backward, the
 // earliest row comes first.
-func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, from rowKey[K], order state.Order, fn func(at rowKey[K]) bool) error {
+func scan[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], kind byte, from rowKey[K], order statestore.Order, fn func(at rowKey[K]) bool) error {
 	sc := store.Range(opt.Some(rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}), opt.Some(from), order)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
@@ -157,7 +157,7 @@ func scan[K, V any](store *state.KeyValueStore[rowKey[K], *row[V]], kind byte, f
 // loadPresent fills the key filter from the store. If there are too many keys, or some cannot be read, every event
 // looks its key up in the store, which also reports the read error.
 func (d *detection[K, V]) loadPresent() {
-	err := scan(d.store, keyRow, rowsFrom[K](keyRow, allTimes), state.Backward, func(at rowKey[K]) bool {
+	err := scan(d.store, keyRow, rowsFrom[K](keyRow, allTimes), statestore.Backward, func(at rowKey[K]) bool {
 		if d.present.n == mostCounts/8 || d.present.add(at.key) != nil {
 			d.present.fill()
 			return false

@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/topic"
 )
 
 // createdRecordBytes is the max.message.bytes of the topics that are created for a connector.
@@ -34,7 +34,7 @@ var errUnfit = errors.New("the record can't be written")
 // destination creates a topic if it is missing. Records without a key go to the partition of a task's index, or to
 // any if that is negative.
 func (w *Worker) destination(ctx context.Context, t kafkaio.NewTopic, task int) (*destination, error) {
-	if err := topic.CheckName(t.Name); err != nil {
+	if err := topicdef.CheckName(t.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnfit, err)
 	}
 	partitions, err := ensure(ctx, w.cluster, t, w.log)

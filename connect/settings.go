@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/connect/internal/options"
-	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 )
 
 // mostTasks bounds "tasks.max".
@@ -45,7 +45,7 @@ func (s settings) check(problems *options.Problems) {
 		problems.Add("tasks.max", fmt.Errorf("%d is not from 1 to %d", s.MaxTasks, mostTasks))
 	}
 	if s.DeadLetters != "" {
-		problems.Add("errors.deadletterqueue.topic.name", topic.CheckName(s.DeadLetters))
+		problems.Add("errors.deadletterqueue.topic.name", topicdef.CheckName(s.DeadLetters))
 	}
 }
 
@@ -72,7 +72,7 @@ func (s sourceSettings) Check() error {
 	if s.Topic == "" {
 		return nil
 	}
-	if err := topic.CheckName(s.Topic); err != nil {
+	if err := topicdef.CheckName(s.Topic); err != nil {
 		return fmt.Errorf("topic: %w", err)
 	}
 	return nil
@@ -100,7 +100,7 @@ func (s sinkSettings) check(deadLetters string, problems *options.Problems) {
 		problems.Add("topics", errors.New("a sink needs either topics or topics.regex"))
 	}
 	for _, name := range s.Topics {
-		problems.Add("topics", topic.CheckName(name))
+		problems.Add("topics", topicdef.CheckName(name))
 	}
 	if s.MaxRecords < 1 {
 		problems.Add("consumer.override.max.poll.records", errors.New("it must be above 0"))

@@ -11,7 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
@@ -27,7 +30,7 @@ import (
 // The application's instances share the connector's tasks. The connector is named <application>-<topic>-source and has
 // the application's processing guarantee. The test driver does not run connectors.
 func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceConnector, settings ...Setting) {
-	plan.GraphOf(t).Schemas.Add(schemabinding.Writes, topic.Erase(to).Keys.Link(), topic.Erase(to).Values.Link())
+	plan.GraphOf(t).Schemas.Add(schemabinding.Writes, topicdef.Erase(to).Keys.Link(), topicdef.Erase(to).Values.Link())
 	attach(t, KindSource, from, to.Err(), settings, serdes{to.Name(), textOf(to.KeySerde()), textOf(to.ValueSerde())})
 }
 
@@ -38,7 +41,7 @@ func Source[K, V any](t *processor.Topology, to topic.Topic[K, V], from SourceCo
 //
 // The connector is named <application>-<topic>-sink. See [Source].
 func Sink[K, V any](t *processor.Topology, from topic.Topic[K, V], to SinkConnector, settings ...Setting) {
-	plan.GraphOf(t).Schemas.Add(schemabinding.Reads, topic.Erase(from).Keys.Link(), topic.Erase(from).Values.Link())
+	plan.GraphOf(t).Schemas.Add(schemabinding.Reads, topicdef.Erase(from).Keys.Link(), topicdef.Erase(from).Values.Link())
 	attach(t, KindSink, to, from.Err(), settings, serdes{from.Name(), textOf(from.KeySerde()), textOf(from.ValueSerde())})
 }
 
@@ -125,27 +128,27 @@ func (a *attached) Run(ctx context.Context, cluster kafkaio.Config, instance str
 // serdes is the [Converter] of a typed topic.
 type serdes struct {
 	topic        string
-	keys, values serde.Text // zero: connectors take the bytes as they are
+	keys, values serdecore.Text // zero: connectors take the bytes as they are
 }
 
-func textOf[T any](s serde.Serde[T]) serde.Text {
+func textOf[T any](s serde.Serde[T]) serdecore.Text {
 	if slices.Contains([]string{"string", "bytes", "none"}, s.Name) || strings.HasPrefix(s.Name, "json(") {
-		return serde.Text{}
+		return serdecore.Text{}
 	}
-	return s.Text()
+	return serdeconv.Text(s)
 }
 
 // Decoder implements [Converter].
 func (s serdes) Decoder(_ context.Context, key bool) (Step, error) {
-	return s.step(key, func(t serde.Text, data []byte) ([]byte, error) { return t.ToJSON(data) }), nil
+	return s.step(key, func(t serdecore.Text, data []byte) ([]byte, error) { return t.ToJSON(data) }), nil
 }
 
 // Encoder implements [Converter].
 func (s serdes) Encoder(_ context.Context, key bool) (Step, error) {
-	return s.step(key, func(t serde.Text, data []byte) ([]byte, error) { return t.FromText(string(data)) }), nil
+	return s.step(key, func(t serdecore.Text, data []byte) ([]byte, error) { return t.FromText(string(data)) }), nil
 }
 
-func (s serdes) step(key bool, convert func(serde.Text, []byte) ([]byte, error)) Step {
+func (s serdes) step(key bool, convert func(serdecore.Text, []byte) ([]byte, error)) Step {
 	text := s.values
 	if key {
 		text = s.keys

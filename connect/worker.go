@@ -23,10 +23,10 @@ import (
 
 	"github.com/millrace/millrace/connect/internal/group"
 	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/kafka/connectstatus"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/topic"
 )
 
 // Config configures a worker.
@@ -178,7 +178,7 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 func (cfg *Config) complete(fixed []string) error {
 	cfg.Group, cfg.Session = cmp.Or(cfg.Group, "millrace-connect"), cmp.Or(cfg.Session, 10*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	if err := topic.CheckName(cfg.Group + "-configs"); err != nil {
+	if err := topicdef.CheckName(cfg.Group + "-configs"); err != nil {
 		return fmt.Errorf("group %q is used as a prefix of topic names: %w", cfg.Group, err)
 	}
 	if cfg.ID != "" {

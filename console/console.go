@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/console/internal/cluster"
 	"github.com/millrace/millrace/console/internal/pages"
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/kafka/decompress"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
-	"github.com/millrace/millrace/serde"
 )
 
 // A Console is the [http.Handler] that serves the web pages and the JSON API. It must be closed.
@@ -75,7 +75,7 @@ func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 		}
 		return client, nil
 	}
-	none := func(string) (keys, values serde.Text) { return keys, values }
+	none := func(string) (keys, values serdecore.Text) { return keys, values }
 	if err := c.serveCluster(mux, open, none); err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func newConsole() (*Console, *http.ServeMux) {
 	return &Console{requests: newRequests(), stop: func() {}}, mux
 }
 
-func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.Client, error), texts func(string) (keys, values serde.Text)) (err error) {
+func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.Client, error), texts func(string) (keys, values serdecore.Text)) (err error) {
 	if c.cluster, err = cluster.New(open, texts); err != nil {
 		return err
 	}
@@ -149,8 +149,8 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 }
 
 // encodings finds how the records of a topic are written: as a step reads or writes them.
-func encodings(p *plan.Plan) func(topic string) (keys, values serde.Text) {
-	return func(topic string) (keys, values serde.Text) {
+func encodings(p *plan.Plan) func(topic string) (keys, values serdecore.Text) {
+	return func(topic string) (keys, values serdecore.Text) {
 		for _, sub := range slices.Concat(p.Subs, p.Globals) {
 			for _, n := range sub.Nodes {
 				if n.Reads(topic) || n.Kind == plan.Sink && n.Topic == topic {

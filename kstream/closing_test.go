@@ -11,13 +11,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -42,7 +42,7 @@ func TestWhatClosesComesOutOnce(t *testing.T) {
 	}
 }
 
-func closingRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, kind string, length int) {
+func closingRun(t *testing.T, rnd *rand.Rand, at func(string) statestore.Backend, kind string, length int) {
 	t.Helper()
 	size, grace := 1+rnd.Int64N(20), []int64{0, 0, rnd.Int64N(30)}[rnd.IntN(3)]
 	input := closingInput(rnd, length, size, grace)

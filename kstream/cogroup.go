@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -66,7 +67,7 @@ func partsOf[K, V, A any](s flow.Stream, add func(A, V) A) flow.Stream {
 		}
 	})
 	out.Keys, out.Node.Use.BorrowsHeaders = s.Keys, true
-	out.Values = serde.Erase(serde.Serde[part[A]]{ // parts are never encoded
+	out.Values = serdeconv.Erase(serde.Serde[part[A]]{ // parts are never encoded
 		Name:   "part",
 		Append: func(dst []byte, _ part[A]) ([]byte, error) { return dst, nil },
 		Decode: func([]byte) (part[A], error) { return part[A]{}, nil },

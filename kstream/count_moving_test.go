@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -195,7 +195,7 @@ func TestAKeyWithoutAHeadMeetsNoneOfItsStoredPanes(t *testing.T) {
 	l := newLives(t, testkit.Rand(t), crashsim.Backends()["memory"], top, input)
 	l.input = input[:2]
 	l.run()
-	l.logs["st"] = append(l.logs["st"], state.Change{Key: []byte("\x01k")})
+	l.logs["st"] = append(l.logs["st"], statestore.Change{Key: []byte("\x01k")})
 	l.input = input
 	l.start()
 	if outs := l.run(); len(outs) != 1 || string(outs[0].Value) != "xyz" {

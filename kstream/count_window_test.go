@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
@@ -22,7 +23,6 @@ import (
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -148,7 +148,7 @@ func TestCountWindowsAreThoseOfTheModelThroughCrashes(t *testing.T) {
 	}
 }
 
-func countRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build func(letterWindows) letterTable, length int) {
+func countRun(t *testing.T, rnd *rand.Rand, at func(string) statestore.Backend, build func(letterWindows) letterTable, length int) {
 	t.Helper()
 	n := 1 + rnd.IntN(9)
 	spec := window.Count(n).Every(1 + rnd.IntN(n))
@@ -173,7 +173,7 @@ func countRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build
 }
 
 // compareCounts runs the input through commits and crashes, and through the model.
-func compareCounts(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, build func(letterWindows) letterTable, spec window.CountSpec, emit window.EmitMode, input []plan.Raw) {
+func compareCounts(t *testing.T, rnd *rand.Rand, at func(string) statestore.Backend, build func(letterWindows) letterTable, spec window.CountSpec, emit window.EmitMode, input []plan.Raw) {
 	t.Helper()
 	model := countModel{
 		size: windowspec.Count(spec).Size(), every: windowspec.Count(spec).Step(), orAfter: windowspec.Count(spec).OrAfterMs(), emit: emit,
@@ -320,7 +320,7 @@ func TestAWindowWithoutAResultSendsNothing(t *testing.T) {
 // A key that is over leaves nothing behind.
 func TestCountWindowsForgetKeysWhoseTimeIsOver(t *testing.T) {
 	rows := func(spec window.CountSpec) int {
-		l := newLives(t, testkit.Rand(t), func(string) state.Backend { return state.Memory() },
+		l := newLives(t, testkit.Rand(t), func(string) statestore.Backend { return statestore.Memory() },
 			letterTopology(spec, window.OnClose, concatenations["reduce"]), []plan.Raw{
 				{Key: []byte("k"), Value: []byte("a"), Timestamp: 1},
 				{Key: []byte("l"), Value: []byte("b"), Timestamp: 2},
@@ -349,7 +349,7 @@ func TestCountWindowsForgetKeysWhoseTimeIsOver(t *testing.T) {
 func TestCountWindowsOfAnotherRuleAreRefused(t *testing.T) {
 	run := func(l *lives) { l.run() }
 	input := []plan.Raw{{Key: []byte("k"), Value: []byte("a"), Timestamp: 1}}
-	at := func(string) state.Backend { return state.Memory() }
+	at := func(string) statestore.Backend { return statestore.Memory() }
 	l := newLives(t, testkit.Rand(t), at, letterTopology(window.Count(4), window.OnClose, concatenations["reduce"]), input)
 	run(l)
 	p, err := plan.GraphOf(letterTopology(window.Count(3), window.OnClose, concatenations["reduce"])).Build()

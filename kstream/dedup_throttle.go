@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/dedup"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -87,7 +88,7 @@ func throttle(s *flow.Stream, name string, records int, per time.Duration) *flow
 
 // dropByMarks adds an operator that drops records according to the marks in a store. extend turns a record's encoded
 // key into the key of its mark. If extend returns nil, the record passes.
-func dropByMarks(in flow.Stream, what, op, reason string, store *plan.Store, keys serde.Untyped,
+func dropByMarks(in flow.Stream, what, op, reason string, store *plan.Store, keys serdecore.Untyped,
 	test func(plan.Env, *plan.Node) dedup.Test, extend func([]byte, flow.Record) ([]byte, error),
 ) flow.Stream {
 	if keyless(in) {

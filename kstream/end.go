@@ -7,9 +7,10 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/retryqueue"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -69,7 +70,7 @@ func (o endOptions) end(s *plan.Graph, n *plan.Node) {
 // headers. Like Kafka's default partitioner, To chooses the partition by the murmur2 hash of the key, and any partition
 // for a null key. See also [PartitionBy].
 func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOptionFor[K, V]) {
-	to(s.end(), topic.Erase(out), gatherEnd(options))
+	to(s.end(), topicdef.Erase(out), gatherEnd(options))
 }
 
 // ToChosen writes each record to the topic whose name choose returns, with the stream's serdes: see [KStream.Keys] and
@@ -78,7 +79,7 @@ func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, opt
 	toChosen(s.end(), func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))
 }
 
-func to(s *flow.Stream, out *topic.Untyped, o endOptions) {
+func to(s *flow.Stream, out *topicdef.Untyped, o endOptions) {
 	flow.CheckTopic(s.T, out)
 	if o.given != nil && !takes(reflect.TypeOf(o.given), s.Key, s.Value) {
 		plan.GraphOf(s.T).Fail(plan.Site(), "topic %q: PartitionBy was given a %T, but the stream has other key or value types", out.Name, o.given)
@@ -97,7 +98,7 @@ func toChosen(s *flow.Stream, choose func(flow.Record) string, o endOptions) {
 }
 
 // takes reports whether the first parameters of a function have the given types.
-func takes(f reflect.Type, types ...*state.Type) bool {
+func takes(f reflect.Type, types ...*statestore.Type) bool {
 	for i, t := range types {
 		if f.In(i) != t.Reflect() {
 			return false

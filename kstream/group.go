@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -47,7 +47,7 @@ func Named(name string) Option { return streamName(name) }
 // Calls on one stream with the same name and the same f share the topic. f is the same if it is one declared function
 // without type parameters, or the value of one variable.
 func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K2, V] {
-	out := s.end().RepartitionBy(name, flow.FuncID(f), state.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end(), f) })
+	out := s.end().RepartitionBy(name, flow.FuncID(f), statestore.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end(), f) })
 	return (*Grouped[K2, V])(flow.NewHandle(&out))
 }
 
@@ -75,7 +75,7 @@ func needKeys(s flow.Stream) {
 // keyless reports whether all keys are null. A NoKey is a real key if its serde says so, or if its serde is found by
 // type.
 func keyless(s flow.Stream) bool {
-	return s.Keys.Type == serde.TypeOf[topic.NoKey]() && s.Keys.IsNull(&topic.NoKey{})
+	return s.Keys.Type == serdecore.TypeOf[topic.NoKey]() && s.Keys.IsNull(&topic.NoKey{})
 }
 
 // partitioned returns the stream partitioned by its key.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // MapHeaders replaces the headers of each record with those that f returns. f must not assign to the elements of the
@@ -33,7 +33,7 @@ func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor
 // MapValuesWithHeaders is like [KStream.MapValuesWithKey], but f also receives the headers.
 func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Headers) V2) *KStream[K, V2] {
 	needFunction(s.end().T, "MapValuesWithHeaders", f != nil)
-	out := mapped(*s.end(), "map-values", nil, state.TypeOf[V2](), func(r flow.Record, _, value any) {
+	out := mapped(*s.end(), "map-values", nil, statestore.TypeOf[V2](), func(r flow.Record, _, value any) {
 		*value.(*V2) = f(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers))
 	})
 	out.Node.Use = plan.Use{Forgets: true, TakesHeaders: true}

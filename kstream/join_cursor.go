@@ -5,15 +5,15 @@ package kstream
 import (
 	"math"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // An unmatchedCursor reads the unmatched rows of one side of a join, in store order. The join may check for due rows
 // with each record, so the cursor caches what it has read. Each side has its own cursor, because one side may wait
 // longer than the other.
 type unmatchedCursor[K, L, R any] struct {
-	store *state.KeyValueStore[waitKey[K], waiting[L, R]]
+	store *statestore.KeyValueStore[waitKey[K], waiting[L, R]]
 	left  opt.V[bool] // the cursor's side; none if only one side has unmatched rows
 
 	rows  []waitRow[K, L, R] // all rows of both sides from rows[0] up to from; the side has no earlier row
@@ -76,7 +76,7 @@ func (l *unmatchedCursor[K, L, R]) secondTime() (int64, error) {
 
 // read adds the next rows.
 func (l *unmatchedCursor[K, L, R]) read() error {
-	sc := l.store.First(cursorBatchRows+1, opt.Some(l.from), opt.None[waitKey[K]](), state.Forward)
+	sc := l.store.First(cursorBatchRows+1, opt.Some(l.from), opt.None[waitKey[K]](), statestore.Forward)
 	defer sc.Close()
 	l.buf = append(l.buf[:0], l.rows...)
 	kept := len(l.buf)

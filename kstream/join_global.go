@@ -5,11 +5,11 @@ package kstream
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 )
 
 // JoinGlobal joins each record with the current row of a global table for the key that keyOf returns. A record is
@@ -36,7 +36,7 @@ func (s *KStream[K, V]) LeftJoinGlobal[GK, GV, R any](g *ktable.GlobalTable[GK, 
 // joinGlobal follows KStreamGlobalKTableJoin of Kafka Streams.
 func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK, GV], op string, keyOf func(K, V) GK, join func(V, opt.V[GV]) (R, bool), left bool) *KStream[K, R] {
 	global := (*table.Global)(g)
-	keys := serde.Restore[GK](global.Keys())
+	keys := serdeconv.Restore[GK](global.Keys())
 	nullValue := flow.NullValue[V](*s.end())
 	out := flow.Then(*s.end(), op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
 		rows := table.GlobalRows[GK, GV](global, env)

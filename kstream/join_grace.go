@@ -15,10 +15,10 @@ import (
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // Grace delays the records of a stream before they join a versioned table, until the stream's time is wait past their
@@ -53,8 +53,8 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: store, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.WaitingRows, Suffix: keys.Suffix},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenKeyValue(store, waitPositions, rowcodec.Records(keys, values), base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenKeyValue(store, waitPositions, rowcodec.Records(keys, values), base, opt))
 		},
 		Prefetchers: plan.NoPrefetchers,
 	})
@@ -62,9 +62,9 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 	out := flow.Then(in, "in-order", store, func(env plan.Env, n *plan.Node, next flow.Next[K, V]) flow.Next[K, V] {
 		o := &graceBuffer[K, V]{
 			wait: wait.Milliseconds(), keys: keys, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.Guard(env, n, next),
-			store: state.Typed[*state.KeyValueStore[waitPosition, processor.Record[K, V]]](env.Store(store)),
+			store: statestore.Typed[*statestore.KeyValueStore[waitPosition, processor.Record[K, V]]](env.Store(store)),
 		}
-		o.core = state.KeyValueCoreOf(env.Store(store))
+		o.core = statestore.KeyValueCoreOf(env.Store(store))
 		o.core.ExpectChurn()
 		env.AtTime(n, o.nextDue, o.release)
 		o.chunks.Rest = func() error { return o.release(*o.observed) }
@@ -86,8 +86,8 @@ type graceBuffer[K, V any] struct {
 	keys      serde.Serde[K]
 	observed  *int64 // the operator's time
 	watermark plan.Watermark
-	core      *state.KeyValueCore
-	store     *state.KeyValueStore[waitPosition, processor.Record[K, V]]
+	core      *statestore.KeyValueCore
+	store     *statestore.KeyValueStore[waitPosition, processor.Record[K, V]]
 	next      flow.Next[K, V]
 
 	queue *timers.Queue[uint64] // the sequence numbers of the waiting records; nil until first use
@@ -132,7 +132,7 @@ func (o *graceBuffer[K, V]) scan(from int64, first *uint64, fn func(at, number i
 	if first != nil {
 		begin.seq = *first
 	}
-	sc := o.store.Range(opt.Some(begin), opt.None[waitPosition](), state.Forward)
+	sc := o.store.Range(opt.Some(begin), opt.None[waitPosition](), statestore.Forward)
 	defer sc.Close()
 	for sc.Next() && fn(sc.Key().at, int64(sc.Key().seq), sc.Key().seq) {
 	}
@@ -226,7 +226,7 @@ type waitPosition struct {
 	seq uint64
 }
 
-var errWaitPosition = fmt.Errorf("place of a waiting record: %w", state.ErrDamaged)
+var errWaitPosition = fmt.Errorf("place of a waiting record: %w", statestore.ErrDamaged)
 
 // waitPositions encodes a waitPosition as its two fields, 8 bytes each.
 var waitPositions = serde.Serde[waitPosition]{

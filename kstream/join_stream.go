@@ -7,11 +7,12 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -126,11 +127,11 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 			observed: env.Observed(n), watermark: env.Watermark(n), grace: within.GraceMs(),
 		}
 		j.left = joinSide[K, L]{
-			store: state.Typed[*state.WindowStore[K, L]](env.Store(this)), null: lefts.IsNull,
+			store: statestore.Typed[*statestore.WindowStore[K, L]](env.Store(this)), null: lefts.IsNull,
 			before: within.BeforeMs(), after: within.AfterMs(), outer: kind != innerJoin,
 		}
 		j.right = joinSide[K, R]{
-			store: state.Typed[*state.WindowStore[K, R]](env.Store(other)), null: rights.IsNull,
+			store: statestore.Typed[*statestore.WindowStore[K, R]](env.Store(other)), null: rights.IsNull,
 			before: within.AfterMs(), after: within.BeforeMs(), outer: kind == outerJoin,
 		}
 		if kind != innerJoin {
@@ -141,7 +142,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 		}
 		return flow.Take(j.process)
 	}, stores...)
-	out.Keys, out.Node.UsesWatermark = serde.Erase(keys), true
+	out.Keys, out.Node.UsesWatermark = serdeconv.Erase(keys), true
 	if kind != innerJoin {
 		out.Node.DelayMs = max(within.BeforeMs(), within.AfterMs()) + within.GraceMs() + 1
 	}
@@ -177,7 +178,7 @@ type sided[L, R any] struct {
 
 // side adds the operator that puts each value of s into its side of a sided.
 func side[V, L, R any](s flow.Stream, op string, part func(*pair[L, R]) *opt.V[V]) flow.Stream {
-	out := s.ThenDirect(op, "", s.With(state.TypeOf[*sided[L, R]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	out := s.ThenDirect(op, "", s.With(statestore.TypeOf[*sided[L, R]]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		spares, v := new(plan.Spares[sided[L, R]]), (*sided[L, R])(nil)
 		return func(r flow.Record) error {
 			v = spares.Get()
@@ -193,7 +194,7 @@ func side[V, L, R any](s flow.Stream, op string, part func(*pair[L, R]) *opt.V[V
 
 // joinBuffer registers the store that keeps the records of one stream.
 func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[V], within windowspec.Join) *plan.Store {
-	o := state.WindowOptions{
+	o := statestore.WindowOptions{
 		Size: max(0, within.BeforeMs()+within.AfterMs()), Retention: max(1, within.KeepMs()-within.DefaultGraceMs()), Duplicates: true,
 	}
 	if o.Retention < within.KeepMs() { // the layout of a store depends on its retention
@@ -203,8 +204,8 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix},
 		Rules: plan.Rules{Windows: fmt.Sprintf("%v before to %v after", plan.Ms(within.BeforeMs()), plan.Ms(within.AfterMs())), GraceMs: within.GraceMs()},
 		Java:  plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenWindow(name, keys, values, o, base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenWindow(name, keys, values, o, base, opt))
 		},
 	})
 }
@@ -232,14 +233,14 @@ type streamJoin[K, L, R, Out any] struct {
 // A joinSide is one of the two streams of a join. before and after limit the timestamps of the other stream's records
 // that match a record of this one.
 type joinSide[K, V any] struct {
-	store         *state.WindowStore[K, V]
+	store         *statestore.WindowStore[K, V]
 	null          func(V) bool // nil if V has no null
 	before, after int64        // ms
 	outer         bool         // its records have a result without a match
 
-	matches   []state.Row[V] // this side's matches for a record of the other stream; reused
-	matchedTo int64          // matches is complete up to this time
-	lastAt    int64          // the latest time that a match can have
+	matches   []statestore.Row[V] // this side's matches for a record of the other stream; reused
+	matchedTo int64               // matches is complete up to this time
+	lastAt    int64               // the latest time that a match can have
 }
 
 // findMatches reads the first batch of matches from a time on. A key can have more matches than fit into memory.

@@ -14,6 +14,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/internal/testkit/joinmodel"
@@ -21,7 +22,6 @@ import (
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -58,7 +58,7 @@ func TestJoinsAreThoseOfTheModelThroughCrashes(t *testing.T) {
 	}
 }
 
-func compareJoin(t *testing.T, rnd *rand.Rand, at func(dir string) state.Backend, kind string, length int) {
+func compareJoin(t *testing.T, rnd *rand.Rand, at func(dir string) statestore.Backend, kind string, length int) {
 	t.Helper()
 	w := within(rnd.Int64N(12), rnd.Int64N(12), []int64{0, 5, 30}[rnd.IntN(3)])
 	var input []plan.Raw

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // JoinTable joins each record with the table's current row for its key. A record without a row, or with a null key or
@@ -21,20 +21,20 @@ import (
 // comes first. For a table without a declared event time, see [topic.Topic.TimeFromTimestamps]. If the table is
 // versioned, a record sees the row as of its own timestamp: see [ktable.Versioned] and [Grace].
 func (s *KStream[K, V]) JoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, V2) R, options ...Option) *KStream[K, R] {
-	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "join", state.TypeOf[R](), func(result, value, row any) {
+	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "join", statestore.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), *row.(*V2))
 	}, false, gather(options), inOrder[K, V]))
 }
 
 // LeftJoinTable is like [KStream.JoinTable], but a record without a row, or with a null key, also has a result.
 func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func(V, opt.V[V2]) R, options ...Option) *KStream[K, R] {
-	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "left-join", state.TypeOf[R](), func(result, value, row any) {
+	return streamAt[K, R](joinTable(*s.end(), (*table.Table)(t), "left-join", statestore.TypeOf[R](), func(result, value, row any) {
 		*result.(*R) = f(*value.(*V), flow.Row[V2](row))
 	}, true, gather(options), inOrder[K, V]))
 }
 
 // joinTable follows KStreamKTableJoin of Kafka Streams.
-func joinTable(in flow.Stream, t *table.Table, op string, result *state.Type, join func(result, value, row any), left bool, o streamOptions,
+func joinTable(in flow.Stream, t *table.Table, op string, result *statestore.Type, join func(result, value, row any), left bool, o streamOptions,
 	wait func(in flow.Stream, name string, grace time.Duration) flow.Stream,
 ) flow.Stream {
 	if !left {

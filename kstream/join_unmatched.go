@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // An unmatched holds the records of a left or outer join that have no match yet, in one task. It follows
@@ -17,7 +17,7 @@ import (
 type unmatched[K, L, R any] struct {
 	env     plan.Env
 	within  windowspec.Join
-	store   *state.KeyValueStore[waitKey[K], waiting[L, R]]
+	store   *statestore.KeyValueStore[waitKey[K], waiting[L, R]]
 	cursors []unmatchedCursor[K, L, R] // one in a left join; otherwise the right side's and the left side's
 	// oldest is the time of the oldest waiting record as of the last scan, or NoTime. It is committed, because the next
 	// scan depends on it.
@@ -32,7 +32,7 @@ type unmatched[K, L, R any] struct {
 
 func newUnmatched[K, L, R any](env plan.Env, n *plan.Node, store string, kind joinKind, within windowspec.Join) *unmatched[K, L, R] {
 	u := &unmatched[K, L, R]{
-		env: env, within: within, store: state.Typed[*state.KeyValueStore[waitKey[K], waiting[L, R]]](env.Store(store)), newest: math.MaxInt64,
+		env: env, within: within, store: statestore.Typed[*statestore.KeyValueStore[waitKey[K], waiting[L, R]]](env.Store(store)), newest: math.MaxInt64,
 		oldest: env.Observed(&plan.Node{Name: store + " oldest"}), // no operator name contains a space
 	}
 	u.store.ExpectChurn()
@@ -211,7 +211,7 @@ func (u *unmatched[K, L, R]) findNewest(from int64) error {
 		return nil
 	}
 	end := waitKey[K]{at: u.newest + 1, bare: true} // unsigned in the encoding, so it does not wrap
-	sc := u.store.First(1, opt.Some(waitKey[K]{at: from, bare: true}), opt.Some(end), state.Backward)
+	sc := u.store.First(1, opt.Some(waitKey[K]{at: from, bare: true}), opt.Some(end), statestore.Backward)
 	defer sc.Close()
 	if sc.Next() {
 		u.newest, u.isNewest = sc.Key().at, true

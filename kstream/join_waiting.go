@@ -9,9 +9,9 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A waitKey is the store key of the unmatched values with one side, key and time.
@@ -32,8 +32,8 @@ type waiting[L, R any] struct {
 func unmatchedStore[K, L, R any](t *processor.Topology, name string, keys serde.Serde[K], lefts serde.Serde[L], rights serde.Serde[R]) *plan.Store {
 	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Prefetchers: plan.NoPrefetchers, Rows: plan.Rows{Format: plan.UnmatchedRows, Suffix: keys.Suffix},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenKeyValue(name, waitKeys(keys), waitingValues(lefts, rights), base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenKeyValue(name, waitKeys(keys), waitingValues(lefts, rights), base, opt))
 		},
 	})
 }

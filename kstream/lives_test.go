@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // lives is the one task of a topology with one input, which commits and crashes: it goes
@@ -22,17 +22,17 @@ import (
 type lives struct {
 	t       *testing.T
 	rnd     *rand.Rand
-	at      func(dir string) state.Backend
+	at      func(dir string) statestore.Backend
 	plan    *plan.Plan
 	dir     string
-	backend state.Backend
-	db      state.DB
-	stores  []state.Core
+	backend statestore.Backend
+	db      statestore.DB
+	stores  []statestore.Core
 	task    *task.Task
 
 	input     []plan.Raw
 	next      int // of input
-	logs      map[string][]state.Change
+	logs      map[string][]statestore.Change
 	committed task.Origin
 	outs      []lifeOut
 	kept      int // of outs
@@ -48,7 +48,7 @@ type lifeOut struct {
 	plan.Raw
 }
 
-func newLives(t *testing.T, rnd *rand.Rand, at func(dir string) state.Backend, top *processor.Topology, input []plan.Raw) *lives {
+func newLives(t *testing.T, rnd *rand.Rand, at func(dir string) statestore.Backend, top *processor.Topology, input []plan.Raw) *lives {
 	t.Helper()
 	p, err := plan.GraphOf(top).Build()
 	if err != nil {
@@ -59,7 +59,7 @@ func newLives(t *testing.T, rnd *rand.Rand, at func(dir string) state.Backend, t
 	}
 	l := &lives{
 		t: t, rnd: rnd, at: at, plan: p, dir: t.TempDir(), input: input,
-		logs: map[string][]state.Change{}, committed: task.Origin{Position: task.Position{Offset: -1, Epoch: -1}},
+		logs: map[string][]statestore.Change{}, committed: task.Origin{Position: task.Position{Offset: -1, Epoch: -1}},
 	}
 	l.start()
 	return l
@@ -72,10 +72,10 @@ func (l *lives) must(err error) {
 	}
 }
 
-func (l *lives) header(s state.Core) state.Header {
-	return state.Header{
-		Changelog: s.Name(), Position: int64(len(l.logs[s.Name()])), LeaderEpoch: state.NoEpoch,
-		Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
+func (l *lives) header(s statestore.Core) statestore.Header {
+	return statestore.Header{
+		Changelog: s.Name(), Position: int64(len(l.logs[s.Name()])), LeaderEpoch: statestore.NoEpoch,
+		Kind: s.Kind(), Serdes: s.Serdes(), Format: statestore.Format,
 	}
 }
 
@@ -87,7 +87,7 @@ func (l *lives) start() {
 	l.must(err)
 	l.stores = nil
 	sub := l.plan.Subs[0]
-	o := state.Options{CacheBytes: []int64{1, 1 << 10, 1 << 20}[l.rnd.IntN(3)], ApplyBytes: []int64{1, 1 << 20}[l.rnd.IntN(2)]}
+	o := statestore.Options{CacheBytes: []int64{1, 1 << 10, 1 << 20}[l.rnd.IntN(3)], ApplyBytes: []int64{1, 1 << 20}[l.rnd.IntN(2)]}
 	o.CacheBytes = cmp.Or(l.cacheBytes, o.CacheBytes)
 	for _, def := range sub.Stores {
 		base, err := l.db.Base(def.Name)
@@ -166,8 +166,8 @@ func (l *lives) commit() {
 	l.must(err)
 	for _, layer := range sealed.Layers {
 		name := layer.Store.Name()
-		l.must(layer.Layer.Each(func(c state.Change) error {
-			l.logs[name] = append(l.logs[name], state.Change{Key: slices.Clone(c.Key), Value: slices.Clone(c.Value), Timestamp: c.Timestamp})
+		l.must(layer.Layer.Each(func(c statestore.Change) error {
+			l.logs[name] = append(l.logs[name], statestore.Change{Key: slices.Clone(c.Key), Value: slices.Clone(c.Value), Timestamp: c.Timestamp})
 			return nil
 		}))
 	}

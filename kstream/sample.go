@@ -9,8 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
 )
 
 // Sample keeps about the given share of the records. share must be above 0 and at most 1. The choice is a hash of the
@@ -72,7 +72,7 @@ func sampled(s flow.Stream, what string, share float64, encode func([]byte, flow
 	return out.Like(s)
 }
 
-func appendUnlessNull(b []byte, s *serde.Untyped, v any) ([]byte, error) {
+func appendUnlessNull(b []byte, s *serdecore.Untyped, v any) ([]byte, error) {
 	if s.IsNull(v) {
 		return b, nil
 	}

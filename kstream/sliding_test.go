@@ -11,12 +11,12 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -38,7 +38,7 @@ func TestSlidingWindowsAreThoseOfTheDefinitionThroughCrashes(t *testing.T) {
 	}
 }
 
-func slidingRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, difference int64, length int) {
+func slidingRun(t *testing.T, rnd *rand.Rand, at func(string) statestore.Backend, difference int64, length int) {
 	t.Helper()
 	top := processor.NewTopology("app")
 	keys := window.TimeKey(serde.String, ms(difference))

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -124,12 +125,12 @@ func reset(r plan.Reset) SourceOption {
 // receive the record drops such nulls anyway, it is dropped and counted instead. For records without keys use
 // [topic.Unkeyed].
 func From[K, V any](t *processor.Topology, in topic.Topic[K, V], options ...SourceOptionFor[K, V]) *KStream[K, V] {
-	flow.CheckTopic(t, topic.Erase(in))
-	return streamAt[K, V](from(t, topic.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), gatherSource(options)))
+	flow.CheckTopic(t, topicdef.Erase(in))
+	return streamAt[K, V](from(t, topicdef.Erase(in), flow.TypesOf[K, V](), fmt.Sprintf("topic %q", in.Name()), gatherSource(options)))
 }
 
 // from adds a source. what names its topic or pattern in messages.
-func from(t *processor.Topology, in *topic.Untyped, types flow.Types, what string, o *sourceOptions) flow.Stream {
+func from(t *processor.Topology, in *topicdef.Untyped, types flow.Types, what string, o *sourceOptions) flow.Stream {
 	reading := flow.ReadingOf(in, types)
 	switch {
 	case o.time == nil:
@@ -149,7 +150,7 @@ func from(t *processor.Topology, in *topic.Untyped, types flow.Types, what strin
 }
 
 // wantedByAll combines the functions of a source's [Only] options. It returns nil if there are none.
-func wantedByAll(t *processor.Topology, what string, key *state.Type, options []only) (all flow.Wanted) {
+func wantedByAll(t *processor.Topology, what string, key *statestore.Type, options []only) (all flow.Wanted) {
 	for _, f := range options {
 		switch before, keep := all, f.keep; {
 		case !takes(reflect.TypeOf(f.given), key):
@@ -181,9 +182,9 @@ func wantedByAll(t *processor.Topology, what string, key *state.Type, options []
 // changelogs. Several streams with the same pattern read the same topics.
 func FromPattern[K, V any](t *processor.Topology, in topic.Pattern[K, V], options ...SourceOptionFor[K, V]) *KStream[K, V] {
 	if err := in.Err(); err != nil {
-		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, in.Site())
+		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, topicdef.Erase(in.Topic("")).Site())
 	}
-	s := streamAt[K, V](from(t, topic.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), gatherSource(options)))
+	s := streamAt[K, V](from(t, topicdef.Erase(in.Topic("")), flow.TypesOf[K, V](), fmt.Sprintf("pattern %q", in), gatherSource(options)))
 	s.end().Node.Pattern = &plan.Pattern{Expr: in.String(), Matches: in.Matches}
 	return s
 }

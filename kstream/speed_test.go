@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -87,7 +87,7 @@ func speedTaskWith(t testing.TB, top *processor.Topology, pool task.Pool) *speed
 	if err != nil {
 		t.Fatal(err)
 	}
-	backend := state.Memory()
+	backend := statestore.Memory()
 	db, err := backend.Open("task")
 	if err != nil {
 		t.Fatal(err)
@@ -97,13 +97,13 @@ func speedTaskWith(t testing.TB, top *processor.Topology, pool task.Pool) *speed
 		if sub.Sources[0].Topic != "in" && len(sub.Sources) == 1 {
 			continue
 		}
-		var stores []state.Core
+		var stores []statestore.Core
 		for _, def := range sub.Stores {
 			base, err := db.Base(def.Name)
 			if err != nil {
 				t.Fatal(err)
 			}
-			stores = append(stores, def.Open(base, state.Options{}))
+			stores = append(stores, def.Open(base, statestore.Options{}))
 		}
 		if s.task, err = task.New(task.Config{Sub: sub, Stores: stores, Out: nowhere{}, Pool: pool}); err != nil {
 			t.Fatal(err)
@@ -138,8 +138,8 @@ func (s *speedTask) run(t testing.TB, both bool) {
 	}
 	sealed, err := s.task.Seal()
 	if err == nil {
-		err = s.task.Commit(sealed, func(store state.Core) state.Header {
-			return state.Header{Kind: store.Kind(), Serdes: store.Serdes(), Format: state.Format, Position: s.at}
+		err = s.task.Commit(sealed, func(store statestore.Core) statestore.Header {
+			return statestore.Header{Kind: store.Kind(), Serdes: store.Serdes(), Format: statestore.Format, Position: s.at}
 		})
 	}
 	if err != nil {

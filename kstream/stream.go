@@ -6,10 +6,12 @@ import (
 	"cmp"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A KStream is a stream of events with keys of type K and values of type V, at one point of a topology. Several
@@ -25,16 +27,16 @@ func streamAt[K, V any](s flow.Stream) *KStream[K, V] { return (*KStream[K, V])(
 // Keys sets the serde of the stream's keys in repartition topics, stores and changelogs. Default: the serde of the
 // source topic if the key is unchanged, and otherwise [serde.ForKey].
 func (s *KStream[K, V]) Keys(keys serde.Serde[K]) *KStream[K, V] {
-	return (*KStream[K, V])(flow.NewHandle(withKeys(s.end(), serde.Erase(keys))))
+	return (*KStream[K, V])(flow.NewHandle(withKeys(s.end(), serdeconv.Erase(keys))))
 }
 
 // Values sets the serde of the stream's values in repartition topics, stores and changelogs. Default: the serde of the
 // source topic if the value is unchanged, and otherwise [serde.For].
 func (s *KStream[K, V]) Values(values serde.Serde[V]) *KStream[K, V] {
-	return (*KStream[K, V])(flow.NewHandle(withValues(s.end(), serde.Erase(values))))
+	return (*KStream[K, V])(flow.NewHandle(withValues(s.end(), serdeconv.Erase(values))))
 }
 
-func withKeys(s *flow.Stream, keys serde.Untyped) *flow.Stream {
+func withKeys(s *flow.Stream, keys serdecore.Untyped) *flow.Stream {
 	if !s.Rekeyed && keys.Name != s.Keys.Name {
 		s.Node.Recoded = true
 	}
@@ -43,7 +45,7 @@ func withKeys(s *flow.Stream, keys serde.Untyped) *flow.Stream {
 	return &out
 }
 
-func withValues(s *flow.Stream, values serde.Untyped) *flow.Stream {
+func withValues(s *flow.Stream, values serdecore.Untyped) *flow.Stream {
 	out := *s
 	out.Values = values
 	return &out
@@ -69,7 +71,7 @@ func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stre
 
 // mapped adds an operator that turns each record into one record. key and value are the types of the parts that f
 // replaces, or nil for a part that stays. f writes the new parts through the pointers that it receives.
-func mapped(s flow.Stream, op string, key, value *state.Type, f func(r flow.Record, key, value any)) flow.Stream {
+func mapped(s flow.Stream, op string, key, value *statestore.Type, f func(r flow.Record, key, value any)) flow.Stream {
 	types := flow.Types{Key: cmp.Or(key, s.Key), Value: cmp.Or(value, s.Value)}
 	out := s.ThenDirect(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		here, newKey, newValue := flow.PlaceOf(env, n), types.Key.New(), types.Value.New()

@@ -13,6 +13,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/kstream"
@@ -20,7 +21,6 @@ import (
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -41,7 +41,7 @@ func TestSuppressIsAsTheModelThroughCrashes(t *testing.T) {
 	}
 }
 
-func suppressRun(t *testing.T, rnd *rand.Rand, at func(string) state.Backend, limit int64, most, keys, length int) {
+func suppressRun(t *testing.T, rnd *rand.Rand, at func(string) statestore.Backend, limit int64, most, keys, length int) {
 	t.Helper()
 	top := processor.NewTopology("app")
 	ktable.From(top, "st", words).Suppress("held", ktable.UntilTimeLimit(ms(limit)).MaxRecords(most)).

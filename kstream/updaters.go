@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // counting is the updater of Count.
-var counting = table.Updater{Result: state.TypeOf[int64](), IgnoresValues: true, IgnoresOrder: true, Next: func(now, old, _ any) bool {
+var counting = table.Updater{Result: statestore.TypeOf[int64](), IgnoresValues: true, IgnoresOrder: true, Next: func(now, old, _ any) bool {
 	var n int64
 	if old != nil {
 		n = *old.(*int64)
@@ -24,7 +24,7 @@ var counting = table.Updater{Result: state.TypeOf[int64](), IgnoresValues: true,
 
 // reduce returns the updater of Reduce.
 func reduce[V any](f func(V, V) V) table.Updater {
-	return table.Updater{Result: state.TypeOf[V](), Next: reducing(f)}
+	return table.Updater{Result: statestore.TypeOf[V](), Next: reducing(f)}
 }
 
 func reducing[V any](f func(V, V) V) table.UpdateFunc {
@@ -40,7 +40,7 @@ func reducing[V any](f func(V, V) V) table.UpdateFunc {
 
 // fold returns the updater of Fold.
 func fold[V, A any](f func(opt.V[A], V) opt.V[A]) table.Updater {
-	return table.Updater{Result: state.TypeOf[A](), Next: table.UpdateOf(f)}
+	return table.Updater{Result: statestore.TypeOf[A](), Next: table.UpdateOf(f)}
 }
 
 // aggregate returns the updater of an aggregator.
@@ -53,7 +53,7 @@ func aggregate[V, A any](a agg.Any[V, A]) table.Updater {
 		return true
 	}
 	traits := aggtraits.Of[V, A](a)
-	updater := table.Updater{Result: state.TypeOf[A](), Check: traits.Check, IgnoresOrder: traits.IgnoresOrder, Next: next}
+	updater := table.Updater{Result: statestore.TypeOf[A](), Check: traits.Check, IgnoresOrder: traits.IgnoresOrder, Next: next}
 	if change := traits.Exact; traits.Drifts {
 		updater.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
 			if old == nil {

@@ -4,6 +4,7 @@ package ktable
 
 import (
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 )
@@ -33,7 +34,7 @@ func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) 
 // of the last two. Rows expire by the highest timestamp in all partitions of the topic, not by the time of a stream
 // that joins them.
 func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...GlobalOption) *GlobalTable[K, V] {
-	return (*GlobalTable[K, V])(table.NewGlobal[K, V](t, name, topic.Erase(in), table.Gather(options)))
+	return (*GlobalTable[K, V])(table.NewGlobal[K, V](t, name, topicdef.Erase(in), table.Gather(options)))
 }
 
 // A GlobalOption is an option of [GlobalWith]. Every [Option] is assignable to it.

@@ -5,8 +5,8 @@ package ktable
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // Join returns the inner join of two tables by key. f computes the result again whenever one of the two rows changes.
@@ -18,19 +18,19 @@ import (
 // of time windows must have the same window size. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) Join[V2, R any](other *KTable[K, V2], f func(V, V2) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(result, a, b any) { *result.(*R) = f(*a.(*V), *b.(*V2)) }
-	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "join", false, false, state.TypeOf[R](), join, table.Gather(options)))
+	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "join", false, false, statestore.TypeOf[R](), join, table.Gather(options)))
 }
 
 // LeftJoin is like [KTable.Join], but every row of t has a result, even if other has no row for its key.
 func (t *KTable[K, V]) LeftJoin[V2, R any](other *KTable[K, V2], f func(V, opt.V[V2]) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(result, a, b any) { *result.(*R) = f(*a.(*V), flow.Row[V2](b)) }
-	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "left-join", true, false, state.TypeOf[R](), join, table.Gather(options)))
+	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "left-join", true, false, statestore.TypeOf[R](), join, table.Gather(options)))
 }
 
 // OuterJoin is like [KTable.Join], but every key that has a row in either table has a result.
 func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V], opt.V[V2]) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(result, a, b any) { *result.(*R) = f(flow.Row[V](a), flow.Row[V2](b)) }
-	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "outer-join", true, true, state.TypeOf[R](), join, table.Gather(options)))
+	return (*KTable[K, R])(table.Join((*table.Table)(t), (*table.Table)(other), "outer-join", true, true, statestore.TypeOf[R](), join, table.Gather(options)))
 }
 
 // JoinForeign is a foreign-key join: it joins each row of t with the row of other whose key keyOf returns. The result

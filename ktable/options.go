@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
@@ -39,7 +41,7 @@ func Emit(mode window.EmitMode) Option {
 // Values sets the serde of the table's values in its store and changelog.
 // Default: the serde of the input's values if the operator keeps their type, and otherwise [serde.For].
 func Values[A any](s serde.Serde[A]) OptionFor[A] {
-	values := serde.Erase(s)
+	values := serdeconv.Erase(s)
 	return option(func(o *table.Options) { o.Values = new(values) })
 }
 
@@ -48,7 +50,7 @@ func Values[A any](s serde.Serde[A]) OptionFor[A] {
 //
 //	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
 func DeleteIf[A any](empty func(A) bool) OptionFor[A] {
-	test := &table.EmptyTest{Type: serde.TypeOf[A](), IsEmpty: func(p any) bool { return empty(*p.(*A)) }}
+	test := &table.EmptyTest{Type: serdecore.TypeOf[A](), IsEmpty: func(p any) bool { return empty(*p.(*A)) }}
 	return option(func(o *table.Options) { o.DeleteIf = test })
 }
 

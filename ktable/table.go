@@ -5,9 +5,10 @@ package ktable
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -21,7 +22,7 @@ type KTable[K, V any] table.Table
 //
 // The options are [Versioned], [Expire], [NoExpiry], [Values] and [PartitionedBy].
 func From[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...OptionFor[V]) *KTable[K, V] {
-	return (*KTable[K, V])(table.FromTopic(t, name, topic.Erase(in), flow.TypesOf[K, V](), table.Gather(options)))
+	return (*KTable[K, V])(table.FromTopic(t, name, topicdef.Erase(in), flow.TypesOf[K, V](), table.Gather(options)))
 }
 
 // FromWith is the same as [From].
@@ -32,7 +33,7 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 // To writes each change of the table to a topic, which must exist when the application starts. A record has the row's
 // key, its new value and the timestamp of the update. A deletion is written as a tombstone (a null value), so a
 // compacted topic holds a copy of the table.
-func (t *KTable[K, V]) To(out topic.Topic[K, V]) { (*table.Table)(t).To(topic.Erase(out)) }
+func (t *KTable[K, V]) To(out topic.Topic[K, V]) { (*table.Table)(t).To(topicdef.Erase(out)) }
 
 // Filter returns the table of the rows for which keep returns true. A row that stops matching is deleted from the
 // result. With [Store] the result has a store of its own.
@@ -43,7 +44,7 @@ func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...OptionFor[V]) *KT
 
 // MapValues returns the table with f applied to each value. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...OptionFor[V2]) *KTable[K, V2] {
-	return (*KTable[K, V2])(table.Map((*table.Table)(t), state.TypeOf[V2](), false, func(place, _, value any) any {
+	return (*KTable[K, V2])(table.Map((*table.Table)(t), statestore.TypeOf[V2](), false, func(place, _, value any) any {
 		*place.(*V2) = f(*value.(*V))
 		return place
 	}, table.Gather(options)))
@@ -51,7 +52,7 @@ func (t *KTable[K, V]) MapValues[V2 any](f func(V) V2, options ...OptionFor[V2])
 
 // MapRows is like [KTable.MapValues], but f also receives the key, and may return none to leave the row out.
 func (t *KTable[K, V]) MapRows[V2 any](f func(K, V) opt.V[V2], options ...OptionFor[V2]) *KTable[K, V2] {
-	return (*KTable[K, V2])(table.Map((*table.Table)(t), state.TypeOf[V2](), true, func(place, key, value any) any {
+	return (*KTable[K, V2])(table.Map((*table.Table)(t), statestore.TypeOf[V2](), true, func(place, key, value any) any {
 		row := f(*key.(*K), *value.(*V))
 		if *place.(*V2) = row.Value; !row.OK {
 			return nil

@@ -2,18 +2,22 @@
 
 package opt
 
-import "github.com/millrace/millrace/serde"
+import (
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/serde"
+)
 
 // Serde returns a serde of V[T] that encodes a present value with s, and an absent one as null. It has the name of s,
 // because each can read what the other writes. If T has a null of its own, the two nulls could not be distinguished,
 // and the result is an invalid serde.
 func Serde[T any](s serde.Serde[T]) serde.Serde[V[T]] {
-	return serde.Restore[V[T]](serde.Erase(s).Optional(serde.TypeOf[V[T]]()))
+	return serdeconv.Restore[V[T]](serdeconv.Erase(s).Optional(serdecore.TypeOf[V[T]]()))
 }
 
 // Serde implements [serde.Provider], so that [serde.For] finds a serde for V[T]: the serde of T, with null for an
 // absent value.
-func (V[T]) Serde() (any, error) { return serde.OptionalOf(serde.TypeOf[T]()), nil }
+func (V[T]) Serde() (any, error) { return serdecore.OptionalOf(serdecore.TypeOf[T]()), nil }
 
 // KeySerde implements [serde.KeyProvider], which does the same for [serde.ForKey].
-func (V[T]) KeySerde() (any, error) { return serde.OptionalOf(serde.TypeOf[T]()), nil }
+func (V[T]) KeySerde() (any, error) { return serdecore.OptionalOf(serdecore.TypeOf[T]()), nil }

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // ClientOptions returns the options of a franz-go client for the cluster of cfg: its brokers, dialer and security, and
@@ -31,7 +32,7 @@ func (c Config) engine() engine.Config {
 	all, partition := engine.FetchBytes(c.MemoryLimit)
 	kafka.Extra = append([]kgo.Opt{kgo.FetchMaxBytes(all), kgo.FetchMaxPartitionBytes(partition)}, kafka.Extra...)
 	config := engine.Config{
-		Link: kafka, Stores: c.Stores, Workers: c.Workers, Guarantee: engine.Guarantee(c.Guarantee), Rescalable: true,
+		Link: kafka, Stores: statestore.BackendOf(c.Stores), Workers: c.Workers, Guarantee: engine.Guarantee(c.Guarantee), Rescalable: true,
 		CommitInterval: c.CommitInterval, OpenBytes: c.OpenBytes, MemoryLimit: c.MemoryLimit, Replication: c.ReplicationFactor,
 		SessionTimeout: c.SessionTimeout, Instance: c.InstanceID, Stay: c.StayOnClose,
 		Address: c.Address, QueryAddress: c.Queries.Address, TopicsInterval: c.TopicsInterval,

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/opaque"
-	"github.com/millrace/millrace/state"
 )
 
 // A Context connects a custom operator to its task. It gives the origin of the current record, the task's time and its
@@ -22,7 +22,7 @@ type operator[K, V any] = opaque.Value[plan.Scope[Record[K, V]]]
 
 type foundStore struct {
 	def  *plan.Store
-	open state.Core
+	open statestore.Core
 }
 
 // Forward sends a record to all downstream operators and returns when they have processed it. The operator must return
@@ -102,7 +102,7 @@ func (pc *Context[K, V]) scope() plan.Env { return opaque.Direct(&pc.operator).E
 
 func (pc *Context[K, V]) node() *plan.Node { return opaque.Direct(&pc.operator).Node }
 
-func (pc *Context[K, V]) store(def *plan.Store) state.Core {
+func (pc *Context[K, V]) store(def *plan.Store) statestore.Core {
 	for i := range pc.stores {
 		if pc.stores[i].def == def {
 			return pc.stores[i].open

@@ -3,17 +3,14 @@
 package processor
 
 import (
-	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/opaque"
 	"github.com/millrace/millrace/state"
 )
 
-// A StoreHandle is a store definition from package state, such as the result of state.KeyValue.
-type StoreHandle[S state.Store] interface {
-	Name() string
-	Open(base state.Base, opt state.Options) (S, error)
-}
+// A StoreHandle declares a store of type S. It is the result of state.KeyValue, state.Window, state.Session or state.List.
+type StoreHandle[S state.Store] interface{ state.Handle[S] }
 
 // A Store is a state store for custom operators. All operators that it is passed to run in one sub-topology, and each
 // task holds one partition of it. S is the type that [Store.In] returns: *state.KeyValueStore[K, V] for a state.KV[K,
@@ -34,28 +31,27 @@ type definition = opaque.Value[*plan.Store]
 //	}, seen)
 func AddStore[S state.Store](t *Topology, h StoreHandle[S]) *Store[S] {
 	g, site := plan.GraphOf(t), plan.Site()
-	if err := tryOpen(h, state.Options{Schemas: g.Schemas}); err != nil {
+	declared := statestore.DefinitionOf(h)
+	if err := tryOpen(declared, statestore.Options{Schemas: g.Schemas}); err != nil {
 		g.Fail(site, "store %q: %w", h.Name(), err)
 	}
-	if h, ok := h.(interface{ Encoding() storeformat.Encoding }); ok {
-		g.Encodes(h.Encoding())
-	}
+	g.Encodes(declared.Encoding())
 	return &Store[S]{opaque.New(g.AddStore(&plan.Store{
 		Name: h.Name(), Site: site, Rows: plan.Rows{OwnKeys: true}, Java: plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Core {
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			opt.Schemas = g.Schemas
-			s, err := h.Open(base, opt)
+			s, err := declared.Open(base, opt)
 			if err != nil {
 				panic(err) // tryOpen has already reported it
 			}
-			return state.Bind(s)
+			return s
 		},
 	}))}
 }
 
 // tryOpen opens the store in memory, to validate its definition.
-func tryOpen[S state.Store](h StoreHandle[S], opt state.Options) error {
-	db, err := state.Memory().Open("try")
+func tryOpen(declared statestore.Definition, opt statestore.Options) error {
+	db, err := statestore.Memory().Open("try")
 	if err != nil {
 		return err
 	}
@@ -63,19 +59,19 @@ func tryOpen[S state.Store](h StoreHandle[S], opt state.Options) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.Open(base, opt)
+	_, err = declared.Open(base, opt)
 	return err
 }
 
 // A Scope is a [*Context] with any type arguments.
 type Scope interface {
 	scope() plan.Env
-	store(def *plan.Store) state.Core
+	store(def *plan.Store) statestore.Core
 	dropLate(by int64)
 }
 
 // In returns the store of the operator's current task. The store must have been passed to the operator.
-func (s *Store[S]) In(pc Scope) S { return state.Typed[S](pc.store(plan.StoreOf(s))) }
+func (s *Store[S]) In(pc Scope) S { return statestore.Bound[S](pc.store(plan.StoreOf(s))) }
 
 // A StoreRef is a [*Store], [*RowStore] or [*Versions], as it is passed to an operator.
 type StoreRef interface{ defined }

@@ -4,6 +4,7 @@ package processor
 
 import (
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/state"
 )
 
@@ -22,7 +23,7 @@ type Versions[K, V any] struct {
 //	}, prices)
 func AddVersions[K, V any](t *Topology, h state.Versioned[K, V]) *Versions[K, V] {
 	g, latest := plan.GraphOf(t), AddStore(t, h.Latest())
-	g.AddPast(plan.StoreOf(latest), h.PastIn(g.Schemas))
+	g.AddPast(plan.StoreOf(latest), statestore.DefinitionOf(h).Past(g.Schemas))
 	return &Versions[K, V]{latest.definition}
 }
 
@@ -30,5 +31,5 @@ func AddVersions[K, V any](t *Topology, h state.Versioned[K, V]) *Versions[K, V]
 // counted as late records of the operator.
 func (v *Versions[K, V]) In(pc Scope) *state.VersionedStore[K, V] {
 	latest := plan.StoreOf(v)
-	return state.VersionsIn[K, V](pc.store(latest), pc.store(latest.Past), pc.dropLate)
+	return (*state.VersionedStore[K, V])(statestore.VersionsIn[K, V](pc.store(latest), pc.store(latest.Past), pc.dropLate))
 }

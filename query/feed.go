@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/query/internal/fanout"
-	"github.com/millrace/millrace/state"
 )
 
 // watchEvery is the time between two calls that tell owners of a watch.
@@ -33,7 +33,7 @@ type feed struct {
 }
 
 // openFeed returns the feed of the store. It begins to read the partitions of from that it lacks.
-func (s *source) openFeed(codec state.Readable, from changelogs) (*feed, error) {
+func (s *source) openFeed(codec statestore.Readable, from changelogs) (*feed, error) {
 	s.feedMu.Lock()
 	defer s.feedMu.Unlock()
 	f := s.feed
@@ -78,8 +78,8 @@ func (f *feed) close() {
 }
 
 // keyOf returns a function that finds the encoded key of a row in the key of its changelog's record.
-func keyOf(codec state.Readable) func(record []byte) ([]byte, bool, error) {
-	placeOf := codec.Places(state.Span{From: math.MinInt64, To: math.MaxInt64})
+func keyOf(codec statestore.Readable) func(record []byte) ([]byte, bool, error) {
+	placeOf := codec.Places(statestore.Span{From: math.MinInt64, To: math.MaxInt64})
 	return func(record []byte) ([]byte, bool, error) {
 		place, ok, err := placeOf(record)
 		if err != nil || !ok {

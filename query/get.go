@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // An answer is the row of a key, if ok.
@@ -113,7 +113,7 @@ func unavailable(err error) bool {
 // A held is the store in a task of this instance.
 type held struct {
 	part *engine.Part
-	view state.RawView
+	view statestore.RawView
 }
 
 func (h held) get(key []byte) (row answer, err error) {

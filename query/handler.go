@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // Handler serves the requests of the application's other instances, under /peers/. Serve it at the address in
@@ -104,9 +104,9 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 	send()
 }
 
-func (h *handler) open(q question, next changelogs) (state.RawRows, error) {
+func (h *handler) open(q question, next changelogs) (statestore.RawRows, error) {
 	if q.Scans != nil {
-		return &scanned{scans: q.Scans, open: func(partitions []int32, span state.Span) (state.RawRows, error) {
+		return &scanned{scans: q.Scans, open: func(partitions []int32, span statestore.Span) (statestore.RawRows, error) {
 			return h.open(question{Sub: q.Sub, Store: q.Store, Partitions: partitions, Span: span}, nil)
 		}}, nil
 	}

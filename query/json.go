@@ -12,23 +12,23 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // ErrNoStore means that the application has no queryable store with the given name.
 var ErrNoStore = errors.New("there is no such store")
 
-// JSONRows queries a store by name, without its Go types. Keys and values are JSON, see [serde.Text]. It is safe for
+// JSONRows queries a store by name, without its Go types. Keys and values are JSON, see [serdecore.Text]. It is safe for
 // concurrent use.
 type JSONRows struct {
 	source       *source
-	codec        state.Readable
-	keys, values serde.Text
+	codec        statestore.Readable
+	keys, values serdecore.Text
 }
 
 // A JSONKey is the key of a row. Start and End bound its window or session, in ms since the Unix epoch.
@@ -58,7 +58,7 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 		return JSONRows{}, fmt.Errorf("%w: %q", ErrNoStore, store)
 	}
 	s := knownSource(app, def)
-	codec, _ := s.codec.(state.Readable)
+	codec, _ := s.codec.(statestore.Readable)
 	if codec == nil {
 		return JSONRows{}, fmt.Errorf("%w that can be queried: %q holds an operator's internal state", ErrNoStore, store)
 	}
@@ -72,7 +72,7 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 	return JSONRows{s, codec, keys, values}, nil
 }
 
-// Kind returns the kind of store, such as [state.KindWindow].
+// Kind returns the kind of store, such as [statestore.KindWindow].
 func (r JSONRows) Kind() string { return r.codec.Kind() }
 
 // Topology returns the name of the store's topology, or "" if [processor.Topology.AddTopology] did not create it.
@@ -82,9 +82,13 @@ func (r JSONRows) Topology() string { return r.source.sub.Topology }
 func (r JSONRows) Retention() time.Duration {
 	var ms int64
 	switch s := r.codec.(type) {
-	case interface{ Options() state.WindowOptions }:
+	case interface {
+		Options() statestore.WindowOptions
+	}:
 		ms = s.Options().Retention
-	case interface{ Options() state.SessionOptions }:
+	case interface {
+		Options() statestore.SessionOptions
+	}:
 		ms = s.Options().Retention
 	}
 	return time.Duration(ms) * time.Millisecond
@@ -96,7 +100,7 @@ func (r JSONRows) Serdes() string { return r.codec.Serdes() }
 // Get returns the row of which.Key. If several rows are selected, as with windows and sessions, it returns the last
 // one. ok is false if there is none.
 func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (row Row[JSONKey, jsontext.Value], ok bool, err error) {
-	if r.Kind() != state.KindKeyValue || !which.Key.OK {
+	if r.Kind() != statestore.KindKeyValue || !which.Key.OK {
 		for row, err := range r.Rows(ctx, which, append(options, Backward())...) {
 			return row, err == nil, err
 		}
@@ -132,7 +136,7 @@ func (r JSONRows) want(which Selection) (w wanted, err error) {
 	if !which.To.IsZero() {
 		w.span.To = which.To.UnixMilli()
 	}
-	switch timed := r.Kind() != state.KindKeyValue; {
+	switch timed := r.Kind() != statestore.KindKeyValue; {
 	case !timed && (!which.From.IsZero() || !which.To.IsZero()):
 		return w, fmt.Errorf("%w: rows without windows can't be selected by time", ErrInvalidQuery)
 	case which.Key.OK && (which.First.OK || which.Last.OK || which.Prefix.OK), which.Prefix.OK && (which.First.OK || which.Last.OK):

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A keyScan is a scan of one key's windows or sessions, which another instance is asked for. It shares a question with
@@ -21,7 +21,7 @@ type keyScan struct {
 	Partitions []int32
 	Key        []byte
 	From, To   int64
-	Order      state.Order
+	Order      statestore.Order
 
 	rows []byte // nil: the answer has none
 }
@@ -32,7 +32,7 @@ const (
 )
 
 // scanAt begins to read rows of another instance.
-func (s *source) scanAt(ctx context.Context, owner string, partitions []int32, w wanted, next changelogs) (state.RawRows, error) {
+func (s *source) scanAt(ctx context.Context, owner string, partitions []int32, w wanted, next changelogs) (statestore.RawRows, error) {
 	if w.key != nil && len(w.key)+len(partitions) <= maxSharedScan {
 		wish := keyScan{Partitions: partitions, Key: w.key, From: w.span.From, To: w.span.To, Order: w.span.Order}
 		shared, err := s.scans.wait(ctx, s.scans.add(lookupLine{owner, partitions[0]}, wish))
@@ -69,7 +69,7 @@ func (s *source) scanKeys(ctx context.Context, line lookupLine, all []*keyScan) 
 
 // scanned are the rows of an answer to some scans.
 type scanned struct {
-	open  func(partitions []int32, span state.Span) (state.RawRows, error)
+	open  func(partitions []int32, span statestore.Span) (statestore.RawRows, error)
 	scans []*keyScan
 	next  int    // index of the next scan
 	rows  []byte // of the one before
@@ -89,7 +89,7 @@ func (s *scanned) read(k *keyScan) bool {
 	if k == nil {
 		return false
 	}
-	rows, err := s.open(k.Partitions, state.Span{First: k.Key, Last: k.Key, From: k.From, To: k.To, Order: k.Order})
+	rows, err := s.open(k.Partitions, statestore.Span{First: k.Key, Last: k.Key, From: k.From, To: k.To, Order: k.Order})
 	if err != nil {
 		return false
 	}

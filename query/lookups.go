@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A lookup is a key that another instance is asked for.
@@ -51,7 +51,7 @@ func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) err
 	if line.partition == anyPartition {
 		slices.Sort(q.Partitions)
 		q.Partitions = slices.Compact(q.Partitions)
-		q.Span = state.Span{First: all[0].key, Last: all[len(all)-1].key} // an older version answers with all these rows
+		q.Span = statestore.Span{First: all[0].key, Last: all[len(all)-1].key} // an older version answers with all these rows
 	} else {
 		q.Partitions = []int32{line.partition}
 	}
@@ -66,7 +66,7 @@ func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) err
 }
 
 // answerLookups gives each lookup the first row of its key. Both are in the order of the keys.
-func answerLookups(all []*lookup, rows state.RawRows) error {
+func answerLookups(all []*lookup, rows statestore.RawRows) error {
 	for rows.Next() {
 		for ; len(all) > 0 && bytes.Compare(all[0].key, rows.Place()) <= 0; all = all[1:] {
 			if bytes.Equal(all[0].key, rows.Place()) {

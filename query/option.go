@@ -2,14 +2,14 @@
 
 package query
 
-import "github.com/millrace/millrace/state"
+import "github.com/millrace/millrace/internal/statestore"
 
 // An Option configures a single query.
 type Option func(*options)
 
 type options struct {
 	after      []position
-	order      state.Order
+	order      statestore.Order
 	here       bool
 	byEncoding bool
 	// caughtUp is called when a watch has given the rows that there were.
@@ -47,7 +47,7 @@ func After(topic string, partition int32, offset int64) Option {
 func CaughtUp(f func()) Option { return func(o *options) { o.caughtUp = f } }
 
 // Backward reverses the order of a scan.
-func Backward() Option { return func(o *options) { o.order = state.Backward } }
+func Backward() Option { return func(o *options) { o.order = statestore.Backward } }
 
 // ByEncoding compares and orders keys by their encoded bytes. Use it to page through keys whose encoding does not
 // preserve their order, such as structs: a Range from the last key of one page returns the next page.

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/engine/peer"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // Where instances ask each other, each by a POST with JSON.
@@ -38,7 +38,7 @@ const committedHeader = "Millrace-Committed"
 type question struct {
 	Sub, Store string
 	Partitions []int32
-	Span       state.Span
+	Span       statestore.Span
 	Keys       [][]byte   `json:",omitempty"` // only these; Span is not used
 	Scans      []*keyScan `json:",omitempty"` // only these, each with its own partitions
 	Watched    bool
@@ -74,7 +74,7 @@ func peersOf(app *processor.App) peers {
 }
 
 // ask asks the instance at an address for rows. next gets what is behind them, if it is not nil.
-func (p peers) ask(ctx context.Context, addr string, q question, next changelogs) (state.RawRows, error) {
+func (p peers) ask(ctx context.Context, addr string, q question, next changelogs) (statestore.RawRows, error) {
 	resp, err := p.post(ctx, addr, rowsPath, q)
 	if err != nil {
 		return nil, err

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/processor/observe"
-	"github.com/millrace/millrace/state"
 )
 
 // An UnavailableError means that no instance can serve a task at the moment. It gives the reason: the task is moving or
@@ -88,5 +88,5 @@ func passes(err error) bool {
 	if errors.Is(err, ErrBrokenOff) {
 		return false
 	}
-	return unavailable(err) || errors.Is(err, ErrUnreachable) || errors.Is(err, errBehind) || errors.Is(err, state.ErrClosed)
+	return unavailable(err) || errors.Is(err, ErrUnreachable) || errors.Is(err, errBehind) || errors.Is(err, statestore.ErrClosed)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -26,25 +27,25 @@ type Row[K, V any] struct {
 // Rows queries a key-value table or store. It is safe for concurrent use.
 type Rows[K, V any] struct {
 	source *source
-	codec  *state.KeyValueStore[K, V] // reads and writes rows, and has none
+	codec  *statestore.KeyValueStore[K, V] // reads and writes rows, and has none
 }
 
 // Table returns the query handle of t. The table must have a store: it is an aggregation, a table read from a topic, or
 // a table with the option [ktable.Store].
 func Table[K, V any](app *processor.App, t *ktable.KTable[K, V]) Rows[K, V] {
-	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, (*table.Table)(t).OwnStore(), "Windows or Sessions")
+	s, codec := sourceOf[*statestore.KeyValueStore[K, V]](app, (*table.Table)(t).OwnStore(), "Windows or Sessions")
 	return Rows[K, V]{s, codec}
 }
 
 // Global returns the query handle of a global table. Every instance has a full copy, so its queries are local.
 func Global[K, V any](app *processor.App, t *ktable.GlobalTable[K, V]) Rows[K, V] {
-	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, (*table.Global)(t).OwnStore(), "Table")
+	s, codec := sourceOf[*statestore.KeyValueStore[K, V]](app, (*table.Global)(t).OwnStore(), "Table")
 	return Rows[K, V]{s, codec}
 }
 
 // Store returns the query handle of a key-value store of the low-level processor API.
 func Store[K, V any](app *processor.App, store *processor.Store[*state.KeyValueStore[K, V]]) Rows[K, V] {
-	s, codec := sourceOf[*state.KeyValueStore[K, V]](app, plan.StoreOf(store), "")
+	s, codec := sourceOf[*statestore.KeyValueStore[K, V]](app, plan.StoreOf(store), "")
 	return Rows[K, V]{s, codec}
 }
 
@@ -140,7 +141,7 @@ func (r Rows[K, V]) between(from, to opt.V[K]) func() (wanted, error) {
 func (r Rows[K, V]) Prefix(ctx context.Context, prefix K, options ...Option) iter.Seq2[Row[K, V], error] {
 	return scan(ctx, r.source, options, func() (wanted, error) {
 		k, err := r.codec.EncodeKey(prefix)
-		return wanted{span: state.Span{First: k, Prefix: true}}, err
+		return wanted{span: statestore.Span{First: k, Prefix: true}}, err
 	}, r.decode)
 }
 

@@ -12,12 +12,12 @@ import (
 
 	"github.com/millrace/millrace/internal/encoding/keyorder"
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // wanted are the rows that a query is to give.
 type wanted struct {
-	span state.Span
+	span statestore.Span
 	key  []byte            // the only one, if there is one
 	keys keyorder.Encoding // zero: rows come in the order of their encodings
 }
@@ -58,7 +58,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 					return nil
 				}
 			}
-			if err := rows.Err(); err != nil && begun && !errors.Is(err, state.ErrUnordered) {
+			if err := rows.Err(); err != nil && begun && !errors.Is(err, statestore.ErrUnordered) {
 				return s.brokenOff(err)
 			}
 			return rows.Err()
@@ -95,7 +95,7 @@ func unordered(err error) error {
 }
 
 // tryOpen begins to read the rows wanted, of all partitions that may have some.
-func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (state.RawRows, error) {
+func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (statestore.RawRows, error) {
 	n, sure, err := s.partitions()
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func allOf(n int32) []int32 {
 
 // openParts begins to read some partitions. next, if not nil, gets the offsets of their changelogs at which the changes
 // begin that the rows do not have.
-func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o *options, next changelogs) (state.RawRows, error) {
+func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o *options, next changelogs) (statestore.RawRows, error) {
 	here, remote, err := s.spread(partitions, o)
 	if err != nil {
 		return nil, err
@@ -195,8 +195,8 @@ func (s *source) spread(partitions []int32, o *options) (here []*engine.Part, re
 type changelogs map[int32]int64
 
 // scanParts begins to read tasks of this instance; see openParts.
-func scanParts(parts []*engine.Part, store string, span state.Span, next changelogs) (state.RawRows, error) {
-	var all []state.RawRows
+func scanParts(parts []*engine.Part, store string, span statestore.Span, next changelogs) (statestore.RawRows, error) {
+	var all []statestore.RawRows
 	for _, part := range parts {
 		var rows *engine.Scan
 		var err error
@@ -215,7 +215,7 @@ func scanParts(parts []*engine.Part, store string, span state.Span, next changel
 
 // peeked are rows of which the first was looked at.
 type peeked struct {
-	state.RawRows
+	statestore.RawRows
 	first bool
 }
 

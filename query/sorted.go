@@ -8,12 +8,12 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/encoding/keyorder"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // sortedRows are rows with windowed keys, by key and then window. Stores and other instances send them in the order of their bytes.
 type sortedRows struct {
-	state.RawRows
+	statestore.RawRows
 	sorter *keyorder.Sorter
 	held   []heldRow // by slot
 	place  []byte
@@ -27,13 +27,13 @@ type heldRow struct {
 }
 
 // sorted returns the wanted rows in the order of their keys.
-func (s *source) sorted(ctx context.Context, rows state.RawRows, w wanted, o *options) state.RawRows {
-	sorter := w.keys.Sorter(w.span.First, w.span.Last, w.span.Order == state.Backward)
+func (s *source) sorted(ctx context.Context, rows statestore.RawRows, w wanted, o *options) statestore.RawRows {
+	sorter := w.keys.Sorter(w.span.First, w.span.Last, w.span.Order == statestore.Backward)
 	if sorter == nil {
 		return rows
 	}
 	sorter.Rescan = func(prefix []byte, each func([]byte) error) error {
-		again, err := s.tryOpen(ctx, wanted{span: state.Span{First: prefix, Prefix: true, Order: w.span.Order}}, o)
+		again, err := s.tryOpen(ctx, wanted{span: statestore.Span{First: prefix, Prefix: true, Order: w.span.Order}}, o)
 		if err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func (r *sortedRows) Next() bool {
 	if r.Err() != nil {
 		return false
 	}
-	if r.place, r.slot, r.err = r.sorter.Take(); errors.Is(r.err, state.ErrUnordered) {
+	if r.place, r.slot, r.err = r.sorter.Take(); errors.Is(r.err, statestore.ErrUnordered) {
 		r.err = unordered(r.err)
 	}
 	return r.place != nil

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // A source is a store of an application, as one of its instances asks for it. All handles of the store share it: a
@@ -34,11 +34,11 @@ type source struct {
 	sub      *plan.Sub
 	home     plan.Home
 	global   bool
-	shown    *plan.Shown // nil: rows are shown as they are
-	codec    state.Core  // an empty one that reads and writes rows
-	upgrades int         // of its values
-	way      []*plan.Sub // the sub-topologies that records pass to the store
-	hops     int         // the most topics that a record passes on the way
+	shown    *plan.Shown     // nil: rows are shown as they are
+	codec    statestore.Core // an empty one that reads and writes rows
+	upgrades int             // of its values
+	way      []*plan.Sub     // the sub-topologies that records pass to the store
+	hops     int             // the most topics that a record passes on the way
 
 	lookups *gatherer[lookupLine, lookup]
 	scans   *gatherer[lookupLine, keyScan]
@@ -53,11 +53,11 @@ type source struct {
 
 // sourceOf finds a store by its definition, and returns its codec too. right is what makes handles of a store of
 // another kind.
-func sourceOf[S state.Store](app *processor.App, def *plan.Store, right string) (s *source, codec S) {
+func sourceOf[S statestore.Store](app *processor.App, def *plan.Store, right string) (s *source, codec S) {
 	if s = knownSource(app, def); s.err != nil {
 		return s, codec
 	}
-	codec, ok := state.As[S](s.codec)
+	codec, ok := statestore.As[S](s.codec)
 	if !ok {
 		return &source{err: fmt.Errorf("store %q is a %s store: use query.%s", def.Name, s.codec.Kind(), right)}, codec
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // BenchmarkGet looks one key up: in a store itself, in the instance that has it, and in another one.
 func BenchmarkGet(b *testing.B) {
 	b.Run("store", func(b *testing.B) {
-		db, err := state.Memory().Open("s")
+		db, err := statestore.Memory().Open("s")
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -30,13 +30,13 @@ func BenchmarkGet(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		s := state.OpenKeyValue("s", serde.String, serde.Int64, base, state.Options{})
+		s := statestore.OpenKeyValue("s", serde.String, serde.Int64, base, statestore.Options{})
 		if err := s.Put("a", 1, 1); err != nil {
 			b.Fatal(err)
 		}
-		l, err := state.CoreOf(s).Seal()
+		l, err := statestore.CoreOf(s).Seal()
 		if err == nil {
-			err = state.CoreOf(s).Commit(l, state.Header{})
+			err = statestore.CoreOf(s).Commit(l, statestore.Header{})
 		}
 		if err != nil {
 			b.Fatal(err)

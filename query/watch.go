@@ -9,8 +9,8 @@ import (
 	"iter"
 	"time"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/query/internal/fanout"
-	"github.com/millrace/millrace/state"
 )
 
 // A Change is an update or deletion of a row.
@@ -52,7 +52,7 @@ type rawChange struct {
 func (s *source) watch(ctx context.Context, want wanted, o *options, each func(rawChange) (bool, error)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var rows state.RawRows
+	var rows statestore.RawRows
 	var next changelogs
 	var began time.Time
 	err := s.retry(ctx, o, func() error {
@@ -69,7 +69,7 @@ func (s *source) watch(ctx context.Context, want wanted, o *options, each func(r
 	if err != nil {
 		return err
 	}
-	codec := s.codec.(state.Readable)
+	codec := s.codec.(statestore.Readable)
 	f, err := s.openFeed(codec, next)
 	if err != nil {
 		return errors.Join(err, rows.Close())
@@ -88,14 +88,14 @@ func (s *source) watch(ctx context.Context, want wanted, o *options, each func(r
 }
 
 // present gives the rows that there are.
-func (s *source) present(rows state.RawRows, each func(rawChange) (bool, error)) (on bool, err error) {
+func (s *source) present(rows statestore.RawRows, each func(rawChange) (bool, error)) (on bool, err error) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
 		if on, err := each(rawChange{rows.Place(), rows.Value(), rows.Timestamp(), true}); !on {
 			return false, err
 		}
 	}
-	if err = rows.Err(); err != nil && !errors.Is(err, state.ErrUnordered) {
+	if err = rows.Err(); err != nil && !errors.Is(err, statestore.ErrUnordered) {
 		err = s.brokenOff(err)
 	}
 	return err == nil, err

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -24,7 +24,7 @@ type WindowRows[K, V any] struct {
 
 // Windows returns the query handle of an aggregation over time windows.
 func Windows[K, V any](app *processor.App, t *ktable.KTable[window.Key[K], V]) WindowRows[K, V] {
-	s, codec := sourceOf[*state.WindowStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
+	s, codec := sourceOf[*statestore.WindowStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
 	return WindowRows[K, V]{timedRows[K, window.Key[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.Key[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Value, err = codec.DecodeRow(place, value)
@@ -50,7 +50,7 @@ type SessionRows[K, V any] struct {
 
 // Sessions returns the query handle of an aggregation over sessions.
 func Sessions[K, V any](app *processor.App, t *ktable.KTable[window.SessionKey[K], V]) SessionRows[K, V] {
-	s, codec := sourceOf[*state.SessionStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
+	s, codec := sourceOf[*statestore.SessionStore[K, V]](app, (*table.Table)(t).OwnStore(), "Table")
 	return SessionRows[K, V]{timedRows[K, window.SessionKey[K], V]{s, codec.EncodeKey, func(place, value []byte, timestamp int64) (row Row[window.SessionKey[K], V], err error) {
 		row.Timestamp = timestamp
 		row.Key.Key, row.Key.Start, row.Key.End, row.Value, err = codec.DecodeRow(place, value)

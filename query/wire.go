@@ -11,7 +11,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // Instances send each other rows as
@@ -23,7 +23,7 @@ import (
 // maxField is how long a place or value may be: about what a changelog's record can have.
 const maxField = 1 << 30
 
-func appendRow(dst []byte, r state.RawRows) []byte {
+func appendRow(dst []byte, r statestore.RawRows) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(r.Place()))+1)
 	dst = append(dst, r.Place()...)
 	dst = binary.AppendUvarint(dst, uint64(len(r.Value())))

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // listed are rows in memory.
 type listed struct {
-	state.RawRows
+	statestore.RawRows
 	rows [][]byte // place, value, place, ...
 	at   int
 }
@@ -33,7 +33,9 @@ func sent(rows [][]byte) []byte {
 	return append(b, 0)
 }
 
-func rowsOf(answer []byte) state.RawRows { return newRowReader(io.NopCloser(bytes.NewReader(answer))) }
+func rowsOf(answer []byte) statestore.RawRows {
+	return newRowReader(io.NopCloser(bytes.NewReader(answer)))
+}
 
 // read gives the rows of an answer.
 func read(answer []byte) (rows [][]byte, err error) {

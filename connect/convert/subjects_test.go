@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/serde/avro"
 	"github.com/millrace/millrace/serde/schema"
@@ -78,5 +79,5 @@ func TestTheAvroSchemaBytesHasALengthUnlessItIsRaw(t *testing.T) {
 }
 
 func placed[T any](s serde.Serde[T], p schemabinding.Place) serde.Serde[T] {
-	return serde.Restore[T](serde.Erase(s).At(p))
+	return serdeconv.Restore[T](serdeconv.Erase(s).At(p))
 }

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 )
 
 // offsets are those of a connector, as KIP-875 has them.
@@ -84,7 +84,7 @@ func sinkChanges(r *http.Request) (map[connect.Partition]int64, error) {
 	for _, o := range body.Offsets {
 		next := int64(-1)
 		switch p := o.Partition; {
-		case topic.CheckName(p.Topic) != nil || p.Number == nil || *p.Number < 0:
+		case topicdef.CheckName(p.Topic) != nil || p.Number == nil || *p.Number < 0:
 			return nil, refusal(http.StatusBadRequest, `A sink's partition needs "kafka_topic" and "kafka_partition"`)
 		case o.Offset != nil && (o.Offset.Next == nil || *o.Offset.Next < 0):
 			return nil, refusal(http.StatusBadRequest, `A sink's offset is null, or has a "kafka_offset" of 0 or more`)

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A stamped count is a count with the time of its last word.
@@ -31,7 +31,7 @@ type held struct {
 // one cluster, by partition.
 func storesIn(t *testing.T, data, clusterID string) map[int32]held {
 	t.Helper()
-	backend := millrace.Stores(data)
+	backend := statestore.BackendOf(millrace.Stores(data))
 	defer func() {
 		if err := backend.Close(); err != nil {
 			t.Error(err)
@@ -57,7 +57,7 @@ func storesIn(t *testing.T, data, clusterID string) map[int32]held {
 	return stores
 }
 
-func storeIn(t *testing.T, db state.DB) (int32, held) {
+func storeIn(t *testing.T, db statestore.DB) (int32, held) {
 	t.Helper()
 	base, err := db.Base("counts")
 	if err != nil {
@@ -68,8 +68,8 @@ func storeIn(t *testing.T, db state.DB) (int32, held) {
 		t.Fatalf("header of a store: %v, %v", ok, err)
 	}
 	h := held{counts: map[string]stamped{}, position: header.Position}
-	store := state.OpenKeyValue("counts", serde.String, serde.Int64, base, state.Options{})
-	scan := store.All(state.Forward)
+	store := statestore.OpenKeyValue("counts", serde.String, serde.Int64, base, statestore.Options{})
+	scan := store.All(statestore.Forward)
 	for scan.Next() {
 		h.counts[scan.Key()] = stamped{scan.Value(), scan.Timestamp()}
 	}
@@ -77,7 +77,7 @@ func storeIn(t *testing.T, db state.DB) (int32, held) {
 		t.Fatal(err)
 	}
 	scan.Close()
-	if err := state.CoreOf(store).Close(); err != nil {
+	if err := statestore.CoreOf(store).Close(); err != nil {
 		t.Error(err)
 	}
 	return header.Partition, h

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/global"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/state"
 )
 
 // globalTables are the global tables of an instance.
@@ -69,7 +69,7 @@ func (gs *globalTables) start() {
 }
 
 // store returns a global store by name, or nil.
-func (gs *globalTables) store(name string) state.Core {
+func (gs *globalTables) store(name string) statestore.Core {
 	for _, g := range gs.all {
 		if s := g.Store(name); s != nil {
 			return s

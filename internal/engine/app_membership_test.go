@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // saying keeps what an instance says of itself at its last join.
@@ -33,7 +33,7 @@ func (s saying) Join(cfg kafkaio.MemberConfig) (kafkaio.Member, error) {
 
 // inFolder is a backend that says that it has a folder.
 type inFolder struct {
-	state.Backend
+	statestore.Backend
 	dir string
 }
 
@@ -48,7 +48,7 @@ func TestAnInstanceSaysWhatItHas(t *testing.T) {
 		fill(c, 100)
 		var said atomic.Pointer[assign.Data]
 		first := app(t, c, counting(t, "n"), func(cfg *engine.Config) {
-			cfg.Address, cfg.Stores = "first:80", inFolder{state.Memory(), dir}
+			cfg.Address, cfg.Stores = "first:80", inFolder{statestore.Memory(), dir}
 			connect := cfg.Connect
 			cfg.Connect = func(lc kafkaio.Config) (kafkaio.Cluster, error) {
 				k, err := connect(lc)

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // DefaultMemoryLimit is the default Config.MemoryLimit, in bytes.
@@ -55,7 +55,7 @@ type memory struct {
 	*env
 	limit  int64
 	own    bool // the App created the budget itself
-	budget *state.Budget
+	budget *statestore.Budget
 
 	openings    int   // how many tasks may open their stores at a time
 	openingRead int64 // the size of one changelog read of such a task
@@ -80,7 +80,7 @@ func newMemory(cfg *Config) *memory {
 	m.openings = max(cfg.Restorers, int(min(reads/shortReadBytes, maxOpenings)))
 	m.openingRead = max(reads/int64(m.openings), minReadBytes)
 	if m.budget == nil {
-		m.budget = state.NewBudget(m.limit / 4 * 3)
+		m.budget = statestore.NewBudget(m.limit / 4 * 3)
 		cfg.StoreOptions.Budget = m.budget
 		m.own = true
 	}
@@ -90,7 +90,7 @@ func newMemory(cfg *Config) *memory {
 // configureBackend gives the backend its share of the budget. It needs the total number of tasks, since all of them may
 // be assigned here.
 func (m *memory) configureBackend() {
-	if b, ok := m.cfg.Stores.(state.Budgeted); ok && m.own {
+	if b, ok := m.cfg.Stores.(statestore.Budgeted); ok && m.own {
 		b.UseBudget(m.budget, max(1, m.countTasks(func(s *plan.Sub) bool { return len(s.Stores) > 0 })))
 	}
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/engine/task/tasktest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -32,11 +32,11 @@ func spread(c *kafkaiotest.Cluster, from, n int) {
 // budgeted is a disk that is told of a budget.
 type budgeted struct {
 	*disk
-	budget *state.Budget
+	budget *statestore.Budget
 	dbs    int
 }
 
-func (b *budgeted) UseBudget(to *state.Budget, dbs int) { b.budget, b.dbs = to, dbs }
+func (b *budgeted) UseBudget(to *statestore.Budget, dbs int) { b.budget, b.dbs = to, dbs }
 
 // While no commit can end, the tasks stop at the limit, and go on after; nothing but
 // the limit asks for a commit here.

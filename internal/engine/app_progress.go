@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/takeover"
 	"github.com/millrace/millrace/internal/engine/task"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // Progress is a snapshot of an instance's progress.
@@ -97,7 +97,7 @@ type TaskProgress struct {
 	// chunks emitted so far.
 	Portions int64
 	// StateMisses counts the lookups of keys that were not in memory, as of the last commit.
-	StateMisses state.Misses
+	StateMisses statestore.Misses
 	// Calls has an element for each concurrent operator of a running task.
 	Calls []task.CallUse
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A commit is the work of a worker's tasks since their previous commit, while it is in flight.
@@ -179,7 +179,7 @@ func (w *worker) finishCommit(c *commit, err error) {
 
 func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	t := p.task
-	err := t.task.Commit(p.frozen, func(core state.Core) state.Header {
+	err := t.task.Commit(p.frozen, func(core statestore.Core) statestore.Header {
 		st := t.stores.Of(core)
 		if last := st.Changelog.Last(); last >= 0 { // lower than before if the log was truncated
 			st.Header.Position = last + 1
@@ -188,7 +188,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 			}
 		}
 		st.Header.AppliedAt = now.UnixMilli()
-		st.Header.LeaderEpoch = state.NoEpoch
+		st.Header.LeaderEpoch = statestore.NoEpoch
 		if e, ok := c.epochs[st.Partition()]; ok {
 			st.Header.LeaderEpoch = e.Epoch
 		}

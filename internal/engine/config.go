@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // Config configures an App. A zero field selects its default.
@@ -31,8 +31,8 @@ type Config struct {
 
 	// Stores is the backend of the state stores. The App closes the stores that it opens, but not the backend. Default:
 	// state.Memory().
-	Stores       state.Backend
-	StoreOptions state.Options
+	Stores       statestore.Backend
+	StoreOptions statestore.Options
 
 	Workers   int // goroutines that run tasks. Default: GOMAXPROCS
 	Restorers int // tasks that read long changelogs at a time. Default: GOMAXPROCS, from 2 to 8
@@ -169,7 +169,7 @@ func (c Config) withDefaults() Config {
 		c.Log = slog.Default()
 	}
 	if c.Stores == nil {
-		c.Stores = state.Memory()
+		c.Stores = statestore.Memory()
 	}
 	if c.Connect == nil {
 		c.Connect = func(lc kafkaio.Config) (kafkaio.Cluster, error) {

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A crasher ends the process at its nth step, counted over link and bases.
@@ -65,7 +65,7 @@ func crashRun(t *testing.T, g engine.Guarantee, n int, keep bool) []string {
 	k.arm()
 	with := func(cfg *engine.Config) {
 		cfg.Stores, cfg.Workers = d, 1
-		cfg.StoreOptions = state.Options{ApplyBytes: 1}
+		cfg.StoreOptions = statestore.Options{ApplyBytes: 1}
 		cfg.BaseLagTime = 150 * time.Millisecond
 		cfg.CommitInterval, cfg.Guarantee = 100*time.Millisecond, g
 	}
@@ -169,7 +169,7 @@ func crashAnywhere(t *testing.T, g engine.Guarantee, want ...string) {
 
 func TestBasesThatDoNotFitAreSetAside(t *testing.T) {
 	log := kafkaio.Partition{Topic: "app-n-changelog"}
-	edit := func(fn func(h *state.Header)) func(*kafkaiotest.Cluster, *disk) {
+	edit := func(fn func(h *statestore.Header)) func(*kafkaiotest.Cluster, *disk) {
 		return func(_ *kafkaiotest.Cluster, d *disk) {
 			b := d.bases["cluster-1/app/in-0/n"]
 			h := *b.now.header
@@ -183,15 +183,15 @@ func TestBasesThatDoNotFitAreSetAside(t *testing.T) {
 		cause  string // "": it is kept
 	}{
 		{"nothing", func(*kafkaiotest.Cluster, *disk) {}, ""},
-		{"it lags", edit(func(h *state.Header) { h.Position = 10 }), ""},
-		{"it lags and is old, within the retention", edit(func(h *state.Header) { h.Position -= 10; h.AppliedAt -= 86_000_000 }), ""},
-		{"no leader epoch is known", edit(func(h *state.Header) { h.LeaderEpoch = state.NoEpoch }), ""},
-		{"it lags beyond the life of tombstones", edit(func(h *state.Header) { h.Position -= 10; h.AppliedAt -= 87_000_000 }), "tombstones"},
-		{"it is old and lacks nothing", edit(func(h *state.Header) { h.AppliedAt = 1 }), ""},
-		{"a position after the end", edit(func(h *state.Header) { h.Position = 1000 }), "outside of the changelog"},
-		{"another cluster", edit(func(h *state.Header) { h.Cluster = "other" }), "cluster is"},
-		{"another topic id", edit(func(h *state.Header) { h.ChangelogID[0]++ }), "topic id"},
-		{"another format", edit(func(h *state.Header) { h.Format = 99 }), "format"},
+		{"it lags", edit(func(h *statestore.Header) { h.Position = 10 }), ""},
+		{"it lags and is old, within the retention", edit(func(h *statestore.Header) { h.Position -= 10; h.AppliedAt -= 86_000_000 }), ""},
+		{"no leader epoch is known", edit(func(h *statestore.Header) { h.LeaderEpoch = statestore.NoEpoch }), ""},
+		{"it lags beyond the life of tombstones", edit(func(h *statestore.Header) { h.Position -= 10; h.AppliedAt -= 87_000_000 }), "tombstones"},
+		{"it is old and lacks nothing", edit(func(h *statestore.Header) { h.AppliedAt = 1 }), ""},
+		{"a position after the end", edit(func(h *statestore.Header) { h.Position = 1000 }), "outside of the changelog"},
+		{"another cluster", edit(func(h *statestore.Header) { h.Cluster = "other" }), "cluster is"},
+		{"another topic id", edit(func(h *statestore.Header) { h.ChangelogID[0]++ }), "topic id"},
+		{"another format", edit(func(h *statestore.Header) { h.Format = 99 }), "format"},
 		{
 			"a log that was cut and has grown again", func(c *kafkaiotest.Cluster, _ *disk) {
 				recs := c.Records(log)

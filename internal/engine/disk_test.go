@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/state"
 )
 
@@ -36,7 +37,7 @@ func (d *disk) String() string { return "disk" }
 func (d *disk) Dir() string    { return d.dir }
 func (d *disk) Close() error   { return nil }
 
-func (d *disk) Open(path string) (state.DB, error) {
+func (d *disk) Open(path string) (statestore.DB, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.open[path] {
@@ -79,7 +80,7 @@ type diskDB struct {
 	path string
 }
 
-func (db *diskDB) Base(name string) (state.Base, error) {
+func (db *diskDB) Base(name string) (statestore.BackingStore, error) {
 	db.d.mu.Lock()
 	defer db.d.mu.Unlock()
 	id := db.path + "/" + name
@@ -116,7 +117,7 @@ type diskBase struct {
 // A snapshot does not change once it is there.
 type snapshot struct {
 	data   map[string]string
-	header *state.Header
+	header *statestore.Header
 	size   int64
 }
 
@@ -135,12 +136,12 @@ func (b *diskBase) MultiGet(keys [][]byte, each func(int, []byte, bool)) error {
 	return nil
 }
 
-func (b *diskBase) Iterate(lower, upper []byte, o state.Order) (state.Iterator, error) {
+func (b *diskBase) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	b.d.mu.Lock()
 	defer b.d.mu.Unlock()
 	keys := slices.Sorted(maps.Keys(b.now.data))
 	keys = slices.DeleteFunc(keys, func(k string) bool { return !within(k, lower, upper) })
-	if o == state.Backward {
+	if o == statestore.Backward {
 		slices.Reverse(keys)
 	}
 	return &diskIterator{data: b.now.data, keys: keys, at: -1}, nil
@@ -161,7 +162,7 @@ func (b *diskBase) step(name string) error {
 	return nil
 }
 
-func (b *diskBase) Apply(w *state.Writes, h state.Header) error {
+func (b *diskBase) Apply(w *statestore.Writes, h statestore.Header) error {
 	if err := b.step("apply"); err != nil {
 		return err
 	}
@@ -188,13 +189,13 @@ func (b *diskBase) Apply(w *state.Writes, h state.Header) error {
 	return nil
 }
 
-func (b *diskBase) Load(w *state.Writes, h state.Header) error { return b.Apply(w, h) }
+func (b *diskBase) Load(w *statestore.Writes, h statestore.Header) error { return b.Apply(w, h) }
 
-func (b *diskBase) Header() (state.Header, bool, error) {
+func (b *diskBase) Header() (statestore.Header, bool, error) {
 	b.d.mu.Lock()
 	defer b.d.mu.Unlock()
 	if b.now.header == nil {
-		return state.Header{}, false, nil
+		return statestore.Header{}, false, nil
 	}
 	return *b.now.header, true, nil
 }

@@ -25,11 +25,11 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/task/tasktest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -316,7 +316,7 @@ func startEngine(t testing.TB, name string, records int) *feed {
 }
 
 // startFeed runs a topology over a null link that f feeds. Without stores its state is in memory.
-func startFeed(t testing.TB, topology func(*processor.Topology), f *feed, commits time.Duration, stores state.Backend) *feed {
+func startFeed(t testing.TB, topology func(*processor.Topology), f *feed, commits time.Duration, stores statestore.Backend) *feed {
 	t.Helper()
 	top := processor.NewTopology("engine")
 	topology(top)

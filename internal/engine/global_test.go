@@ -20,25 +20,25 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // lookingUp is in -> look up in a global table of topic "g" -> out.
 func lookingUp(t testing.TB) *plan.Plan {
 	t.Helper()
 	g := plan.NewGraph("app")
-	def := g.AddStore(&plan.Store{Name: "gst", Site: "test:5", Open: func(b state.Base, o state.Options) state.Core {
-		return state.NewKeyValueCore("gst", state.CodecOf(serde.String), state.CodecOf(serde.String), b, o)
+	def := g.AddStore(&plan.Store{Name: "gst", Site: "test:5", Open: func(b statestore.BackingStore, o statestore.Options) statestore.Core {
+		return statestore.NewKeyValueCore("gst", statestore.CodecOf(serde.String), statestore.CodecOf(serde.String), b, o)
 	}})
 	rows := source("g")
 	rows.Global = true
 	g.Add(operator("global-table", func(env plan.Env, _ entry) entry {
-		s := state.Typed[*state.KeyValueStore[string, string]](env.Store("gst"))
+		s := statestore.Typed[*statestore.KeyValueStore[string, string]](env.Store("gst"))
 		return func(r rec) error { return s.Put(r.Key, r.Value, r.Time) }
 	}, def), g.Add(rows))
 	look := g.Add(operator("look-up", func(env plan.Env, next entry) entry {
-		view := state.Typed[*state.KeyValueStore[string, string]](env.Global("gst")).Committed()
+		view := statestore.Typed[*statestore.KeyValueStore[string, string]](env.Global("gst")).Committed()
 		return func(r rec) error {
 			v, _, ok, err := view.Get(r.Key)
 			if err != nil {
@@ -412,8 +412,8 @@ func TestAGlobalTableInAnotherFormIsReadAgain(t *testing.T) {
 		p := lookingUp(t)
 		other := serde.String
 		other.Name = name
-		p.Globals[0].Stores[0].Open = func(b state.Base, o state.Options) state.Core {
-			return state.NewKeyValueCore("gst", state.CodecOf(serde.String), state.CodecOf(other), b, o)
+		p.Globals[0].Stores[0].Open = func(b statestore.BackingStore, o statestore.Options) statestore.Core {
+			return statestore.NewKeyValueCore("gst", statestore.CodecOf(serde.String), statestore.CodecOf(other), b, o)
 		}
 		a := app(t, c, p, with)
 		if got := ask(t, c, "k1"); got["k1"] != "v1" {

@@ -21,9 +21,9 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/engine/task/tasktest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -137,10 +137,10 @@ func folded(c *kafkaiotest.Cluster, topic string) map[string]int64 {
 
 // stored reads what the bases of a backend hold, as a new process finds them: with
 // what the changelog has beyond their positions.
-func stored(t *testing.T, b state.Backend, store string, partitions int32) (map[string]int64, []state.Header) {
+func stored(t *testing.T, b statestore.Backend, store string, partitions int32) (map[string]int64, []statestore.Header) {
 	t.Helper()
 	got := map[string]int64{}
-	var headers []state.Header
+	var headers []statestore.Header
 	for n := range partitions {
 		db, err := b.Open(fmt.Sprintf("cluster-1/app/in-%d", n))
 		if err != nil {
@@ -155,7 +155,7 @@ func stored(t *testing.T, b state.Backend, store string, partitions int32) (map[
 			t.Fatal(err)
 		}
 		headers = append(headers, h)
-		it, err := base.Iterate(nil, nil, state.Forward)
+		it, err := base.Iterate(nil, nil, statestore.Forward)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
@@ -25,7 +26,7 @@ func TestAMarkerOfALaterLeaderIsNotTakenForALogThatWasCut(t *testing.T) {
 			t.Cleanup(func() { b.stop(t) }) // after the program
 			at.create(t, 1, "in", "rows")
 			var log logBuffer
-			stores := pebble.At(t.TempDir())
+			stores := statestore.BackendOf(pebble.At(t.TempDir()))
 			t.Cleanup(func() { _ = stores.Close() })
 			p := defined(t, func(top *processor.Topology) {
 				ktable.GlobalWith(top, "rows", plain("rows"), ktable.AllowRetention())

@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // Brokers delete the offsets of a group that had no members for a week.
@@ -153,7 +153,7 @@ func TestACommitThatWasCutOffIsRepeatedWhenOffsetsAreLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(1)
 		p := counting(t, "n", "m")
-		with := func(cfg *engine.Config) { cfg.Stores, cfg.Guarantee = state.Memory(), engine.AtLeastOnce }
+		with := func(cfg *engine.Config) { cfg.Stores, cfg.Guarantee = statestore.Memory(), engine.AtLeastOnce }
 		want := fill(c, 100)
 		a := app(t, c, p, with)
 		time.Sleep(time.Second)

@@ -12,16 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
 // slowlyOpened takes longer for each task than others wait for one that runs.
-type slowlyOpened struct{ state.Backend }
+type slowlyOpened struct{ statestore.Backend }
 
-func (b slowlyOpened) Open(path string) (state.DB, error) {
+func (b slowlyOpened) Open(path string) (statestore.DB, error) {
 	time.Sleep(8 * time.Second) // of the bubble
 	return b.Backend.Open(path)
 }
@@ -43,7 +43,9 @@ func TestAnOldBacklogStaysWithinTheGracePeriod(t *testing.T) {
 					in.GroupByKey().Count("restored")
 					in.GroupBy("by", func(_, v string) string { return v }).
 						Windowed(window.Tumbling(time.Minute).Grace(10 * time.Second)).Count("minutes")
-				}), func(cfg *engine.Config) { cfg.Workers, cfg.Restorers, cfg.Stores = 2, 1, slowlyOpened{state.Memory()} })
+				}), func(cfg *engine.Config) {
+					cfg.Workers, cfg.Restorers, cfg.Stores = 2, 1, slowlyOpened{statestore.Memory()}
+				})
 				time.Sleep(3 * time.Minute) // of the bubble
 				p := a.Progress()
 				for _, at := range p.Tasks {

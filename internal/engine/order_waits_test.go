@@ -13,9 +13,9 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -27,7 +27,7 @@ const backlogRecords = 4000
 
 // onBacklog starts two workers on an old backlog in four partitions. Its keys are the numbers of the partitions. It goes through
 // steps, and then through a repartition topic to windows. The topic "other" has 2000 records.
-func onBacklog(t *testing.T, stores state.Backend, steps func(*processor.Topology, texts) texts) *engine.App {
+func onBacklog(t *testing.T, stores statestore.Backend, steps func(*processor.Topology, texts) texts) *engine.App {
 	c, began := cluster(4), time.Now().Add(-72*time.Hour).UnixMilli()
 	c.Create("other", 1, nil)
 	for i := range int64(backlogRecords) {
@@ -47,20 +47,20 @@ func onBacklog(t *testing.T, stores state.Backend, steps func(*processor.Topolog
 
 // slowDisk takes a second for each of the first flushes of one task.
 type slowDisk struct {
-	state.Backend
+	statestore.Backend
 }
 
 type slowDB struct {
-	state.DB
+	statestore.DB
 	flushes *int
 }
 
 type slowBase struct {
-	state.Base
+	statestore.BackingStore
 	flushes *int
 }
 
-func (d slowDisk) Open(path string) (state.DB, error) {
+func (d slowDisk) Open(path string) (statestore.DB, error) {
 	db, err := d.Backend.Open(path)
 	if strings.HasSuffix(path, "in-0") {
 		db = slowDB{db, new(int)}
@@ -68,7 +68,7 @@ func (d slowDisk) Open(path string) (state.DB, error) {
 	return db, err
 }
 
-func (d slowDB) Base(name string) (state.Base, error) {
+func (d slowDB) Base(name string) (statestore.BackingStore, error) {
 	b, err := d.DB.Base(name)
 	return slowBase{b, d.flushes}, err
 }
@@ -77,19 +77,19 @@ func (b slowBase) Flush() error {
 	if *b.flushes++; *b.flushes <= 30 {
 		time.Sleep(time.Second)
 	}
-	return b.Base.Flush()
+	return b.BackingStore.Flush()
 }
 
 func TestASlowWriterMakesNoRecordLate(t *testing.T) {
 	for name, start := range map[string]func(*testing.T) *engine.App{
 		"a worker is never idle": func(t *testing.T) *engine.App {
-			return onBacklog(t, state.Memory(), func(top *processor.Topology, in texts) texts {
+			return onBacklog(t, statestore.Memory(), func(top *processor.Topology, in texts) texts {
 				kstream.From(top, plain("other")).Foreach(func(processor.Record[string, string]) { time.Sleep(10 * time.Millisecond) })
 				return in
 			})
 		},
 		"a worker flushes many stores": func(t *testing.T) *engine.App {
-			return onBacklog(t, slowDisk{state.Memory()}, func(_ *processor.Topology, in texts) texts {
+			return onBacklog(t, slowDisk{statestore.Memory()}, func(_ *processor.Topology, in texts) texts {
 				for i := range 10 {
 					in.GroupByKey().Count(fmt.Sprint("count", i))
 				}
@@ -97,7 +97,7 @@ func TestASlowWriterMakesNoRecordLate(t *testing.T) {
 			})
 		},
 		"the instance is paused": func(t *testing.T) *engine.App {
-			a := onBacklog(t, state.Memory(), func(_ *processor.Topology, in texts) texts { return in })
+			a := onBacklog(t, statestore.Memory(), func(_ *processor.Topology, in texts) texts { return in })
 			for range 20 {
 				time.Sleep(103 * time.Millisecond)
 				a.Pause()
@@ -136,7 +136,7 @@ func TestOtherWritersGoOnBesideOneThatHangs(t *testing.T) {
 				}
 				return v
 			}
-			a := onBacklog(t, state.Memory(), func(_ *processor.Topology, in texts) texts {
+			a := onBacklog(t, statestore.Memory(), func(_ *processor.Topology, in texts) texts {
 				if inCall {
 					return in.MapValuesAsync(64, func(_ context.Context, _, v string) (string, error) { return hang(v), nil })
 				}

@@ -20,11 +20,11 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/rocksdb"
 	"github.com/millrace/millrace/topic"
 )
@@ -211,11 +211,11 @@ func BenchmarkPatterns(b *testing.B) {
 			}
 			name := fmt.Sprintf("pattern=%s/keys=%d/dense=%v/stores=%s/events=%d", pattern, of.keys, of.dense, of.stores, of.events)
 			b.Run(name, func(b *testing.B) {
-				t := measurePatterns(b, ticks(of.events, of.keys, of.dense), detecting(pattern), func() state.Backend {
+				t := measurePatterns(b, ticks(of.events, of.keys, of.dense), detecting(pattern), func() statestore.Backend {
 					if of.stores == "rocksdb" {
-						return rocksdb.At(b.TempDir())
+						return statestore.BackendOf(rocksdb.At(b.TempDir()))
 					}
-					return state.Memory()
+					return statestore.Memory()
 				})
 				b.Logf("found %s: %s", name, t)
 			})
@@ -244,13 +244,13 @@ func BenchmarkManyPatterns(b *testing.B) {
 			measurePatterns(b, ticks(1_000_000, 1000, true), func(top *processor.Topology, t *tally) {
 				in := kstream.From(top, topic.Of[tickKey, tick]("in").Keys(tickKeys).Values(tickValues))
 				t.add(cep.DetectAll(in.GroupByKey(), "found", all, hashOf, cep.Lateness(0)))
-			}, state.Memory)
+			}, statestore.Memory)
 		})
 	}
 }
 
 // measurePatterns tells what an event costs, and gives the matches.
-func measurePatterns(b *testing.B, events []plan.Raw, build func(*processor.Topology, *tally), stores func() state.Backend) *tally {
+func measurePatterns(b *testing.B, events []plan.Raw, build func(*processor.Topology, *tally), stores func() statestore.Backend) *tally {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as millrace.Main does
 	var took time.Duration
 	var mallocs uint64

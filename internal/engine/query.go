@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor/observe"
-	"github.com/millrace/millrace/state"
 )
 
 // ErrStarting reports that the application does not know its topics yet.
@@ -30,7 +30,7 @@ type Part struct {
 	app    *App
 	id     assign.TaskID
 	task   *assignedTask // nil for a global table
-	stores []state.Core
+	stores []statestore.Core
 	ended  atomic.Bool
 
 	mu    sync.Mutex
@@ -47,7 +47,7 @@ type partRegistry struct {
 }
 
 // serve opens the stores of a task to queries until Part.end. t is nil for a global table.
-func (r *partRegistry) serve(id assign.TaskID, t *assignedTask, stores []state.Core) *Part {
+func (r *partRegistry) serve(id assign.TaskID, t *assignedTask, stores []statestore.Core) *Part {
 	p := &Part{app: r.app, id: id, task: t, stores: stores, scans: map[*Scan]struct{}{}}
 	r.byID.Store(id, p)
 	return p
@@ -107,13 +107,13 @@ func (p *Part) Check() error {
 func (p *Part) Ended() bool { return p.ended.Load() }
 
 // View returns the committed contents of one of the stores.
-func (p *Part) View(store string) (state.RawView, error) {
+func (p *Part) View(store string) (statestore.RawView, error) {
 	for _, s := range p.stores {
-		if r, ok := s.(state.Readable); ok && s.Name() == store {
+		if r, ok := s.(statestore.Readable); ok && s.Name() == store {
 			return r.Raw(), nil
 		}
 	}
-	return state.RawView{}, fmt.Errorf("task %s has no queryable store %q", p.id, store)
+	return statestore.RawView{}, fmt.Errorf("task %s has no queryable store %q", p.id, store)
 }
 
 // QueryUse describes the load that queries put on an instance.

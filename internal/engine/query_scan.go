@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/taskstore"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A Scan reads a task's rows for a query, all as of one commit. Stores cannot close while a scan is open, and a reader
@@ -19,7 +19,7 @@ type Scan struct {
 	began time.Time
 
 	mu      sync.Mutex
-	rows    state.RawRows
+	rows    statestore.RawRows
 	aborted bool
 
 	place, value []byte // copies, because an abort frees the row's memory
@@ -27,7 +27,7 @@ type Scan struct {
 }
 
 // Scan starts reading the rows of a span. The caller must close the Scan unless it reads to the end.
-func (p *Part) Scan(store string, span state.Span) (*Scan, error) {
+func (p *Part) Scan(store string, span statestore.Span) (*Scan, error) {
 	view, err := p.View(store)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (p *Part) Scan(store string, span state.Span) (*Scan, error) {
 
 // ScanWatched is Scan for a caller that then follows the store's changelog. next is the offset of the first change that
 // the scan does not include.
-func (p *Part) ScanWatched(store string, span state.Span) (s *Scan, next int64, err error) {
+func (p *Part) ScanWatched(store string, span statestore.Span) (s *Scan, next int64, err error) {
 	if p.task == nil {
 		return nil, 0, errors.New("a global table can't be watched: read its topic")
 	}

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/vfs"
-	"github.com/millrace/millrace/state"
 )
 
 // ErrNoFiles reports that the application's stores are in memory, and so have no files.
@@ -130,7 +130,7 @@ func (s *Snapshot) Open(ctx context.Context, task string) (*TaskFiles, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, state.ErrClosed
+		return nil, statestore.ErrClosed
 	}
 	if err := s.removeOpen(); err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func (p *Part) checkpoint(dir string) error {
 		return fmt.Errorf("task %s: %w", p.id, errors.ErrUnsupported)
 	}
 	err := p.stores[0].Checkpoint(dir)
-	if errors.Is(err, state.ErrClosed) {
+	if errors.Is(err, statestore.ErrClosed) {
 		return &ElsewhereError{Task: p.id}
 	}
 	if err != nil {

@@ -11,23 +11,23 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // heldStores is a backend whose stores are not closed before open is.
 type heldStores struct {
-	state.Backend
+	statestore.Backend
 	open    chan struct{}
 	closing atomic.Int64
 }
 
-func (b *heldStores) Open(path string) (state.DB, error) {
+func (b *heldStores) Open(path string) (statestore.DB, error) {
 	db, err := b.Backend.Open(path)
 	return heldDB{db, b}, err
 }
 
 type heldDB struct {
-	state.DB
+	statestore.DB
 	b *heldStores
 }
 
@@ -43,7 +43,7 @@ func TestStoresOfTakenTasksAreClosedOffThePath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(4)
 		want := fill(c, 400)
-		held := &heldStores{Backend: state.Memory(), open: make(chan struct{})}
+		held := &heldStores{Backend: statestore.Memory(), open: make(chan struct{})}
 		first := app(t, c, counting(t, "n"), func(cfg *engine.Config) { cfg.Stores = held })
 		committed(t, c)
 		second := app(t, c, counting(t, "n"))

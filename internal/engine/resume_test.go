@@ -18,12 +18,12 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -119,7 +119,7 @@ func resumeRun(t *testing.T, build func(*processor.Topology, *kstream.KStream[st
 	k.arm()
 	with := func(cfg *engine.Config) {
 		cfg.Stores, cfg.Workers = d, 1
-		cfg.StoreOptions = state.Options{ApplyBytes: 1}
+		cfg.StoreOptions = statestore.Options{ApplyBytes: 1}
 		cfg.BaseLagTime, cfg.CommitInterval = 1500*time.Millisecond, 100*time.Millisecond
 	}
 	top := processor.NewTopology("app")

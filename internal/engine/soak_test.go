@@ -25,11 +25,11 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/app/malloc"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
 	"github.com/millrace/millrace/topic"
@@ -150,10 +150,10 @@ func soakLook(a *processor.App) soakSample {
 }
 
 // soakBackends are those that this program was built with.
-func soakBackends() map[string]func(dir string) state.Backend {
-	all := map[string]func(string) state.Backend{"pebble": func(dir string) state.Backend { return pebble.At(dir) }}
+func soakBackends() map[string]func(dir string) statestore.Backend {
+	all := map[string]func(string) statestore.Backend{"pebble": func(dir string) statestore.Backend { return statestore.BackendOf(pebble.At(dir)) }}
 	if rocksdb.Built {
-		all["rocksdb"] = func(dir string) state.Backend { return rocksdb.At(dir) }
+		all["rocksdb"] = func(dir string) statestore.Backend { return statestore.BackendOf(rocksdb.At(dir)) }
 	}
 	return all
 }

@@ -15,20 +15,20 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/task/tasktest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // hot is in -> count of the key, without a sink: what the engine itself costs.
 func hot(t testing.TB, topic string) *plan.Plan {
 	g := plan.NewGraph("hot")
-	n := g.AddStore(&plan.Store{Name: "n", Open: func(b state.Base, o state.Options) state.Core {
-		return state.NewKeyValueCore("n", state.CodecOf(serde.Bytes), state.CodecOf(serde.Int64), b, o)
+	n := g.AddStore(&plan.Store{Name: "n", Open: func(b statestore.BackingStore, o statestore.Options) statestore.Core {
+		return statestore.NewKeyValueCore("n", statestore.CodecOf(serde.Bytes), statestore.CodecOf(serde.Int64), b, o)
 	}})
 	g.Add(&plan.Node{
 		Kind: plan.Source, Op: "source", Topic: topic, Stores: []*plan.Store{n},
 		Input: func(env plan.Env, _ []any) (plan.Input, error) {
-			s := state.Typed[*state.KeyValueStore[[]byte, int64]](env.Store("n"))
+			s := statestore.Typed[*statestore.KeyValueStore[[]byte, int64]](env.Store("n"))
 			var got *plan.Raw
 			return plan.Input{
 				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) { got = r; return r.Timestamp, nil },
@@ -93,7 +93,7 @@ func TestChoosingAPartitionAllocatesNothing(t *testing.T) {
 // BenchmarkTask is the task core alone.
 func BenchmarkTask(b *testing.B) {
 	pl := hot(b, "in")
-	db, err := state.Memory().Open("task")
+	db, err := statestore.Memory().Open("task")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func BenchmarkTask(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	stores := []state.Core{pl.Subs[0].Stores[0].Open(base, state.Options{})}
+	stores := []statestore.Core{pl.Subs[0].Stores[0].Open(base, statestore.Options{})}
 	task, err := task.New(task.Config{Sub: pl.Subs[0], Stores: stores, Out: &tasktest.Outputs{}})
 	if err != nil {
 		b.Fatal(err)

@@ -16,6 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/statestore/statetest"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
@@ -98,7 +100,7 @@ func TestTheBaseOfAStandbyLags(t *testing.T) {
 func TestAStandbyWritesItsBaseEarlyWhenTasksLackMemoryOrMuchWaits(t *testing.T) {
 	for _, full := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			budget := state.NewBudget(8 << 20)
+			budget := statestore.NewBudget(8 << 20)
 			r := newPair(t, counting(t, "n"), asItIs, func(cfg *engine.Config) {
 				cfg.StoreOptions.Budget, cfg.BaseLagBytes = budget, 10_000
 			})
@@ -123,19 +125,19 @@ func TestAStandbyWritesItsBaseEarlyWhenTasksLackMemoryOrMuchWaits(t *testing.T) 
 }
 
 // fillBudget takes all memory for layers, until the function that it returns is called.
-func fillBudget(t *testing.T, budget *state.Budget) (free func()) {
+func fillBudget(t *testing.T, budget *statestore.Budget) (free func()) {
 	t.Helper()
-	db, _ := state.Memory().Open("other")
+	db, _ := statestore.Memory().Open("other")
 	base, _ := db.Base("other")
-	s, err := state.KeyValue[int64, []byte]("other").Open(base, state.Options{Budget: budget})
+	s, err := statetest.Open[*statestore.KeyValueStore[int64, []byte]](state.KeyValue[int64, []byte]("other"), base, statestore.Options{Budget: budget})
 	if err == nil {
 		err = s.Put(1, make([]byte, budget.Layers()), 0)
 	}
-	if state.CoreOf(s).Bytes(); err != nil || !budget.Full() {
+	if statestore.CoreOf(s).Bytes(); err != nil || !budget.Full() {
 		t.Fatalf("the budget is not full: %v", err)
 	}
 	return func() {
-		if err := errors.Join(state.CoreOf(s).Close(), db.Close()); err != nil {
+		if err := errors.Join(statestore.CoreOf(s).Close(), db.Close()); err != nil {
 			t.Error(err)
 		}
 	}
@@ -309,46 +311,4 @@ func TestStoresAreSetAsideIfTheChangelogLacksRowsThatMayBeOpen(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A wrapped is a store of a program's own, which embeds one of package state.
-type wrapped struct {
-	*state.KeyValueStore[string, int64]
-}
-
-type wrappedHandle struct{}
-
-func (wrappedHandle) Name() string { return "n" }
-
-func (wrappedHandle) Open(base state.Base, opt state.Options) (wrapped, error) {
-	s, err := state.KeyValue[string, int64]("n").Open(base, opt)
-	return wrapped{s}, err
-}
-
-func TestAStoreOfTheProgramsOwnHasAStandby(t *testing.T) {
-	p := defined(t, func(top *processor.Topology) {
-		store := processor.AddStore(top, wrappedHandle{})
-		kstream.From(top, plain("in")).Process("count", func(pc *processor.Context[string, string], r processor.Record[string, string]) error {
-			rows := store.In(pc)
-			n, _, _, err := rows.Get(r.Key)
-			return errors.Join(err, rows.Put(r.Key, n+1, r.Timestamp))
-		}, store)
-	})
-	synctest.Test(t, func(t *testing.T) {
-		r := newPair(t, p, asItIs, asItIs)
-		for range 2 {
-			fillKeys(r.c, 100)
-			time.Sleep(2 * time.Second)
-		}
-		before := r.read.Load()
-		r.failOver(t)
-		if n := r.read.Load() - before; before == 0 || n > 0 {
-			t.Errorf("the standby read %d records and the task %d more, want all and none", before, n)
-		}
-		fillKeys(r.c, 100)
-		committed(t, r.c)
-		if diff := cmp.Diff(counts(100, 3), folded(r.c, "app-n-changelog")); diff != "" {
-			t.Errorf("counts (-want +got):\n%s", diff)
-		}
-	})
 }

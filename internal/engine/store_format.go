@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor/observe"
-	"github.com/millrace/millrace/state"
 )
 
 // OnStoreChange is the reaction to a store whose kind, encodings or fields differ from those it was written with.
@@ -42,7 +42,7 @@ type formatChecker struct {
 
 // checkHeader implements taskstore.Env.CheckFormat. It also returns nil if the backing store belongs to another
 // changelog, because that causes a rebuild anyway.
-func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want state.Header) error {
+func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want statestore.Header) error {
 	same := have.Cluster == want.Cluster && have.ChangelogID == want.ChangelogID && have.Changelog == want.Changelog
 	was, is := storeformat.Of(have.Kind, have.Serdes), storeformat.Of(want.Kind, want.Serdes)
 	if fc.cfg.OnStoreChange == RebuildStore || !same || storeformat.Follows(was, is) {
@@ -55,7 +55,7 @@ func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want 
 
 // checkFormat compares a store with a format that was committed for it. RebuildStore cannot undo an upgrade, because
 // the bytes are known to differ.
-func (fc *formatChecker) checkFormat(id assign.TaskID, store state.Core, was task.Form) error {
+func (fc *formatChecker) checkFormat(id assign.TaskID, store statestore.Core, was task.Form) error {
 	is := storeformat.Of(store.Kind(), store.Serdes())
 	later := was.Upgrades > task.FormOf(store).Upgrades
 	if fc.cfg.OnStoreChange == RebuildStore && !later {
@@ -69,7 +69,7 @@ func (fc *formatChecker) checkFormat(id assign.TaskID, store state.Core, was tas
 
 // checkTask compares the stores of a task with their committed formats. It returns the stores whose format changes
 // compatibly.
-func (fc *formatChecker) checkTask(t *assignedTask, logs map[kafkaio.Partition]kafkaio.Range) (changed []state.Core, err error) {
+func (fc *formatChecker) checkTask(t *assignedTask, logs map[kafkaio.Partition]kafkaio.Range) (changed []statestore.Core, err error) {
 	for _, st := range t.stores.All {
 		formats, err := fc.committedFormats(t, st, logs)
 		if err != nil {
@@ -90,7 +90,7 @@ func (fc *formatChecker) checkTask(t *assignedTask, logs map[kafkaio.Partition]k
 			changed = append(changed, st.Core)
 		}
 	}
-	if slices.ContainsFunc(changed, func(s state.Core) bool { return task.FormOf(s).Upgrades > 0 }) {
+	if slices.ContainsFunc(changed, func(s statestore.Core) bool { return task.FormOf(s).Upgrades > 0 }) {
 		fc.allOnce.Do(func() { fc.allErr = fc.checkAllTasks() })
 		err = fc.allErr
 	}

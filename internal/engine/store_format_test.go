@@ -13,16 +13,16 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // listing is counting with a store n of another kind, which it does not use.
 func listing(t *testing.T) *plan.Plan {
 	t.Helper()
 	g := plan.NewGraph("app")
-	n := g.AddStore(&plan.Store{Name: "n", Site: "test:9", Open: func(b state.Base, o state.Options) state.Core {
-		return state.CoreOf(state.OpenList("n", serde.String, serde.String, b, o))
+	n := g.AddStore(&plan.Store{Name: "n", Site: "test:9", Open: func(b statestore.BackingStore, o statestore.Options) statestore.Core {
+		return statestore.CoreOf(statestore.OpenList("n", serde.String, serde.String, b, o))
 	}})
 	g.Add(operator("look", func(_ plan.Env, next entry) entry { return next }, n), g.Add(source("in")))
 	return build(t, g)

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/state"
 )
 
 // A taskStarter takes tasks from their assignment to their worker, each on a goroutine of its own.
@@ -279,7 +279,7 @@ func (ts *taskStarter) backlogsOf(t *assignedTask) map[string]string {
 
 // commitFormats commits the new formats of stores before the task writes to them, even if no records arrive. After any
 // crash, an older program then detects that it cannot read the changelogs.
-func (ts *taskStarter) commitFormats(t *assignedTask, changed []state.Core) error {
+func (ts *taskStarter) commitFormats(t *assignedTask, changed []statestore.Core) error {
 	if len(changed) == 0 {
 		return nil
 	}

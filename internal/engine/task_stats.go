@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // noteDrops publishes the task's counts of dropped records, and of late records passed to other operators.
@@ -53,11 +53,11 @@ func (t *assignedTask) noteSpills() {
 	t.spilled.Store(n)
 }
 
-// missCounts is the sum of the [state.Misses] of a task's stores. The worker writes it at each commit.
+// missCounts is the sum of the [statestore.Misses] of a task's stores. The worker writes it at each commit.
 type missCounts struct{ filtered, batched, single, packed, long atomic.Int64 }
 
 func (m *missCounts) note(stores []*taskstore.Store) {
-	var sum state.Misses
+	var sum statestore.Misses
 	for _, st := range stores {
 		n := st.Core.Misses()
 		sum.Filtered += n.Filtered
@@ -73,8 +73,8 @@ func (m *missCounts) note(stores []*taskstore.Store) {
 	m.long.Store(sum.Long)
 }
 
-func (m *missCounts) load() state.Misses {
-	return state.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load(), Packed: m.packed.Load(), Long: m.long.Load()}
+func (m *missCounts) load() statestore.Misses {
+	return statestore.Misses{Filtered: m.filtered.Load(), Batched: m.batched.Load(), Single: m.single.Load(), Packed: m.packed.Load(), Long: m.long.Load()}
 }
 
 const (

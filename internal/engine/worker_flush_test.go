@@ -10,35 +10,35 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // All sleeps in this file are on the clock of the bubble.
 
 // A syncingDisk takes 20 ms for each flush, and counts them.
 type syncingDisk struct {
-	state.Backend
+	statestore.Backend
 	flushes *atomic.Int64
 }
 
 type syncingDB struct {
-	state.DB
+	statestore.DB
 	flushes *atomic.Int64
 }
 
 type syncingBase struct {
-	state.Base
+	statestore.BackingStore
 	flushes *atomic.Int64
 }
 
-func (d syncingDisk) Open(path string) (state.DB, error) {
+func (d syncingDisk) Open(path string) (statestore.DB, error) {
 	db, err := d.Backend.Open(path)
 	return syncingDB{db, d.flushes}, err
 }
 
-func (d syncingDB) Base(name string) (state.Base, error) {
+func (d syncingDB) Base(name string) (statestore.BackingStore, error) {
 	b, err := d.DB.Base(name)
 	return syncingBase{b, d.flushes}, err
 }
@@ -46,7 +46,7 @@ func (d syncingDB) Base(name string) (state.Base, error) {
 func (b syncingBase) Flush() error {
 	time.Sleep(20 * time.Millisecond)
 	b.flushes.Add(1)
-	return b.Base.Flush()
+	return b.BackingStore.Flush()
 }
 
 func TestRecordsComeBetweenTheFlushesOfManyTasks(t *testing.T) {
@@ -64,7 +64,7 @@ func TestRecordsComeBetweenTheFlushesOfManyTasks(t *testing.T) {
 						longest.Store(max(longest.Load(), time.Now().UnixMilli()-r.Timestamp))
 					}).GroupByKey().Count("n")
 				}), func(cfg *engine.Config) {
-					cfg.Workers, cfg.Stores, cfg.CommitInterval, cfg.BaseLagTime = 1, syncingDisk{state.Memory(), &flushes}, lag, lag
+					cfg.Workers, cfg.Stores, cfg.CommitInterval, cfg.BaseLagTime = 1, syncingDisk{statestore.Memory(), &flushes}, lag, lag
 				})
 				time.Sleep(5 * time.Second)
 				flushes.Store(0)
@@ -88,7 +88,7 @@ func TestTheFlushesOfVeryManyTasksEndInTime(t *testing.T) {
 		var flushes atomic.Int64
 		c := cluster(tasks)
 		app(t, c, counting(t, "n"), func(cfg *engine.Config) {
-			cfg.Workers, cfg.Stores, cfg.BaseLagTime = 1, syncingDisk{state.Memory(), &flushes}, lag
+			cfg.Workers, cfg.Stores, cfg.BaseLagTime = 1, syncingDisk{statestore.Memory(), &flushes}, lag
 		})
 		time.Sleep(5 * time.Second)
 		flushes.Store(0)

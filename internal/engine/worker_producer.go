@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A workerProducer is the producer through which all tasks of a worker write results and changelogs. It is replaced
@@ -101,7 +101,7 @@ func (p *workerProducer) awaitAcks() error {
 }
 
 // appendChanges appends a write buffer to the store's changelog. The last record gets lastHeaders, if they fit.
-func (p *workerProducer) appendChanges(st *taskstore.Store, layer *state.Layer, lastHeaders []plan.Header) error {
+func (p *workerProducer) appendChanges(st *taskstore.Store, layer *statestore.WriteBuffer, lastHeaders []plan.Header) error {
 	d, left := st.Changelog, layer.Len()
 	if producer, ok := p.producer.(kafkaio.BurstProducer); ok && left >= burstRecords {
 		producer.BeginBurst()
@@ -111,7 +111,7 @@ func (p *workerProducer) appendChanges(st *taskstore.Store, layer *state.Layer, 
 		d.Following = left
 		return p.producer.Append(d, key, value, timestamp, headers)
 	})
-	return layer.Each(func(ch state.Change) error {
+	return layer.Each(func(ch statestore.Change) error {
 		var headers []plan.Header
 		if left--; left == 0 && kafkaio.RecordBytes(ch.Key, ch.Value, lastHeaders) <= p.app.maxRecord(d.Topic) {
 			headers = lastHeaders

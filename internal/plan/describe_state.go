@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/encoding/storeformat"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // DescriptionVersion is the version of the topology descriptions that this release writes.
@@ -40,8 +40,8 @@ type Rules struct {
 func (g *Graph) Encodes(e storeformat.Encoding) { g.encodings = append(g.encodings, e) }
 
 // Empty opens an empty in-memory instance of the store, from which its format fingerprint can be read.
-func (s *Store) Empty() state.Core {
-	db, err := state.Memory().Open("empty")
+func (s *Store) Empty() statestore.Core {
+	db, err := statestore.Memory().Open("empty")
 	if err != nil { // cannot happen with a new in-memory database
 		panic(err)
 	}
@@ -49,7 +49,7 @@ func (s *Store) Empty() state.Core {
 	if err != nil {
 		panic(err)
 	}
-	return s.Open(base, state.Options{})
+	return s.Open(base, statestore.Options{})
 }
 
 // Describe returns the kind of the store, the names of its encodings, and its rules.
@@ -59,9 +59,13 @@ func (s *Store) Describe() (kind, encodings string, rules Rules) {
 	}
 	store, rules := s.Empty(), s.Rules
 	switch store := store.(type) {
-	case interface{ Options() state.WindowOptions }:
+	case interface {
+		Options() statestore.WindowOptions
+	}:
 		rules.RetentionMs, rules.OnClose = store.Options().Retention, store.Options().UntilReleased
-	case interface{ Options() state.SessionOptions }:
+	case interface {
+		Options() statestore.SessionOptions
+	}:
 		rules.RetentionMs, rules.OnClose = store.Options().Retention, store.Options().UntilReleased
 	}
 	return store.Kind(), store.Serdes(), rules

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"math"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor/observe"
-	"github.com/millrace/millrace/state"
 )
 
 // NoTime is earlier than all other times. It is the time of a clock that has seen no record.
@@ -29,9 +29,9 @@ const TurnBytes = 32
 // Env is the interface through which a node uses its task. Only the task's worker goroutine may call it.
 type Env interface {
 	// Store returns an open store of this task by name.
-	Store(name string) state.Core
+	Store(name string) statestore.Core
 	// Global returns an open global store by name. Read only its committed view, because another goroutine writes it.
-	Global(name string) state.Core
+	Global(name string) statestore.Core
 	// Output returns the function that writes a sink's records. It partitions like the Java client's default
 	// partitioner: by murmur2 of the key, and to any partition for a null key.
 	Output(sink *Node) Output

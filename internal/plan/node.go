@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/kafka/partitioning"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -74,7 +74,7 @@ type Node struct {
 	// partitioned.
 	Recoded bool
 	// Keys and Values are the encodings of a source's or sink's records, for display. They are invalid if not known.
-	Keys, Values serde.Text
+	Keys, Values serdecore.Text
 	// KeySchema and ValueSchema link the serdes of a source or a sink to their registry. Nil: they have none.
 	KeySchema, ValueSchema schemabinding.Link
 	// Strewn is true if an operator keeps rows under keys that have changed since the records were last partitioned.
@@ -198,10 +198,10 @@ type Store struct {
 	// Shown defines how queries by store name present the rows; nil: as they are stored.
 	Shown *Shown
 	// Open creates the store of one task on top of its backing store.
-	Open func(base state.Base, opt state.Options) state.Core
+	Open func(base statestore.BackingStore, opt statestore.Options) statestore.Core
 	// Prefetchers returns the prefetchers that receive the keys of an input's upcoming records. It is set if the store
 	// is not read by exactly those keys.
-	Prefetchers func(open state.Core) []state.Prefetcher
+	Prefetchers func(open statestore.Core) []statestore.Prefetcher
 
 	topology string // the topology that added the store
 	// Past is the store of the earlier values, if this store has the latest values of a versioned store.
@@ -211,11 +211,11 @@ type Store struct {
 // Shown selects the rows of an operator's key-value store that queries return: one row for each record key.
 type Shown struct {
 	Prefix       []byte // precedes the record's key in the keys of these rows
-	Keys, Values serde.Text
+	Keys, Values serdecore.Text
 }
 
 // NoPrefetchers is the [Store.Prefetchers] of a store that is rarely read by record key.
-func NoPrefetchers(state.Core) []state.Prefetcher { return nil }
+func NoPrefetchers(statestore.Core) []statestore.Prefetcher { return nil }
 
 // A Buffer is an open store in which an operator holds rows back.
 type Buffer interface {
@@ -292,7 +292,7 @@ func (e *DecodeError) Unwrap() error { return e.Err }
 type Output func(key, value []byte, timestamp int64, headers []Header) error
 
 // AddPast adds the store for the earlier values of a versioned store. latest is the store for its current values.
-func (g *Graph) AddPast(latest *Store, past state.Past) *Store {
+func (g *Graph) AddPast(latest *Store, past statestore.Past) *Store {
 	if past.History() < time.Millisecond {
 		g.Fail(Site(), "store %q: a history of %s is less than a millisecond", latest.Name, past.History())
 	}

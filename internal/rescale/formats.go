@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A format describes how to move the records of one kind of changelog. docs/reference/store.md describes the records.
@@ -44,7 +44,7 @@ var formats = map[plan.RowFormat]format{
 }
 
 func waitingKey(r *plan.Raw) ([]byte, bool) {
-	c := rowcodec.Reader{Rest: r.Value, Damaged: state.ErrDamaged}
+	c := rowcodec.Reader{Rest: r.Value, Damaged: statestore.ErrDamaged}
 	c.Headers()
 	return c.Bytes()
 }
@@ -87,7 +87,7 @@ func forgetOrigin(_ *rowMover, r *plan.Raw) bool {
 			binary.BigEndian.PutUint64(r.Key[9:], turned+1<<62)
 		}
 	case r.Key[0] == partials && r.Value != nil:
-		c := rowcodec.Reader{Rest: r.Value, Damaged: state.ErrDamaged}
+		c := rowcodec.Reader{Rest: r.Value, Damaged: statestore.ErrDamaged}
 		_, _, _ = c.Next(1), c.Varint(), c.Varint() // kind, timer, time of the last event
 		head := r.Value[:len(r.Value)-len(c.Rest)]
 		if c.Varint(); c.Err != nil {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/topic"
 )
 
 // planMoves lists the topics that must be rewritten.
@@ -68,7 +68,7 @@ func (j *journal) responseTopic(topic string) string {
 
 func (j *job) planInput(ctx context.Context, input string) error {
 	backlog := &move{Topic: plan.BacklogTopic(j.app, input), Role: Backlog, Input: input, Partitions: j.Target}
-	if err := topic.CheckName(backlog.Topic); err != nil {
+	if err := topicdef.CheckName(backlog.Topic); err != nil {
 		return fmt.Errorf("the topic for unread records of %q: %w", input, err)
 	}
 	switch have := j.Before[input].Partitions; {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 	"github.com/millrace/millrace/internal/statestore/slab"
 	"github.com/millrace/millrace/window"

@@ -23,8 +23,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -39,8 +39,8 @@ type TB interface {
 type Driver struct {
 	tb      TB
 	cfg     processor.Config
-	backend state.Backend
-	dbs     []state.DB
+	backend statestore.Backend
+	dbs     []statestore.DB
 	plan    *plan.Plan
 	subs    map[*plan.Sub][]*task.Task // by partition
 	tasks   []*task.Task
@@ -82,9 +82,9 @@ func Partitioned(tb TB, t *processor.Topology, partitions int32, cfg ...processo
 	for _, c := range cfg {
 		d.cfg = c
 	}
-	d.backend = d.cfg.Stores
+	d.backend = statestore.BackendOf(d.cfg.Stores)
 	if d.backend == nil {
-		d.backend = state.Memory()
+		d.backend = statestore.Memory()
 	}
 	p, err := plan.GraphOf(t).Build()
 	if err == nil && partitions > 1 {
@@ -150,13 +150,13 @@ func (d *Driver) newTask(sub *plan.Sub, partition int32) (*task.Task, error) {
 		return nil, err
 	}
 	d.dbs = append(d.dbs, db)
-	var stores []state.Core
+	var stores []statestore.Core
 	for _, def := range sub.Stores {
 		base, err := db.Base(def.Name)
 		if err != nil {
 			return nil, err
 		}
-		stores = append(stores, def.Open(base, state.Options{}))
+		stores = append(stores, def.Open(base, statestore.Options{}))
 	}
 	return task.New(task.Config{
 		App: d.plan.App, Sub: sub, Partition: partition, Stores: stores, Out: outputs{d}, Global: d.global, Policies: d.policies(),
@@ -207,7 +207,7 @@ func commit(t *task.Task) error {
 	if err != nil {
 		return err
 	}
-	return t.Commit(sealed, func(state.Core) state.Header { return state.Header{} })
+	return t.Commit(sealed, func(statestore.Core) statestore.Header { return statestore.Header{} })
 }
 
 // ReadBytes returns the next record of a topic in encoded form, or false if there is none. All Read methods share one

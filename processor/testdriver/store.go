@@ -2,7 +2,10 @@
 
 package testdriver
 
-import "github.com/millrace/millrace/state"
+import (
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/state"
+)
 
 // An Entry is a row of a store.
 type Entry[K, V any] struct {
@@ -15,7 +18,7 @@ type Entry[K, V any] struct {
 // store's.
 func (d *Driver) Get[K, V any](h state.KV[K, V], key K) (value V, ok bool) {
 	d.tb.Helper()
-	for _, s := range storesOf[*state.KeyValueStore[K, V]](d, h.Name()) {
+	for _, s := range storesOf[*statestore.KeyValueStore[K, V]](d, h.Name()) {
 		var err error
 		value, _, ok, err = s.Get(key)
 		if d.check("read store "+h.Name(), err); ok {
@@ -28,8 +31,8 @@ func (d *Driver) Get[K, V any](h state.KV[K, V], key K) (value V, ok bool) {
 // All returns the rows of a store, partition by partition, in the order of [state.KeyValueStore.Range].
 func (d *Driver) All[K, V any](h state.KV[K, V]) (all []Entry[K, V]) {
 	d.tb.Helper()
-	for _, s := range storesOf[*state.KeyValueStore[K, V]](d, h.Name()) {
-		sc := s.All(state.Forward)
+	for _, s := range storesOf[*statestore.KeyValueStore[K, V]](d, h.Name()) {
+		sc := s.All(statestore.Forward)
 		all = appendEntries(all, d, h.Name(), sc, func() Entry[K, V] {
 			return Entry[K, V]{sc.Key(), sc.Value(), sc.Timestamp()}
 		})
@@ -40,10 +43,12 @@ func (d *Driver) All[K, V any](h state.KV[K, V]) (all []Entry[K, V]) {
 // AsOf returns the version that a key of a versioned store had at a time, given in ms since the Unix epoch.
 func (d *Driver) AsOf[K, V any](h state.Versioned[K, V], key K, at int64) (v state.Version[V], ok bool) {
 	d.tb.Helper()
-	latest, past := storesOf[*state.KeyValueStore[K, V]](d, h.Latest().Name()), d.cores(h.Past().Name())
+	latest, past := storesOf[*statestore.KeyValueStore[K, V]](d, h.Latest().Name()), d.cores(statestore.DefinitionOf(h).Past(nil).Name())
 	for i := 0; i < min(len(latest), len(past)) && !ok; i++ {
 		var err error
-		v, ok, err = state.VersionsIn[K, V](state.CoreOf(latest[i]), past[i], nil).GetAsOf(key, at)
+		var found statestore.Version[V]
+		found, ok, err = statestore.VersionsIn[K, V](statestore.CoreOf(latest[i]), past[i], nil).GetAsOf(key, at)
+		v = state.Version[V](found)
 		d.check("read store "+h.Name(), err)
 	}
 	return v, ok
@@ -60,8 +65,8 @@ type WindowEntry[K, V any] struct {
 // AllWindows returns the rows of a window store, partition by partition, in the order of the store's All method.
 func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
-	for _, s := range storesOf[*state.WindowStore[K, V]](d, h.Name()) {
-		sc := s.All(state.Forward)
+	for _, s := range storesOf[*statestore.WindowStore[K, V]](d, h.Name()) {
+		sc := s.All(statestore.Forward)
 		all = appendEntries(all, d, h.Name(), sc, func() WindowEntry[K, V] {
 			return WindowEntry[K, V]{sc.Key(), sc.Start(), s.Options().End(sc.Start()), sc.Value(), sc.Timestamp()}
 		})
@@ -72,8 +77,8 @@ func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) (all []WindowEntry[
 // AllSessions returns the rows of a session store, partition by partition, in the order of the store's All method.
 func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
-	for _, s := range storesOf[*state.SessionStore[K, V]](d, h.Name()) {
-		sc := s.All(state.Forward)
+	for _, s := range storesOf[*statestore.SessionStore[K, V]](d, h.Name()) {
+		sc := s.All(statestore.Forward)
 		all = appendEntries(all, d, h.Name(), sc, func() WindowEntry[K, V] {
 			return WindowEntry[K, V]{sc.Key(), sc.Start(), sc.End(), sc.Value(), sc.Timestamp()}
 		})
@@ -82,10 +87,10 @@ func (d *Driver) AllSessions[K, V any](h state.Sessions[K, V]) (all []WindowEntr
 }
 
 // storesOf returns the partitions of a store. It ends the test if there is no such store, or if it is of another type.
-func storesOf[S state.Store](d *Driver, name string) (stores []S) {
+func storesOf[S statestore.Store](d *Driver, name string) (stores []S) {
 	d.tb.Helper()
 	for _, core := range d.cores(name) {
-		s, ok := state.As[S](core)
+		s, ok := statestore.As[S](core)
 		if !ok {
 			d.tb.Fatalf("store %q does not have the handle's types", name)
 			return nil
@@ -96,7 +101,7 @@ func storesOf[S state.Store](d *Driver, name string) (stores []S) {
 }
 
 // cores returns the partitions of a store. It ends the test if there is no such store.
-func (d *Driver) cores(name string) (cores []state.Core) {
+func (d *Driver) cores(name string) (cores []statestore.Core) {
 	d.pause()
 	d.tb.Helper()
 	for _, t := range d.tasks {
@@ -129,7 +134,7 @@ type scan interface {
 }
 
 // global returns the store of a global table by name, or nil if there is none.
-func (d *Driver) global(name string) state.Core {
+func (d *Driver) global(name string) statestore.Core {
 	for _, t := range d.tasks {
 		if s := t.Store(name); s != nil {
 			return s

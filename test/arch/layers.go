@@ -36,6 +36,12 @@ var rooms = []room{
 
 	{"opt", streams, 0},
 	{"serde", streams, 0},
+	{"internal/encoding/serdecore", streams, 0},
+	{"internal/encoding/serdeconv", streams, 0},
+	{"internal/encoding/avrocodec", streams, 0},
+	{"internal/encoding/protocodec", streams, 0},
+	{"internal/encoding/jsonschemacodec", streams, 0},
+	{"internal/dsl/topicdef", streams, 0},
 	{"internal/encoding/rawbytes", streams, 0},
 	{"internal/encoding/schemaclient", streams, 0},
 	{"internal/encoding/schemabinding", streams, 0},
@@ -47,6 +53,7 @@ var rooms = []room{
 	{"window", streams, 0},
 	{"agg", streams, 0},
 	{"processor/observe", streams, 0},
+	{"internal/statestore", streams, 1},
 	{"state", streams, 1},
 	{"internal/plan", streams, 2},
 	{"internal/engine/assign", streams, 3},
@@ -89,7 +96,7 @@ var rooms = []room{
 	{"internal/engine/kafkaio/kafkaiotest", support, 0},
 	{"internal/engine/task/tasktest", support, 0},
 	{"cmd/millrace/internal/cli/clitest", support, 0},
-	{"state/internal/statetest", support, 0},
+	{"internal/statestore/statetest", support, 0},
 }
 
 // cgoRooms are the only packages that may use cgo: a store, and what keeps the C

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/serde/avro"
@@ -69,7 +70,7 @@ func TestValuesFitTheirDerivedJSONSchema(t *testing.T) {
 
 func TestLogicalTypesAreShown(t *testing.T) {
 	s := avro.Serde[Sale](schema.Memory(), schema.ByRecord())
-	equal(t, string(must(s.Text().ToJSON(must(s.Encode(sale))))),
+	equal(t, string(must(serdeconv.Text(s).ToJSON(must(s.Encode(sale))))),
 		`{"ID":"01000000-0000-0000-0000-000000000000","Placed":"1970-01-01T00:00:01.5Z","Total":"-12.34","Tags":["ä"],"Next":null}`)
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/serde/avro"
 	"github.com/millrace/millrace/serde/schema"
 )
@@ -47,8 +47,8 @@ func TestATagFixesTheUnitOfATime(t *testing.T) {
 func TestAStoreRejectsFieldsThatAvroLeavesOut(t *testing.T) {
 	type stats struct{ Mean, sum int64 }
 	_ = stats{}.sum
-	says(t, serde.Lossless(avro.Serde[stats](schema.Memory())).Err, "stats.sum is not exported")
-	equal(t, serde.Lossless(avro.Serde[Sale](schema.Memory())).Err, nil)
+	says(t, serdeconv.Lossless(avro.Serde[stats](schema.Memory())).Err, "stats.sum is not exported")
+	equal(t, serdeconv.Lossless(avro.Serde[Sale](schema.Memory())).Err, nil)
 }
 
 func TestAStoreKeepsWhatAvroLoses(t *testing.T) {
@@ -61,7 +61,7 @@ func TestAStoreKeepsWhatAvroLoses(t *testing.T) {
 		Seen  map[string]time.Time `avro:"seen"`
 	}
 	plain := avro.Topic[string, Stay](schema.Memory(), "stays").ValueSerde()
-	kept, at := serde.Lossless(plain), time.Unix(1_800_000_000, 123_456_789).In(time.FixedZone("JST", 9*3600))
+	kept, at := serdeconv.Lossless(plain), time.Unix(1_800_000_000, 123_456_789).In(time.FixedZone("JST", 9*3600))
 	show := func(s Stay) string {
 		return fmt.Sprintf("%v %v %v %#v %#v %v %v", s.At, s.Day, s.Took, s.Tags, s.Photo, s.Seen, s.Seen == nil)
 	}
@@ -79,5 +79,5 @@ func TestAStoreKeepsWhatAvroLoses(t *testing.T) {
 
 func TestAStoreAddsNothingToAvroThatLosesNothing(t *testing.T) {
 	plain, v := avro.Topic[string, Visit](schema.Memory(), "visits").ValueSerde(), Visit{At: time.UnixMilli(1500).UTC()}
-	equal(t, must(serde.Lossless(plain).Encode(v)), must(plain.Encode(v)))
+	equal(t, must(serdeconv.Lossless(plain).Encode(v)), must(plain.Encode(v)))
 }

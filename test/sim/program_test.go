@@ -9,8 +9,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A program is what an instance runs: the counts of two topics together, of one by
@@ -25,8 +25,8 @@ type program struct {
 func newProgram(newer bool, counted func(*plan.Current)) program {
 	g := plan.NewGraph("app")
 	count := func(name string, topics ...string) {
-		st := g.AddStore(&plan.Store{Name: name, Site: "sim:1", Open: func(b state.Base, o state.Options) state.Core {
-			return state.NewKeyValueCore(name, state.CodecOf(serde.String), state.CodecOf(serde.Int64), b, o)
+		st := g.AddStore(&plan.Store{Name: name, Site: "sim:1", Open: func(b statestore.BackingStore, o statestore.Options) statestore.Core {
+			return statestore.NewKeyValueCore(name, statestore.CodecOf(serde.String), statestore.CodecOf(serde.Int64), b, o)
 		}})
 		var from []*plan.Node
 		for _, t := range topics {
@@ -97,7 +97,7 @@ func counter(name string, st *plan.Store, counted func(*plan.Current)) *plan.Nod
 	return &plan.Node{
 		Kind: plan.Operator, Op: "count", Site: "sim:3", Stores: []*plan.Store{st},
 		Make: func(env plan.Env, _ []any) (any, error) {
-			s, ok := state.As[*state.KeyValueStore[string, int64]](env.Store(name))
+			s, ok := statestore.As[*statestore.KeyValueStore[string, int64]](env.Store(name))
 			if !ok {
 				return nil, fmt.Errorf("store %q is of another kind", name)
 			}

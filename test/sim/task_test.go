@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio/member"
 	core "github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 const (
@@ -39,8 +39,8 @@ type task struct {
 	late  []assign.Partition // of have: those that have come since
 	phase taskPhase
 	core  *core.Task
-	store state.Core
-	db    state.DB
+	store statestore.Core
+	db    statestore.DB
 
 	position  int64 // of its changelog
 	touched   bool
@@ -195,7 +195,7 @@ func (p *process) ready(t *task, origins map[string]core.Origin, changes []plan.
 			w.fail("%s: open %v: %v", p.id, t.id, err)
 			return
 		}
-		cfg.Stores = []state.Core{t.store}
+		cfg.Stores = []statestore.Core{t.store}
 	}
 	var err error
 	if t.core, err = core.New(cfg); err != nil {
@@ -226,17 +226,17 @@ func (t *task) matches(sub *plan.Sub) plan.Matches {
 
 func (t *task) open(def *plan.Store, changes []plan.Raw) error {
 	var err error
-	if t.db, err = state.Memory().Open(t.id.String()); err != nil {
+	if t.db, err = statestore.Memory().Open(t.id.String()); err != nil {
 		return err
 	}
 	base, err := t.db.Base(def.Name)
 	if err != nil {
 		return err
 	}
-	t.store = def.Open(base, state.Options{})
-	var restored []state.Change
+	t.store = def.Open(base, statestore.Options{})
+	var restored []statestore.Change
 	for _, r := range changes {
-		restored = append(restored, state.Change{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp})
+		restored = append(restored, statestore.Change{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp})
 	}
 	t.position = int64(len(changes))
 	if err := t.store.Restore(restored, t.header()); err != nil {
@@ -245,10 +245,10 @@ func (t *task) open(def *plan.Store, changes []plan.Raw) error {
 	return t.store.Restored()
 }
 
-func (t *task) header() state.Header {
-	return state.Header{
+func (t *task) header() statestore.Header {
+	return statestore.Header{
 		Cluster: "sim", Changelog: changelogOf(t.id.Sub), Partition: t.id.Partition, Position: t.position,
-		LeaderEpoch: state.NoEpoch, Kind: t.store.Kind(), Serdes: t.store.Serdes(), Format: state.Format,
+		LeaderEpoch: statestore.NoEpoch, Kind: t.store.Kind(), Serdes: t.store.Serdes(), Format: statestore.Format,
 	}
 }
 
@@ -436,7 +436,7 @@ func (p *process) startCommit(tasks []*task) {
 		}
 		for _, l := range sealed.Layers {
 			log := assign.Partition{Topic: changelogOf(t.id.Sub), Num: t.id.Partition}
-			_ = l.Layer.Each(func(ch state.Change) error {
+			_ = l.Layer.Each(func(ch statestore.Change) error {
 				p.lane.append(log, plan.Raw{Key: slices.Clone(ch.Key), Value: slices.Clone(ch.Value), Timestamp: ch.Timestamp})
 				return nil
 			})
@@ -538,7 +538,7 @@ func (p *process) finish(c *commit) {
 		if t.store != nil {
 			t.position = int64(len(*p.w.log(assign.Partition{Topic: changelogOf(t.id.Sub), Num: t.id.Partition})))
 		}
-		if err := t.core.Commit(part.sealed, func(state.Core) state.Header { return t.header() }); err != nil {
+		if err := t.core.Commit(part.sealed, func(statestore.Core) statestore.Header { return t.header() }); err != nil {
 			p.w.fail("%s: %v", p.id, err)
 			return
 		}

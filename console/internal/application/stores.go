@@ -18,10 +18,10 @@ import (
 
 	"github.com/millrace/millrace/console/internal/reply"
 	"github.com/millrace/millrace/internal/engine/instance"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
-	"github.com/millrace/millrace/state"
 )
 
 // Stores answers for what is in the stores of an application.
@@ -63,7 +63,7 @@ func (s *Stores) List(w http.ResponseWriter, _ *http.Request) {
 	p, all := instance.Of(s.app).Engine.Plan(), []Store{}
 	for i, sub := range slices.Concat(p.Subs, p.Globals) {
 		for _, def := range sub.Stores {
-			st := Store{Name: def.Name, Sub: sub.Name, Topology: sub.Topology, Global: i >= len(p.Subs), Kind: state.KindList}
+			st := Store{Name: def.Name, Sub: sub.Name, Topology: sub.Topology, Global: i >= len(p.Subs), Kind: statestore.KindList}
 			if rows, err := s.store(def.Name); err == nil {
 				st.Kind, st.Asked, st.Retention = rows.Kind(), true, rows.Retention().Milliseconds()
 				st.Serdes, _, _ = strings.Cut(rows.Serdes(), ",size=")
@@ -105,7 +105,7 @@ type Window struct {
 
 func rowOf(kind string, r query.Row[query.JSONKey, jsontext.Value]) Row {
 	row := Row{Key: r.Key.Key, Value: r.Value, Timestamp: r.Timestamp}
-	if kind != state.KindKeyValue {
+	if kind != statestore.KindKeyValue {
 		row.Window = &Window{r.Key.Start, r.Key.End}
 	}
 	return row

@@ -21,8 +21,8 @@ import (
 
 	"github.com/millrace/millrace/console/internal/reply"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
-	"github.com/millrace/millrace/serde"
 )
 
 // A Record is a record of a topic.
@@ -64,7 +64,7 @@ type search struct {
 	offset       int64           // where to begin, of one partition
 	since        time.Time       // likewise, of all
 	at           map[int32]int64 // where an earlier search ended
-	keys, values serde.Text
+	keys, values serdecore.Text
 }
 
 const (
@@ -79,7 +79,7 @@ func (c *Cluster) parse(topic string, values url.Values) (s search, err error) {
 	s = search{topic: topic, partition: -1, limit: defaultRecords, offset: -1}
 	s.keys, s.values = c.texts(topic)
 	if !s.keys.Valid() {
-		s.keys, s.values = serde.Guess, serde.Guess
+		s.keys, s.values = serdecore.Guess, serdecore.Guess
 	}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -427,14 +427,14 @@ func (s *search) show(r *kgo.Record) Record {
 		out.Error = err.Error()
 	}
 	for _, h := range r.Headers {
-		value, _ := shown(serde.Guess, h.Value)
+		value, _ := shown(serdecore.Guess, h.Value)
 		out.Headers = append(out.Headers, Header{strings.ToValidUTF8(h.Key, "\uFFFD"), value})
 	}
 	return out
 }
 
 // shownWith is shown for a key or value whose schema may be named in a header.
-func shownWith(t serde.Text, src []byte, headers []kgo.RecordHeader, name string) (jsontext.Value, error) {
+func shownWith(t serdecore.Text, src []byte, headers []kgo.RecordHeader, name string) (jsontext.Value, error) {
 	v, err := shown(t, src)
 	for _, h := range slices.Backward(headers) {
 		if err != nil && h.Key == name {
@@ -448,10 +448,10 @@ func shownWith(t serde.Text, src []byte, headers []kgo.RecordHeader, name string
 }
 
 // shown decodes what it can, and guesses at what it can't.
-func shown(t serde.Text, src []byte) (jsontext.Value, error) {
+func shown(t serdecore.Text, src []byte) (jsontext.Value, error) {
 	v, err := t.ToJSON(src)
 	if err != nil {
-		v, _ = serde.Guess.ToJSON(src)
+		v, _ = serdecore.Guess.ToJSON(src)
 	}
 	return v, err
 }

@@ -9,13 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/serde"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 )
 
 func TestASearchHoldsBoundedBytesAndLeavesTheRestToTheNextPage(t *testing.T) {
 	value := make([]byte, maxKept+1)
 	for _, forward := range []bool{true, false} {
-		s := search{limit: maxRecords, forward: forward, keys: serde.Guess, values: serde.Guess}
+		s := search{limit: maxRecords, forward: forward, keys: serdecore.Guess, values: serdecore.Guess}
 		f := finder{search: s, kept: map[int32][]*kgo.Record{}, cut: map[int32]int64{}}
 		for partition := range int32(2) {
 			for offset := range int64(3) {

@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/reply"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
-	"github.com/millrace/millrace/serde"
 )
 
 // A Cluster is asked over HTTP.
@@ -30,7 +30,7 @@ type Cluster struct {
 	client *kgo.Client
 	adm    *kadm.Client
 	open   func(...kgo.Opt) (*kgo.Client, error)
-	texts  func(topic string) (keys, values serde.Text)
+	texts  func(topic string) (keys, values serdecore.Text)
 
 	registry   registry
 	heartbeats heartbeats
@@ -38,7 +38,7 @@ type Cluster struct {
 
 // New asks a cluster by clients that open makes. texts are the encodings of a topic's records; not valid: none are
 // known.
-func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (keys, values serde.Text)) (*Cluster, error) {
+func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (keys, values serdecore.Text)) (*Cluster, error) {
 	client, err := open()
 	if err != nil {
 		return nil, err

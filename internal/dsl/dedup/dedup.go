@@ -22,8 +22,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A mark is the stored state of one key in one period.
@@ -42,7 +42,7 @@ var marks = serde.Serde[mark]{
 	},
 	Decode: func(b []byte) (mark, error) {
 		if len(b) != 24 {
-			return mark{}, fmt.Errorf("mark of a record that has passed: %w", state.ErrDamaged)
+			return mark{}, fmt.Errorf("mark of a record that has passed: %w", statestore.ErrDamaged)
 		}
 		e := binary.BigEndian
 		return mark{int64(e.Uint64(b)), int64(e.Uint64(b[8:])), e.Uint32(b[16:]), e.Uint32(b[20:])}, nil
@@ -55,8 +55,8 @@ func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Sto
 	encoded.Name = keys
 	return g.AddStore(&plan.Store{
 		Name: name, Site: plan.Site(),
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenWindow(name, encoded, marks, state.WindowOptions{Size: period, Retention: periods * period}, base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenWindow(name, encoded, marks, statestore.WindowOptions{Size: period, Retention: periods * period}, base, opt))
 		},
 	})
 }
@@ -64,13 +64,13 @@ func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Sto
 // A marker reads and writes the marks of one operator in one task.
 type marker struct {
 	env    plan.Env
-	store  *state.WindowStore[[]byte, mark]
+	store  *statestore.WindowStore[[]byte, mark]
 	period int64
 	runID  uint32 // random; distinguishes this run of the task from earlier ones
 }
 
 func open(env plan.Env, name string) *marker {
-	store := state.Typed[*state.WindowStore[[]byte, mark]](env.Store(name))
+	store := statestore.Typed[*statestore.WindowStore[[]byte, mark]](env.Store(name))
 	return &marker{env: env, store: store, period: store.Options().Size, runID: rand.Uint32()}
 }
 
@@ -106,7 +106,7 @@ func (m *marker) first(key []byte, timestamp int64) (bool, error) {
 	if err != nil || m.blocks(c, timestamp) {
 		return false, err
 	}
-	var before *state.Cell[mark]
+	var before *statestore.Cell[mark]
 	if start >= m.period {
 		before, err = m.store.CellIfAny(key, start-m.period)
 	}
@@ -122,7 +122,7 @@ func (m *marker) first(key []byte, timestamp int64) (bool, error) {
 }
 
 // blocks reports whether c holds the mark of another record that passed later than one period before timestamp.
-func (m *marker) blocks(c *state.Cell[mark], timestamp int64) bool {
+func (m *marker) blocks(c *statestore.Cell[mark], timestamp int64) bool {
 	return c.OK && timestamp-c.Value.n < m.period && !m.uncommitted(c.Value)
 }
 

@@ -5,16 +5,18 @@ package flow
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/state"
 )
 
 // Concurrent adds an operator that maps values on other goroutines.
 func Concurrent[K, V, V2 any](s Stream, op string, calls plan.Calls, f func(context.Context, K, V) (V2, error)) Stream {
-	var keys serde.Untyped
+	var keys serdecore.Untyped
 	if calls.ByKey {
 		keys = s.KeySerde(op + " compares keys by their encoding")
 	}
@@ -67,11 +69,11 @@ func (c *call[K, V, V2]) Forward() error {
 // ConcurrentRows is Concurrent for a function that also updates the row of its key in a store.
 func ConcurrentRows[K, V, S, V2 any](s Stream, op string, calls plan.Calls, rows state.KV[K, S], f func(context.Context, K, V, *opt.V[S]) (V2, error)) Stream {
 	def := plan.StoreOf(processor.AddStore(s.T, rows))
-	keys, values, _ := rows.Serdes() // AddStore has reported the error
+	keys, values, _ := statestore.SerdesOf[K, S](rows) // AddStore has reported the error
 	def.Rows.Suffix = keys.Suffix
 	out := s.Then(op, def.Name, TypesOf[K, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
-		owner := &rowCaller[K, V, S, V2]{f: f, next: Send[K, V2](next), isNull: values.IsNull, store: state.Typed[*state.KeyValueStore[K, S]](env.Store(def.Name))}
-		add, enc := env.Calls(n), NewEncoder(serde.Erase(keys), "key")
+		owner := &rowCaller[K, V, S, V2]{f: f, next: Send[K, V2](next), isNull: values.IsNull, store: statestore.Typed[*statestore.KeyValueStore[K, S]](env.Store(def.Name))}
+		add, enc := env.Calls(n), NewEncoder(serdeconv.Erase(keys), "key")
 		return func(r Record) error {
 			key, err := enc.Encode(r.Key)
 			if err != nil {
@@ -96,7 +98,7 @@ type rowCaller[K, V, S, V2 any] struct {
 	f      func(context.Context, K, V, *opt.V[S]) (V2, error)
 	next   Next[K, V2]
 	isNull func(S) bool // nil if S has no null
-	store  *state.KeyValueStore[K, S]
+	store  *statestore.KeyValueStore[K, S]
 	pool   plan.Spares[rowCall[K, V, S, V2]]
 }
 

@@ -4,7 +4,7 @@ package flow
 
 import (
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // entryOf returns the entry of a child node, for records of the given types. On a delayed edge it copies and holds each
@@ -27,7 +27,7 @@ func entryOf(out any, types Types) Entry {
 }
 
 // Keep copies *p to *place, and returns place. It returns nil for a nil p.
-func Keep(t *state.Type, place, p any) any {
+func Keep(t *statestore.Type, place, p any) any {
 	if p == nil {
 		return nil
 	}

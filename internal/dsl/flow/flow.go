@@ -8,11 +8,11 @@
 package flow
 
 import (
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/topic"
 )
 
 // A Record is a record on an edge. Key, Value and Old are pointers to values of the edge's [Types]. They belong to the
@@ -32,13 +32,13 @@ type Record struct {
 type Entry = func(Record) error
 
 // Types holds the key type and the value type of a stream or a table.
-type Types struct{ Key, Value *state.Type }
+type Types struct{ Key, Value *statestore.Type }
 
 // TypesOf returns the Types K and V.
-func TypesOf[K, V any]() Types { return Types{state.TypeOf[K](), state.TypeOf[V]()} }
+func TypesOf[K, V any]() Types { return Types{statestore.TypeOf[K](), statestore.TypeOf[V]()} }
 
 // With returns t with another value type.
-func (t Types) With(value *state.Type) Types { return Types{t.Key, value} }
+func (t Types) With(value *statestore.Type) Types { return Types{t.Key, value} }
 
 // A Stream is a point in a topology under construction: the node that produces records, their types, and their serdes
 // if known.
@@ -46,10 +46,10 @@ type Stream struct {
 	T    *processor.Topology
 	Node *plan.Node
 	Types
-	Keys    serde.Untyped // if zero, found by type when needed
-	Values  serde.Untyped // if zero, found by type when needed
-	Rekeyed bool          // the key may differ from the one that chose the partition
-	Detour  plan.Detour   // for the next operator: see [Stream.InOrder]
+	Keys    serdecore.Untyped // if zero, found by type when needed
+	Values  serdecore.Untyped // if zero, found by type when needed
+	Rekeyed bool              // the key may differ from the one that chose the partition
+	Detour  plan.Detour       // for the next operator: see [Stream.InOrder]
 }
 
 // Fan combines the entries of n's children into one. Records reach the children in the order of their definition. If a
@@ -169,7 +169,7 @@ func (p Place) Enter() { p.at.Enter(p.id) }
 func (p Place) Resume() { p.at.Resume(p.id) }
 
 // CheckTopic reports an invalid topic definition as a topology error.
-func CheckTopic(t *processor.Topology, given *topic.Untyped) {
+func CheckTopic(t *processor.Topology, given *topicdef.Untyped) {
 	if err := given.Err(); err != nil {
 		plan.GraphOf(t).Fail(plan.Site(), "%w (defined at %s)", err, given.Site())
 	}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // Repartition sends s through an internal topic, so that records with equal keys reach the same task, and returns the
@@ -42,7 +42,7 @@ func FuncID[F any](f F) any { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
 
 // RepartitionBy is Repartition by a computed key. by is the [FuncID] of the key function, and selectKey adds the
 // operator that calls it. selectKey is not called if s already goes through the topic with the same function.
-func (s Stream) RepartitionBy(name string, by any, key *state.Type, selectKey func() Stream) Stream {
+func (s Stream) RepartitionBy(name string, by any, key *statestore.Type, selectKey func() Stream) Stream {
 	g := plan.GraphOf(s.T)
 	first := g.Route(name)
 	if first != nil && first.By == by && first.From.Parents[0] == s.Node {
@@ -81,7 +81,7 @@ func (s Stream) repartition(name string, partitions int32, nullKeys bool) Stream
 }
 
 // withoutNullKeys drops records with a null key, unless an operator that shares the route later needs them.
-func (s Stream) withoutNullKeys(keys serde.Untyped, route *plan.Route) Stream {
+func (s Stream) withoutNullKeys(keys serdecore.Untyped, route *plan.Route) Stream {
 	out := s.Then("filter", "", s.Types, func(env plan.Env, n *plan.Node, next Entry) Entry {
 		if !route.DropsNullKeys {
 			return next

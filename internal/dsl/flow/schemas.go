@@ -4,9 +4,9 @@ package flow
 
 import (
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 )
 
 // Sources and sinks whose serdes have a schema registry are wrapped here, so that others pay nothing per record.
@@ -95,7 +95,7 @@ func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
 }
 
 // bySubject returns the entry of a dynamic sink that encodes each record under the subjects of its chosen topic.
-func bySubject(env plan.Env, n *plan.Node, keys, values serde.Untyped, choose func(Record) string, outputOf func(topic string) (plan.Output, error)) Entry {
+func bySubject(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, choose func(Record) string, outputOf func(topic string) (plan.Output, error)) Entry {
 	entries, here := map[string]Entry{}, PlaceOf(env, n)
 	return func(r Record) error {
 		here.Enter()

@@ -6,27 +6,29 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
 // KeySerde returns the serde of s's keys for stores and internal topics. If none was set, it is found by type. A type
 // without a serde is a topology error, in which what names the user of the serde.
-func (s Stream) KeySerde(what string) serde.Untyped {
+func (s Stream) KeySerde(what string) serdecore.Untyped {
 	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
 	return forInternalUse(s.T, find(s.T, s.Keys, s.Key, true, what), true)
 }
 
 // ValueSerde is KeySerde for the values of s.
-func (s Stream) ValueSerde(what string) serde.Untyped { return Values(s.T, s.Values, s.Value, what) }
+func (s Stream) ValueSerde(what string) serdecore.Untyped {
+	return Values(s.T, s.Values, s.Value, what)
+}
 
 // Values returns a value serde for stores and internal topics: known if it is valid, and otherwise the default for the
 // type.
-func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
+func Values(t *processor.Topology, known serdecore.Untyped, of *statestore.Type, what string) serdecore.Untyped {
 	values := HashedValues(t, known, of, what)
 	if values.Err == nil {
 		if values = values.Lossless(); values.Err != nil {
@@ -38,12 +40,12 @@ func Values(t *processor.Topology, known serde.Untyped, of *state.Type, what str
 }
 
 // HashedValues is [Values] for bytes that are only hashed, so the serde need not be lossless.
-func HashedValues(t *processor.Topology, known serde.Untyped, of *state.Type, what string) serde.Untyped {
+func HashedValues(t *processor.Topology, known serdecore.Untyped, of *statestore.Type, what string) serdecore.Untyped {
 	return forInternalUse(t, find(t, known, of, false, what).Stored(), false)
 }
 
 // TopicSerdes returns the key and value serdes for records that leave the application.
-func (s Stream) TopicSerdes(what string) (keys, values serde.Untyped) {
+func (s Stream) TopicSerdes(what string) (keys, values serdecore.Untyped) {
 	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
 	keys, values = find(s.T, s.Keys, s.Key, true, what), find(s.T, s.Values, s.Value, false, what).Plain()
 	if s.Values.Err == nil { // otherwise it has been reported
@@ -52,10 +54,10 @@ func (s Stream) TopicSerdes(what string) (keys, values serde.Untyped) {
 	return keys, values
 }
 
-func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, what string) serde.Untyped {
+func find(t *processor.Topology, known serdecore.Untyped, of *statestore.Type, key bool, what string) serdecore.Untyped {
 	s, err, part := known, known.Err, "value"
 	if err == nil && !known.Valid() {
-		s, err = serde.Find(of.Type, key)
+		s, err = serdecore.Find(of.Type, key)
 	}
 	if key {
 		part = "key"
@@ -68,7 +70,7 @@ func find(t *processor.Topology, known serde.Untyped, of *state.Type, key bool, 
 }
 
 // forInternalUse returns the variant of s for stores and internal topics.
-func forInternalUse(t *processor.Topology, s serde.Untyped, key bool) serde.Untyped {
+func forInternalUse(t *processor.Topology, s serdecore.Untyped, key bool) serdecore.Untyped {
 	if s.Err == nil {
 		s = s.Kept(plan.GraphOf(t).Schemas, key)
 		Check(t, s.Err)
@@ -77,16 +79,16 @@ func forInternalUse(t *processor.Topology, s serde.Untyped, key bool) serde.Unty
 }
 
 // Nulls returns a serde whose IsNull recognizes the null values of s.
-func (s Stream) Nulls() serde.Untyped {
+func (s Stream) Nulls() serdecore.Untyped {
 	if s.Values.Valid() {
 		return s.Values
 	}
-	byType, _ := serde.Find(s.Value.Type, false) // a type without a serde has no null
+	byType, _ := serdecore.Find(s.Value.Type, false) // a type without a serde has no null
 	return byType
 }
 
 // NullTest returns the IsNull of s, or nil if its type has no null.
-func NullTest(s serde.Untyped) func(p any) bool {
+func NullTest(s serdecore.Untyped) func(p any) bool {
 	if !s.Nullable() {
 		return nil
 	}
@@ -94,23 +96,23 @@ func NullTest(s serde.Untyped) func(p any) bool {
 }
 
 // textOf returns how values of s are displayed. For topic.NoKey, the format is guessed from the bytes.
-func textOf(s serde.Untyped) serde.Text {
-	if s.Type == serde.TypeOf[topic.NoKey]() {
-		return serde.Guess
+func textOf(s serdecore.Untyped) serdecore.Text {
+	if s.Type == serdecore.TypeOf[topic.NoKey]() {
+		return serdecore.Guess
 	}
 	return s.Text()
 }
 
 // An Encoder encodes into a buffer of its own.
 type Encoder struct {
-	serde serde.Untyped
+	serde serdecore.Untyped
 	plain bool   // a value is its bytes
 	what  string // "key" or "value", for errors
 	buf   []byte
 }
 
 // NewEncoder returns an Encoder. what is "key" or "value".
-func NewEncoder(s serde.Untyped, what string) *Encoder {
+func NewEncoder(s serdecore.Untyped, what string) *Encoder {
 	return &Encoder{serde: s, plain: s.Traits().AppendsVerbatim, what: what}
 }
 

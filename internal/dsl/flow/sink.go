@@ -6,16 +6,16 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/topic"
 )
 
 // Sink adds a sink after s that writes a topic. All windows of a key go to that key's partition, even if the topic's
 // serde does not separate key and window.
-func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *plan.Node {
+func (s Stream) Sink(topic string, internal bool, keys, values serdecore.Untyped) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Internal: internal, Keys: textOf(keys), Values: textOf(values)}
 	if !internal { // the suffix of a repartition topic follows from its co-partitioned topics
 		n.KeySuffix = keys.Suffix
@@ -35,14 +35,14 @@ func (s Stream) Sink(topic string, internal bool, keys, values serde.Untyped) *p
 }
 
 // TableSink is Sink for the changes of a table. It writes a row's new value, or a null where the row is deleted.
-func (s *Stream) TableSink(out *topic.Untyped) {
+func (s *Stream) TableSink(out *topicdef.Untyped) {
 	CheckTopic(s.T, out)
 	n := s.Sink(out.Name, false, out.Keys, out.Values)
 	n.Table = !n.Keyless // a compacted topic rejects null keys
 }
 
 // partitionByInnerKey partitions windowed keys by the key without its window, for one task.
-func partitionByInnerKey(keys serde.Untyped) PartitionOf {
+func partitionByInnerKey(keys serdecore.Untyped) PartitionOf {
 	enc := NewEncoder(keys, "key")
 	return func(r Record, n int32) int32 {
 		b, err := enc.Encode(r.Key)
@@ -57,7 +57,7 @@ func partitionByInnerKey(keys serde.Untyped) PartitionOf {
 type PartitionOf = func(r Record, n int32) int32
 
 // PartitionedSink is Sink with a custom partitioner.
-func (s Stream) PartitionedSink(topic string, keys, values serde.Untyped, choose PartitionOf) *plan.Node {
+func (s Stream) PartitionedSink(topic string, keys, values serdecore.Untyped, choose PartitionOf) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Partitioned: true, KeySuffix: keys.Suffix, Keys: textOf(keys), Values: textOf(values)}
 	writesSchemas(s.T, n, schemabinding.Writes, keys.Link(), values.Link())
 	n.Use.BorrowsHeaders = true
@@ -68,7 +68,7 @@ func (s Stream) PartitionedSink(topic string, keys, values serde.Untyped, choose
 }
 
 // ReturnSink adds a sink that writes each record to the partition of a repartition topic that choose returns.
-func (s Stream) ReturnSink(topic string, keys, values serde.Untyped, choose PartitionOf) {
+func (s Stream) ReturnSink(topic string, keys, values serdecore.Untyped, choose PartitionOf) {
 	n := s.PartitionedSink(topic, keys, values, choose)
 	n.Internal, n.Partitioned = true, false // the application creates the topic
 }
@@ -92,7 +92,7 @@ func chosen(env plan.Env, n *plan.Node, choose PartitionOf) func(Record) (plan.O
 }
 
 // DynamicSink adds a sink that writes each record to the topic that choose names.
-func (s Stream) DynamicSink(keys, values serde.Untyped, choose func(Record) string) *plan.Node {
+func (s Stream) DynamicSink(keys, values serdecore.Untyped, choose func(Record) string) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "dynamic sink", Site: plan.Site(), KeySuffix: keys.Suffix}
 	writesSchemas(s.T, n, schemabinding.Chooses, keys.Link(), values.Link())
 	n.Make = func(env plan.Env, _ []any) (any, error) {
@@ -100,7 +100,7 @@ func (s Stream) DynamicSink(keys, values serde.Untyped, choose func(Record) stri
 		outputOf := func(name string) (plan.Output, error) {
 			out := outs[name]
 			if out == nil {
-				if err := topic.CheckName(name); err != nil {
+				if err := topicdef.CheckName(name); err != nil {
 					return nil, fmt.Errorf("chosen by the record: %w", err)
 				}
 				out = env.OutputTo(n, name)
@@ -129,7 +129,7 @@ type sink struct {
 
 // output returns an entry that encodes records and sends them to out, or to the output that to returns if to is not
 // nil.
-func output(env plan.Env, n *plan.Node, keys, values serde.Untyped, out plan.Output, to func(Record) (plan.Output, error)) Entry {
+func output(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, out plan.Output, to func(Record) (plan.Output, error)) Entry {
 	s := &sink{env, n, PlaceOf(env, n), NewEncoder(keys, "key"), NewEncoder(values, "value"), out, to}
 	return withoutSchemaHeaders(n, s.write)
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/topic"
 )
 
 // A Wanted reports whether a source should decode the value of a record and forward the record.
@@ -22,7 +22,7 @@ type Reading struct {
 	Topic        string
 	Internal     bool
 	Types        Types
-	Keys, Values serde.Untyped
+	Keys, Values serdecore.Untyped
 	Time         Timing
 	Wanted       Wanted // nil accepts all records
 	// Rows reads the records as the rows of a table: any null is forwarded as a nil Value.
@@ -30,12 +30,12 @@ type Reading struct {
 }
 
 // ReadingOf returns the Reading of a topic that the program has defined.
-func ReadingOf(in *topic.Untyped, types Types) Reading {
+func ReadingOf(in *topicdef.Untyped, types Types) Reading {
 	return Reading{Topic: in.Name, Types: types, Keys: in.Keys, Values: in.Values, Time: Timing{EventTime: in.Time}}
 }
 
 // InternalSource adds the source of an internal topic.
-func InternalSource(t *processor.Topology, topic string, types Types, keys, values serde.Untyped) Stream {
+func InternalSource(t *processor.Topology, topic string, types Types, keys, values serdecore.Untyped) Stream {
 	return Source(t, Reading{Topic: topic, Internal: true, Types: types, Keys: keys, Values: values})
 }
 
@@ -82,8 +82,8 @@ func Source(t *processor.Topology, in Reading) Stream {
 type source struct {
 	env    plan.Env
 	node   *plan.Node
-	keys   serde.Untyped
-	values serde.Untyped
+	keys   serdecore.Untyped
+	values serdecore.Untyped
 	time   Timing
 	wanted Wanted
 	next   Entry

@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/encoding/nullable"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -36,7 +36,7 @@ func DeclarePartitioner(g *plan.Graph, source *plan.Node, declared topic.Partiti
 
 // zeroKey returns [plan.Node.ZeroKey] for a source. Serdes with different names may write the same bytes, so an encoded
 // sample is a better comparison than the name.
-func zeroKey(keys serde.Untyped, internal bool) func() []byte {
+func zeroKey(keys serdecore.Untyped, internal bool) func() []byte {
 	return sync.OnceValue(func() []byte {
 		defer func() { _ = recover() }() // a serde need not work on a zero value
 		switch {
@@ -54,7 +54,7 @@ func zeroKey(keys serde.Untyped, internal bool) func() []byte {
 }
 
 // someKey returns a pointer to the zero key. An optional key is set to hold a zero value.
-func someKey(t serde.Type) any {
+func someKey(t serdecore.Type) any {
 	key := t.New()
 	switch v := reflect.ValueOf(key).Elem(); {
 	case v.Kind() == reflect.Pointer:
@@ -66,7 +66,7 @@ func someKey(t serde.Type) any {
 }
 
 // ownKey returns [plan.Node.OwnKey] for a source.
-func ownKey(keys serde.Untyped) func([]byte) []byte {
+func ownKey(keys serdecore.Untyped) func([]byte) []byte {
 	return func(src []byte) (own []byte) {
 		defer func() {
 			if recover() != nil { // the task reports the bad record

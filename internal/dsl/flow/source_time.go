@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/topic"
 )
 
 // Timing says where a source's records get their event time. If neither function is set, it is the record timestamp.
@@ -16,7 +16,7 @@ type Timing struct {
 	// the highest earlier time in the record's partition, or -1.
 	By func(r Record, partitionTime int64) int64
 	// Field is never called with a null. Declared also says that the program relies on the timestamps.
-	topic.EventTime
+	topicdef.EventTime
 }
 
 func (t *Timing) extracts() bool { return t.By != nil || t.Field != nil }

@@ -5,8 +5,8 @@ package flow
 import (
 	"cmp"
 
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
 )
 
 // tombstones is the route of the tombstones that a source's value type cannot represent. If neither field is set, they
@@ -32,9 +32,9 @@ func tombstonesOf(env plan.Env, g *plan.Graph, source *plan.Node, types Types) t
 func (t *tombstones) matter() bool { return t.next != nil || t.blocked != nil }
 
 // writesTombstones lets the sink of a repartition topic pass tombstones on to the topic's source.
-func writesTombstones(sink *plan.Node, keys serde.Untyped) {
+func writesTombstones(sink *plan.Node, keys serdecore.Untyped) {
 	sink.Delete = func(env plan.Env, _ []any) any {
-		return output(env, sink, keys, serde.Untyped{}, env.Output(sink), nil)
+		return output(env, sink, keys, serdecore.Untyped{}, env.Output(sink), nil)
 	}
 }
 

@@ -3,6 +3,7 @@
 package flow
 
 import (
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -89,12 +90,14 @@ func Then[K, V, K2, V2 any](s Stream, op, name string, build func(env plan.Env, 
 }
 
 // KeySerde is the typed form of [Stream.KeySerde].
-func KeySerde[K any](s Stream, what string) serde.Serde[K] { return serde.Restore[K](s.KeySerde(what)) }
+func KeySerde[K any](s Stream, what string) serde.Serde[K] {
+	return serdeconv.Restore[K](s.KeySerde(what))
+}
 
 // ValueSerde is the typed form of [Stream.ValueSerde].
 func ValueSerde[V any](s Stream, what string) serde.Serde[V] {
-	return serde.Restore[V](s.ValueSerde(what))
+	return serdeconv.Restore[V](s.ValueSerde(what))
 }
 
 // NullValue returns a function that recognizes the null values of s, or nil if V has no null.
-func NullValue[V any](s Stream) func(V) bool { return serde.Restore[V](s.Nulls()).IsNull }
+func NullValue[V any](s Stream) func(V) bool { return serdeconv.Restore[V](s.Nulls()).IsNull }

@@ -15,9 +15,10 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // SetPolicy sets the error policy of n, and adds the store that RetryLater needs.
@@ -82,15 +83,15 @@ func Allow(in flow.Stream, n *plan.Node) {
 func addStore(g *plan.Graph, n *plan.Node, name string, suffix int, values serde.Serde[[]byte]) {
 	n.Stores = append(n.Stores, g.AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Drains: true, Rows: plan.Rows{Format: plan.RetryRows, Suffix: suffix},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.NewKeyValueCore(name, state.CodecOf(serde.Int64), state.CodecOf(values), base, opt)
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.NewKeyValueCore(name, statestore.CodecOf(serde.Int64), statestore.CodecOf(values), base, opt)
 		},
 	}))
 }
 
 // An operator wraps the entry function of one node in one task, and encodes and decodes its records.
 type operator struct {
-	keys, values serde.Untyped
+	keys, values serdecore.Untyped
 	key, value   any // decoding targets for a retried record
 	here         flow.Place
 	entry        flow.Entry

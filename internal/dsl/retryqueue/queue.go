@@ -10,8 +10,8 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // A queue holds the records that wait for a retry at one operator of one task. It is also the plan.Env of that
@@ -21,7 +21,7 @@ type queue struct {
 	node   *plan.Node
 	policy *plan.Later
 	task   plan.Retries
-	store  *state.KeyValueStore[int64, []byte] // the encoded rows by sequence number
+	store  *statestore.KeyValueStore[int64, []byte] // the encoded rows by sequence number
 	op     *operator
 
 	first   byDue              // the records that are first in line for their key
@@ -44,13 +44,13 @@ type ticket struct {
 func newQueue(env plan.Env, n *plan.Node, store string, op *operator) *queue {
 	return &queue{
 		Env: env, node: n, policy: n.Policy.Later, task: env.Retries(n), op: op,
-		store: state.Typed[*state.KeyValueStore[int64, []byte]](env.Store(store)),
+		store: statestore.Typed[*statestore.KeyValueStore[int64, []byte]](env.Store(store)),
 	}
 }
 
 // load rebuilds the index from the rows that were stored before the task started.
 func (q *queue) load() error {
-	sc := q.store.All(state.Forward)
+	sc := q.store.All(statestore.Forward)
 	for number, b := range sc.Seq() {
 		r, err := decodeRow(b)
 		if err != nil {

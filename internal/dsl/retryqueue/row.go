@@ -10,8 +10,8 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A row is a record that waits for a retry. docs/reference/store.md describes its format.
@@ -30,7 +30,7 @@ const (
 	ownSource
 )
 
-var errRow = fmt.Errorf("record that waits for a retry: %w", state.ErrDamaged)
+var errRow = fmt.Errorf("record that waits for a retry: %w", statestore.ErrDamaged)
 
 // rows returns the serde of the store's values. Its name includes the names of the input's encodings, so that a change
 // of these is detected.

@@ -5,13 +5,13 @@ package rowcodec
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
-var errRecord = fmt.Errorf("waiting record: %w", state.ErrDamaged)
+var errRecord = fmt.Errorf("waiting record: %w", statestore.ErrDamaged)
 
 // Records returns the serde for records that are buffered in a store. It omits the timestamp, which the store's row
 // holds:

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
@@ -34,7 +35,7 @@ func AppendValue[V any](dst []byte, values serde.Serde[V], v opt.V[V]) ([]byte, 
 }
 
 // AppendAt is AppendValue for a pointer to the value, which is nil if there is none.
-func AppendAt(dst []byte, values *serde.Untyped, p any) ([]byte, error) {
+func AppendAt(dst []byte, values *serdecore.Untyped, p any) ([]byte, error) {
 	switch {
 	case p == nil:
 		return append(dst, 0), nil

@@ -15,9 +15,9 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // numberBytes is the size of the sequence number that follows the table's key in a store key. Number 0 is the key's
@@ -31,22 +31,22 @@ const sweptAtOnce = 2048
 func Store(name, site string, suffix int) *plan.Store {
 	return &plan.Store{
 		Name: name, Site: site, Rows: plan.Rows{Suffix: suffix + numberBytes}, Prefetchers: plan.NoPrefetchers,
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.NewKeyValueCore(name, state.CodecOf(serde.Bytes), state.CodecOf(serde.Bytes), base, opt)
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.NewKeyValueCore(name, statestore.CodecOf(serde.Bytes), statestore.CodecOf(serde.Bytes), base, opt)
 		},
 	}
 }
 
 // Rows is the open store of one task. Its methods take and return encoded keys and rows.
 type Rows struct {
-	store  *state.KeyValueStore[[]byte, []byte]
+	store  *statestore.KeyValueStore[[]byte, []byte]
 	keyBuf []byte        // buffer for store keys
 	next   opt.V[[]byte] // the key at which Sweep continues
 }
 
 // Open returns the rows of an open store.
-func Open(store state.Core) *Rows {
-	r := &Rows{store: state.Typed[*state.KeyValueStore[[]byte, []byte]](store)}
+func Open(store statestore.Core) *Rows {
+	r := &Rows{store: statestore.Typed[*statestore.KeyValueStore[[]byte, []byte]](store)}
 	r.store.ExpectChurn()
 	return r
 }
@@ -70,7 +70,7 @@ func (r *Rows) get(key []byte, number uint64) (turn, rest []byte, _ error) {
 	case err != nil || !ok:
 		return nil, nil, err
 	case len(v) < plan.TurnBytes || number == 0 && len(v) != plan.TurnBytes+2*numberBytes:
-		return nil, nil, fmt.Errorf("earlier row of a table: %w", state.ErrDamaged)
+		return nil, nil, fmt.Errorf("earlier row of a table: %w", statestore.ErrDamaged)
 	}
 	return v[:plan.TurnBytes], v[plan.TurnBytes:], nil
 }
@@ -165,7 +165,7 @@ func (r *Rows) dropUpTo(key []byte, h *head, turn []byte, timestamp int64) ([]by
 // Sweep scans the next part of the store, and removes the rows of all keys up to turn. It reports whether it has
 // reached the end of the store.
 func (r *Rows) Sweep(turn []byte) (ended bool, _ error) {
-	sc := r.store.First(sweptAtOnce+1, r.next, opt.None[[]byte](), state.Forward)
+	sc := r.store.First(sweptAtOnce+1, r.next, opt.None[[]byte](), statestore.Forward)
 	defer sc.Close()
 	for read := 0; sc.Next(); read++ {
 		if read == sweptAtOnce {

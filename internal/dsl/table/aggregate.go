@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/window"
 )
 
@@ -63,11 +63,11 @@ type aggregation struct {
 	sums      *exactSums     // nil if the updater does not round
 	old, now  any            // reused buffers for results
 
-	store *state.KeyValueCore
+	store *statestore.KeyValueCore
 	next  flow.Entry // nil if updates are not forwarded
 }
 
-func newAggregation(env plan.Env, n *plan.Node, in flow.Stream, keys serde.Untyped, updater Updater, sums []*plan.Store) *aggregation {
+func newAggregation(env plan.Env, n *plan.Node, in flow.Stream, keys serdecore.Untyped, updater Updater, sums []*plan.Store) *aggregation {
 	return &aggregation{
 		here: flow.PlaceOf(env, n), env: env, node: n, updater: updater, nullKey: flow.NullTest(keys), nullValue: flow.NullTest(in.Nulls()),
 		sums: openExactSums(env, keys, sums), old: updater.Result.New(), now: updater.Result.New(),
@@ -126,7 +126,7 @@ func (a *aggregation) process(r flow.Record) error {
 // emitDirty emits the latest result of each key that has changed since the last commit. If an operator needs old
 // values, the change includes the result at that commit. key is a buffer for keys.
 func (a *aggregation) emitDirty(key any, need *oldValueNeed, next flow.Entry) error {
-	return a.store.EachDirty(key, func(e *state.Entry) error {
+	return a.store.EachDirty(key, func(e *statestore.Entry) error {
 		r := flow.Record{Key: key, Value: flow.Keep(a.updater.Result, a.now, a.store.Value(e)), Timestamp: e.Timestamp}
 		if need.on {
 			old, err := a.store.OldOf(e)

@@ -7,11 +7,11 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
-var errChange = fmt.Errorf("change of a row: %w", state.ErrDamaged)
+var errChange = fmt.Errorf("change of a row: %w", statestore.ErrDamaged)
 
 // changeSerde encodes the changes of rows for a repartition topic. Each value is written by rowcodec.AppendValue:
 //

@@ -4,7 +4,7 @@ package table
 
 import (
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/window"
 )
 
@@ -25,7 +25,7 @@ type closeScanner struct {
 // set externally. The windows that had closed by seen then count as emitted.
 func newCloseScanner(env plan.Env, name string, seen, grace int64) closeScanner {
 	c := closeScanner{env: env, done: env.Observed(&plan.Node{Name: plan.Emitted(name)})}
-	if *c.done == plan.NoTime && seen != state.NoTime {
+	if *c.done == plan.NoTime && seen != statestore.NoTime {
 		*c.done = seen - grace
 	}
 	return c
@@ -46,7 +46,7 @@ func closingRows(name string, suffix int, o Options, doneAfter int64) plan.Rows 
 // before returns the time of the last scan minus length, or NoTime if there was no scan.
 func (c *closeScanner) before(length int64) int64 {
 	if *c.done == plan.NoTime {
-		return state.NoTime
+		return statestore.NoTime
 	}
 	return *c.done - length
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -29,7 +30,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 	what := fmt.Sprintf("store %q", name)
 	untypedKeys := in.KeySerde(what)
 	updater, results := updater.prepare(in, o, what)
-	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
+	keys, values := serdeconv.Restore[K](untypedKeys), serdeconv.Restore[A](results)
 	o.reject(in.T, "count windows", "Versioned", "Expire")
 	if o.Retention != 0 {
 		plan.GraphOf(in.T).Fail(plan.Site(), "%s: a retention applies only to time windows and sessions; a count window is kept until it is complete", what)
@@ -42,8 +43,8 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Format: plan.CountRows, Suffix: keys.Suffix},
 		Rules: plan.Rules{Stamps: fmt.Sprintf("windows of %d records every %d, in pieces of %d", spec.Size(), spec.Step(), unit)},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt)
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.NewKeyValueCore(name, statestore.CodecOf(places), statestore.CodecOf(rows), base, opt)
 		},
 		Prefetchers: countPrefetchers,
 	})
@@ -53,10 +54,10 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
 			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), updater: typedUpdater[A]{untyped: updater.forTask(env, n, emitsEachUpdate(o.Emit, n, 0) && updater.exposes(n, need))}, emit: o.Emit,
 			length: cmp.Or(unit, spec.Step()), keys: keys, plainKeys: untypedKeys.Traits().AppendsVerbatim, merge: &panes.Merger[A]{Join: joining(updater, merge.Join)},
-			store: state.Typed[*state.KeyValueStore[countKey[K], countRow[A]]](env.Store(name)),
+			store: statestore.Typed[*statestore.KeyValueStore[countKey[K], countRow[A]]](env.Store(name)),
 			next:  flow.SendChanges[window.CountKey[K], A](flow.Guard(env, n, updater.sharing(next))),
 		}
-		core := state.KeyValueCoreOf(env.Store(name))
+		core := statestore.KeyValueCoreOf(env.Store(name))
 		core.ExpectChurn()
 		c.finish = flow.Guard(env, n, c.finished)
 		if overlap := c.size / c.every; unit > 0 && overlap >= minOverlapToCache {
@@ -76,7 +77,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 		}
 		return func(r flow.Record) error { return c.process(&r) }
 	}, def)
-	out.Keys, out.Node.Use = serde.Erase(window.CountKeys(keys)), updater.use(untypedKeys, o.Emit)
+	out.Keys, out.Node.Use = serdeconv.Erase(window.CountKeys(keys)), updater.use(untypedKeys, o.Emit)
 	out.Node.Untimely = o.Emit == window.OnCommit
 	if out.Node.DelayMs = spec.OrAfterMs(); spec.OrAfterMs() != 0 { // timers retain their keys
 		out.Node.Use.BorrowsKeys = false
@@ -108,7 +109,7 @@ type countAggregation[K, A any] struct {
 	plainKeys                  bool   // a key is its own encoding
 	encoded                    []byte // an encoded key; reused
 	emit                       window.EmitMode
-	store                      *state.KeyValueStore[countKey[K], countRow[A]]
+	store                      *statestore.KeyValueStore[countKey[K], countRow[A]]
 	next                       flow.Next[window.CountKey[K], flow.Change[A]]
 	finish                     flow.Next[window.CountKey[K], int64]
 	changes                    []pieceChange[A] // made by the current record
@@ -158,7 +159,7 @@ func (c *countAggregation[K, A]) process(r *flow.Record) error {
 
 // onlyPiece is the fast path for most records. It returns the cell of a piece if the key's next record only updates
 // that piece: the record starts and ends no window, sets no timer, and emits nothing. Otherwise it returns nil.
-func (c *countAggregation[K, A]) onlyPiece(head *countRow[A]) *state.Cell[countRow[A]] {
+func (c *countAggregation[K, A]) onlyPiece(head *countRow[A]) *statestore.Cell[countRow[A]] {
 	if c.emit == window.OnUpdate || c.orAfter > 0 && head.timer == 0 || head.count+1 == head.oldest*c.every+c.size {
 		return nil
 	}
@@ -172,7 +173,7 @@ func (c *countAggregation[K, A]) onlyPiece(head *countRow[A]) *state.Cell[countR
 }
 
 // count adds a record to its windows, in the general case. cell is the cell of the key's head.
-func (c *countAggregation[K, A]) count(r *flow.Record, cell *state.Cell[countRow[A]], now int64) (err error) {
+func (c *countAggregation[K, A]) count(r *flow.Record, cell *statestore.Cell[countRow[A]], now int64) (err error) {
 	head, headCell := cell.Value, c.store.Bookmark(cell)
 	if err := c.take(r, &head, now); err != nil {
 		return err
@@ -215,7 +216,7 @@ func (c *countAggregation[K, A]) count(r *flow.Record, cell *state.Cell[countRow
 
 // head returns the cell of a key's head at the time now. If the head's timer is overdue, an unfinished commit has lost
 // the timer row, and head settles the key first.
-func (c *countAggregation[K, A]) head(key K, now int64) (cell *state.Cell[countRow[A]], err error) {
+func (c *countAggregation[K, A]) head(key K, now int64) (cell *statestore.Cell[countRow[A]], err error) {
 	if c.plainKeys {
 		c.encoded = append(append(c.encoded[:0], countHead), rawbytes.Bytes(&key)...)
 		cell, err = c.store.CellAt(c.encoded)
@@ -256,7 +257,7 @@ func (c *countAggregation[K, A]) take(r *flow.Record, head *countRow[A], now int
 
 // pieceCell returns the cell of a piece, and bookmarks it in the head: most records update the same piece as the
 // previous one.
-func (c *countAggregation[K, A]) pieceCell(key K, head *countRow[A], number int64) (cell *state.Cell[countRow[A]], err error) {
+func (c *countAggregation[K, A]) pieceCell(key K, head *countRow[A], number int64) (cell *statestore.Cell[countRow[A]], err error) {
 	if number == head.newestAt {
 		if cell := c.store.Bookmarked(head.newest); cell != nil {
 			return cell, nil
@@ -333,7 +334,7 @@ func (c *countAggregation[K, A]) update(r *flow.Record) error {
 // emitDirty emits the latest result of each incomplete window that has changed since the last commit. Complete windows
 // were emitted when they completed.
 func (c *countAggregation[K, A]) emitDirty() error {
-	return c.store.EachDirty(func(p countKey[K], cell *state.Cell[countRow[A]]) error {
+	return c.store.EachDirty(func(p countKey[K], cell *statestore.Cell[countRow[A]]) error {
 		if p.kind != countPiece || !cell.OK || !cell.Value.value.OK {
 			return nil
 		}

@@ -4,9 +4,9 @@ package table
 
 import (
 	"github.com/millrace/millrace/internal/dsl/panes"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A Merging defines how the panes of a count window are merged into its result.
@@ -23,7 +23,7 @@ type Merging[A any] struct {
 const minOverlapToCache, minOverlapToNest = 4, 16
 
 // enablePaneCache caches single and merged panes, within the memory budget of the store.
-func (c *countAggregation[K, A]) enablePaneCache(store *state.KeyValueCore, rows serde.Serde[countRow[A]]) {
+func (c *countAggregation[K, A]) enablePaneCache(store *statestore.KeyValueCore, rows serde.Serde[countRow[A]]) {
 	var encoded []byte
 	c.merged = panes.NewCache(c.merge, store.Reserve, func(a A) int {
 		encoded, _ = rows.Append(encoded[:0], countRow[A]{value: opt.Some(a)}) // only for its size

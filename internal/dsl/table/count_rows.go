@@ -9,9 +9,9 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // The rows of a count window store, in key order:
@@ -44,7 +44,7 @@ type countRow[A any] struct {
 	oldest int64 // the first window that is not complete
 	timer  int64 // the time of the key's timer, or 0 for none
 	// Not stored: the piece that the key's last record changed.
-	newest   state.Bookmark
+	newest   statestore.Bookmark
 	newestAt int64 // the number of that piece
 
 	start int64 // stream time at the first record of a piece; in a head, of the newest window
@@ -69,7 +69,7 @@ func countKeySerde[K any](keys serde.Serde[K]) serde.Serde[countKey[K]] {
 		},
 		Decode: func(src []byte) (p countKey[K], err error) {
 			if len(src) == 0 || src[0] > countPiece || src[0] != countHead && len(src) < 9 {
-				return p, fmt.Errorf("key of a count window, %d bytes: %w", len(src), state.ErrDamaged)
+				return p, fmt.Errorf("key of a count window, %d bytes: %w", len(src), statestore.ErrDamaged)
 			}
 			p.kind = src[0]
 			key := src[1:]
@@ -88,9 +88,9 @@ func countKeySerde[K any](keys serde.Serde[K]) serde.Serde[countKey[K]] {
 
 // countPrefetchers returns prefetchers for the heads of keys and for their first pieces: most uncached keys have had
 // few records.
-func countPrefetchers(open state.Core) []state.Prefetcher {
-	s := state.KeyValueCoreOf(open)
-	return []state.Prefetcher{s.PrefetcherOf([]byte{countHead}, nil), s.PrefetcherOf([]byte{countPiece}, make([]byte, 8))}
+func countPrefetchers(open statestore.Core) []statestore.Prefetcher {
+	s := statestore.KeyValueCoreOf(open)
+	return []statestore.Prefetcher{s.PrefetcherOf([]byte{countHead}, nil), s.PrefetcherOf([]byte{countPiece}, make([]byte, 8))}
 }
 
 // Whether a piece has a value.
@@ -176,7 +176,7 @@ func (r countRow[A]) valid(spec windowspec.Count) bool {
 
 func damagedUnless(valid bool) error {
 	if !valid {
-		return fmt.Errorf("row of count windows: %w", state.ErrDamaged)
+		return fmt.Errorf("row of count windows: %w", statestore.ErrDamaged)
 	}
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -38,7 +38,7 @@ func TestCountRowsSurviveARoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, got, cmp.AllowUnexported(countRow[opt.V[string]]{}, state.Bookmark{})); diff != "" {
+		if diff := cmp.Diff(want, got, cmp.AllowUnexported(countRow[opt.V[string]]{}, statestore.Bookmark{})); diff != "" {
 			t.Error(diff)
 		}
 	}
@@ -69,7 +69,7 @@ func FuzzCountRows(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(r, again, cmp.AllowUnexported(countRow[opt.V[string]]{}, state.Bookmark{})); diff != "" {
+		if diff := cmp.Diff(r, again, cmp.AllowUnexported(countRow[opt.V[string]]{}, statestore.Bookmark{})); diff != "" {
 			t.Fatal(diff)
 		}
 	})

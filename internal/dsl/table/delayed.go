@@ -5,9 +5,9 @@ package table
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/rowhistory"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A delayed is one input of a table-table join. If the table runs ahead of the other input, its changes are delayed by
@@ -31,14 +31,14 @@ func (d delayed) rows(env plan.Env) Lookup {
 
 func (d delayed) detour(name string) *plan.Node {
 	t := d.earlier.table
-	keys := t.changes.Then("changed-keys", "", t.changes.With(state.TypeOf[[]byte]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	keys := t.changes.Then("changed-keys", "", t.changes.With(statestore.TypeOf[[]byte]()), func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		empty := &[]byte{}
 		return func(r flow.Record) error {
 			r.Value, r.Old = empty, nil
 			return next(r)
 		}
 	})
-	keys.Keys, keys.Values = t.changes.Keys, serde.Erase(rawBytes)
+	keys.Keys, keys.Values = t.changes.Keys, serdeconv.Erase(rawBytes)
 	out := keys.Repartition(plan.GraphOf(keys.T).FreeName(name)).Then("changed-rows", "", t.changes.Types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		before, after := d.rows(env), d.earlier.Rows(env)
 		return func(r flow.Record) (err error) {

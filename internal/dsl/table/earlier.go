@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/internal/dsl/rowhistory"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // EarlierRows looks up the rows of a table for one operator, as they were at the current record's turn: its position in
@@ -26,8 +26,8 @@ type EarlierRows struct {
 	joined func(plan.Env) Lookup
 	// These are set if the earlier rows have a store of their own.
 	store  *plan.Store
-	keys   serde.Untyped
-	values serde.Untyped
+	keys   serdecore.Untyped
+	values serdecore.Untyped
 }
 
 // EarlierRowsOf returns the earlier rows of t for one operator. If they need a store, it is <name>-earlier-rows. An
@@ -125,7 +125,7 @@ func (e *EarlierRows) addStore(reader *plan.Node, delayed bool) func(plan.Env) f
 	}
 }
 
-var errEarlierRow = fmt.Errorf("earlier row of a table: %w", state.ErrDamaged)
+var errEarlierRow = fmt.Errorf("earlier row of a table: %w", statestore.ErrDamaged)
 
 // Rows returns one task's lookup. If earlier rows are kept, it returns timestamps only for a table whose rows expire.
 func (e *EarlierRows) Rows(env plan.Env) Lookup {

@@ -5,10 +5,10 @@ package table
 import (
 	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A sum of floats is rounded. The store <name>-exact holds the exact sum of each row whose result has lost precision,
@@ -22,25 +22,25 @@ func addExactSums(t *processor.Topology, name string, suffix int, needed bool) [
 	if !needed {
 		return nil
 	}
-	def := addKeyValueStore(t, name+"-exact", state.CodecOf(rawBytes), state.CodecOf(exactsum.Serde))
+	def := addKeyValueStore(t, name+"-exact", statestore.CodecOf(rawBytes), statestore.CodecOf(exactsum.Serde))
 	def.Rows.Suffix, def.Java = suffix, plan.Java{Optional: true}
 	return []*plan.Store{def}
 }
 
 // exactSums is the store of exact sums in one task.
 type exactSums struct {
-	store *state.KeyValueStore[[]byte, exactsum.Sum]
-	keys  serde.Untyped
+	store *statestore.KeyValueStore[[]byte, exactsum.Sum]
+	keys  serdecore.Untyped
 	key   []byte       // encoded; reused
 	sum   exactsum.Sum // a copy for the update function, which may panic
 }
 
 // openExactSums opens the result of addExactSums. It returns nil if there is no store.
-func openExactSums(env plan.Env, keys serde.Untyped, stores []*plan.Store) *exactSums {
+func openExactSums(env plan.Env, keys serdecore.Untyped, stores []*plan.Store) *exactSums {
 	if stores == nil {
 		return nil
 	}
-	return &exactSums{keys: keys, store: state.Typed[*state.KeyValueStore[[]byte, exactsum.Sum]](env.Store(stores[0].Name))}
+	return &exactSums{keys: keys, store: statestore.Typed[*statestore.KeyValueStore[[]byte, exactsum.Sum]](env.Store(stores[0].Name))}
 }
 
 // update calls an update function with the exact sum of r's key. The sum is empty if the row does not exist.
@@ -66,7 +66,7 @@ func (e *exactSums) update(update ExactUpdateFunc, now, old any, r *flow.Record)
 }
 
 // expireExactSums deletes the exact sum of each row of t that expires.
-func expireExactSums(t *Table, keys serde.Untyped, stores []*plan.Store) {
+func expireExactSums(t *Table, keys serdecore.Untyped, stores []*plan.Store) {
 	t.changes.Then("expire-exact", "", t.changes.Types, func(env plan.Env, _ *plan.Node, _ flow.Entry) flow.Entry {
 		e := openExactSums(env, keys, stores)
 		return func(r flow.Record) (err error) {

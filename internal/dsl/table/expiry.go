@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // requireExpiry reports a topology error unless exactly one of Expire and NoExpiry is set. It is for stores that are
@@ -38,7 +38,7 @@ type expiryRule struct {
 //
 // The operator emits the deletions, or passes them to pending if that is not nil. The returned function merges them
 // into the changes of the table.
-func addExpiry(in flow.Stream, rows *plan.Store, value *state.Type, after opt.V[time.Duration], pending *pendingUpdates) func(*Table) *Table {
+func addExpiry(in flow.Stream, rows *plan.Store, value *statestore.Type, after opt.V[time.Duration], pending *pendingUpdates) func(*Table) *Table {
 	if !after.OK {
 		return func(t *Table) *Table { return t }
 	}
@@ -99,13 +99,13 @@ func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
 // timer is moved when it fires, not with each update.
 type expirer struct {
 	life   int64
-	keys   serde.Untyped
-	rows   *state.KeyValueCore
+	keys   serdecore.Untyped
+	rows   *statestore.KeyValueCore
 	timers *keyTimers
 	next   flow.Entry // nil if deletions are not forwarded
 	key    []byte     // encoded; reused
 
-	value                    *state.Type
+	value                    *statestore.Type
 	expiredKey, expiredValue any // reused buffers for a deletion
 
 	env       plan.Env
@@ -230,7 +230,7 @@ const sweepRows, sweepEvery = 2048, 100
 // sweep sets the missing timers of the next rows. It passes over the table once after each start: rows may predate the
 // Expire option, and under at-least-once a crash may have kept a row but lost its timer.
 func (e *expirer) sweep(now int64) (err error) {
-	sc, err := e.rows.Raw().Scan(state.Span{First: e.swept})
+	sc, err := e.rows.Raw().Scan(statestore.Span{First: e.swept})
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/timers"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // keyTimers holds one timer per encoded key. A timer is two store rows, each with the timer's time as its value:
@@ -21,7 +21,7 @@ import (
 //	0 | time, uint64 | key   finds the earliest timers
 //	1 | key                  finds the timer of a key; a row of the first kind with another time is stale
 type keyTimers struct {
-	store *state.KeyValueStore[[]byte, int64]
+	store *statestore.KeyValueStore[[]byte, int64]
 	queue *timers.Queue[[]byte]
 	row   []byte // a key of the store; reused
 }
@@ -34,17 +34,17 @@ const (
 
 // addKeyTimers registers the store of the timers. suffix is the Suffix of the key serde.
 func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
-	def := addKeyValueStore(t, name, state.CodecOf(rawBytes), state.CodecOf(serde.Int64))
+	def := addKeyValueStore(t, name, statestore.CodecOf(rawBytes), statestore.CodecOf(serde.Int64))
 	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
-	def.Prefetchers = func(open state.Core) []state.Prefetcher {
-		return []state.Prefetcher{state.KeyValueCoreOf(open).PrefetcherOf([]byte{timersByKey}, nil)}
+	def.Prefetchers = func(open statestore.Core) []statestore.Prefetcher {
+		return []statestore.Prefetcher{statestore.KeyValueCoreOf(open).PrefetcherOf([]byte{timersByKey}, nil)}
 	}
 	return def
 }
 
 // openKeyTimers opens a store of addKeyTimers. rows prefetches the keys that are due soon.
-func openKeyTimers(open state.Core, rows state.Prefetcher) *keyTimers {
-	t := &keyTimers{store: state.Typed[*state.KeyValueStore[[]byte, int64]](open)}
+func openKeyTimers(open statestore.Core, rows statestore.Prefetcher) *keyTimers {
+	t := &keyTimers{store: statestore.Typed[*statestore.KeyValueStore[[]byte, int64]](open)}
 	t.store.ExpectChurn()
 	t.queue = timers.NewKeyQueue(t.scan, nil, func(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }, rows)
 	return t
@@ -125,11 +125,11 @@ func (t *keyTimers) scan(from int64, first *[]byte, fn func(at, number int64, ke
 	if first != nil {
 		begin = append(begin, *first...)
 	}
-	sc := t.store.Range(opt.Some(begin), opt.Some(t.byTime(nil, math.MaxInt64)), state.Forward)
+	sc := t.store.Range(opt.Some(begin), opt.Some(t.byTime(nil, math.MaxInt64)), statestore.Forward)
 	defer sc.Close()
 	for sc.Next() {
 		if len(sc.Key()) < timerKeyAt {
-			return fmt.Errorf("timer of a row that expires: %w", state.ErrDamaged)
+			return fmt.Errorf("timer of a row that expires: %w", statestore.ErrDamaged)
 		}
 		if !fn(sc.Value(), 0, slices.Clone(sc.Key()[timerKeyAt:])) {
 			break

@@ -7,14 +7,14 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/topic"
 )
 
 // FromTopic adds a table that is read from a topic, with a store of that name.
-func FromTopic(t *processor.Topology, name string, in *topic.Untyped, types flow.Types, options *Options) *Table {
+func FromTopic(t *processor.Topology, name string, in *topicdef.Untyped, types flow.Types, options *Options) *Table {
 	o := *options
 	o.reject(t, "the table of a topic", "Emit", "Retention")
 	values := in.Values
@@ -36,7 +36,7 @@ func FromTopic(t *processor.Topology, name string, in *topic.Untyped, types flow
 }
 
 // rowSource adds a source that reads the records of a topic as rows, with the event time that the topic declares.
-func rowSource(t *processor.Topology, in *topic.Untyped, types flow.Types) flow.Stream {
+func rowSource(t *processor.Topology, in *topicdef.Untyped, types flow.Types) flow.Stream {
 	reading := flow.ReadingOf(in, types)
 	reading.Rows = true
 	return flow.Source(t, reading)
@@ -66,7 +66,7 @@ func FromStream(in flow.Stream, name string, options *Options) *Table {
 //
 // The old row is read only if a downstream operator needs it, or if rows expire: an expiring row keeps its highest
 // timestamp.
-func storeTable(in flow.Stream, name string, values serde.Untyped, o Options) *Table {
+func storeTable(in flow.Stream, name string, values serdecore.Untyped, o Options) *Table {
 	o.reject(in.T, "a table that is not an aggregation", "DeleteIf")
 	what := fmt.Sprintf("store %q", name)
 	if flow.Windowed(in.Key.Reflect()) {

@@ -6,31 +6,32 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/topic"
 )
 
 // A Global is a global table: every instance holds all of its rows.
 type Global struct {
 	name string
-	keys serde.Untyped
+	keys serdecore.Untyped
 	own  *plan.Store
 }
 
 // NewGlobal adds a global table that is read from a topic, with a store of that name.
-func NewGlobal[K, V any](t *processor.Topology, name string, in *topic.Untyped, options *Options) *Global {
+func NewGlobal[K, V any](t *processor.Topology, name string, in *topicdef.Untyped, options *Options) *Global {
 	def, keys, values := addGlobal(t, name, in, flow.TypesOf[K, V](), *options)
-	def.Open = func(base state.Base, o state.Options) state.Core {
-		return openGlobal(name, serde.Restore[K](keys), serde.Restore[V](values), base, o)
+	def.Open = func(base statestore.BackingStore, o statestore.Options) statestore.Core {
+		return openGlobal(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), base, o)
 	}
 	return &Global{name: name, keys: keys, own: def}
 }
 
 // addGlobal adds the source and the store of a global table.
-func addGlobal(t *processor.Topology, name string, in *topic.Untyped, types flow.Types, o Options) (def *plan.Store, keys, values serde.Untyped) {
+func addGlobal(t *processor.Topology, name string, in *topicdef.Untyped, types flow.Types, o Options) (def *plan.Store, keys, values serdecore.Untyped) {
 	what := fmt.Sprintf("store %q", name)
 	o.reject(t, "a global table", "Versioned", "DeleteIf", "Emit", "Retention", "PartitionedBy", "Values", "Store")
 	if flow.Windowed(types.Key.Reflect()) {
@@ -76,7 +77,7 @@ func addGlobal(t *processor.Topology, name string, in *topic.Untyped, types flow
 func (g *Global) OwnStore() *plan.Store { return g.own }
 
 // Keys returns the serde of the table's keys.
-func (g *Global) Keys() serde.Untyped { return g.keys }
+func (g *Global) Keys() serdecore.Untyped { return g.keys }
 
 // GlobalRows returns one task's lookup of the rows of g. K and V must be the types that g was created with.
 func GlobalRows[K, V any](g *Global, env plan.Env) Rows[K, V] {

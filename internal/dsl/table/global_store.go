@@ -8,17 +8,17 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/dsl/rowcache"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A globalStore holds the rows of a global table. One goroutine writes it, and all tasks read its committed rows. The
 // cache of the embedded store would serve only the writer, so its memory goes to a cache that the tasks share.
 type globalStore[K, V any] struct {
-	*state.KeyValueCore
-	raw     state.RawView
+	*statestore.KeyValueCore
+	raw     statestore.RawView
 	keys    serde.Serde[K]
 	values  serde.Serde[V]
 	cache   *rowcache.Cache[globalRow[V]]
@@ -33,8 +33,8 @@ type globalRow[V any] struct {
 	encoded   []byte
 }
 
-func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base state.Base, o state.Options) *globalStore[K, V] {
-	store := state.NewKeyValueCore(name, state.CodecOf(keys), state.CodecOf(values), base, o)
+func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V], base statestore.BackingStore, o statestore.Options) *globalStore[K, V] {
+	store := statestore.NewKeyValueCore(name, statestore.CodecOf(keys), statestore.CodecOf(values), base, o)
 	s := &globalStore[K, V]{
 		KeyValueCore: store, raw: store.Raw(), keys: keys, values: values,
 		cache: rowcache.New[globalRow[V]](), decoded: pointers.Immutable(reflect.TypeFor[V]()),
@@ -45,14 +45,14 @@ func openGlobal[K, V any](name string, keys serde.Serde[K], values serde.Serde[V
 	return s
 }
 
-// Commit implements [state.Core].
-func (s *globalStore[K, V]) Commit(l *state.Layer, h state.Header) error {
+// Commit implements [statestore.Core].
+func (s *globalStore[K, V]) Commit(l *statestore.WriteBuffer, h statestore.Header) error {
 	err := s.KeyValueCore.Commit(l, h) // readers may see the writes even after an error
 	if l == nil {
 		return err
 	}
 	s.cache.Forget(func(yield func([]byte) bool) {
-		_ = l.Each(func(c state.Change) error { yield(c.Key); return nil }) // Forget takes all keys
+		_ = l.Each(func(c statestore.Change) error { yield(c.Key); return nil }) // Forget takes all keys
 	})
 	s.Shrink(0)
 	return err

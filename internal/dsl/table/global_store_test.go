@@ -8,35 +8,35 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A readBase counts its reads.
 type readBase struct {
-	state.Base
+	statestore.BackingStore
 	reads int
 }
 
-func (b *readBase) About() int64 { return b.Base.(state.Counted).About() }
+func (b *readBase) About() int64 { return b.BackingStore.(statestore.Counted).About() }
 
 func (b *readBase) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	b.reads++
-	return b.Base.AppendGet(dst, key)
+	return b.BackingStore.AppendGet(dst, key)
 }
 
 // globalOf returns a global store, and a function that commits a change of it.
 func globalOf[V any](t *testing.T, values serde.Serde[V]) (*globalStore[string, V], func(error)) {
-	return globalOn(t, values, &readBase{}, state.Options{})
+	return globalOn(t, values, &readBase{}, statestore.Options{})
 }
 
-func globalOn[V any](t *testing.T, values serde.Serde[V], base *readBase, o state.Options) (*globalStore[string, V], func(error)) {
-	if base.Base == nil {
-		db, err := state.Memory().Open("global")
+func globalOn[V any](t *testing.T, values serde.Serde[V], base *readBase, o statestore.Options) (*globalStore[string, V], func(error)) {
+	if base.BackingStore == nil {
+		db, err := statestore.Memory().Open("global")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if base.Base, err = db.Base("g"); err != nil {
+		if base.BackingStore, err = db.Base("g"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -44,14 +44,14 @@ func globalOn[V any](t *testing.T, values serde.Serde[V], base *readBase, o stat
 	return s, func(changed error) {
 		t.Helper()
 		l, err := s.Seal()
-		if err = errors.Join(changed, err, s.Commit(l, state.Header{}), s.Flush()); err != nil {
+		if err = errors.Join(changed, err, s.Commit(l, statestore.Header{}), s.Flush()); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func writerOf[V any](s *globalStore[string, V]) *state.KeyValueStore[string, V] {
-	return state.Typed[*state.KeyValueStore[string, V]](s)
+func writerOf[V any](s *globalStore[string, V]) *statestore.KeyValueStore[string, V] {
+	return statestore.Typed[*statestore.KeyValueStore[string, V]](s)
 }
 
 func TestLookupsOfAGlobalTableFollowItsCommits(t *testing.T) {
@@ -114,7 +114,7 @@ func TestAGlobalTableThatFitsOnlyPackedIsNotReadAgain(t *testing.T) {
 
 func TestANewGlobalTableIsLookedUpWithoutReads(t *testing.T) {
 	base := &readBase{}
-	s, commit := globalOn(t, serde.String, base, state.Options{})
+	s, commit := globalOn(t, serde.String, base, statestore.Options{})
 	for n := range 100 {
 		commit(writerOf(s).Put(strconv.Itoa(n), "row", 1))
 	}
@@ -128,7 +128,7 @@ func TestANewGlobalTableIsLookedUpWithoutReads(t *testing.T) {
 
 func lookUpAll[V string | []byte](t *testing.T, values serde.Serde[V], restart bool) {
 	const keys = 30_000
-	base, options := &readBase{}, state.Options{CacheBytes: 2 << 20}
+	base, options := &readBase{}, statestore.Options{CacheBytes: 2 << 20}
 	s, commit := globalOn(t, values, base, options)
 	want := map[string]string{}
 	put := func(n int, value string) error {

@@ -10,17 +10,19 @@ import (
 	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A Grouped holds the changes of a table, repartitioned by a group key.
 type Grouped struct {
 	changes flow.Stream
-	values  serde.Untyped
+	values  serdecore.Untyped
 	windows bool // the rows are windows, which end without a deletion
 }
 
@@ -31,13 +33,13 @@ func GroupBy[K, V, K2 any](t *Table, name string, f func(K, V) K2, keys serde.Se
 	from := materializeIf(t.oldUnreliable, t, name+"-rows")
 	from.old.require()
 	types := flow.TypesOf[K2, flow.Change[V]]() // from here on, the value of a record is a change
-	keys = flow.KeySerde[K2](flow.Stream{T: from.changes.T, Types: types, Keys: serde.Erase(keys)}, what)
+	keys = flow.KeySerde[K2](flow.Stream{T: from.changes.T, Types: types, Keys: serdeconv.Erase(keys)}, what)
 	grouped := from.changes.Then("group-by", "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		g := &grouping[K, K2, V]{of: keyExtractor[K, V, K2]{f, keys}, next: flow.Send[K2, flow.Change[V]](flow.Guard(env, n, next))}
 		return flow.TakeChanges(g.process)
 	})
 	grouped.Node.Retracts = true
-	grouped.Keys, grouped.Values = serde.Erase(keys), serde.Erase(changeSerde(serde.Restore[V](values)))
+	grouped.Keys, grouped.Values = serdeconv.Erase(keys), serdeconv.Erase(changeSerde(serdeconv.Restore[V](values)))
 	return &Grouped{grouped.Repartition(name), values, t.closes != nil || t.windowRows}
 }
 
@@ -96,7 +98,7 @@ func ReduceGroups[V any](g *Grouped, name string, add, remove func(V, V) V, opti
 		return opt.Some(add(a.Value, c.New.Value))
 	}
 	options.DefaultValues(g.values)
-	return g.aggregate("reduce", name, Updater{Result: state.TypeOf[V](), Next: UpdateOf(next)}, options)
+	return g.aggregate("reduce", name, Updater{Result: statestore.TypeOf[V](), Next: UpdateOf(next)}, options)
 }
 
 // AggregateGroups implements ktable.Grouped.Aggregate.
@@ -136,7 +138,7 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Updater {
 		return old
 	}
 	traits := aggtraits.Of[V, A](a)
-	updater := Updater{Result: state.TypeOf[A](), Check: traits.Check, Next: UpdateOf(next)}
+	updater := Updater{Result: statestore.TypeOf[A](), Check: traits.Check, Next: UpdateOf(next)}
 	if change := traits.Exact; change != nil {
 		updater.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
 			switch c := value.(*flow.Change[V]); {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A joiner writes the result of joining two rows to place and returns place, or returns nil for no result. Either row
@@ -17,7 +17,7 @@ type joiner = func(place, a, b any) any
 // Join adds a join of two tables by key. As in KTableKTableInnerJoin and its siblings in Kafka Streams, an operator
 // after each table joins that table's changes with the other table's rows. aAlone and bAlone say whose rows have a
 // result without a match.
-func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type, f func(result, a, b any), options *Options) *Table {
+func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *statestore.Type, f func(result, a, b any), options *Options) *Table {
 	flow.CheckWindowSizes(a.changes.T, a.changes.Keys.Name, b.changes.Keys.Name)
 	a, b = operand(a), operand(b)
 	aStores, bStores := a.Stores(), b.Stores()
@@ -51,7 +51,7 @@ func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *state.Type,
 }
 
 // joinedRows returns a lookup that computes the rows of a join from its two tables.
-func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value *state.Type, join joiner) func(plan.Env) Lookup {
+func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value *statestore.Type, join joiner) func(plan.Env) Lookup {
 	return func(env plan.Env) Lookup {
 		as, bs, place := lefts(env), rights(env), value.New()
 		return func(key any) (any, int64, error) {
@@ -92,7 +92,7 @@ func lastToClose(a, b *closeRule) *closeRule {
 //
 // With oldUnreliable, a deletion is emitted even if there seems to be no result: the other row may be deleted already,
 // though its own change has not arrived.
-func joinSide(t *Table, op string, alone, oldUnreliable bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldValueNeed, value *state.Type, join joiner) flow.Stream {
+func joinSide(t *Table, op string, alone, oldUnreliable bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldValueNeed, value *statestore.Type, join joiner) flow.Stream {
 	if t.emitsLate {
 		t.old.requireAll()
 	}

@@ -9,11 +9,13 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // JoinForeign adds a foreign-key join. Each row of t, the left table, subscribes to its foreign key in the partition
@@ -34,16 +36,16 @@ func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf
 	t.old.require()
 	keys, foreign := t.changes.KeySerde(what), keyExtractor[K, V, K2]{keyOf, flow.KeySerde[K2](other.changes, what)}
 	subscriptionTopic, responseTopic := plan.GraphOf(top).Repartition(name+"-subscription"), plan.GraphOf(top).Repartition(name+"-answer")
-	responses := serde.Erase(responseSerde(serde.Restore[V2](flow.Values(top, other.values, other.changes.Value, what))))
+	responses := serdeconv.Erase(responseSerde(serdeconv.Restore[V2](flow.Values(top, other.values, other.changes.Value, what))))
 
 	earlier := EarlierRowsOf(t, name)
-	subscribed := flow.InternalSource(top, subscriptionTopic, other.changes.With(subscriptionType), serde.Erase(foreign.keys), subscriptionSerde)
+	subscribed := flow.InternalSource(top, subscriptionTopic, other.changes.With(subscriptionType), serdeconv.Erase(foreign.keys), subscriptionSerde)
 	responded := addResponders[V2](subscribed, other, name+"-subscriptions", subscribed.Keys, &plan.Foreign{Subscriptions: subscriptionTopic, Answers: responseTopic, Suffix: keys.Suffix}, left, earlier.Kept, rowLifetime(t))
-	responded.ReturnSink(responseTopic, serde.Erase(rawBytes), responses, func(r flow.Record, _ int32) int32 { return r.Value.(*response[V2]).partition })
-	back := flow.InternalSource(top, responseTopic, responded.Types, serde.Erase(rawBytes), responses)
+	responded.ReturnSink(responseTopic, serdeconv.Erase(rawBytes), responses, func(r flow.Record, _ int32) int32 { return r.Value.(*response[V2]).partition })
+	back := flow.InternalSource(top, responseTopic, responded.Types, serdeconv.Erase(rawBytes), responses)
 	back.Node.Returns = true
 
-	stores, types := t.Stores(), t.changes.With(state.TypeOf[R]())
+	stores, types := t.Stores(), t.changes.With(statestore.TypeOf[R]())
 	results := back.Then("join-foreign", name, types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		r, result := &leftRowFinder[K, V, K2]{rows: earlier.Rows(env), decode: rawbytes.Guarded(keys), foreign: foreign}, new(opt.V[R])
 		return func(in flow.Record) error {
@@ -61,7 +63,7 @@ func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf
 	earlier.ReadBy(results.Node)
 
 	subscriptions := t.changes.Then("subscribe", "", subscribed.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
-		s := &subscriptionSender[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: serde.Restore[K](keys), foreign: foreign, next: flow.Send[K2, subscription](flow.Guard(env, n, next))}
+		s := &subscriptionSender[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: serdeconv.Restore[K](keys), foreign: foreign, next: flow.Send[K2, subscription](flow.Guard(env, n, next))}
 		return flow.TakeChanges(s.process)
 	})
 	if left {
@@ -153,7 +155,7 @@ func unmatched[K, V, K2, V2, R any](t *Table, types flow.Types, earlier *Earlier
 // resubscribe subscribes a left row again if it came back before the response to its withdrawal arrived. Applying that
 // response would delete the result of the new row. Ignoring it would keep the last result even if the new row has no
 // match.
-func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *EarlierRows, stores []*plan.Store, keys serde.Untyped, foreign keyExtractor[K, V, K2]) flow.Stream {
+func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *EarlierRows, stores []*plan.Store, keys serdecore.Untyped, foreign keyExtractor[K, V, K2]) flow.Stream {
 	out := back.Then("subscribe-again", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		then := &leftRowFinder[K, V, K2]{rows: earlier.Rows(env), decode: rawbytes.Guarded(keys), foreign: foreign}
 		now := &leftRowFinder[K, V, K2]{rows: earlier.presentRows(env), decode: then.decode, foreign: foreign}

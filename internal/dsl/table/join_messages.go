@@ -7,9 +7,10 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // An instruction is the action that a subscription requests. The numbers are written to the topic.
@@ -31,11 +32,11 @@ type subscription struct {
 	key         []byte // valid while the record is processed
 }
 
-var errSubscription = fmt.Errorf("subscription of a foreign-key join: %w", state.ErrDamaged)
+var errSubscription = fmt.Errorf("subscription of a foreign-key join: %w", statestore.ErrDamaged)
 
-var subscriptionType = state.TypeOf[subscription]()
+var subscriptionType = statestore.TypeOf[subscription]()
 
-var subscriptionSerde = serde.Erase(serde.Serde[subscription]{
+var subscriptionSerde = serdeconv.Erase(serde.Serde[subscription]{
 	Name: "subscription",
 	Append: func(dst []byte, s subscription) ([]byte, error) {
 		return append(binary.BigEndian.AppendUint32(append(dst, byte(s.instruction)), uint32(s.partition)), s.key...), nil
@@ -49,7 +50,7 @@ var subscriptionSerde = serde.Erase(serde.Serde[subscription]{
 })
 
 // rawBytes encodes bytes unchanged. A decoded slice is valid while its record is processed.
-var rawBytes = serde.Borrowed()
+var rawBytes = serdeconv.Borrowed()
 
 // A response carries the other table's row to a left row, whose encoded key is the record's key. Package rowcodec
 // encodes its parts. A response to a withdrawal has no foreign key and no row.
@@ -65,7 +66,7 @@ type response[V any] struct {
 	row      opt.V[V]
 }
 
-var errResponse = fmt.Errorf("response of a foreign-key join: %w", state.ErrDamaged)
+var errResponse = fmt.Errorf("response of a foreign-key join: %w", statestore.ErrDamaged)
 
 // responseSerde encodes responses, and their rows with values.
 func responseSerde[V any](values serde.Serde[V]) serde.Serde[response[V]] {

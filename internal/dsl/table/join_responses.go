@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
 )
 
 // addResponders adds the operators on the other table's side of a foreign-key join. One responds to subscriptions with
@@ -18,7 +18,7 @@ import (
 //
 // left is true for a left join, ordered reports whether the join keeps earlier left rows, and life is the [rowLifetime]
 // of the left table.
-func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, keys serde.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream {
+func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, keys serdecore.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream {
 	def := addSubscribers(subscribed.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
 	stores, types := other.Stores(), flow.TypesOf[[]byte, response[V2]]()
 	right := delayedOf(other)
@@ -90,7 +90,7 @@ func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, k
 const foreignAt = 4
 
 // appendForeign appends the key prefix that all subscriptions to one foreign key share.
-func appendForeign(dst []byte, keys *serde.Untyped, key any) ([]byte, error) {
+func appendForeign(dst []byte, keys *serdecore.Untyped, key any) ([]byte, error) {
 	dst, err := keys.Append(append(dst, 0, 0, 0, 0), key)
 	if err != nil {
 		return dst, fmt.Errorf("encode the foreign key: %w", err)

@@ -8,16 +8,16 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // subscribers is the subscription store of a foreign-key join in one task. A store scan costs more than everything else
 // that a change of the other table causes, so the subscribers of recently changed rows are cached.
 type subscribers struct {
-	*state.KeyValueCore
-	rows     *state.KeyValueStore[[]byte, int32]
+	*statestore.KeyValueCore
+	rows     *statestore.KeyValueStore[[]byte, int32]
 	recent   map[string]*[]subscriber // by foreign-key prefix; each list is complete and in store order
 	capacity int
 	bytes    int // added to recent since it was last cleared
@@ -40,13 +40,13 @@ const (
 func addSubscribers(t *processor.Topology, name string, rows plan.Rows) *plan.Store {
 	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: rows,
-		Open: func(base state.Base, opt state.Options) state.Core {
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			capacity := cmp.Or(opt.CacheBytes, recentBytes)
 			if opt.Budget != nil {
 				capacity = min(capacity, opt.Budget.Limit()/256)
 			}
-			rows := state.OpenKeyValue(name, rawBytes, serde.Int32, base, opt)
-			return &subscribers{KeyValueCore: state.KeyValueCoreOf(state.CoreOf(rows)), rows: rows, recent: map[string]*[]subscriber{}, capacity: int(capacity)}
+			rows := statestore.OpenKeyValue(name, rawBytes, serde.Int32, base, opt)
+			return &subscribers{KeyValueCore: statestore.KeyValueCoreOf(statestore.CoreOf(rows)), rows: rows, recent: map[string]*[]subscriber{}, capacity: int(capacity)}
 		},
 	})
 }
@@ -86,7 +86,7 @@ func (s *subscribers) each(prefix []byte, fn func(subscriber) error) error {
 	}
 	var list []subscriber
 	size := len(prefix) + recentPrefixBytes
-	sc := s.rows.Prefix(prefix, state.Forward)
+	sc := s.rows.Prefix(prefix, statestore.Forward)
 	defer sc.Close()
 	for sc.Next() {
 		one := subscriber{sc.Key()[len(prefix):], sc.Value()}
@@ -110,7 +110,7 @@ func (s *subscribers) grow(bytes int) {
 	}
 }
 
-// Discard implements [state.Core].
+// Discard implements [statestore.Core].
 func (s *subscribers) Discard() {
 	s.forget()
 	s.KeyValueCore.Discard()

@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // A subscriptionSweep deletes the subscriptions of windows that have passed their retention. Such windows emit no
@@ -42,7 +42,7 @@ func (s *subscriptionSweep) saw(partition int32, timestamp int64) error {
 	if s.wait--; s.wait > 0 {
 		return nil
 	}
-	sc := s.store.rows.First(sweptAtOnce+1, s.next, opt.None[[]byte](), state.Forward)
+	sc := s.store.rows.First(sweptAtOnce+1, s.next, opt.None[[]byte](), statestore.Forward)
 	defer sc.Close()
 	for read := 0; sc.Next(); read++ {
 		place := sc.Key()

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/pointers"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // Filter implements ktable.KTable.Filter.
@@ -19,8 +19,8 @@ func Filter(t *Table, keep func(key, value any) bool, options *Options) *Table {
 }
 
 // Map returns the table of the rows that f makes of the rows of t. dropsRows says that f may return nil.
-func Map(t *Table, value *state.Type, dropsRows bool, f Mapper, options *Options) *Table {
-	return derive(t, "map-values", value, serde.Untyped{}, dropsRows, f, *options)
+func Map(t *Table, value *statestore.Type, dropsRows bool, f Mapper, options *Options) *Table {
+	return derive(t, "map-values", value, serdecore.Untyped{}, dropsRows, f, *options)
 }
 
 // A Mapper returns the new value of a row: value itself, place after writing to it, or nil to drop the row.
@@ -46,7 +46,7 @@ func (f Mapper) apply(place, key, row any) any {
 
 // derive is mapRows for a filter or map of the program. If f drops rows, the operator needs old values to recognize a
 // row that was dropped before. A store of windows becomes a separate table, so that its rows can expire.
-func derive(t *Table, op string, value *state.Type, known serde.Untyped, dropsRows bool, f Mapper, o Options) *Table {
+func derive(t *Table, op string, value *statestore.Type, known serdecore.Untyped, dropsRows bool, f Mapper, o Options) *Table {
 	own, storesWindows := o, o.Store != "" && t.windowRows
 	if storesWindows {
 		own = Options{Values: o.Values}
@@ -65,7 +65,7 @@ func derive(t *Table, op string, value *state.Type, known serde.Untyped, dropsRo
 // mapRows follows KTableFilter and KTableMapValues of Kafka Streams, with one difference. If a row is dropped both
 // before and after a change, and the input has a store, mapRows emits nothing. Kafka Streams emits a deletion, unless
 // the filter has a store of its own.
-func mapRows(t *Table, op string, value *state.Type, known serde.Untyped, f Mapper, o Options) *Table {
+func mapRows(t *Table, op string, value *statestore.Type, known serdecore.Untyped, f Mapper, o Options) *Table {
 	o.reject(t.changes.T, "a table that is filtered or mapped: give it to the input table", "Versioned", "Expire", "DeleteIf")
 	if o.Store != "" {
 		t = latestVersions(t)
@@ -85,7 +85,7 @@ func mapRows(t *Table, op string, value *state.Type, known serde.Untyped, f Mapp
 		rows, asOf, life, defs = storeRows(o.Store, value), nil, nil, uses
 	}
 	out := t.changes.Then(op, o.Store, t.changes.With(value), func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
-		var store *state.KeyValueCore
+		var store *statestore.KeyValueCore
 		if o.Store != "" {
 			store = storeOf(env, o.Store)
 		}
@@ -115,7 +115,7 @@ func mapRows(t *Table, op string, value *state.Type, known serde.Untyped, f Mapp
 }
 
 // mapped returns a lookup that applies f to the rows of the input table.
-func mapped(rows func(plan.Env) Lookup, value *state.Type, f Mapper) func(plan.Env) Lookup {
+func mapped(rows func(plan.Env) Lookup, value *statestore.Type, f Mapper) func(plan.Env) Lookup {
 	if rows == nil {
 		return nil
 	}
@@ -129,7 +129,7 @@ func mapped(rows func(plan.Env) Lookup, value *state.Type, f Mapper) func(plan.E
 }
 
 // mappedAsOf is mapped for a lookup by time.
-func mappedAsOf(asOf func(plan.Env) AsOf, value *state.Type, f Mapper) func(plan.Env) AsOf {
+func mappedAsOf(asOf func(plan.Env) AsOf, value *statestore.Type, f Mapper) func(plan.Env) AsOf {
 	if asOf == nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
 )
@@ -32,7 +33,7 @@ func FuzzMessagesBetweenTasks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src []byte) {
 		survives(t, changeSerde(serde.String), src)
 		survives(t, responseSerde(serde.String), src)
-		survives(t, serde.Restore[subscription](subscriptionSerde), src)
+		survives(t, serdeconv.Restore[subscription](subscriptionSerde), src)
 	})
 }
 
@@ -46,5 +47,5 @@ func TestMessagesKeepTheirBytes(t *testing.T) {
 	}
 	check("\x00\x04bc")(changeSerde(serde.String).Append(nil, flow.Change[string]{New: opt.Some("bc")}))
 	check("\x03f\x04bc")(responseSerde(serde.String).Append(nil, response[string]{foreign: []byte("f"), row: opt.Some("bc")}))
-	check("\x04\x00\x00\x00\x02key")(serde.Restore[subscription](subscriptionSerde).Append(nil, subscription{withdraw, 2, []byte("key")}))
+	check("\x04\x00\x00\x00\x02key")(serdeconv.Restore[subscription](subscriptionSerde).Append(nil, subscription{withdraw, 2, []byte("key")}))
 }

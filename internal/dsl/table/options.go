@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
 )
@@ -37,7 +37,7 @@ func GatherWith[T ~Target, O ~func(T)](emit window.EmitMode, options []O) *Optio
 
 // DefaultValues sets the serde of the table's values, unless an option has set one or values is not valid. It returns
 // o.
-func (o *Options) DefaultValues(values serde.Untyped) *Options {
+func (o *Options) DefaultValues(values serdecore.Untyped) *Options {
 	if o.Values == nil && values.Valid() {
 		o.Values = &values
 	}
@@ -47,7 +47,7 @@ func (o *Options) DefaultValues(values serde.Untyped) *Options {
 // Options holds the settings that the options of package ktable give a table.
 type Options struct {
 	Emit      window.EmitMode
-	Values    *serde.Untyped // of the table's value type
+	Values    *serdecore.Untyped // of the table's value type
 	Retention time.Duration
 	Store     string
 	DeleteIf  *EmptyTest
@@ -61,13 +61,13 @@ type Options struct {
 
 // An EmptyTest is the function of ktable.DeleteIf, and the type of its argument.
 type EmptyTest struct {
-	Type    serde.Type
+	Type    serdecore.Type
 	IsEmpty func(p any) bool
 }
 
 // valuesOf returns the serde of a table's values: o.Values if it is set, and otherwise the default for the type.
-func valuesOf(t *processor.Topology, o Options, of *state.Type, what string) serde.Untyped {
-	var given serde.Untyped
+func valuesOf(t *processor.Topology, o Options, of *statestore.Type, what string) serdecore.Untyped {
+	var given serdecore.Untyped
 	switch {
 	case o.Values == nil:
 	case o.Values.Type == nil || o.Values.Type == of.Type:

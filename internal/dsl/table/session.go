@@ -7,11 +7,11 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -27,12 +27,12 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 	what := fmt.Sprintf("store %q", name)
 	untypedKeys := in.KeySerde(what)
 	updater, results := updater.prepare(in, o, what)
-	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
+	keys, values := serdeconv.Restore[K](untypedKeys), serdeconv.Restore[A](results)
 	if updater.Share != nil || updater.copyResult != nil { // merging with an empty aggregate would copy a session
 		init = opt.None[A]
 	}
 	least := spec.GapMs() + spec.GraceMs()
-	w := state.SessionOptions{
+	w := statestore.SessionOptions{
 		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record still joins a session that ended exactly least before
 		Brief: o.Emit != window.OnCommit, UntilReleased: o.Emit == window.OnClose,
 	}
@@ -40,15 +40,15 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, 1),
 		Rules: plan.Rules{Windows: fmt.Sprintf("sessions with a gap of %v", plan.Ms(spec.GapMs())), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenSession(name, keys, values, w, base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenSession(name, keys, values, w, base, opt))
 		},
 	})
 	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		s := &sessionAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, gap: spec.GapMs(), grace: spec.GraceMs(), init: init, merge: merge, emit: o.Emit,
-			store: state.Typed[*state.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
+			store: statestore.Typed[*statestore.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
 		}
 		if s.updated = flow.SendChanges[window.SessionKey[K], A](pending.keeper(env)); o.Emit == window.OnUpdate {
 			s.updated = s.next
@@ -65,7 +65,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		}
 		return func(r flow.Record) error { return s.process(&r) }
 	}, def)
-	out.Keys = serde.Erase(window.SessionKeys(keys))
+	out.Keys = serdeconv.Erase(window.SessionKeys(keys))
 	if late == nil {
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
 	}
@@ -78,7 +78,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 			end: func(k any) int64 { return k.(*window.SessionKey[K]).End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
 		},
 		rows: func(env plan.Env) Lookup {
-			store, shared := state.Typed[*state.SessionStore[K, A]](env.Store(name)), &typedUpdater[A]{}
+			store, shared := statestore.Typed[*statestore.SessionStore[K, A]](env.Store(name)), &typedUpdater[A]{}
 			return untypedRows(func(k window.SessionKey[K]) (opt.V[A], int64, error) {
 				v, timestamp, ok, err := store.Get(k.Key, k.Start, k.End)
 				if ok {
@@ -101,13 +101,13 @@ type sessionAggregation[K, A any] struct {
 	updater    typedUpdater[A]
 	merge      func(A, A) A
 	emit       window.EmitMode
-	store      *state.SessionStore[K, A]
+	store      *statestore.SessionStore[K, A]
 	observed   *int64 // the operator's time
 	watermark  plan.Watermark
 	next       flow.Next[window.SessionKey[K], flow.Change[A]]
 	updated    flow.Next[window.SessionKey[K], flow.Change[A]] // nil if updates are not forwarded
 	late       flow.Entry                                      // nil: late records are dropped
-	joined     []state.Row[A]                                  // the sessions that the current record touches
+	joined     []statestore.Row[A]                             // the sessions that the current record touches
 	closing    closeScanner
 	headers    []processor.Header // of the record that closes sessions
 	close      func(key K, start, end int64, result A, timestamp int64) error
@@ -248,7 +248,7 @@ func (s *sessionAggregation[K, A]) sendClosed(key K, start, end int64, result A,
 
 // emitDirty emits the latest result of each session that has changed since the last commit.
 func (s *sessionAggregation[K, A]) emitDirty(need *oldValueNeed) error {
-	return s.store.EachDirty(func(key K, start, end int64, c *state.Cell[A]) error {
+	return s.store.EachDirty(func(key K, start, end int64, c *statestore.Cell[A]) error {
 		change, err := changeOf(c, need, s.store.OldOf)
 		if err != nil {
 			return err

@@ -7,9 +7,9 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -22,11 +22,11 @@ import (
 // Windows that would start before the epoch are replaced by the window that starts at the epoch.
 type slidingAggregation[K, A any] struct {
 	*timeAggregation[K, A]
-	nullValue func(any) bool // nil if the value type has no null
-	found     []state.Row[A] // existing windows, each with the timestamp of its last record
+	nullValue func(any) bool      // nil if the value type has no null
+	found     []statestore.Row[A] // existing windows, each with the timestamp of its last record
 	// latest is the window that the current record has set last. A window that starts just after the previous record
 	// and ends with the current one is created twice, and the second change needs the first result as its old value.
-	latest opt.V[state.Row[A]]
+	latest opt.V[statestore.Row[A]]
 }
 
 // neededBySliding returns how long after its start a window's row may be read to create another window, in ms. A record
@@ -72,7 +72,7 @@ func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
 	if r.Timestamp < s.size {
 		return s.early(r, closed)
 	}
-	var right, left opt.V[state.Row[A]]
+	var right, left opt.V[statestore.Row[A]]
 	for _, w := range slices.Backward(s.found) {
 		switch end := w.Start + s.size; {
 		case w.Start > r.Timestamp:
@@ -89,12 +89,12 @@ func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
 	}
 	before, ok := s.before(r.Timestamp)
 	if ok && before+1+s.size >= r.Timestamp {
-		if err := s.begin(r, before+1, opt.None[state.Row[A]](), closed); err != nil {
+		if err := s.begin(r, before+1, opt.None[statestore.Row[A]](), closed); err != nil {
 			return err
 		}
 	}
 	if !ok || before < r.Timestamp-s.size {
-		left = opt.None[state.Row[A]]() // its last record is before the window that ends with r
+		left = opt.None[statestore.Row[A]]() // its last record is before the window that ends with r
 	}
 	if err := s.begin(r, r.Timestamp-s.size, left, closed); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
 // early is slide for a record so close to the epoch that the window starting at the epoch replaces the one ending with
 // the record.
 func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
-	var right, first opt.V[state.Row[A]]
+	var right, first opt.V[statestore.Row[A]]
 	for _, w := range s.found {
 		switch {
 		case w.Start == 0:
@@ -124,7 +124,7 @@ func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
 		return err
 	}
 	if first.OK && first.Value.Timestamp < r.Timestamp {
-		if err := s.begin(r, first.Value.Timestamp+1, opt.None[state.Row[A]](), closed); err != nil {
+		if err := s.begin(r, first.Value.Timestamp+1, opt.None[statestore.Row[A]](), closed); err != nil {
 			return err
 		}
 	}
@@ -153,11 +153,11 @@ func (s *slidingAggregation[K, A]) before(t int64) (last int64, ok bool) {
 }
 
 func (s *slidingAggregation[K, A]) exists(start int64) bool {
-	return slices.ContainsFunc(s.found, func(w state.Row[A]) bool { return w.Start == start })
+	return slices.ContainsFunc(s.found, func(w statestore.Row[A]) bool { return w.Start == start })
 }
 
 // begin creates the window at start from the result of from and r, unless the window exists.
-func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
+func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V[statestore.Row[A]], closed int64) error {
 	if s.exists(start) {
 		return nil
 	}
@@ -166,7 +166,7 @@ func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V
 
 // laterThan returns w as the argument for after, before r updates it. If w has records later than r, a new window may
 // start with its result, so the result is detached.
-func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w state.Row[A]) opt.V[state.Row[A]] {
+func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w statestore.Row[A]) opt.V[statestore.Row[A]] {
 	if w.Timestamp > r.Timestamp {
 		w.Value = s.updater.detached(w.Value)
 	}
@@ -175,7 +175,7 @@ func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w state.Row[A]) opt
 
 // after creates the window that starts just after r from the result of of, all of whose records are later than r. It
 // does nothing if the window exists or would be empty.
-func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[state.Row[A]]) error {
+func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[statestore.Row[A]]) error {
 	start := r.Timestamp + 1
 	if !of.OK || of.Value.Timestamp <= r.Timestamp || s.exists(start) {
 		return nil
@@ -184,7 +184,7 @@ func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[state.Row[A]])
 }
 
 // put adds r to the result of from and stores that as the window at start, unless the window has closed.
-func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[state.Row[A]], closed int64) error {
+func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[statestore.Row[A]], closed int64) error {
 	if start+s.length <= closed {
 		return nil
 	}
@@ -223,7 +223,7 @@ func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt
 	if s.latest.OK && s.latest.Value.Start == start {
 		old = opt.Some(s.latest.Value.Value)
 	}
-	s.latest = opt.V[state.Row[A]]{Value: state.Row[A]{Start: start, Value: now.Value, Timestamp: ts}, OK: now.OK}
+	s.latest = opt.V[statestore.Row[A]]{Value: statestore.Row[A]{Start: start, Value: now.Value, Timestamp: ts}, OK: now.OK}
 	return s.updated(processor.Record[window.Key[K], flow.Change[A]]{
 		Key: s.key(*r.Key.(*K), start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // ErrBufferFull is ktable.ErrBufferFull.
@@ -88,12 +88,12 @@ func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
 func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.Node, *suppressor[K, V])) *Table {
 	what := fmt.Sprintf("store %q", name)
 	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
-	places, rows := bufferedKeySerde(serde.Restore[K](keys)), bufferedChangeSerde(serde.Restore[V](values))
-	def := addKeyValueStore(t.changes.T, name, state.CodecOf(places), state.CodecOf(rows))
+	places, rows := bufferedKeySerde(serdeconv.Restore[K](keys)), bufferedChangeSerde(serdeconv.Restore[V](values))
+	def := addKeyValueStore(t.changes.T, name, statestore.CodecOf(places), statestore.CodecOf(rows))
 	def.Drains, def.Rows = true, plan.Rows{Format: plan.HeldRows, Suffix: keys.Suffix}
 	def.Java = plan.Java{}
-	def.Open = func(base state.Base, opt state.Options) state.Core {
-		return &bufferStore{KeyValueCore: state.NewKeyValueCore(name, state.CodecOf(places), state.CodecOf(rows), base, opt), suffix: keys.Suffix}
+	def.Open = func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+		return &bufferStore{KeyValueCore: statestore.NewKeyValueCore(name, statestore.CodecOf(places), statestore.CodecOf(rows), base, opt), suffix: keys.Suffix}
 	}
 	need := &oldValueNeed{upstream: []*oldValueNeed{t.old}}
 	if t.rows != nil {
@@ -102,8 +102,8 @@ func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.No
 	out := t.changes.Then(op, name, t.changes.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		core := env.Store(name).(*bufferStore)
 		s := &suppressor[K, V]{
-			null: serde.Restore[V](values).IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[K, V](flow.Guard(env, n, next)),
-			buffer: buffer[K, V]{keys: places, rows: rows, core: core, store: state.Typed[*state.KeyValueStore[bufferedKey[K], bufferedChange[V]]](core)},
+			null: serdeconv.Restore[V](values).IsNull, observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[K, V](flow.Guard(env, n, next)),
+			buffer: buffer[K, V]{keys: places, rows: rows, core: core, store: statestore.Typed[*statestore.KeyValueStore[bufferedKey[K], bufferedChange[V]]](core)},
 		}
 		core.ExpectChurn()
 		setUp(env, n, s)
@@ -126,7 +126,7 @@ func emittedRows[K, V any](rows func(plan.Env) Lookup, name string) func(plan.En
 		return nil
 	}
 	return func(env plan.Env) Lookup {
-		up, store := typedRows[K, V](rows(env)), state.Typed[*state.KeyValueStore[bufferedKey[K], bufferedChange[V]]](env.Store(name))
+		up, store := typedRows[K, V](rows(env)), statestore.Typed[*statestore.KeyValueStore[bufferedKey[K], bufferedChange[V]]](env.Store(name))
 		return untypedRows(func(key K) (opt.V[V], int64, error) {
 			h, _, ok, err := store.Get(bufferedKey[K]{key: key})
 			if err != nil || !ok {

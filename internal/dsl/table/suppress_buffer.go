@@ -10,8 +10,8 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/duequeue"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A buffer holds the rows that a Suppress or an EmitEvery delays in one task, and releases them in order of time and
@@ -22,22 +22,22 @@ type buffer[K, V any] struct {
 	bufferState
 	keys        serde.Serde[bufferedKey[K]]
 	rows        serde.Serde[bufferedChange[V]]
-	store       *state.KeyValueStore[bufferedKey[K], bufferedChange[V]]
+	store       *statestore.KeyValueStore[bufferedKey[K], bufferedChange[V]]
 	core        *bufferStore
 	countsBytes bool // bytes is maintained
 
 	bytes int64 // the size of the rows
 	first int64 // no row has an earlier time
 
-	reserved   int64            // the memory that the store has reserved for index
-	prefetch   state.Prefetcher // receives the next keys of index
-	later      iter.Seq[[]byte] // the keys after those
-	prefetched int              // how many of the first keys have been prefetched
-	movedAt    int64            // the value of first when the spill began
-	spilled    int              // the length of the index when it was dropped
-	ahead      int64            // ms that the last scan of time rows read past the due time without finding one
-	passed     bufferedKey[K]   // if its row is set, scans of its time resume here, to skip tombstones
-	batch      []bufferedKey[K] // due rows that a scan has found, with the times of their time rows
+	reserved   int64                 // the memory that the store has reserved for index
+	prefetch   statestore.Prefetcher // receives the next keys of index
+	later      iter.Seq[[]byte]      // the keys after those
+	prefetched int                   // how many of the first keys have been prefetched
+	movedAt    int64                 // the value of first when the spill began
+	spilled    int                   // the length of the index when it was dropped
+	ahead      int64                 // ms that the last scan of time rows read past the due time without finding one
+	passed     bufferedKey[K]        // if its row is set, scans of its time resume here, to skip tombstones
+	batch      []bufferedKey[K]      // due rows that a scan has found, with the times of their time rows
 
 	decoded bufferedKey[K] // the last key that was taken from the index
 	valBuf  []byte
@@ -55,21 +55,21 @@ type bufferState struct {
 
 // A bufferStore is the store of a buffer.
 type bufferStore struct {
-	*state.KeyValueCore
+	*statestore.KeyValueCore
 	of     *bufferState
 	suffix int // bytes of the window at the end of a key
 	hints  []byte
 }
 
 // Prefetcher overrides the method of the embedded store, which would mistake record keys for store keys.
-func (s *bufferStore) Prefetcher() state.Prefetcher {
+func (s *bufferStore) Prefetcher() statestore.Prefetcher {
 	prefetch := s.KeyValueCore.Prefetcher()
 	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.prefetchRows(prefetch, keys) }
 }
 
 // prefetchRows prefetches the rows for the keys of the next records. It guesses that they are in the same window as the
 // last record.
-func (s *bufferStore) prefetchRows(prefetch state.Prefetcher, keys [][]byte) {
+func (s *bufferStore) prefetchRows(prefetch statestore.Prefetcher, keys [][]byte) {
 	b := s.of
 	if b == nil || b.count < minPrefetchRows || len(b.row) <= s.suffix {
 		return
@@ -104,7 +104,7 @@ func (b *buffer[K, V]) setRow(key K) error {
 }
 
 // cell returns the cell of a key, for one call of set or remove.
-func (b *buffer[K, V]) cell(key K) (*state.Cell[bufferedChange[V]], error) {
+func (b *buffer[K, V]) cell(key K) (*statestore.Cell[bufferedChange[V]], error) {
 	if err := b.setRow(key); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (b *buffer[K, V]) cell(key K) (*state.Cell[bufferedChange[V]], error) {
 }
 
 // set sets the row of c. A row that is in the buffer keeps its time.
-func (b *buffer[K, V]) set(c *state.Cell[bufferedChange[V]], h bufferedChange[V]) error {
+func (b *buffer[K, V]) set(c *statestore.Cell[bufferedChange[V]], h bufferedChange[V]) error {
 	added := !c.OK
 	if b.countsBytes {
 		size, err := b.size(h)
@@ -161,7 +161,7 @@ func (b *buffer[K, V]) reserve() bool {
 }
 
 // remove removes the row of c, if there is one. Its index entry stays, and is skipped when it is due.
-func (b *buffer[K, V]) remove(c *state.Cell[bufferedChange[V]], timestamp int64) error {
+func (b *buffer[K, V]) remove(c *statestore.Cell[bufferedChange[V]], timestamp int64) error {
 	if !c.OK {
 		return nil
 	}

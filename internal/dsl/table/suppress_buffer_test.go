@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A bufferScene is a buffer in which key number n has the time n/10.
@@ -21,13 +21,13 @@ type bufferScene struct {
 
 func newBufferScene(t *testing.T, memory int64) *bufferScene {
 	s := &bufferScene{T: t}
-	db, err := state.Memory().Open("task")
+	db, err := statestore.Memory().Open("task")
 	s.check(err)
 	base, err := db.Base("held")
 	s.check(err)
 	places, rows := bufferedKeySerde(serde.String), bufferedChangeSerde(serde.Int)
-	store := &bufferStore{KeyValueCore: state.NewKeyValueCore("held", state.CodecOf(places), state.CodecOf(rows), base, state.Options{CacheBytes: memory})}
-	s.buffer = &buffer[string, int]{keys: places, rows: rows, core: store, store: state.Typed[*state.KeyValueStore[bufferedKey[string], bufferedChange[int]]](store)}
+	store := &bufferStore{KeyValueCore: statestore.NewKeyValueCore("held", statestore.CodecOf(places), statestore.CodecOf(rows), base, statestore.Options{CacheBytes: memory})}
+	s.buffer = &buffer[string, int]{keys: places, rows: rows, core: store, store: statestore.Typed[*statestore.KeyValueStore[bufferedKey[string], bufferedChange[int]]](store)}
 	store.of = &s.bufferState
 	return s
 }
@@ -72,7 +72,7 @@ func (s *bufferScene) leave(from, to int) {
 func (s *bufferScene) has(rows, times int) {
 	s.Helper()
 	s.check(s.load())
-	got, sc := []int{0, 0}, s.store.All(state.Forward)
+	got, sc := []int{0, 0}, s.store.All(statestore.Forward)
 	for p := range sc.Seq() {
 		if p.timed {
 			got[1]++
@@ -141,7 +141,7 @@ func (s *bufferScene) changes() int {
 	if s.check(err); l == nil {
 		return 0
 	}
-	defer func() { s.check(s.core.Commit(l, state.Header{})) }()
+	defer func() { s.check(s.core.Commit(l, statestore.Header{})) }()
 	return l.Len()
 }
 

@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/dsl/duequeue"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // load reads the buffer before its first use, and again when a spilled buffer has shrunk to a quarter.
@@ -51,7 +51,7 @@ func (b *buffer[K, V]) read(keepTimes bool) error {
 
 // eachRow calls fn for the rows and then for the time rows. During each call, the row of that key is the current row.
 func (b *buffer[K, V]) eachRow(fn func(p bufferedKey[K], h bufferedChange[V], timestamp int64) error) error {
-	sc := b.store.All(state.Forward)
+	sc := b.store.All(statestore.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		if err := b.setRow(sc.Key().key); err != nil {

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // The rows of a Suppress store, in key order:
@@ -69,7 +69,7 @@ func bufferedKeySerde[K any](keys serde.Serde[K]) serde.Serde[bufferedKey[K]] {
 			case len(src) > 8 && src[0] == 1:
 				p.timed, p.at, src = true, int64(binary.BigEndian.Uint64(src[1:])^signBit), src[9:]
 			default:
-				return p, fmt.Errorf("key of a suppressed row, %d bytes: %w", len(src), state.ErrDamaged)
+				return p, fmt.Errorf("key of a suppressed row, %d bytes: %w", len(src), statestore.ErrDamaged)
 			}
 			p.key, err = keys.Decode(src)
 			return p, err
@@ -116,4 +116,4 @@ func bufferedChangeSerde[V any](values serde.Serde[V]) serde.Serde[bufferedChang
 	}
 }
 
-var errBufferedChange = fmt.Errorf("suppressed row: %w", state.ErrDamaged)
+var errBufferedChange = fmt.Errorf("suppressed row: %w", statestore.ErrDamaged)

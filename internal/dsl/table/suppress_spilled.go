@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // A buffer whose index has outgrown its memory budget spills: it writes a time row to the store for each row, and scans
@@ -166,7 +166,7 @@ func (b *buffer[K, V]) eachTime(from, to int64, fn func(bufferedKey[K]) (bool, e
 	if b.passed.row != nil && b.passed.at == from {
 		begin = b.passed
 	}
-	sc := b.store.Range(opt.Some(begin), end, state.Forward)
+	sc := b.store.Range(opt.Some(begin), end, statestore.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
 	for sc.Next() {
 		p := sc.Key()

@@ -4,18 +4,18 @@ package table
 
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
-	"github.com/millrace/millrace/topic"
 )
 
 // A Table is a table at one point of a topology. Its keys and values are pointers, as in a [flow.Record].
 type Table struct {
 	changes       flow.Stream
-	values        serde.Untyped // if zero, found by type when needed
+	values        serdecore.Untyped // if zero, found by type when needed
 	old           *oldValueNeed
 	rows          func(env plan.Env) Lookup // builds a task's lookup; nil if rows cannot be looked up
 	earlierRows   rowsFor                   // set if earlier rows are available, but not from the changes
@@ -35,7 +35,7 @@ type Table struct {
 type Lookup = func(key any) (row any, timestamp int64, err error)
 
 // storeRows returns a lookup in a key-value store whose values have the given type.
-func storeRows(name string, value *state.Type) func(plan.Env) Lookup {
+func storeRows(name string, value *statestore.Type) func(plan.Env) Lookup {
 	return func(env plan.Env) Lookup {
 		store, place := storeOf(env, name), value.New()
 		return func(key any) (any, int64, error) {
@@ -46,16 +46,16 @@ func storeRows(name string, value *state.Type) func(plan.Env) Lookup {
 }
 
 // storeOf returns a key-value store of a task.
-func storeOf(env plan.Env, name string) *state.KeyValueCore {
-	return state.KeyValueCoreOf(env.Store(name))
+func storeOf(env plan.Env, name string) *statestore.KeyValueCore {
+	return statestore.KeyValueCoreOf(env.Store(name))
 }
 
 // addKeyValueStore registers a key-value store.
-func addKeyValueStore(t *processor.Topology, name string, keys, values state.Codec) *plan.Store {
+func addKeyValueStore(t *processor.Topology, name string, keys, values statestore.Codec) *plan.Store {
 	return plan.GraphOf(t).AddStore(&plan.Store{
 		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix()}, Java: plan.Java{Same: true},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.NewKeyValueCore(name, keys, values, base, opt)
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.NewKeyValueCore(name, keys, values, base, opt)
 		},
 	})
 }
@@ -98,4 +98,4 @@ func untypedRows[K, V any](find Rows[K, V]) Lookup {
 func (t *Table) OwnStore() *plan.Store { return t.own }
 
 // To writes each change of the table to a topic.
-func (t *Table) To(out *topic.Untyped) { t.changes.TableSink(out) }
+func (t *Table) To(out *topicdef.Untyped) { t.changes.TableSink(out) }

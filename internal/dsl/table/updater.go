@@ -8,13 +8,13 @@ import (
 	"github.com/millrace/millrace/internal/dsl/deepcopy"
 	"github.com/millrace/millrace/internal/dsl/exactsum"
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/pointers"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -34,7 +34,7 @@ func UpdateOf[V, A any](f func(opt.V[A], V) opt.V[A]) UpdateFunc {
 
 // An Updater holds the functions that add a value to the result of an aggregation.
 type Updater struct {
-	Result *state.Type
+	Result *statestore.Type
 	Next   UpdateFunc // does not modify the previous result; isolated ensures that
 	Change UpdateFunc // like Next, but may modify what the previous result points to; nil if Next is as cheap
 	// Share turns a result into a view that no later Change modifies. It is nil if there is no such view.
@@ -58,7 +58,7 @@ type Updater struct {
 
 // prepare returns the updater that an aggregation of in runs, and the serde of its results. It reports an invalid
 // updater as a topology error.
-func (s Updater) prepare(in flow.Stream, o Options, what string) (Updater, serde.Untyped) {
+func (s Updater) prepare(in flow.Stream, o Options, what string) (Updater, serdecore.Untyped) {
 	values := valuesOf(in.T, o, s.Result, what)
 	if s.Check != nil {
 		if err := s.Check(storeformat.Latest(values.Name)); err != nil {
@@ -71,7 +71,7 @@ func (s Updater) prepare(in flow.Stream, o Options, what string) (Updater, serde
 // isolated returns an updater that is correct even if the program's functions modify or retain their arguments.
 // Windows, branches and stores share values and results, so the functions receive copies of anything that others may
 // hold.
-func (s Updater) isolated(value *state.Type, results serde.Untyped) Updater {
+func (s Updater) isolated(value *statestore.Type, results serdecore.Untyped) Updater {
 	if s.Share != nil { // an aggregator of package agg that modifies nothing that others see
 		return s
 	}
@@ -98,7 +98,7 @@ func (s Updater) isolated(value *state.Type, results serde.Untyped) Updater {
 	return s
 }
 
-func withCopy(update UpdateFunc, of *state.Type, copyValue func(p any)) UpdateFunc {
+func withCopy(update UpdateFunc, of *statestore.Type, copyValue func(p any)) UpdateFunc {
 	if update == nil {
 		return nil
 	}
@@ -111,7 +111,7 @@ func withCopy(update UpdateFunc, of *state.Type, copyValue func(p any)) UpdateFu
 
 // recoded returns a function that copies a value in place by encoding and decoding it. It panics with the serde's
 // errors, so that the error policy handles the record.
-func recoded(values serde.Untyped) func(p any) {
+func recoded(values serdecore.Untyped) func(p any) {
 	return func(p any) {
 		b, err := values.Encode(p)
 		if err == nil {
@@ -202,7 +202,7 @@ func emitsEachUpdate(emit window.EmitMode, n *plan.Node, aside int) bool {
 }
 
 // use describes how an aggregation uses its input records. Results that it emits later take their keys from the store.
-func (s Updater) use(keys serde.Untyped, emit window.EmitMode) plan.Use {
+func (s Updater) use(keys serdecore.Untyped, emit window.EmitMode) plan.Use {
 	return plan.Use{
 		IgnoresValues: s.IgnoresValues, DigestsValues: pointers.None(s.Result.Reflect()),
 		BorrowsKeys: keys.Traits().AppendsVerbatim, CopiesKeys: emit != window.OnUpdate, BorrowsHeaders: true,

@@ -4,8 +4,8 @@ package table
 
 import (
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // A typedUpdater is an [Updater] in one task, for the window operators, which keep typed results.
@@ -28,7 +28,7 @@ func (s *typedUpdater[A]) apply(update UpdateFunc, old opt.V[A], value any) opt.
 
 // ofCell is [Updater.updateFunc] for a result that was read from a list of rows. That result may be a decoded copy of
 // the value in the row's cell c. Only the cell's value may be modified, so ofCell replaces *result with it.
-func (s *typedUpdater[A]) ofCell(c *state.Cell[A], result *opt.V[A]) UpdateFunc {
+func (s *typedUpdater[A]) ofCell(c *statestore.Cell[A], result *opt.V[A]) UpdateFunc {
 	if !c.OK || c.Lent() {
 		return s.untyped.Next
 	}
@@ -79,7 +79,7 @@ func joining[A any](s Updater, join func([]A) A) func([]A) A {
 }
 
 // changeOf returns the change of a row since the last commit. It includes the old value only if an operator needs it.
-func changeOf[A any](c *state.Cell[A], need *oldValueNeed, oldOf func(*state.Cell[A]) (A, int64, bool, error)) (flow.Change[A], error) {
+func changeOf[A any](c *statestore.Cell[A], need *oldValueNeed, oldOf func(*statestore.Cell[A]) (A, int64, bool, error)) (flow.Change[A], error) {
 	change := flow.Change[A]{New: opt.V[A]{Value: c.Value, OK: c.OK}}
 	if !need.on {
 		return change, nil

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // An AsOf returns the row of a key as it was at a time, in one task. The row is valid until the next call.
@@ -58,17 +58,17 @@ func latestVersions(t *Table) *Table {
 // versions holds the stores of a versioned table.
 type versions struct {
 	types        flow.Types
-	keys, values serde.Untyped
+	keys, values serdecore.Untyped
 	kept         time.Duration
 	latest, past *plan.Store
 }
 
-func addVersions(in flow.Stream, name string, value *state.Type, values serde.Untyped, o Options) *versions {
+func addVersions(in flow.Stream, name string, value *statestore.Type, values serdecore.Untyped, o Options) *versions {
 	o.reject(in.T, "a versioned table", "Expire", "Emit", "Retention")
 	v := &versions{types: in.With(value), keys: in.KeySerde(fmt.Sprintf("store %q", name)), values: values, kept: o.History.Value}
 	keyCodec, valueCodec := in.Key.Codec(v.keys), value.Codec(values)
 	v.latest = addKeyValueStore(in.T, name, keyCodec, valueCodec)
-	v.past = plan.GraphOf(in.T).AddPast(v.latest, state.PastOf(name, keyCodec, valueCodec, v.kept))
+	v.past = plan.GraphOf(in.T).AddPast(v.latest, statestore.PastOf(name, keyCodec, valueCodec, v.kept))
 	return v
 }
 
@@ -83,8 +83,8 @@ func (v *versions) table(changes flow.Stream) *Table {
 }
 
 // in opens the store in a task.
-func (v *versions) in(env plan.Env, refused func(by int64)) *state.VersionedCore {
-	return state.NewVersionedCore(env.Store(v.latest.Name), env.Store(v.past.Name), refused)
+func (v *versions) in(env plan.Env, refused func(by int64)) *statestore.VersionedCore {
+	return statestore.NewVersionedCore(env.Store(v.latest.Name), env.Store(v.past.Name), refused)
 }
 
 func (v *versions) asOf(env plan.Env) AsOf {
@@ -111,7 +111,7 @@ func (v *versions) write(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry
 }
 
 // versionedRows is storeTable for a versioned table.
-func versionedRows(in flow.Stream, name string, values serde.Untyped, o Options) *Table {
+func versionedRows(in flow.Stream, name string, values serdecore.Untyped, o Options) *Table {
 	v := addVersions(in, name, in.Value, values, o)
 	return v.table(in.Then("table", name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		write := v.write(env, n, next)
@@ -126,7 +126,7 @@ func versionedRows(in flow.Stream, name string, values serde.Untyped, o Options)
 }
 
 // aggregateVersions is Aggregate for a versioned table.
-func aggregateVersions(in flow.Stream, op, name string, updater Updater, values serde.Untyped, o Options) *Table {
+func aggregateVersions(in flow.Stream, op, name string, updater Updater, values serdecore.Untyped, o Options) *Table {
 	v := addVersions(in, name, updater.Result, values, o)
 	sums := addExactSums(in.T, name, v.keys.Suffix, updater.Exact != nil)
 	return v.table(in.Then(op, name, v.types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {

@@ -7,11 +7,12 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/window"
 )
 
@@ -26,7 +27,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	what := fmt.Sprintf("store %q", name)
 	untypedKeys := in.KeySerde(what)
 	updater, results := updater.prepare(in, o, what)
-	keys, values := serde.Restore[K](untypedKeys), serde.Restore[A](results)
+	keys, values := serdeconv.Restore[K](untypedKeys), serdeconv.Restore[A](results)
 	def, life := windowStore(in.T, name, keys, values, spec, o)
 	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
@@ -37,7 +38,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		t := &timeAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.Emit,
 			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: windowStarts{spec: spec},
-			store: state.Typed[*state.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.Key[K], A](next), late: late,
+			store: statestore.Typed[*statestore.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.Key[K], A](next), late: late,
 		}
 		if spec.IsCalendar() {
 			t.calendar = &calendar{spec: spec}
@@ -66,7 +67,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		}
 		return func(r flow.Record) error { return t.process(&r) }
 	}, def)
-	out.Keys = serde.Erase(window.Keys(keys, window.TimeSpec(spec)))
+	out.Keys = serdeconv.Erase(window.Keys(keys, window.TimeSpec(spec)))
 	if late == nil {
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
 	}
@@ -85,7 +86,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 			length: length,
 		},
 		rows: func(env plan.Env) Lookup {
-			store := state.Typed[*state.WindowStore[K, A]](env.Store(name))
+			store := statestore.Typed[*statestore.WindowStore[K, A]](env.Store(name))
 			return untypedRows(func(k window.Key[K]) (opt.V[A], int64, error) {
 				v, timestamp, ok, err := store.Get(k.Key, k.Start)
 				return opt.V[A]{Value: v, OK: ok}, timestamp, err
@@ -97,7 +98,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 // windowStore registers the store of an aggregation over time windows. life is the value for [closeRule].life.
 func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec windowspec.Time, o Options) (def *plan.Store, life int64) {
 	// The layout of a store depends on its retention, so the default grace period is added to Needed, not to Retention.
-	w := state.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs()-spec.DefaultGraceMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.Emit == window.OnClose}
+	w := statestore.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs()-spec.DefaultGraceMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.Emit == window.OnClose}
 	doneAfter, advance := int64(0), int64(1)
 	switch {
 	case spec.IsCalendar():
@@ -116,8 +117,8 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
 		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true, Advance: advance},
-		Open: func(base state.Base, opt state.Options) state.Core {
-			return state.CoreOf(state.OpenWindow(name, keys, values, w, base, opt))
+		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			return statestore.CoreOf(statestore.OpenWindow(name, keys, values, w, base, opt))
 		},
 	}), life
 }
@@ -136,7 +137,7 @@ type timeAggregation[K, A any] struct {
 	updater        typedUpdater[A]
 	emit           window.EmitMode
 	updated        flow.Next[window.Key[K], flow.Change[A]] // nil if updates are not forwarded
-	store          *state.WindowStore[K, A]
+	store          *statestore.WindowStore[K, A]
 	observed       *int64 // the operator's time
 	watermark      plan.Watermark
 	next           flow.Next[window.Key[K], flow.Change[A]]
@@ -251,7 +252,7 @@ func (t *timeAggregation[K, A]) key(k K, start int64) window.Key[K] {
 // lastEnded returns the latest start time of a window that has ended by closed.
 func (t *timeAggregation[K, A]) lastEnded(closed int64) int64 {
 	switch {
-	case closed == state.NoTime:
+	case closed == statestore.NoTime:
 		return closed
 	case t.calendar != nil:
 		return t.calendar.lastEnded(closed)
@@ -278,7 +279,7 @@ func (t *timeAggregation[K, A]) sendClosed(key K, start int64, result A, timesta
 
 // emitDirty emits the latest result of each window that has changed since the last commit.
 func (t *timeAggregation[K, A]) emitDirty(need *oldValueNeed) error {
-	return t.store.EachDirty(func(key K, start int64, c *state.Cell[A]) error {
+	return t.store.EachDirty(func(key K, start int64, c *statestore.Cell[A]) error {
 		timestamp := c.Timestamp
 		change, err := changeOf(c, need, t.store.OldOf)
 		if err != nil {

@@ -5,13 +5,13 @@ package timers
 import (
 	"iter"
 
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // An announcer asks stores to prefetch the keys that are due next. After a long wait, their rows have left the cache.
 type announcer[R any] struct {
 	key         func(dst []byte, at int64, row R) ([]byte, error)
-	prefetchers []state.Prefetcher
+	prefetchers []statestore.Prefetcher
 	later       iter.Seq[[]byte]
 	announced   int // number of entries at the front of the run that were announced
 	next        [][]byte
@@ -25,7 +25,7 @@ const (
 )
 
 // Announce makes Take pass the keys of upcoming rows to prefetchers. key appends the encoded key of a row.
-func (q *Queue[R]) Announce(key func(dst []byte, at int64, row R) ([]byte, error), prefetchers ...state.Prefetcher) {
+func (q *Queue[R]) Announce(key func(dst []byte, at int64, row R) ([]byte, error), prefetchers ...statestore.Prefetcher) {
 	q.announcer = announcer[R]{key: key, prefetchers: prefetchers, later: q.yieldLater}
 }
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
-	"github.com/millrace/millrace/state"
 )
 
 // ties orders per-key timers with equal times. These timers have no sequence numbers. They fire in the order of their
@@ -34,7 +34,7 @@ func sortKeyed(all []keyed) {
 
 // NewKeyQueue is [NewQueue] for per-key timers, which are added with the number 0. See [Queue.Announce] for key and
 // prefetchers. For times after its from argument, scan may return the rows of one time in any order.
-func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), prefetchers ...state.Prefetcher) *Queue[R] {
+func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), prefetchers ...statestore.Prefetcher) *Queue[R] {
 	q := &Queue[R]{scan: scan, save: save, ties: ties[R]{byKey: true}}
 	q.Announce(func(dst []byte, _ int64, row R) ([]byte, error) { return key(dst, row) }, prefetchers...)
 	_ = q.load() // on an error, Take retries and reports it
@@ -80,11 +80,11 @@ func (q *Queue[R]) sortTies(at int64) (err error) {
 
 // InvertedScan returns the [Scan] for [NewKeyQueue] over a store in which later times sort first. place returns the
 // store key of a timer, or the lowest key of a time if row is nil. split is its inverse.
-func InvertedScan[P, V, R any](store *state.KeyValueStore[P, V], place func(at int64, row *R) P, split func(P) (int64, R)) Scan[R] {
+func InvertedScan[P, V, R any](store *statestore.KeyValueStore[P, V], place func(at int64, row *R) P, split func(P) (int64, R)) Scan[R] {
 	return func(from int64, first *R, fn func(at, number int64, row R) bool) error {
 		from = max(from, 0)
 		more := true
-		pass := func(low, high P, order state.Order, earliest int64) error {
+		pass := func(low, high P, order statestore.Order, earliest int64) error {
 			sc := store.Range(opt.Some(low), opt.Some(high), order)
 			defer sc.Close() //nolint:errcheck // Err reports it
 			for more && sc.Next() {
@@ -94,9 +94,9 @@ func InvertedScan[P, V, R any](store *state.KeyValueStore[P, V], place func(at i
 			}
 			return sc.Err()
 		}
-		if err := pass(place(from, first), place(from-1, nil), state.Forward, from); err != nil || !more {
+		if err := pass(place(from, first), place(from-1, nil), statestore.Forward, from); err != nil || !more {
 			return err
 		}
-		return pass(place(math.MaxInt64, nil), place(from, nil), state.Backward, from+1)
+		return pass(place(math.MaxInt64, nil), place(from, nil), statestore.Backward, from+1)
 	}
 }

@@ -5,13 +5,13 @@ package rawbytes
 import (
 	"bytes"
 
+	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/sys/pointers"
-	"github.com/millrace/millrace/serde"
 )
 
 // Guarded returns a version of s.Decode that is safe for input buffers that will be reused. If the decoded value could
 // point into the input, it decodes from a copy.
-func Guarded(s serde.Untyped) func(p any, src []byte) error {
+func Guarded(s serdecore.Untyped) func(p any, src []byte) error {
 	if traits := s.Traits(); !s.Valid() || pointers.None(s.Type.Reflect()) || traits.Copies || traits.Borrows {
 		return s.Decode
 	}

@@ -38,11 +38,19 @@ type Options struct {
 	set map[string]bool
 }
 
+// An Option is the underlying type of schema.Option.
+type Option struct{ apply func(*Options) }
+
+// NewOption returns an option that calls apply.
+func NewOption(apply func(*Options)) Option { return Option{apply} }
+
 // Gather applies options.
-func Gather[O ~func(*Options)](options []O) *Options {
+func Gather[O ~struct{ apply func(*Options) }](options []O) *Options {
 	o := &Options{set: map[string]bool{}, Strategy: func(topic, _, part string) string { return OfTopic(topic, part) }}
-	for _, apply := range options {
-		apply(o)
+	for _, option := range options {
+		if apply := Option(option).apply; apply != nil {
+			apply(o)
+		}
 	}
 	return o
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/encoding/lossless"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -121,9 +122,9 @@ func (f *family[T]) at(p schemabinding.Place) serde.Serde[T] {
 	if m.isPlain() {
 		s = serde.Wrap(f.Plain, m.withoutID)
 	} else if f.Stored != nil {
-		s = serde.Noted(s, f.Stored)
+		s = serdeconv.Noted(s, f.Stored)
 	}
-	return serde.Linked(s, m, func(next schemabinding.Place) serde.Serde[T] {
+	return serdeconv.Linked(s, m, func(next schemabinding.Place) serde.Serde[T] {
 		next.Topic = cmp.Or(next.Topic, p.Topic)
 		return f.at(next)
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // open opens the stores. If they do not match the topic, it sets them aside and opens empty ones.
@@ -45,7 +45,7 @@ func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
 	if err != nil {
 		return fmt.Errorf("open the positions: %w", err)
 	}
-	t.positions = state.NewKeyValueCore("positions", state.CodecOf(serde.Int32), state.CodecOf(serde.Bytes), base, state.Options{})
+	t.positions = statestore.NewKeyValueCore("positions", statestore.CodecOf(serde.Int32), statestore.CodecOf(serde.Bytes), base, statestore.Options{})
 	for _, def := range t.sub.Stores {
 		if err := t.openStore(def); err != nil {
 			return err
@@ -70,7 +70,7 @@ func (t *Table) openStore(def *plan.Store) error {
 	t.stores = append(t.stores, st)
 	have, ok, err := base.Header()
 	switch {
-	case errors.Is(err, state.ErrDamaged) || errors.Is(err, state.ErrUnusable):
+	case errors.Is(err, statestore.ErrDamaged) || errors.Is(err, statestore.ErrUnusable):
 		return taskstore.Rebuild(def.Name, err.Error())
 	case err != nil:
 		return fmt.Errorf("read the header of store %q: %w", def.Name, err)
@@ -83,17 +83,17 @@ func (t *Table) openStore(def *plan.Store) error {
 }
 
 // header returns the header of a global store. The store holds all partitions, so the header has no position.
-func (t *Table) header(s state.Core) state.Header {
-	return state.Header{
+func (t *Table) header(s statestore.Core) statestore.Header {
+	return statestore.Header{
 		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: t.sub.Name, Partition: -1,
-		LeaderEpoch: state.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
+		LeaderEpoch: statestore.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: statestore.Format,
 	}
 }
 
 // partitionHeader returns the checkpoint entry of a partition, without its position.
-func (t *Table) partitionHeader(p *partition) state.Header {
-	return state.Header{
-		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: p.Topic, Partition: p.Num, Format: state.Format,
+func (t *Table) partitionHeader(p *partition) statestore.Header {
+	return statestore.Header{
+		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: p.Topic, Partition: p.Num, Format: statestore.Format,
 	}
 }
 
@@ -107,11 +107,11 @@ func (t *Table) loadPositions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	saved := map[*partition]state.Header{}
+	saved := map[*partition]statestore.Header{}
 	for _, p := range t.parts {
-		p.epoch, p.last = state.NoEpoch, topicidentity.Record{}
+		p.epoch, p.last = statestore.NoEpoch, topicidentity.Record{}
 		p.end.Store(ranges[p.Partition].End)
-		b, _, ok, err := state.Typed[*state.KeyValueStore[int32, []byte]](t.positions).Get(p.Num)
+		b, _, ok, err := statestore.Typed[*statestore.KeyValueStore[int32, []byte]](t.positions).Get(p.Num)
 		if err != nil {
 			return &taskstore.RebuildError{Cause: err.Error()}
 		}
@@ -119,7 +119,7 @@ func (t *Table) loadPositions(ctx context.Context) error {
 			p.position.Store(ranges[p.Partition].Start)
 			continue
 		}
-		have, err := state.ParseHeader(b)
+		have, err := statestore.ParseHeader(b)
 		if err != nil {
 			return &taskstore.RebuildError{Cause: err.Error()}
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/internal/sys/parallel"
-	"github.com/millrace/millrace/state"
 )
 
 // update reads all partitions up to their current end offsets.
@@ -68,7 +68,7 @@ func (t *Table) checkLogs(ctx context.Context, ends map[kafkaio.Partition]kafkai
 	for _, p := range t.parts {
 		if end, ok := ends[p.Partition]; ok {
 			p.end.Store(end.Offset)
-			if p.position.Load() > end.Offset || end.Epoch != p.checkedEpoch && p.epoch != state.NoEpoch {
+			if p.position.Load() > end.Offset || end.Epoch != p.checkedEpoch && p.epoch != statestore.NoEpoch {
 				unsure = append(unsure, p)
 			}
 		}
@@ -78,7 +78,7 @@ func (t *Table) checkLogs(ctx context.Context, ends map[kafkaio.Partition]kafkai
 		if at > end {
 			return fmt.Sprintf("it ends at offset %d, and was read up to %d", end, at), nil
 		}
-		have := state.Header{Changelog: p.Topic, Partition: p.Num, LeaderEpoch: p.epoch, Position: at}
+		have := statestore.Header{Changelog: p.Topic, Partition: p.Num, LeaderEpoch: p.epoch, Position: at}
 		return taskstore.NewValidator(t.cluster).Diverged(ctx, have)
 	})
 	for i := 0; i < len(unsure) && err == nil; i++ {
@@ -99,7 +99,7 @@ func (t *Table) restartPartition(ctx context.Context, p *partition, cause string
 	}
 	t.log.Warn("a partition of a global table is read again from the start of its log", "topic", p.Topic, "partition", p.Num, "cause", cause)
 	p.position.Store(ranges[p.Partition].Start)
-	p.reader, p.epoch, p.truncated, t.dirty = nil, state.NoEpoch, true, true
+	p.reader, p.epoch, p.truncated, t.dirty = nil, statestore.NoEpoch, true, true
 	return nil
 }
 

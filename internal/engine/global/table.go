@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/state"
 )
 
 // A round begins when fetched records wait for one, and otherwise after pollInterval. Rounds are at least roundGap
@@ -56,9 +56,9 @@ type Table struct {
 	wake    chan struct{} // capacity 1: fetched records wait for a round
 
 	task      *task.Task
-	db        state.DB
-	stores    []state.Core
-	positions *state.KeyValueCore // a state.Header for each partition
+	db        statestore.DB
+	stores    []statestore.Core
+	positions *statestore.KeyValueCore // a statestore.Header for each partition
 
 	mu    sync.Mutex // held to append to parts, and by Progress to read it
 	parts []*partition
@@ -89,10 +89,10 @@ func (t *Table) Open(ctx context.Context) error {
 }
 
 // Store returns the store of that name, or nil if the table has none.
-func (t *Table) Store(name string) state.Core { return t.task.Store(name) }
+func (t *Table) Store(name string) statestore.Core { return t.task.Store(name) }
 
 // Stores returns all stores of the table.
-func (t *Table) Stores() []state.Core { return t.stores }
+func (t *Table) Stores() []statestore.Core { return t.stores }
 
 // Wake makes Run begin its next round early.
 func (t *Table) Wake() {
@@ -137,7 +137,7 @@ type partition struct {
 func (t *Table) addPartitions() {
 	for n := int32(len(t.parts)); n < t.topic().Partitions; n++ {
 		t.mu.Lock()
-		t.parts = append(t.parts, &partition{Partition: kafkaio.Partition{Topic: t.sub.Name, Num: n}, epoch: state.NoEpoch})
+		t.parts = append(t.parts, &partition{Partition: kafkaio.Partition{Topic: t.sub.Name, Num: n}, epoch: statestore.NoEpoch})
 		t.mu.Unlock()
 	}
 }
@@ -201,7 +201,7 @@ func (t *Table) commit() error {
 	if err != nil {
 		return err
 	}
-	return t.task.Commit(sealed, func(s state.Core) state.Header { return t.header(s) })
+	return t.task.Commit(sealed, func(s statestore.Core) statestore.Header { return t.header(s) })
 }
 
 // awaitDeadLetters waits until all dead letters are acknowledged. Until then, no checkpoint may move past their
@@ -243,13 +243,13 @@ func (t *Table) Checkpoint() error {
 		if p.truncated {
 			h.Position = -1 // outside any log, so that the next start rebuilds the stores
 		}
-		if err := state.Typed[*state.KeyValueStore[int32, []byte]](t.positions).Put(p.Num, h.Append(nil), 0); err != nil {
+		if err := statestore.Typed[*statestore.KeyValueStore[int32, []byte]](t.positions).Put(p.Num, h.Append(nil), 0); err != nil {
 			return err
 		}
 	}
 	l, err := t.positions.Seal()
 	if err == nil {
-		err = t.positions.Commit(l, state.Header{})
+		err = t.positions.Commit(l, statestore.Header{})
 	}
 	if err == nil {
 		err = t.positions.Flush()

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A replica flushes its stores and expires their rows by the same rules as a running task.
@@ -59,7 +59,7 @@ func (r *replica) unload() error {
 // expire passes each store the stream time up to which its rows have expired. That time comes from the committed
 // offsets, not from the changelog: without transactions, a changelog may end with a time that is never committed.
 func (r *replica) expire() {
-	if slices.ContainsFunc(r.stores.All, func(st *taskstore.Store) bool { _, timed := st.Core.(state.Timed); return timed }) {
+	if slices.ContainsFunc(r.stores.All, func(st *taskstore.Store) bool { _, timed := st.Core.(statestore.Timed); return timed }) {
 		r.origins = r.fetchOrigins()
 	}
 	for i, l := range r.logs {

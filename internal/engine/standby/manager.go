@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/state"
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 type Env struct {
 	Stores *taskstore.Env
 	// Budget is the memory of all stores. While it is full, standbys stop reading.
-	Budget *state.Budget
+	Budget *statestore.Budget
 	// Restores is the semaphore that bounds concurrent reads of changelogs, shared with starting tasks.
 	Restores chan struct{}
 	// AcceptableLag is the number of records by which a warm-up replica may lag when its task moves.

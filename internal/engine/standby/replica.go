@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/state"
 )
 
 // readTimeout bounds one fetch, because starting tasks may be waiting for its place in Env.Restores.
@@ -48,12 +48,12 @@ type replica struct {
 	caughtUp bool                   // at least once since began
 	logs     []follower             // one for each store
 	origins  map[string]task.Origin // the metadata of the task's committed offsets, as last fetched
-	changes  []state.Change         // scratch buffer
+	changes  []statestore.Change    // scratch buffer
 }
 
 // A follower reads the changelog of one store.
 type follower struct {
-	store  state.Core
+	store  statestore.Core
 	part   kafkaio.Partition
 	reader kafkaio.Reader // reused until an error, since a new one must find the leader
 	epoch  int32          // the leader's epoch when the log was last checked for truncation
@@ -194,7 +194,7 @@ func (r *replica) openStores() error {
 	r.logs = make([]follower, len(r.stores.All))
 	var logs []kafkaio.Partition
 	for i, st := range r.stores.All {
-		r.logs[i] = follower{store: st.Core, part: st.Partition(), epoch: state.NoEpoch}
+		r.logs[i] = follower{store: st.Core, part: st.Partition(), epoch: statestore.NoEpoch}
 		logs = append(logs, r.logs[i].part)
 	}
 	ranges, err := r.cluster.Ranges(r.ctx, logs)

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A survey is one comparison of the cluster with the plan.
@@ -194,7 +194,7 @@ const versionedLag = 24 * 60 * 60 * 1000
 // checkKind detects that Java has another kind of store where the program has a key-value store. Decoding cannot show
 // this, because the serdes may accept any bytes.
 func (s *survey) checkKind(ctx context.Context, st *store) error {
-	if st.kind != state.KindKeyValue || st.records() == 0 {
+	if st.kind != statestore.KindKeyValue || st.records() == 0 {
 		return nil
 	}
 	const policy, lag = "cleanup.policy", "min.compaction.lag.ms"

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A commitGroup holds the offsets of all partitions with the same number. They are committed together, because a task
@@ -116,7 +116,7 @@ func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[strin
 		}
 		step, rows := st.scans[num].observed(stream)
 		h.Stream = max(h.Stream, step)
-		if st.kind == state.KindKeyValue || step == plan.NoTime {
+		if st.kind == statestore.KindKeyValue || step == plan.NoTime {
 			continue
 		}
 		for _, n := range sub.Nodes {

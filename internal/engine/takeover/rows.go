@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A scan holds the findings so far about a store's rows in one partition.
@@ -72,7 +72,7 @@ func (c *scan) add(st *store, p kafkaio.Partition, recs []plan.Raw) error {
 }
 
 func (c *scan) addRow(st *store, p kafkaio.Partition, r *plan.Raw) error {
-	if r.Key == nil || st.kind != state.KindKeyValue && string(r.Key) == "clock" { // written by Millrace, before a rollback to Java
+	if r.Key == nil || st.kind != statestore.KindKeyValue && string(r.Key) == "clock" { // written by Millrace, before a rollback to Java
 		return nil
 	}
 	key, time, err := st.split(r.Key)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A store is a store of the plan, with the findings about it.
@@ -20,7 +20,7 @@ type store struct {
 	sub       *plan.Sub
 	changelog string
 	kind      string
-	windows   state.WindowOptions
+	windows   statestore.WindowOptions
 	rows      rowChecker // nil: the store cannot use Java's rows
 	hashed    bool       // the engine expects each key in the partition of its hash
 
@@ -39,7 +39,9 @@ func storesOf(p *plan.Plan) (stores []*store) {
 			if def.Java.Same {
 				st.rows, _ = open.(rowChecker)
 			}
-			if w, ok := open.(interface{ Options() state.WindowOptions }); ok {
+			if w, ok := open.(interface {
+				Options() statestore.WindowOptions
+			}); ok {
 				st.windows = w.Options()
 			}
 			stores = append(stores, st)
@@ -67,9 +69,9 @@ func (st *store) records() (n int64) {
 func (st *store) split(record []byte) (key []byte, time int64, _ error) {
 	key, time, ok := record, plan.NoTime, true
 	switch st.kind {
-	case state.KindWindow:
+	case statestore.KindWindow:
 		key, time, ok = windowKey(record, st.windows.Duplicates)
-	case state.KindSession:
+	case statestore.KindSession:
 		key, time, ok = sessionKey(record)
 	}
 	if !ok {

@@ -5,7 +5,7 @@ package task
 import (
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // env is the view that operators have of their task.
@@ -13,9 +13,9 @@ type env struct{ t *Task }
 
 var _ plan.Env = env{}
 
-func (e env) Store(name string) state.Core { return e.t.byName[name] }
+func (e env) Store(name string) statestore.Core { return e.t.byName[name] }
 
-func (e env) Global(name string) state.Core {
+func (e env) Global(name string) statestore.Core {
 	if e.t.cfg.Global == nil {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A Queue holds the records of an input that are fetched but not yet offered.
@@ -17,7 +17,7 @@ type Queue interface {
 
 // prefetchState is the state that an input needs to tell its stores which keys come next.
 type prefetchState struct {
-	prefetchers []state.Prefetcher
+	prefetchers []statestore.Prefetcher
 	lookahead   iter.Seq[[]byte] // the method value of laterKeys, allocated once
 	prefetched  int              // the stores have received the keys of buf up to this index
 	queue       Queue            // nil: unknown
@@ -65,12 +65,12 @@ func (t *Task) findPrefetchers(in *input) {
 }
 
 // prefetchersOf returns new prefetchers for an open store.
-func prefetchersOf(def *plan.Store, open state.Core) []state.Prefetcher {
+func prefetchersOf(def *plan.Store, open statestore.Core) []statestore.Prefetcher {
 	if def.Prefetchers != nil {
 		return def.Prefetchers(open)
 	}
-	if w, ok := open.(interface{ Prefetcher() state.Prefetcher }); ok {
-		return []state.Prefetcher{w.Prefetcher()}
+	if w, ok := open.(interface{ Prefetcher() statestore.Prefetcher }); ok {
+		return []statestore.Prefetcher{w.Prefetcher()}
 	}
 	return nil
 }

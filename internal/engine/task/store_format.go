@@ -4,7 +4,7 @@ package task
 
 import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A Form is the format fingerprint of a store, as committed with the offsets. It reveals a format change even if no
@@ -15,7 +15,7 @@ type Form struct {
 }
 
 // FormOf returns the format fingerprint of a store.
-func FormOf(s state.Core) Form {
+func FormOf(s statestore.Core) Form {
 	text := storeformat.Of(s.Kind(), s.Serdes())
 	return Form{storeformat.Hash(text), int64(storeformat.Upgrades(text))}
 }
@@ -30,7 +30,7 @@ func CommittedForm(metadata, store string) (f Form, ok bool) {
 
 // WithForms returns metadata with the current format fingerprints of stores. Metadata that the engine did not write is
 // returned unchanged.
-func WithForms(metadata string, stores []state.Core) string {
+func WithForms(metadata string, stores []statestore.Core) string {
 	m, ok := decodeTimes(metadata)
 	if !ok {
 		return metadata
@@ -40,7 +40,7 @@ func WithForms(metadata string, stores []state.Core) string {
 }
 
 // setFormats adds the format fingerprints of as many stores as fit.
-func (m committedTimes) setFormats(stores []state.Core) {
+func (m committedTimes) setFormats(stores []statestore.Core) {
 	for _, s := range stores {
 		f := FormOf(s)
 		m.setIfFits(formatName(s.Name()), f.Hash)

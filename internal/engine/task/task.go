@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // Outputs opens the outputs of a task.
@@ -62,8 +62,8 @@ type Position struct {
 type Task struct {
 	id              assign.TaskID
 	cfg             Config
-	stores          []state.Core // in the order of the plan
-	byName          map[string]state.Core
+	stores          []statestore.Core // in the order of the plan
+	byName          map[string]statestore.Core
 	nodes           map[int32]*plan.Node
 	entries         map[*plan.Node]any   // entry points of all nodes except sources
 	outs            map[*plan.Node][]any // for each source, the entry points of its children
@@ -167,7 +167,7 @@ type Config struct {
 	// Backlogs maps each backlog topic to its original topic, which is read only after the backlog.
 	Backlogs map[string]string
 	// Stores are the sub-topology's stores, open and restored. The task does not close them.
-	Stores []state.Core
+	Stores []statestore.Core
 	Out    Outputs
 	// Start has the position of each input topic that has a committed offset.
 	Start map[string]Origin
@@ -178,7 +178,7 @@ type Config struct {
 	// are checked.
 	Keys func(source *plan.Node, topic string) *KeyRule
 	// Global returns a global store by name. Nil: there are none.
-	Global func(name string) state.Core
+	Global func(name string) statestore.Core
 	// EmitInterval is the value that EmitInterval of [plan.Env] returns.
 	EmitInterval int64
 
@@ -232,7 +232,7 @@ func New(cfg Config) (*Task, error) {
 	t := &Task{
 		id: assign.TaskID{Sub: cfg.Sub.Name, Partition: cfg.Partition}, cfg: cfg,
 		stores:         cfg.Stores,
-		byName:         map[string]state.Core{},
+		byName:         map[string]statestore.Core{},
 		nodes:          map[int32]*plan.Node{},
 		outs:           map[*plan.Node][]any{},
 		byTopic:        map[string]*input{},
@@ -356,8 +356,8 @@ type Sealed struct {
 
 // A SealedLayer is a frozen write buffer: the changes of one store between two commits.
 type SealedLayer struct {
-	Store state.Core
-	Layer *state.Layer
+	Store statestore.Core
+	Layer *statestore.WriteBuffer
 }
 
 // Folds reports whether any operator coalesces updates until a commit. The results then depend on the commit interval.
@@ -394,7 +394,7 @@ func (t *Task) Seal() (*Sealed, error) {
 
 // Commit writes the frozen write buffers to the backing stores. The owner calls it once the changelog records are
 // acknowledged and the offsets are committed. header returns the header to write with a store's buffer.
-func (t *Task) Commit(sealed *Sealed, header func(s state.Core) state.Header) error {
+func (t *Task) Commit(sealed *Sealed, header func(s statestore.Core) statestore.Header) error {
 	for _, l := range sealed.Layers {
 		if err := l.Store.Commit(l.Layer, header(l.Store)); err != nil {
 			return fmt.Errorf("task %s: commit store %q: %w", t.id, l.Store.Name(), err)
@@ -411,10 +411,10 @@ func (t *Task) Discard() {
 }
 
 // Stores returns the stores, in graph order.
-func (t *Task) Stores() []state.Core { return t.stores }
+func (t *Task) Stores() []statestore.Core { return t.stores }
 
 // Store returns a store by name, or nil if the task has no such store.
-func (t *Task) Store(name string) state.Core { return t.byName[name] }
+func (t *Task) Store(name string) statestore.Core { return t.byName[name] }
 
 // DirtyBytes returns the memory used by uncommitted changes.
 func (t *Task) DirtyBytes() int64 {

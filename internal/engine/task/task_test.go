@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/task/tasktest"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 type (
@@ -32,18 +32,18 @@ var (
 // newTask opens the stores of a plan's first sub-topology in memory.
 func newTask(t *testing.T, p *plan.Plan, out task.Outputs) *task.Task {
 	t.Helper()
-	db, err := state.Memory().Open("task")
+	db, err := statestore.Memory().Open("task")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	var stores []state.Core
+	var stores []statestore.Core
 	for _, def := range p.Subs[0].Stores {
 		base, err := db.Base(def.Name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		stores = append(stores, def.Open(base, state.Options{}))
+		stores = append(stores, def.Open(base, statestore.Options{}))
 	}
 	tk, err := task.New(task.Config{Sub: p.Subs[0], Partition: 2, Stores: stores, Out: out})
 	if err != nil {
@@ -74,7 +74,7 @@ func TestTaskProcessesSealsAndCommits(t *testing.T) {
 	if len(sealed.Layers) != 1 || sealed.Layers[0].Layer.Len() != 2 {
 		t.Fatalf("sealed %v, want one layer with two keys", sealed.Layers)
 	}
-	err = tk.Commit(sealed, func(state.Core) state.Header { return state.Header{Position: 2} })
+	err = tk.Commit(sealed, func(statestore.Core) statestore.Header { return statestore.Header{Position: 2} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestTaskDiscardGoesBackToTheLastCommit(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(batch) == 1 {
-			if err := tk.Commit(sealed, func(state.Core) state.Header { return state.Header{} }); err != nil {
+			if err := tk.Commit(sealed, func(statestore.Core) statestore.Header { return statestore.Header{} }); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -207,7 +207,7 @@ func TestTaskAllocatesNothingPerRecord(t *testing.T) {
 	g.Add(&plan.Node{
 		Kind: plan.Source, Op: "source", Topic: "in", Stores: []*plan.Store{n},
 		Input: func(env plan.Env, _ []any) (plan.Input, error) {
-			s := state.Typed[*state.KeyValueStore[string, int64]](env.Store("n"))
+			s := statestore.Typed[*statestore.KeyValueStore[string, int64]](env.Store("n"))
 			var got *plan.Raw
 			return plan.Input{
 				Decode: func(r *plan.Raw, _ plan.PartitionTime) (int64, error) { got = r; return r.Timestamp, nil },

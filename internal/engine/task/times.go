@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A task commits its times in the metadata of its offsets. With default settings a broker accepts at most 4096 bytes of
@@ -123,10 +123,10 @@ func (n namedTimes) of(name string) int64 {
 }
 
 // timedStores lists the stores whose rows expire.
-func (t *Task) timedStores() []state.Timed {
-	var list []state.Timed
+func (t *Task) timedStores() []statestore.Timed {
+	var list []statestore.Timed
 	for _, s := range t.stores {
-		if s, ok := s.(state.Timed); ok {
+		if s, ok := s.(statestore.Timed); ok {
 			list = append(list, s)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // Ranges holds the offset range of each changelog partition.
@@ -44,7 +44,7 @@ func (s *Set) LocateStore(ctx context.Context, st *Store, log kafkaio.Range, ori
 	if st.FromStandby {
 		have, ok, err = st.Header, true, nil
 	}
-	if errors.Is(err, state.ErrDamaged) || errors.Is(err, state.ErrUnusable) {
+	if errors.Is(err, statestore.ErrDamaged) || errors.Is(err, statestore.ErrUnusable) {
 		return Rebuild(st.Name(), err.Error())
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *Set) LocateStore(ctx context.Context, st *Store, log kafkaio.Range, ori
 // SkipExpired moves h, a header of st, to the start of the changelog if records beyond its position were deleted and
 // all rows of the store have expired. It reports whether it did. A backing store often lags by more than a short
 // window, and rebuilding it would rebuild all stores of the task.
-func (s *Set) SkipExpired(st *Store, h *state.Header, log kafkaio.Range, origins map[string]task.Origin) bool {
+func (s *Set) SkipExpired(st *Store, h *statestore.Header, log kafkaio.Range, origins map[string]task.Origin) bool {
 	store, ok := st.Core.(interface{ Outlived(int64) (bool, error) })
 	if !ok || h.Position >= log.Start {
 		return false
@@ -86,7 +86,7 @@ func (s *Set) SkipExpired(st *Store, h *state.Header, log kafkaio.Range, origins
 	}
 	s.env.Log.Debug("a store continues at the start of its changelog: all its rows have expired",
 		"task", s.ID, "store", st.Name(), "offset", log.Start)
-	h.Position, h.LeaderEpoch, h.AppliedAt = log.Start, state.NoEpoch, 0
+	h.Position, h.LeaderEpoch, h.AppliedAt = log.Start, statestore.NoEpoch, 0
 	return true
 }
 
@@ -134,7 +134,7 @@ func (s *Set) Restore(ctx context.Context, ranges Ranges, opts RestoreOptions) e
 func (s *Set) restoreStore(ctx context.Context, st *Store, r *ReadAhead, opts RestoreOptions) error {
 	began, from := time.Now(), st.Header.Position
 	defer r.Close()
-	var changes []state.Change
+	var changes []statestore.Change
 	for {
 		recs, next, err := r.Next(ctx)
 		if errors.Is(err, io.EOF) {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // An Env is the environment that all stores of an application instance share.
@@ -28,15 +28,15 @@ type Env struct {
 	Log    *slog.Logger
 
 	Dir     *Dir
-	Backend state.Backend
-	Options state.Options
+	Backend statestore.Backend
+	Options statestore.Options
 	// A store is flushed once FlushBytes of its committed writes are not durable, or FlushInterval after the last flush.
 	FlushBytes    int64
 	FlushInterval time.Duration
 
 	// CheckFormat returns an error if a backing store with the header have must be neither used nor rebuilt, because
 	// the program has changed the store's format to that of want.
-	CheckFormat func(id assign.TaskID, store string, have, want state.Header) error
+	CheckFormat func(id assign.TaskID, store string, have, want statestore.Header) error
 }
 
 // TaskDir returns the directory of a task, relative to the data directory.
@@ -46,8 +46,8 @@ func (e *Env) TaskDir(id assign.TaskID) string { return e.Dir.Task(e.ClusterID, 
 func (e *Env) GlobalDir(topic string) string { return e.Dir.Global(e.ClusterID, topic) }
 
 // OpenDB opens the database at path for the stores of sub. An unusable database causes a [*RebuildError].
-func (e *Env) OpenDB(path string, sub *plan.Sub) (db state.DB, err error) {
-	if b, ok := e.Backend.(state.Informed); ok {
+func (e *Env) OpenDB(path string, sub *plan.Sub) (db statestore.DB, err error) {
+	if b, ok := e.Backend.(statestore.Informed); ok {
 		names := make([]string, len(sub.Stores))
 		for i, def := range sub.Stores {
 			names[i] = def.Name
@@ -56,7 +56,7 @@ func (e *Env) OpenDB(path string, sub *plan.Sub) (db state.DB, err error) {
 	} else {
 		db, err = e.Backend.Open(path)
 	}
-	if errors.Is(err, state.ErrUnusable) {
+	if errors.Is(err, statestore.ErrUnusable) {
 		return nil, &RebuildError{err.Error()}
 	}
 	if err != nil {
@@ -86,7 +86,7 @@ type Set struct {
 	Progress Progress
 
 	env      *Env
-	db       state.DB
+	db       statestore.DB
 	position atomic.Int64
 }
 
@@ -113,9 +113,9 @@ func (s *Set) Open() error {
 		core, topic := def.Open(base, e.Options), e.Plan.Changelog(def.Name)
 		s.All = append(s.All, &Store{
 			Core: core, Changelog: kafkaio.NewDest(topic, s.ID.Partition), backing: base,
-			Header: state.Header{
+			Header: statestore.Header{
 				Cluster: e.ClusterID, ChangelogID: e.Topics().Topics[topic].ID, Changelog: topic, Partition: s.ID.Partition,
-				LeaderEpoch: state.NoEpoch, Kind: core.Kind(), Serdes: core.Serdes(), Format: state.Format,
+				LeaderEpoch: statestore.NoEpoch, Kind: core.Kind(), Serdes: core.Serdes(), Format: statestore.Format,
 			},
 		})
 	}
@@ -141,8 +141,8 @@ func (s *Set) NotePosition() {
 }
 
 // Cores returns the stores as the task's operators use them.
-func (s *Set) Cores() []state.Core {
-	var cores []state.Core
+func (s *Set) Cores() []statestore.Core {
+	var cores []statestore.Core
 	for _, st := range s.All {
 		cores = append(cores, st.Core)
 	}
@@ -150,7 +150,7 @@ func (s *Set) Cores() []state.Core {
 }
 
 // Of returns the Store of one of Cores.
-func (s *Set) Of(core state.Core) *Store {
+func (s *Set) Of(core statestore.Core) *Store {
 	return s.All[slices.IndexFunc(s.All, func(st *Store) bool { return st.Core == core })]
 }
 

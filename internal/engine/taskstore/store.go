@@ -10,14 +10,14 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A Store is an open state store and its place in its changelog.
 type Store struct {
-	Core state.Core
+	Core statestore.Core
 	// Header is the store's header as of the last commit or restored batch.
-	Header    state.Header
+	Header    statestore.Header
 	Changelog *kafkaio.Dest
 	// SentSum is the checksum of the last record appended, if the changelog has no topic id.
 	SentSum uint64
@@ -28,7 +28,7 @@ type Store struct {
 	// Spilled is the result of [plan.Buffer.Spilled] at the last commit.
 	Spilled bool
 
-	backing state.Base
+	backing statestore.BackingStore
 	last    LastCommit // among the restored records
 }
 
@@ -50,10 +50,10 @@ func (st *Store) Flush() error {
 
 // Apply writes changelog records to the store. next is the position after them. Apply uses changes as a scratch
 // buffer, and returns it for the next call.
-func (st *Store) Apply(changes []state.Change, recs []plan.Raw, next kafkaio.Position) ([]state.Change, error) {
+func (st *Store) Apply(changes []statestore.Change, recs []plan.Raw, next kafkaio.Position) ([]statestore.Change, error) {
 	changes = slices.Grow(changes[:0], len(recs))
 	for i := range recs {
-		changes = append(changes, state.Change{Key: recs[i].Key, Value: recs[i].Value, Timestamp: recs[i].Timestamp})
+		changes = append(changes, statestore.Change{Key: recs[i].Key, Value: recs[i].Value, Timestamp: recs[i].Timestamp})
 		st.last.Note(recs[i].Headers)
 	}
 	st.Header.Position = next.Offset

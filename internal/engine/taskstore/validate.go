@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A Validator decides whether a backing store can be caught up from its changelog, or must be rebuilt.
@@ -29,7 +29,7 @@ func NewValidator(cluster kafkaio.Cluster) Validator { return Validator{cluster,
 // ValidateHeader compares a backing store's header, have, with the expected one, and checks that its position is still
 // valid in the changelog. It returns why the store must be rebuilt, or "" if it is usable. A store that merely lags, as
 // after a crash, is usable.
-func (v Validator) ValidateHeader(ctx context.Context, have, want state.Header, log kafkaio.Range) (string, error) {
+func (v Validator) ValidateHeader(ctx context.Context, have, want statestore.Header, log kafkaio.Range) (string, error) {
 	if cause := have.Differs(want); cause != "" {
 		return cause, nil
 	}
@@ -58,7 +58,7 @@ func (v Validator) ValidateHeader(ctx context.Context, have, want state.Header, 
 
 // replaced detects that a changelog without a topic id was deleted and recreated, by the last applied record. If
 // compaction has removed that record, it also calls for a rebuild, which is always safe.
-func (v Validator) replaced(ctx context.Context, have state.Header) (string, error) {
+func (v Validator) replaced(ctx context.Context, have statestore.Header) (string, error) {
 	last := topicidentity.Record{Offset: have.LastOffset, Sum: have.LastSum}
 	if last.IsZero() {
 		return "", nil
@@ -76,7 +76,7 @@ func (v Validator) replaced(ctx context.Context, have state.Header) (string, err
 
 // hasNewRecords reports whether the changelog has records after the store's position, as opposed to only transaction
 // markers.
-func (v Validator) hasNewRecords(ctx context.Context, have state.Header, end int64) (bool, error) {
+func (v Validator) hasNewRecords(ctx context.Context, have statestore.Header, end int64) (bool, error) {
 	log := v.cluster.Read(kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.ChangelogID, have.Position, end)
 	for {
 		recs, _, err := log.Next(ctx)
@@ -91,8 +91,8 @@ func (v Validator) hasNewRecords(ctx context.Context, have state.Header, end int
 
 // Diverged detects a log that was truncated and has since grown with other records: the leader epoch of the last
 // applied record ends before the store's position. It returns the cause, or "".
-func (v Validator) Diverged(ctx context.Context, have state.Header) (string, error) {
-	if have.LeaderEpoch == state.NoEpoch {
+func (v Validator) Diverged(ctx context.Context, have statestore.Header) (string, error) {
+	if have.LeaderEpoch == statestore.NoEpoch {
 		return "", nil
 	}
 	end, err := v.cluster.EpochEnd(ctx, kafkaio.Partition{Topic: have.Changelog, Num: have.Partition}, have.LeaderEpoch)
@@ -108,7 +108,7 @@ func (v Validator) Diverged(ctx context.Context, have state.Header) (string, err
 
 // tooOld detects a store that may have missed tombstones, which compaction keeps only for delete.retention.ms. Redpanda
 // reports -1 if it keeps them forever.
-func (v Validator) tooOld(ctx context.Context, have state.Header) (string, error) {
+func (v Validator) tooOld(ctx context.Context, have statestore.Header) (string, error) {
 	if have.AppliedAt == 0 {
 		return "", nil
 	}
@@ -129,7 +129,7 @@ func (v Validator) tooOld(ctx context.Context, have state.Header) (string, error
 }
 
 // upgradedHeader returns have with the encodings of want, if those can read its rows.
-func upgradedHeader(have, want state.Header) state.Header {
+func upgradedHeader(have, want statestore.Header) statestore.Header {
 	if slices.Contains(storeformat.Readable(want.Serdes), have.Serdes) {
 		have.Serdes = want.Serdes
 	}

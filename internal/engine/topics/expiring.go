@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // trimmedConfigs are the configs of a changelog whose old records the application deletes itself. The brokers'
@@ -21,7 +21,7 @@ func expiring(p *plan.Plan) map[string]bool {
 	found := map[string]bool{}
 	for _, sub := range p.Subs {
 		for _, def := range sub.Stores {
-			_, found[p.Changelog(def.Name)] = def.Empty().(state.Timed)
+			_, found[p.Changelog(def.Name)] = def.Empty().(statestore.Timed)
 		}
 	}
 	return found

@@ -22,17 +22,17 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
 // Config configures a run. The zero value has one partition and in-memory stores.
 type Config struct {
-	Partitions int32                          // of each topic
-	Stores     func(dir string) state.Backend // see [Backends]
-	Task       func(*task.Config)             // edits each task's config, such as its policies
-	Calm       bool                           // no random crashes, only those of [Run.Crash]
+	Partitions int32                               // of each topic
+	Stores     func(dir string) statestore.Backend // see [Backends]
+	Task       func(*task.Config)                  // edits each task's config, such as its policies
+	Calm       bool                                // no random crashes, only those of [Run.Crash]
 }
 
 // A Run is a topology with its topics. A task processes the records of [Run.Send] in the order in which they were sent,
@@ -71,7 +71,7 @@ func New(t testing.TB, rnd *rand.Rand, top *processor.Topology, cfg Config) *Run
 	r.must(err)
 	for _, sub := range p.Subs {
 		for index := range cfg.Partitions {
-			l := &simTask{run: r, app: p.App, sub: sub, index: index, dir: r.newDir(), changelogs: map[string][]state.Change{}, committed: map[string]task.Origin{}}
+			l := &simTask{run: r, app: p.App, sub: sub, index: index, dir: r.newDir(), changelogs: map[string][]statestore.Change{}, committed: map[string]task.Origin{}}
 			l.start()
 			t.Cleanup(l.stop)
 			r.tasks = append(r.tasks, l)

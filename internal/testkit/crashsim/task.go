@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/state"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A simTask is one simulated task, with the state that survives its crashes.
@@ -20,11 +20,11 @@ type simTask struct {
 	sub        *plan.Sub
 	index      int32
 	dir        string
-	changelogs map[string][]state.Change // by store
-	committed  map[string]task.Origin    // by topic
+	changelogs map[string][]statestore.Change // by store
+	committed  map[string]task.Origin         // by topic
 
-	backend state.Backend
-	db      state.DB
+	backend statestore.Backend
+	db      statestore.DB
 	task    *task.Task
 	next    map[string]int64 // offset, by topic
 	written []written        // since the last commit
@@ -37,10 +37,10 @@ type written struct {
 	plan.Raw
 }
 
-func (l *simTask) header(s state.Core) state.Header {
-	return state.Header{
-		Changelog: s.Name(), Position: int64(len(l.changelogs[s.Name()])), LeaderEpoch: state.NoEpoch,
-		Kind: s.Kind(), Serdes: s.Serdes(), Format: state.Format,
+func (l *simTask) header(s statestore.Core) statestore.Header {
+	return statestore.Header{
+		Changelog: s.Name(), Position: int64(len(l.changelogs[s.Name()])), LeaderEpoch: statestore.NoEpoch,
+		Kind: s.Kind(), Serdes: s.Serdes(), Format: statestore.Format,
 	}
 }
 
@@ -64,16 +64,16 @@ func (l *simTask) start() {
 }
 
 // restore opens the stores and replays their changelogs to the end. At random, the caches keep everything or nothing.
-func (l *simTask) restore() (stores []state.Core) {
+func (l *simTask) restore() (stores []statestore.Core) {
 	r := l.run
-	if l.backend = state.Memory(); r.cfg.Stores != nil {
+	if l.backend = statestore.Memory(); r.cfg.Stores != nil {
 		l.backend = r.cfg.Stores(l.dir)
 	}
 	var err error
 	l.db, err = l.backend.Open("task")
 	r.must(err)
 	sizes := []int64{1, 1 << 20}
-	o := state.Options{CacheBytes: sizes[r.rnd.IntN(2)], ApplyBytes: sizes[r.rnd.IntN(2)]}
+	o := statestore.Options{CacheBytes: sizes[r.rnd.IntN(2)], ApplyBytes: sizes[r.rnd.IntN(2)]}
 	for _, def := range l.sub.Stores {
 		base, err := l.db.Base(def.Name)
 		r.must(err)
@@ -174,8 +174,8 @@ func (l *simTask) commit() {
 	l.run.must(err)
 	for _, layer := range sealed.Layers {
 		name := layer.Store.Name()
-		l.run.must(layer.Layer.Each(func(c state.Change) error {
-			l.changelogs[name] = append(l.changelogs[name], state.Change{Key: slices.Clone(c.Key), Value: slices.Clone(c.Value), Timestamp: c.Timestamp})
+		l.run.must(layer.Layer.Each(func(c statestore.Change) error {
+			l.changelogs[name] = append(l.changelogs[name], statestore.Change{Key: slices.Clone(c.Key), Value: slices.Clone(c.Value), Timestamp: c.Timestamp})
 			return nil
 		}))
 	}

@@ -7,23 +7,23 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
 )
 
 // Backends returns the backends of this build by name, with small buffers.
-func Backends() map[string]func(dir string) state.Backend {
-	all := map[string]func(dir string) state.Backend{
-		"memory": func(string) state.Backend { return state.Memory() },
-		"pebble": func(dir string) state.Backend {
-			return pebble.At(dir, pebble.BlockCache(1<<20), pebble.WriteBuffer(1<<20))
+func Backends() map[string]func(dir string) statestore.Backend {
+	all := map[string]func(dir string) statestore.Backend{
+		"memory": func(string) statestore.Backend { return statestore.Memory() },
+		"pebble": func(dir string) statestore.Backend {
+			return statestore.BackendOf(pebble.At(dir, pebble.BlockCache(1<<20), pebble.WriteBuffer(1<<20)))
 		},
 	}
 	if rocksdb.Built {
-		all["rocksdb"] = func(dir string) state.Backend {
-			return rocksdb.At(dir, rocksdb.BlockCache(1<<20), rocksdb.WriteBuffers(1<<20))
+		all["rocksdb"] = func(dir string) statestore.Backend {
+			return statestore.BackendOf(rocksdb.At(dir, rocksdb.BlockCache(1<<20), rocksdb.WriteBuffers(1<<20)))
 		}
 	}
 	return all

@@ -12,12 +12,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	dsltable "github.com/millrace/millrace/internal/dsl/table"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
-	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
 
@@ -25,7 +25,7 @@ import (
 func lookUp[K any](in stream, rows *ktable.KTable[K, string], key func(key string, at int64) K) {
 	in.Process("keys", func(pc *processor.Context[K, string], r processor.Record[string, string]) error {
 		return pc.Forward(processor.Record[K, string]{Key: key(keyOf(r.Value), r.Timestamp), Value: r.Value, Timestamp: r.Timestamp})
-	}).Keys(serde.Restore[K]((*dsltable.Table)(rows).Changes().Keys)).LeftJoinTable(rows, orNone, kstream.Named("keys")).
+	}).Keys(serdeconv.Restore[K]((*dsltable.Table)(rows).Changes().Keys)).LeftJoinTable(rows, orNone, kstream.Named("keys")).
 		SelectKey(func(K, string) string { return "k" }).To(results)
 }
 

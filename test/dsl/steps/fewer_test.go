@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
-	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/topic"
 )
 
@@ -26,7 +26,7 @@ func TestARecordIsNotDroppedForItsOwnMark(t *testing.T) {
 			equal(t, "results", r.process("a1 a1 a2 b1 a2 a3"), want)
 			sealed, err := r.Seal()
 			r.must(err)
-			r.must(r.Commit(sealed, func(state.Core) state.Header { return state.Header{} }))
+			r.must(r.Commit(sealed, func(statestore.Core) statestore.Header { return statestore.Header{} }))
 		}
 	}
 }

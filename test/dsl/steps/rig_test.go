@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/state"
 )
 
 // A rig is one task, for what the test driver does not reach.
@@ -24,13 +24,13 @@ func newRig(t *testing.T, top *processor.Topology) *rig {
 	r := &rig{t: t}
 	p, err := plan.GraphOf(top).Build()
 	r.must(err)
-	db, err := state.Memory().Open("task")
+	db, err := statestore.Memory().Open("task")
 	r.must(err)
 	r.cfg = task.Config{Sub: p.Subs[0], Out: r}
 	for _, def := range r.cfg.Sub.Stores {
 		base, err := db.Base(def.Name)
 		r.must(err)
-		r.cfg.Stores = append(r.cfg.Stores, def.Open(base, state.Options{}))
+		r.cfg.Stores = append(r.cfg.Stores, def.Open(base, statestore.Options{}))
 	}
 	return r
 }

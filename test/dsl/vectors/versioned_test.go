@@ -15,6 +15,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -103,7 +104,7 @@ func command(st *state.VersionedStore[text, string], r textRecord) (answer strin
 	var ok bool
 	switch do {
 	case "put":
-		w, err := st.Write(r.Key, opt.V[string]{Value: arg, OK: arg != "~"}, r.Timestamp)
+		w, err := (*statestore.VersionedStore[text, string])(st).Write(r.Key, opt.V[string]{Value: arg, OK: arg != "~"}, r.Timestamp)
 		to := w.To
 		switch {
 		case w.Refused:

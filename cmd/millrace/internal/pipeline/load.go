@@ -14,8 +14,8 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/mapping"
 	"github.com/millrace/millrace/connect"
+	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
-	"github.com/millrace/millrace/topic"
 )
 
 // A loader builds a pipeline from a YAML document.
@@ -52,7 +52,7 @@ func read(path string, r io.Reader, plugins connect.Plugins) (*pipeline, error) 
 		return nil, errors.Join(l.errs...)
 	}
 	p.name = l.text(top["name"], "name")
-	if err := topic.CheckName(p.name); err != nil {
+	if err := topicdef.CheckName(p.name); err != nil {
 		l.fail(top["name"], "name: it must be valid as a topic name: %v", err)
 	}
 	p.source, p.sink = l.end(top["source"], connect.KindSource), l.end(top["sink"], connect.KindSink)

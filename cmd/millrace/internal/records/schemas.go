@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/encoding/protocodec"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
 	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
-	"github.com/millrace/millrace/serde/protobuf"
 )
 
 // A schemaReader turns keys and values that name a schema into JSON.
@@ -33,7 +33,7 @@ func newSchemaReader(url string, rawBytes bool) (*schemaReader, error) {
 	}
 	return &schemaReader{schemaclient.NewLibrary(client, func(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 		if doc.Type == sr.TypeProtobuf && derived.Parse(doc) == nil {
-			return protobuf.JSON(doc) // Protobuf's own JSON mapping, with 64-bit integers as strings
+			return protocodec.JSON(doc) // Protobuf's own JSON mapping, with 64-bit integers as strings
 		}
 		return jsonform.Reader(doc)
 	}), rawBytes}, nil

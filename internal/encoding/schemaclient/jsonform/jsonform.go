@@ -17,12 +17,12 @@ import (
 	_ "google.golang.org/protobuf/types/known/timestamppb"
 	_ "google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/millrace/millrace/internal/encoding/avrocodec"
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
+	"github.com/millrace/millrace/internal/encoding/jsonschemacodec"
+	"github.com/millrace/millrace/internal/encoding/protocodec"
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
-	"github.com/millrace/millrace/serde/avro"
-	"github.com/millrace/millrace/serde/jsonschema"
-	"github.com/millrace/millrace/serde/protobuf"
 )
 
 // Reader returns a function that converts the data of a schema to JSON.
@@ -30,9 +30,9 @@ func Reader(doc *schemaclient.Doc) (_ schemaclient.Decoder[[]byte], err error) {
 	var decode schemaclient.Decoder[[]byte]
 	switch doc.Type {
 	case sr.TypeAvro:
-		decode, err = avro.Rows(doc)
+		decode, err = avrocodec.Rows(doc)
 	case sr.TypeProtobuf:
-		decode, err = protobuf.Rows(doc)
+		decode, err = protocodec.Rows(doc)
 	default:
 		return checkJSON, nil
 	}
@@ -63,10 +63,10 @@ func Writer(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte]
 	}
 	switch doc.Type {
 	case sr.TypeAvro:
-		return avro.FromRows(doc)
+		return avrocodec.FromRows(doc)
 	case sr.TypeProtobuf:
-		return protobuf.FromRows(doc, message)
+		return protocodec.FromRows(doc, message)
 	default:
-		return jsonschema.FromRows(doc)
+		return jsonschemacodec.FromRows(doc)
 	}
 }

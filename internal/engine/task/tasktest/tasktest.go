@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/serde"
-	"github.com/millrace/millrace/state"
 )
 
 // A Record is the value that the nodes pass to each other.
@@ -83,17 +83,17 @@ func Sink(topic string, internal bool) *plan.Node {
 
 // CountStore is a store of counts.
 func CountStore(name string) *plan.Store {
-	return &plan.Store{Name: name, Site: "test:4", Open: func(b state.Base, o state.Options) state.Core {
-		return state.NewKeyValueCore(name, state.CodecOf(serde.String), state.CodecOf(serde.Int64), b, o)
+	return &plan.Store{Name: name, Site: "test:4", Open: func(b statestore.BackingStore, o statestore.Options) statestore.Core {
+		return statestore.NewKeyValueCore(name, statestore.CodecOf(serde.String), statestore.CodecOf(serde.Int64), b, o)
 	}}
 }
 
 // Count builds an operator that counts records per key in each of the named stores, and forwards each new count.
 func Count(names ...string) func(env plan.Env, next Entry) Entry {
 	return func(env plan.Env, next Entry) Entry {
-		var stores []*state.KeyValueStore[string, int64]
+		var stores []*statestore.KeyValueStore[string, int64]
 		for _, n := range names {
-			stores = append(stores, state.Typed[*state.KeyValueStore[string, int64]](env.Store(n)))
+			stores = append(stores, statestore.Typed[*statestore.KeyValueStore[string, int64]](env.Store(n)))
 		}
 		return func(r Record) error {
 			var n int64
