@@ -143,7 +143,7 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 	if w.log, w.group = w.cfg.Logger, w.cfg.Group; len(w.cfg.Connectors) > 0 {
 		w.group = connectstatus.FixedGroup(w.cfg.Group, names[0])
 	}
-	w.access.Group, w.access.Log, w.access.OnAway = w.cfg.Group, w.log, w.onAway
+	w.access.Group, w.access.Log, w.access.OnUnreachable = w.cfg.Group, w.log, w.onAway
 	w.access.Transactions, w.access.TransactionTimeout = !w.cfg.AtLeastOnce, time.Minute
 	w.access.NoAutoCreate = true // a broker would create a deleted topic of the worker without compaction
 	// The client remembers for so long that a topic is missing, which the worker then creates.

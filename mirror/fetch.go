@@ -42,7 +42,7 @@ func fetchOf(partition int32, from leader, offset int64) kmsg.FetchRequestTopicP
 type fetch struct {
 	node   int32
 	asked  []*asked
-	answer *zerocopy.Answer // their batches may point into it
+	answer *zerocopy.Response // their batches may point into it
 	err    error
 }
 
@@ -131,7 +131,7 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 	if len(req.Topics) == 0 {
 		return
 	}
-	resp, err := f.source.client.Way.Fetch(ctx, f.source.client.Broker(int(r.node)), req)
+	resp, err := f.source.client.Transport.Fetch(ctx, f.source.client.Broker(int(r.node)), req)
 	if r.answer = resp; err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

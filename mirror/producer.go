@@ -188,7 +188,7 @@ func (p *producer) request(ctx context.Context, node int32, parcels []*parcel) {
 		t := &req.Topics[topics[c.to.Topic]]
 		byKey[c.to], t.Partitions = c, append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: c.to.Partition, Records: c.bytes})
 	}
-	resp, err := p.client.Way.Produce(ctx, p.client.Broker(int(node)), req)
+	resp, err := p.client.Transport.Produce(ctx, p.client.Broker(int(node)), req)
 	if err != nil {
 		for _, c := range parcels {
 			c.err = fmt.Errorf("%w: %w", kerr.NetworkException, err)

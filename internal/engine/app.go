@@ -97,7 +97,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 	}
 	a.txns.prefix = transactionalIDPrefix(p.App, a.Instance())
 	lc := cfg.Link
-	lc.Group, lc.OnAway, lc.Log = p.App, a.onReachability, log
+	lc.Group, lc.OnUnreachable, lc.Log = p.App, a.onReachability, log
 	lc.OnThrottle = func(d time.Duration) { a.throttle.note(log, d) }
 	lc.Transactions, lc.TransactionTimeout = cfg.Guarantee == ExactlyOnce, transactionTimeout(p, &cfg.Policies, cfg.SessionTimeout)
 	if lc.Transactions {

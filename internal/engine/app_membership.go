@@ -14,7 +14,7 @@ import (
 func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
 	return kafkaio.Balancing{Subs: subs, Data: a.memberData, Gone: a.txns.fence, Config: assign.Config{
 		Replicas: a.cfg.Standbys, Warmups: max(a.cfg.Warmups, 0), AcceptableLag: a.cfg.AcceptableLag,
-	}, Told: func(assigned assign.Assignment) {
+	}, OnAssignment: func(assigned assign.Assignment) {
 		a.assignment.Store(&assigned)
 		signal(a.failover.reassigned)
 		a.standbys.Assign(assigned)

@@ -24,7 +24,7 @@ import (
 
 // Config configures an App. A zero field selects its default.
 type Config struct {
-	// Link configures the connection to the brokers. The App sets Group, OnAway and Log.
+	// Link configures the connection to the brokers. The App sets Group, OnUnreachable and Log.
 	Link kafkaio.Config
 	// Connect opens that connection. Tests supply an in-memory cluster. Default: kafkaio.Open.
 	Connect func(kafkaio.Config) (kafkaio.Cluster, error)

@@ -76,7 +76,7 @@ func (p *prober) check(ctx context.Context) {
 		end, ok := ends[q.part]
 		switch {
 		case err != nil || !ok:
-			p.notify(q, func() (bool, error) { q.task.task.Doubt(q.part.Topic); return false, nil })
+			p.notify(q, func() (bool, error) { q.task.task.ResetIdle(q.part.Topic); return false, nil })
 		case q.at >= end.Offset || p.isGap(ctx, q, end.Offset):
 			p.notify(q, func() (bool, error) {
 				if q.in.fetched.Load() != q.at && q.in.fetched.Load() < end.Offset {
@@ -85,7 +85,7 @@ func (p *prober) check(ctx context.Context) {
 				return q.task.task.Confirm(now.UnixMilli(), q.part.Topic)
 			})
 		default:
-			p.notify(q, func() (bool, error) { q.task.task.Doubt(q.part.Topic); return false, nil })
+			p.notify(q, func() (bool, error) { q.task.task.ResetIdle(q.part.Topic); return false, nil })
 		}
 	}
 }

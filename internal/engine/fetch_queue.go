@@ -62,7 +62,7 @@ func (q *queue) take() (kafkaio.Batch, error) {
 			}
 		}
 		if !head.More.Empty() {
-			return kafkaio.Batch{Records: records, More: head.More, Loan: head.Loan.Share()}, nil
+			return kafkaio.Batch{Records: records, More: head.More, Buffer: head.Buffer.Share()}, nil
 		}
 		b := *head
 		*head, q.batches = kafkaio.Batch{}, q.batches[1:]

@@ -42,7 +42,7 @@ func (t *assignedTask) notePositions() (ended bool) {
 				t.app.member.Recycle(b.Records)
 			}
 			if !t.task.KeepsBytes(in.part.Topic) {
-				b.Loan.Return()
+				b.Buffer.Return()
 			}
 		}
 		if at := in.input.Position(); at >= 0 && at != in.position.Load() && !t.task.Unfinished() {
@@ -83,7 +83,7 @@ func (w *worker) refill(t *assignedTask) {
 		if in.input.BorrowsHeaders() { // the next chunk is decoded only after this one is processed
 			b.More.LendHeaders()
 		}
-		t.task.Foresee(in.part.Topic, in.queue)
+		t.task.SetPrefetchQueue(in.part.Topic, in.queue)
 		t.fetchSchemas(in.part.Topic)
 	}
 }

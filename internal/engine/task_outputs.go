@@ -19,7 +19,7 @@ var _ task.SinkOutputs = taskOutputs{}
 
 // Output implements [task.Outputs].
 func (o taskOutputs) Output(topic string) plan.Output {
-	return o.OutputOf(task.Way{Topic: topic, Partition: kafkaio.AnyPartition})
+	return o.OutputOf(task.Destination{Topic: topic, Partition: kafkaio.AnyPartition})
 }
 
 // Partitions implements [task.SinkOutputs].
@@ -28,13 +28,13 @@ func (o taskOutputs) Partitions(topic string) int32 {
 }
 
 // OutputOf implements [task.SinkOutputs].
-func (o taskOutputs) OutputOf(to task.Way) plan.Output {
+func (o taskOutputs) OutputOf(to task.Destination) plan.Output {
 	d := kafkaio.NewDest(to.Topic, to.Partition)
 	o.task.outputs = append(o.task.outputs, d)
 	d.KeySuffix = o.app.topics.Load().KeySuffix(to.Topic, to.KeySuffix)
-	if to.Refused != nil {
-		d.Refused = func(r kafkaio.Refused) error {
-			then, err := to.Refused(task.Refused{Partition: r.Partition, Record: r.Record, TooNew: r.TooNew(), Err: r.Err})
+	if to.OnReject != nil {
+		d.OnReject = func(r kafkaio.Rejected) error {
+			then, err := to.OnReject(task.Rejected{Partition: r.Partition, Record: r.Record, TooNew: r.TooNew(), Err: r.Err})
 			if err == nil {
 				o.task.worker().afterRejection(o.task, then)
 			}

@@ -122,7 +122,7 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 		App: a.plan.App, Sub: t.sub, Partition: t.id.Partition, Matches: t.matches(), Stores: t.stores.Cores(), Out: taskOutputs{a, t},
 		Backlogs: ts.backlogsOf(t), Start: t.origins, Now: time.Now().UnixMilli(), Pool: t.pool, Retention: ts.retentions(t.ctx),
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
-		ConfirmEvery: confirmationMaxAge.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), Portion: a.workers.chunkRows(),
+		ConfirmEvery: confirmationMaxAge.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), ChunkRows: a.workers.chunkRows(),
 		Keys: a.keys.rule, Space: a.memory.ordering.Load(),
 		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: ts.retrying(),
 		Policies: a.cfg.Policies, Pause: t.sleep, Report: func(e *task.RecordError) { t.failures.report(a.log, e) },

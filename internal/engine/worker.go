@@ -245,7 +245,7 @@ func (w *worker) process(t *assignedTask, now time.Time) bool {
 		return true
 	}
 	w.refill(t)
-	t.task.BeginPortion()
+	t.task.BeginChunk()
 	n, err := w.runSlice(t, now.UnixMilli())
 	if err != nil {
 		w.fail(err)

@@ -101,7 +101,7 @@ func (j *job) load(ctx context.Context) (last *journal, err error) {
 
 // claim makes this run the owner of the journal. An earlier run that is still alive fails at its next step.
 func (j *job) claim(ctx context.Context) error {
-	j.Tell("writing the journal")
+	j.Progress("writing the journal")
 	if err := layout.Create(ctx, j.kafka, plan.RescaleTopic(j.app), j.Moves[0].Settings.Replication); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ var errTakenOver = errors.New("another run of the command has taken the rescale 
 
 // step reports the next step to the user, and fails if this run has lost ownership of the journal.
 func (j *job) step(ctx context.Context, format string, args ...any) error {
-	j.Tell(fmt.Sprintf(format, args...))
+	j.Progress(fmt.Sprintf(format, args...))
 	return j.owns(ctx)
 }
 
@@ -161,7 +161,7 @@ func (j *job) cleanUp(ctx context.Context) error {
 			m.Copy = nil
 		}
 	}
-	j.Tell("deleting the copies")
+	j.Progress("deleting the copies")
 	if err := j.save(ctx); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ type Options struct {
 	// Stopped returns an error if an instance of the application is running.
 	Stopped func(context.Context) error
 	// Progress is called with a description of each step before it is taken.
-	Tell func(step string)
+	Progress func(step string)
 }
 
 // A Report summarizes a rescale.
@@ -95,7 +95,7 @@ type job struct {
 }
 
 func open(ctx context.Context, o Options) (*job, error) {
-	c, err := connect(o.Link, o.Tell)
+	c, err := connect(o.Link, o.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (j *job) prepare(ctx context.Context) error {
 		return fmt.Errorf("a rescale of application %s to %d partitions by %s is not finished: resume it (millrace app rescale %[1]s), or --cancel it",
 			j.app, j.Target, j.Layout.Partitioner)
 	}
-	j.Tell(fmt.Sprintf("resuming the rescale to %d partitions", j.Target))
+	j.Progress(fmt.Sprintf("resuming the rescale to %d partitions", j.Target))
 	return j.Stopped(ctx)
 }
 

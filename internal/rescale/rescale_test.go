@@ -172,7 +172,7 @@ func TestProducersNeedNotStop(t *testing.T) {
 	s := begun(t, bundled(t), 3)
 	s.client = overThree
 	o, waited := s.options(6), false
-	o.Tell = func(step string) {
+	o.Progress = func(step string) {
 		if !waited {
 			s.send(10)
 		}
@@ -238,7 +238,7 @@ func TestRefusalsAndCancellingChangeNothing(t *testing.T) {
 	s.refused(s.options(0), "no rescale")
 	fewer := s.options(2)
 	s.refused(fewer, "--rewrite-inputs")
-	fewer.RewriteInputs, fewer.Tell = true, func(string) { s.send(1) }
+	fewer.RewriteInputs, fewer.Progress = true, func(string) { s.send(1) }
 	s.refused(fewer, "stop its producers")
 	var audit kadm.Offsets
 	audit.AddOffset(s.topic("orders"), 0, 1, -1)
@@ -291,7 +291,7 @@ func TestASecondRunEndsTheFirst(t *testing.T) {
 	t.Parallel()
 	s := begun(t, bundled(t), 2)
 	first := s.options(4)
-	first.Tell = func(step string) {
+	first.Progress = func(step string) {
 		if at("deleting the old topics")(step) {
 			s.rescale(s.options(4))
 		}

@@ -189,7 +189,7 @@ func (s *shop) hasRead(app *processor.App) bool {
 }
 
 func (s *shop) options(partitions int32) rescale.Options {
-	return rescale.Options{Link: s.way, Partitions: partitions, Stopped: func(context.Context) error { return nil }, Tell: func(string) {}}
+	return rescale.Options{Link: s.way, Partitions: partitions, Stopped: func(context.Context) error { return nil }, Progress: func(string) {}}
 }
 
 func (s *shop) rescale(o rescale.Options) *rescale.Report {
@@ -204,7 +204,7 @@ func (s *shop) stopAt(o rescale.Options, stop func(step string) bool) bool {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
-	o.Tell = func(step string) {
+	o.Progress = func(step string) {
 		if stop(step) {
 			cancel()
 		}

@@ -21,7 +21,7 @@ func (j *job) stage(ctx context.Context) error {
 	if err := j.copyAll(ctx, j.pending(func(m *move) bool { return m.Role != Backlog && m.Copy == nil })); err != nil {
 		return err
 	}
-	j.Tell("checking that nothing has changed meanwhile")
+	j.Progress("checking that nothing has changed meanwhile")
 	if err := j.Stopped(ctx); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 		m.Copy = nil
 		names, copies = append(names, j.copyOf(m)), append(copies, m.retainingTopic(j.copyOf(m)))
 	}
-	j.Tell("creating topics for copies")
+	j.Progress("creating topics for copies")
 	if err := j.save(ctx); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 		return err
 	}
 	for _, m := range moves {
-		j.Tell("copying " + m.Topic)
+		j.Progress("copying " + m.Topic)
 		c := &copyResult{}
 		if err := j.write(ctx, j.copyOf(m), m, func(w writer) ([]int64, error) {
 			err := j.distribute(ctx, m, c, w)
@@ -90,7 +90,7 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 // dryRun counts and checks the records that would be copied.
 func (j *job) dryRun(ctx context.Context) error {
 	for _, m := range j.Moves {
-		j.Tell("reading " + cmp.Or(m.Input, m.Topic))
+		j.Progress("reading " + cmp.Or(m.Input, m.Topic))
 		m.Copy = &copyResult{}
 		if err := j.distribute(ctx, m, m.Copy, func(int32, *plan.Raw) error { return nil }); err != nil {
 			return err

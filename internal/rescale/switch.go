@@ -42,7 +42,7 @@ func (j *job) growInputs(ctx context.Context) error {
 	}
 	for _, input := range inputs {
 		if was := j.Before[input]; was.Partitions != j.Target && !slices.Equal(logs[input].ends[:was.Partitions], was.Ends) {
-			j.Tell(fmt.Sprintf("%s is being written: waiting %s (--settle) for its producers to notice the new partitions", input, j.Settle))
+			j.Progress(fmt.Sprintf("%s is being written: waiting %s (--settle) for its producers to notice the new partitions", input, j.Settle))
 			return backoff.Sleep(ctx, j.Settle)
 		}
 	}
@@ -131,7 +131,7 @@ func (j *job) checkCopy(ctx context.Context, m *move) error {
 // fill writes the copies into the new topics.
 func (j *job) fill(ctx context.Context) error {
 	for _, m := range j.pending(func(m *move) bool { return !m.isEmptyBacklog() }) {
-		j.Tell("filling " + m.Topic)
+		j.Progress("filling " + m.Topic)
 		c, err := j.log(ctx, j.copyOf(m))
 		if err != nil {
 			return err

@@ -81,7 +81,7 @@ func (l *aheadList) find(hash uint64, key []byte) *aheadRow {
 // read reads the keys from the backing store in key order, until the list has limit bytes. It returns the number of
 // rows read. It stops silently at an error: the later lookup of that key reports it.
 func (l *aheadList) read(base BackingStore, limit int) (filled int) {
-	room := keysort.NewRoom()
+	room := keysort.NewScratch()
 	defer room.Free()
 	var some []keysort.Item
 	fill := func(i int, body []byte, ok bool) {

@@ -37,7 +37,7 @@ func (l *WriteBuffer) sort() *WriteBuffer {
 		layout: l.layout, marks: l.marks, keepFrom: l.keepFrom, rows: l.rows, floor: l.floor,
 	}
 	first := copy(twin.recs, l.recs[:l.firstRow()]) // the marks share no prefix with the rows
-	room := keysort.NewRoom()
+	room := keysort.NewScratch()
 	defer room.Free()
 	items := keysort.Numbered(room.For(l.Len()), l.Len()-first)
 	for i, it := range keysort.Sort(items, func(row uint32) []byte { return l.key(first + int(row)) }) {

@@ -54,7 +54,7 @@ func (s *core) eachUnsorted(fn func(dirtyKey)) {
 // sortDirty inserts all dirty keys into the tree. It sorts them first, so that the insertions need few comparisons.
 func (s *core) sortDirty() {
 	o := &s.order
-	room := keysort.NewRoom()
+	room := keysort.NewScratch()
 	defer room.Free()
 	items := room.For(s.changed() - o.sorted)
 	s.eachUnsorted(func(d dirtyKey) { items = append(items, keysort.Item{Index: uint32(d.pos)}) })

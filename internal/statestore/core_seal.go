@@ -61,7 +61,7 @@ func (s *core) encodeOpen(ticked bool) (l *WriteBuffer, gone []uint32, err error
 		l, err = s.sealJournal(ticked)
 		return l, nil, err
 	}
-	room := keysort.NewRoom()
+	room := keysort.NewScratch()
 	defer room.Free()
 	live, gone, size := s.changes(room.For(len(s.dirty)))
 	l = s.newBuffer(len(live), make([]byte, 0, size), ticked)

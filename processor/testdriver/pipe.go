@@ -51,8 +51,8 @@ func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error 
 }
 
 // wayInto returns the way of a test's records into an input topic.
-func (d *Driver) wayInto(in string) (task.Way, error) {
-	to := task.Way{Topic: in, Partition: task.AnyPartition}
+func (d *Driver) wayInto(in string) (task.Destination, error) {
+	to := task.Destination{Topic: in, Partition: task.AnyPartition}
 	l, err := d.match(in)
 	switch {
 	case err != nil:

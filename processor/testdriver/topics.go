@@ -110,7 +110,7 @@ func (d *Driver) match(topic string) (*log, error) {
 }
 
 // write appends a record to a topic, and returns the input that it is for, or nil.
-func (d *Driver) write(to task.Way, r plan.Raw) (*input, error) {
+func (d *Driver) write(to task.Destination, r plan.Raw) (*input, error) {
 	l, err := d.match(to.Topic)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (in *input) numbered(r plan.Raw) plan.Raw {
 	return r
 }
 
-func (l *log) partitionFor(to task.Way, key []byte) int32 {
+func (l *log) partitionFor(to task.Destination, key []byte) int32 {
 	n := int32(len(l.inputs))
 	switch {
 	case l.global:
@@ -142,7 +142,7 @@ func (l *log) partitionFor(to task.Way, key []byte) int32 {
 }
 
 // send writes a record, and has it processed by the next call of drain. Behind a backlog it waits for its turn.
-func (d *Driver) send(to task.Way, r plan.Raw) error {
+func (d *Driver) send(to task.Destination, r plan.Raw) error {
 	in, err := d.write(to, r)
 	switch {
 	case in == nil:
@@ -206,10 +206,10 @@ type outputs struct{ d *Driver }
 func (o outputs) Partitions(topic string) int32 { return o.d.partitionsOf(topic) }
 
 func (o outputs) Output(topic string) plan.Output {
-	return o.OutputOf(task.Way{Topic: topic, Partition: task.AnyPartition})
+	return o.OutputOf(task.Destination{Topic: topic, Partition: task.AnyPartition})
 }
 
-func (o outputs) OutputOf(to task.Way) plan.Output {
+func (o outputs) OutputOf(to task.Destination) plan.Output {
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
 		o.d.written++
 		return o.d.send(to, plan.Raw{Key: key, Value: value, Headers: headers, Timestamp: timestamp}.Clone())

@@ -39,7 +39,7 @@ func (r *run) rescale(ctx context.Context, partitions int32, next []*kgo.Record)
 	r.send(ctx, next[:len(next)/3]...)
 	if _, err := rescale.Run(ctx, rescale.Options{
 		Link: way, Partitions: partitions, RewriteInputs: partitions == 4,
-		Stopped: func(context.Context) error { return nil }, Tell: func(string) {},
+		Stopped: func(context.Context) error { return nil }, Progress: func(string) {},
 	}); err != nil {
 		r.t.Fatal(err)
 	}

@@ -169,7 +169,7 @@ func (p *process) deal(members []member.Joined) map[string][]byte {
 	for _, t := range r.Topics {
 		counts[t] = p.w.counts[t]
 	}
-	d := r.Deal(counts)
+	d := r.Balance(counts)
 	shares := map[string][]byte{}
 	for i, data := range d.Encode() {
 		shares[d.Plan.Shares[i].ID] = data

@@ -171,7 +171,7 @@ func (x *Index) firstRun() *run {
 // sortNew sorts the unsorted keys into a new run.
 func (x *Index) sortNew() {
 	f := &x.unsorted
-	scratch := keysort.NewRoom()
+	scratch := keysort.NewScratch()
 	defer scratch.Free()
 	items := keysort.Numbered(scratch.For(len(f.ends)), len(f.ends))
 	r := x.emptyRun(len(f.ends), len(f.data))

@@ -26,9 +26,9 @@ type Balancing struct {
 	// Data returns what the member reports about itself in the next rebalance: its capacity, its local state and so on.
 	// The balancer fills in Subs. It may be nil.
 	Data func() assign.Data
-	// Told is called with the data that the leader sends along with the partitions, before Assigned and Revoked are
+	// OnAssignment is called with the data that the leader sends along with the partitions, before Assigned and Revoked are
 	// called. It may be nil.
-	Told func(assign.Assignment)
+	OnAssignment func(assign.Assignment)
 	// Gone is called on the group's leader with the instance ids of the static members that have left since the last
 	// rebalance. It may be nil.
 	Gone func(instances []string)
@@ -143,8 +143,8 @@ func (b *balancer) ParseSyncAssignment(bytes []byte) (map[string][]int32, error)
 		b.log.Warn("ignoring the user data of the assignment: it cannot be decoded", "err", a.Skipped)
 		return a.Partitions, nil
 	}
-	if b.cfg.Told != nil {
-		b.cfg.Told(a.Data)
+	if b.cfg.OnAssignment != nil {
+		b.cfg.OnAssignment(a.Data)
 	}
 	if a.Again || elsewhere {
 		b.rejoin()
@@ -199,7 +199,7 @@ type round struct {
 func (r *round) Balance(topics map[string]int32) kgo.IntoSyncAssignment {
 	b := r.b
 	b.mu.Lock()
-	d := r.r.Deal(topics)
+	d := r.r.Balance(topics)
 	b.mu.Unlock()
 	b.log.Debug("the group is balanced", "members", len(d.Plan.Shares), "again", d.Plan.FollowUp, "warming", d.Plan.Warming)
 	if len(d.Plan.Gone) > 0 && b.cfg.Gone != nil {
@@ -212,7 +212,7 @@ func (r *round) Balance(topics map[string]int32) kgo.IntoSyncAssignment {
 }
 
 // encodedPlan encodes an assignment plan for the SyncGroup request.
-type encodedPlan struct{ d *core.Dealt }
+type encodedPlan struct{ d *core.GroupAssignment }
 
 // IntoSyncAssignment implements [kgo.IntoSyncAssignment].
 func (d encodedPlan) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {

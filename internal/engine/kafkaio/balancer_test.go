@@ -44,9 +44,9 @@ func (c *crew) join(name string, subs []assign.Sub) *hand {
 	m, err := open(c.t, c.cfg).Join(kafkaio.MemberConfig{
 		Topics: topics, Instance: name, RebalanceTimeout: c.timeout,
 		Balancing: kafkaio.Balancing{
-			Subs: subs,
-			Data: func() assign.Data { return assign.Data{Capacity: 1, Address: name + ":80"} },
-			Told: func(a assign.Assignment) { c.note(func() { c.views[name] = a.View }) },
+			Subs:         subs,
+			Data:         func() assign.Data { return assign.Data{Capacity: 1, Address: name + ":80"} },
+			OnAssignment: func(a assign.Assignment) { c.note(func() { c.views[name] = a.View }) },
 		},
 		Assigned: func(parts []kafkaio.Partition) {
 			c.note(func() {

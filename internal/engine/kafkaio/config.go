@@ -55,9 +55,9 @@ type Config struct {
 
 	Log *slog.Logger // Default: discard.
 
-	// OnAway is called with the cause when no broker is reachable, and with nil when a broker responds again. It must
+	// OnUnreachable is called with the cause when no broker is reachable, and with nil when a broker responds again. It must
 	// not block, and may be nil.
-	OnAway func(cause error)
+	OnUnreachable func(cause error)
 	// OnThrottle is called with the throttle time of each throttled response. It must not block, and may be nil.
 	OnThrottle func(time.Duration)
 

@@ -34,7 +34,7 @@ func (d *decoder) decode(fetch *decompress.Fetch, p Partition, offset int64, rp 
 	unpacker := d.unpackers.For(fetch, len(rp.RecordBatches))
 	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, unpacker, d.piece)
 	if len(got.Records) > 0 {
-		got.Loan = buffer.Share()
+		got.Buffer = buffer.Share()
 	}
 	unpacker.End(&got)
 	if got.Next == offset && errors.Is(err, batch.ErrFormat) {

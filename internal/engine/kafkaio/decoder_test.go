@@ -70,8 +70,8 @@ func TestBatchesAreDecompressedAsTheClientsOptionsSay(t *testing.T) {
 		"its own":        {kgo.WithDecompressor(ownCodec{}), errOwnCodec},
 	} {
 		got, err := decoderWith(t, c.option).decodeOne(0, fetched)
-		if !errors.Is(err, c.want) || (got.Loan != nil) != (c.want == nil) {
-			t.Errorf("%s: error %v, want %v; the memory is lent: %t", name, err, c.want, got.Loan != nil)
+		if !errors.Is(err, c.want) || (got.Buffer != nil) != (c.want == nil) {
+			t.Errorf("%s: error %v, want %v; the memory is lent: %t", name, err, c.want, got.Buffer != nil)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestConnectionsDecompressAtOnceIntoMemoryOfTheirOwn(t *testing.T) {
 					t.Errorf("records of connection %d have changed: %v", fill, err)
 					return
 				}
-				got.Loan.Return()
+				got.Buffer.Return()
 			}
 		})
 	}
@@ -134,7 +134,7 @@ func TestCompressedMessagesOfAnOlderFormatAreNotLent(t *testing.T) {
 		fetched.RecordBatches = append(fetched.RecordBatches, encoded(kmsg.MessageV1{Offset: offset, Magic: 1, Attributes: 1, Value: inner})...)
 	}
 	got, err := decoderWith(t).decodeOne(0, fetched)
-	if err != nil || len(got.Records) != 3 || string(got.Records[2].Value) != "a" || got.Loan != nil {
-		t.Errorf("records %v, lent: %t, error %v", got.Records, got.Loan != nil, err)
+	if err != nil || len(got.Records) != 3 || string(got.Records[2].Value) != "a" || got.Buffer != nil {
+		t.Errorf("records %v, lent: %t, error %v", got.Records, got.Buffer != nil, err)
 	}
 }

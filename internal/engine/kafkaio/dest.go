@@ -20,10 +20,10 @@ type Dest struct {
 	Num   int32 // AnyPartition: by key
 	// KeySuffix is the number of bytes at the end of each key that partitioning ignores.
 	KeySuffix int
-	// Refused is called for a record that the broker rejects; other records of its batch may be accepted. Returning nil
+	// OnReject is called for a record that the broker rejects; other records of its batch may be accepted. Returning nil
 	// skips the record, and an error fails the producer. It is called on a goroutine of this package and must not
 	// block. If it is nil, a rejected record fails the producer.
-	Refused func(Refused) error
+	OnReject func(Rejected) error
 	// Following is the number of records that the caller will append right after the next one, if known. A new batch is
 	// then allocated at its final size, and is not copied as it grows.
 	Following int

@@ -282,7 +282,7 @@ func TestNoHandlerRunsBeforeWhatWasPolledIsDelivered(t *testing.T) {
 	number(t, k, kafkaio.Partition{Topic: "held"}, 0, 1)
 	told := make(chan struct{}, 100)
 	s := sitting(t, cfg, kafkaio.MemberConfig{Topics: []string{"held"}, Balancing: kafkaio.Balancing{
-		Told: func(assign.Assignment) { told <- struct{}{} },
+		OnAssignment: func(assign.Assignment) { told <- struct{}{} },
 	}})
 	<-s.events
 	ctx := within(t, testkit.Patience)

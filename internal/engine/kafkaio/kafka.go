@@ -122,7 +122,7 @@ func Open(cfg Config) (*Kafka, error) {
 	k := &Kafka{
 		cfg: cfg, ctx: ctx, cancel: cancel,
 		budget:       newBudget(cfg.MaxInFlight),
-		reachability: &reachability{changed: cfg.OnAway, throttled: cfg.OnThrottle}, asksTxn: make(chan struct{}, 1),
+		reachability: &reachability{changed: cfg.OnUnreachable, throttled: cfg.OnThrottle}, asksTxn: make(chan struct{}, 1),
 	}
 	var err error
 	k.guard.hold = func() bool { return k.session().hold() != nil }

@@ -139,7 +139,7 @@ type Batch struct {
 	Partition Partition
 	Records   []plan.Raw         // in offset order; not empty
 	More      *batch.Unread      // further records, not yet decoded, if MemberConfig.Piece is set; may be nil
-	Loan      *batch.FetchBuffer // the pooled memory of the keys and values; nil if it is not pooled
+	Buffer    *batch.FetchBuffer // the pooled memory of the keys and values; nil if it is not pooled
 	Next      int64              // the offset to fetch next; transaction markers and compaction leave gaps
 	Epoch     int32              // leader epoch of the batch before Next, which may be a marker
 	End       int64              // the partition's last stable offset at the time of the fetch

@@ -470,7 +470,7 @@ func TestABrokerThatRefusesIsWaitedFor(t *testing.T) {
 		}
 		return (&net.Dialer{}).DialContext(dialing, network, address)
 	}
-	k := open(t, kafkaio.Config{Brokers: []string{testkit.FreeAddr(t)}, Group: "g", Dialer: dial, OnAway: func(cause error) {
+	k := open(t, kafkaio.Config{Brokers: []string{testkit.FreeAddr(t)}, Group: "g", Dialer: dial, OnUnreachable: func(cause error) {
 		if cause != nil {
 			away.Add(1)
 		} else {

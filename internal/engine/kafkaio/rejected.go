@@ -13,15 +13,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Refused is a record that the broker has rejected.
-type Refused struct {
+// A Rejected is a record that the broker has rejected.
+type Rejected struct {
 	Partition Partition
 	Record    plan.Raw // without an offset
 	Err       error    // the broker's error
 }
 
 // TooNew reports whether the broker rejected the record for its timestamp.
-func (r *Refused) TooNew() bool { return errors.Is(r.Err, kerr.InvalidTimestamp) }
+func (r *Rejected) TooNew() bool { return errors.Is(r.Err, kerr.InvalidTimestamp) }
 
 // isRejection reports whether err means that a broker rejects a batch because of some of its records.
 func isRejection(err error) bool {
@@ -79,10 +79,10 @@ func (l *batchProducer) isolateRejected(b *accumulator.Batch, err error, rp *kms
 // reportRejected passes a rejected record to its destination. An error fails the producer.
 func reportRejected(at Partition, it accumulator.Record, cause error) error {
 	d := it.Dest.(*Dest) // Append adds no other type to the accumulator
-	if d.Refused == nil {
+	if d.OnReject == nil {
 		return fmt.Errorf("the broker rejects the record with key %q: %w", short(it.Raw.Key), cause)
 	}
-	return d.Refused(Refused{at, it.Raw.Clone(), cause}) // cloned, because the bytes belong to the batch
+	return d.OnReject(Rejected{at, it.Raw.Clone(), cause}) // cloned, because the bytes belong to the batch
 }
 
 // short truncates a key for an error message.

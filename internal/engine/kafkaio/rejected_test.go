@@ -30,7 +30,7 @@ func TestRecordsThatTheBrokerRefusesAreLeftOutAlone(t *testing.T) {
 		var mu sync.Mutex
 		var got []string
 		d := kafkaio.NewDest(topic, 0)
-		d.Refused = func(r kafkaio.Refused) error {
+		d.OnReject = func(r kafkaio.Rejected) error {
 			mu.Lock()
 			defer mu.Unlock()
 			got = append(got, fmt.Sprintf("%.3s %v", r.Record.Value, r.TooNew()))

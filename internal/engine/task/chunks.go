@@ -114,11 +114,11 @@ func (t *Task) chunkRows() int {
 	if t.queues != nil {
 		return 0
 	}
-	return t.cfg.Portion
+	return t.cfg.ChunkRows
 }
 
-// BeginPortion gives each operator the row budget of a new chunk. The owner calls it after each opportunity to commit.
-func (t *Task) BeginPortion() {
+// BeginChunk gives each operator the row budget of a new chunk. The owner calls it after each opportunity to commit.
+func (t *Task) BeginChunk() {
 	if len(t.chunks.ops) == 0 {
 		return
 	}
@@ -180,7 +180,7 @@ func (t *Task) Unfinished() bool { return t.chunks.pending }
 // Continue runs the next chunk of an unfinished task. now is the wall-clock time.
 func (t *Task) Continue(now int64) error {
 	t.setWallTime(now)
-	t.BeginPortion()
+	t.BeginChunk()
 	p := &t.chunks
 	for {
 		i := slices.IndexFunc(p.ops, func(s *chunkedOp) bool { return s.Stopped })

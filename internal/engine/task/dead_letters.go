@@ -46,7 +46,7 @@ func (t *Task) deadLetterOutput(topic string) plan.Output {
 	}
 	var out plan.Output
 	if ways, ok := t.cfg.Out.(SinkOutputs); ok {
-		out = t.output(ways, Way{Topic: topic, Partition: AnyPartition, Refused: func(r Refused) (func() error, error) {
+		out = t.output(ways, Destination{Topic: topic, Partition: AnyPartition, OnReject: func(r Rejected) (func() error, error) {
 			return func() error {
 				if !r.TooNew || r.Record.Timestamp <= t.now {
 					return fmt.Errorf("write a dead letter to %s: %w", r.Partition, r.Err)

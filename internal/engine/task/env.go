@@ -50,9 +50,9 @@ func (t *Task) sinkOutput(sink *plan.Node, topic string, partition int32) plan.O
 	if !ok {
 		return t.cfg.Out.Output(topic)
 	}
-	return t.clampFutureTimestamps(sink, t.stamping(sink, topic, t.output(out, Way{
+	return t.clampFutureTimestamps(sink, t.stamping(sink, topic, t.output(out, Destination{
 		Topic: topic, Partition: partition, KeySuffix: sink.KeySuffix,
-		Refused: func(r Refused) (func() error, error) {
+		OnReject: func(r Rejected) (func() error, error) {
 			order.Unstamp(&r.Record)
 			return t.rejectedByBroker(sink, r)
 		},

@@ -352,8 +352,8 @@ func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	return true, t.advance(t.idle.stream + until - since)
 }
 
-// Doubt restarts the idle time of a topic. The owner calls it when the broker did not respond for that topic.
-func (t *Task) Doubt(topic string) { t.byTopic[topic].idleSince = 0 }
+// ResetIdle restarts the idle time of a topic. The owner calls it when the broker did not respond for that topic.
+func (t *Task) ResetIdle(topic string) { t.byTopic[topic].idleSince = 0 }
 
 // advance moves stream time without a record.
 func (t *Task) advance(to int64) error {
@@ -362,7 +362,7 @@ func (t *Task) advance(to int64) error {
 		c.now = max(c.now, to)
 	}
 	*t.instant = plan.Instant{Time: t.StreamTime()}
-	t.BeginPortion()
+	t.BeginChunk()
 	return t.runTimed(t.timed)
 }
 

@@ -128,7 +128,7 @@ func (t *Task) recordError(n *plan.Node, stage plan.Stage, err error) *RecordErr
 // rejectedByBroker applies the error policy for writes to a record that a broker has rejected. The input record is
 // unknown by then, so the rejected record becomes the dead letter. It may run on any goroutine; the returned function
 // must run on the task's goroutine.
-func (t *Task) rejectedByBroker(n *plan.Node, r Refused) (then func() error, _ error) {
+func (t *Task) rejectedByBroker(n *plan.Node, r Rejected) (then func() error, _ error) {
 	p := &t.cfg.Policies[plan.Producing]
 	if n.Policy != nil {
 		p = n.Policy

@@ -35,8 +35,8 @@ const (
 	lookaheadMs = 200
 )
 
-// Foresee gives the task the queue with the next batches of a topic, so that stores can prefetch their keys in batches.
-func (t *Task) Foresee(topic string, q Queue) {
+// SetPrefetchQueue gives the task the queue with the next batches of a topic, so that stores can prefetch their keys in batches.
+func (t *Task) SetPrefetchQueue(topic string, q Queue) {
 	if in := t.byTopic[topic]; in.ordered == nil { // the next records of an ordered input are in its own buffer
 		in.queue = q
 	}

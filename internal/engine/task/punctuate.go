@@ -149,7 +149,7 @@ func (t *Task) Punctuate(now int64) (ran bool, err error) {
 		return false, nil
 	}
 	t.current = plan.Current{Partition: t.id.Partition}
-	t.BeginPortion()
+	t.BeginChunk()
 	return true, t.punctuate(&t.wallPuncts, t.now)
 }
 

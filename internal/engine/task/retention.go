@@ -33,7 +33,7 @@ const minRetentionMs = 60_000
 
 // output opens an output that fails for a record older than its topic's retention. No error policy applies, because the
 // topic's configuration is at fault, not the record.
-func (t *Task) output(outputs SinkOutputs, to Way) plan.Output {
+func (t *Task) output(outputs SinkOutputs, to Destination) plan.Output {
 	out := outputs.OutputOf(to)
 	if t.cfg.Retention == nil {
 		return out

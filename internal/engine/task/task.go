@@ -25,25 +25,25 @@ type SinkOutputs interface {
 	// Partitions is the number of partitions that a topic had at the start.
 	Partitions(topic string) int32
 	// OutputOf returns the output for a destination.
-	OutputOf(Way) plan.Output
+	OutputOf(Destination) plan.Output
 }
 
-// A Way is the topic and partition that a sink writes to.
-type Way struct {
+// A Destination is the topic and partition that a sink writes to.
+type Destination struct {
 	Topic     string
 	Partition int32 // AnyPartition: by key
 	KeySuffix int   // see plan.Node
-	// Refused is called for a record that the broker rejects, which happens after the task has moved on. It may be
+	// OnReject is called for a record that the broker rejects, which happens after the task has moved on. It may be
 	// called on any goroutine. It returns a function for the owner to run on the task's goroutine, or an error that
 	// ends the task.
-	Refused func(Refused) (then func() error, _ error)
+	OnReject func(Rejected) (then func() error, _ error)
 }
 
 // AnyPartition is the Partition of a [Destination] whose records are partitioned by key.
 const AnyPartition int32 = -1
 
-// A Refused is a record that the broker has rejected.
-type Refused struct {
+// A Rejected is a record that the broker has rejected.
+type Rejected struct {
 	Partition assign.Partition
 	Record    plan.Raw // without an offset
 	TooNew    bool     // it was rejected because its timestamp is too far ahead
@@ -182,9 +182,9 @@ type Config struct {
 	// EmitInterval is the value that EmitInterval of [plan.Env] returns.
 	EmitInterval int64
 
-	// Portion is the number of due rows after which an operator stops, so that the owner can commit: see
+	// ChunkRows is the number of due rows after which an operator stops, so that the owner can commit: see
 	// [Task.Unfinished]. 0: operators never stop.
-	Portion int
+	ChunkRows int
 
 	// MaxAhead is how far, in ms, the time of a record may be ahead of the wall clock. 0: no limit.
 	MaxAhead int64

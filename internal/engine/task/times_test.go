@@ -295,7 +295,7 @@ func TestIdleInputsLetTimeGoOn(t *testing.T) {
 	wants("after an outage that nobody told of", 50+1500)
 	confirm(1_605_500, 1_605_500, "a", "b")
 	wants("idle anew", 50+1500+1000)
-	tk.Doubt("a")
+	tk.ResetIdle("a")
 	confirm(1_605_600, 1_606_500, "a", "b")
 	wants("after a doubt", 50+1500+1000)
 	offer(t, tk, "b", at("b", 0, 60))

@@ -39,7 +39,7 @@ func (w *Transport) Wrap(raw net.Conn) net.Conn { return newConn(raw, &w.pending
 // A Client is a franz-go client with a Transport.
 type Client struct {
 	*kgo.Client
-	Way *Transport
+	Transport *Transport
 
 	opts     []kgo.Opt
 	watchdog *watchdog.Watchdog
@@ -57,13 +57,13 @@ func Open(log *slog.Logger, opts ...kgo.Opt) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{Way: new(Transport), opts: opts}
+	c := &Client{Transport: new(Transport), opts: opts}
 	c.watchdog = watchdog.New(func(ctx context.Context, network, address string) (net.Conn, error) {
 		raw, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return c.Way.Wrap(raw), nil
+		return c.Transport.Wrap(raw), nil
 	}, log, nil)
 	return c.With()
 }
@@ -74,7 +74,7 @@ func (c *Client) With(more ...kgo.Opt) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{client, c.Way, c.opts, c.watchdog}, nil
+	return &Client{client, c.Transport, c.opts, c.watchdog}, nil
 }
 
 // A ticket is the body of a request as the client sees it. No real fetch or produce request is that short.

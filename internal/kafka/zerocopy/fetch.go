@@ -12,31 +12,31 @@ import (
 )
 
 // A Response is a broker's response to a fetch, with the buffer that holds its batches.
-type Answer struct {
+type Response struct {
 	*kmsg.FetchResponse
 	memory *[]byte // the frame after its correlation id; nil if the client has read the response itself
 }
 
 // Fetch sends a request to a broker, without retries. Topics are identified by name unless all have an id.
-func (w *Transport) Fetch(ctx context.Context, to *kgo.Broker, req *kmsg.FetchRequest) (*Answer, error) {
+func (w *Transport) Fetch(ctx context.Context, to *kgo.Broker, req *kmsg.FetchRequest) (*Response, error) {
 	f := &fetch{versionedFetch: versionedFetch{req}, ticket: ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, f.ticket, f)
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*clientResponse).Answer, nil
+	return resp.(*clientResponse).Response, nil
 }
 
 // Release lets a later fetch reuse the memory of the response's batches. Calling it is optional, and is allowed on nil.
-func (a *Answer) Release() {
+func (a *Response) Release() {
 	if a != nil && a.memory != nil {
 		releaseMemory(a.memory)
-		*a = Answer{}
+		*a = Response{}
 	}
 }
 
 // allocate gives the response a buffer of n bytes, and returns it.
-func (a *Answer) allocate(n int) []byte {
+func (a *Response) allocate(n int) []byte {
 	a.memory = takeMemory(n)
 	return *a.memory
 }
@@ -44,7 +44,7 @@ func (a *Answer) allocate(n int) []byte {
 type fetch struct {
 	versionedFetch
 	ticket   ticket
-	response Answer // filled by the goroutine that reads the connection
+	response Response // filled by the goroutine that reads the connection
 }
 
 func (f *fetch) AppendTo(dst []byte) []byte { return f.ticket.appendTo(dst) }
@@ -60,7 +60,7 @@ func (f *fetch) ResponseKind() kmsg.Response {
 }
 
 // A clientResponse is a Response as the client sees it. The client reads its throttle time.
-type clientResponse struct{ *Answer }
+type clientResponse struct{ *Response }
 
 func (r *clientResponse) ReadFrom(seen []byte) error {
 	if r.memory == nil {

@@ -42,7 +42,7 @@ func (p *page) each(keys [][]byte, soon func(keys [][]byte), fn func(key []byte)
 		key, _ := p.at(i)
 		return key
 	}
-	room := keysort.NewRoom()
+	room := keysort.NewScratch()
 	defer room.Free()
 	items := room.For(p.n)
 	for i := uint32(0); len(items) < p.n; _, i = p.at(i) {

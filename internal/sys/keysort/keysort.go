@@ -29,22 +29,22 @@ func Numbered(buf []Item, n int) []Item {
 	return items
 }
 
-var scratchPool = sync.Pool{New: func() any { return new(Room) }}
+var scratchPool = sync.Pool{New: func() any { return new(Scratch) }}
 
 // A Scratch is pooled memory for sorting items.
-type Room struct{ items []Item }
+type Scratch struct{ items []Item }
 
 // NewScratch returns a Scratch from the pool.
-func NewRoom() *Room { return scratchPool.Get().(*Room) }
+func NewScratch() *Scratch { return scratchPool.Get().(*Scratch) }
 
 // For returns an empty slice with the capacity that [Sort] needs for n items. It is valid until Free.
-func (r *Room) For(n int) []Item {
+func (r *Scratch) For(n int) []Item {
 	r.items = slices.Grow(r.items, 2*n)
 	return r.items
 }
 
 // Free returns r to the pool.
-func (r *Room) Free() { scratchPool.Put(r) }
+func (r *Scratch) Free() { scratchPool.Put(r) }
 
 // Sort sorts items by key, then by index. It needs cap(items) >= 2*len(items), and uses the spare half as scratch
 // space.

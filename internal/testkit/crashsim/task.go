@@ -48,7 +48,7 @@ func (l *simTask) start() {
 	r := l.run
 	cfg := task.Config{
 		App: l.app, Sub: l.sub, Partition: l.index, Stores: l.restore(), Out: l, Start: maps.Clone(l.committed),
-		Now: r.wall, SourceIdleness: 1, ConfirmEvery: math.MaxInt64, Portion: r.rnd.IntN(4),
+		Now: r.wall, SourceIdleness: 1, ConfirmEvery: math.MaxInt64, ChunkRows: r.rnd.IntN(4),
 	}
 	if r.cfg.Task != nil {
 		r.cfg.Task(&cfg)
@@ -89,14 +89,14 @@ func (l *simTask) restore() (stores []statestore.Core) {
 
 // Output implements task.Outputs.
 func (l *simTask) Output(topic string) plan.Output {
-	return l.OutputOf(task.Way{Topic: topic, Partition: task.AnyPartition})
+	return l.OutputOf(task.Destination{Topic: topic, Partition: task.AnyPartition})
 }
 
 // Partitions implements task.SinkOutputs.
 func (l *simTask) Partitions(string) int32 { return l.run.cfg.Partitions }
 
 // OutputOf implements task.SinkOutputs.
-func (l *simTask) OutputOf(way task.Way) plan.Output {
+func (l *simTask) OutputOf(way task.Destination) plan.Output {
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
 		to := partition{way.Topic, way.Partition}
 		if to.index == task.AnyPartition {
@@ -140,7 +140,7 @@ func (l *simTask) resume() {
 		l.punctuate()
 		return
 	}
-	l.task.BeginPortion()
+	l.task.BeginChunk()
 	_, err := l.task.Run(l.run.wall, 1)
 	l.run.must(err)
 	for _, name := range l.sub.Topics(nil) {
@@ -150,7 +150,7 @@ func (l *simTask) resume() {
 
 func (l *simTask) process(topic string) {
 	l.burst = 0
-	l.task.BeginPortion()
+	l.task.BeginChunk()
 	take := l.task.Process
 	if len(l.task.Timers()) > 0 { // only Task.Run emits the timers' results before the record
 		take = l.task.Offer

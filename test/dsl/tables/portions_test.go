@@ -112,7 +112,7 @@ func inPortions(t *testing.T, rnd *rand.Rand, cfg crashsim.Config, rows int, def
 		versions: ktable.FromWith(top, "rows", named("rows"), ktable.Versioned(time.Hour)),
 	})
 	cfg.Task = func(c *task.Config) {
-		if c.Portion = rows; with != nil {
+		if c.ChunkRows = rows; with != nil {
 			with(c)
 		}
 	}
@@ -270,7 +270,7 @@ func TestTimeByIsCalledOnceForARecordThatWaitsForPortions(t *testing.T) {
 	top, calls := processor.NewTopology("app"), 0
 	in := kstream.From(top, named("in"), kstream.TimeBy(func(r record, _ int64) int64 { calls++; return r.Timestamp }))
 	holding["pattern"](site{in: in, name: "step"}).To(named("out"))
-	run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{Calm: true, Task: func(c *task.Config) { c.Portion = portion }})
+	run := crashsim.New(t, testkit.Rand(t), top, crashsim.Config{Calm: true, Task: func(c *task.Config) { c.ChunkRows = portion }})
 	fill(run)
 	jump(run)
 	same(t, "calls of TimeBy, results at once", []int{dueRows + 1, portion}, []int{calls, run.Burst()})

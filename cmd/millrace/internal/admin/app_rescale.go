@@ -80,11 +80,11 @@ func (r *rescaling) run(cmd *cobra.Command, f *cli.Flags, app string) error {
 	if r.Link, err = f.Link(app); err != nil {
 		return err
 	}
-	r.Tell = func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), step) }
+	r.Progress = func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), step) }
 	r.Stopped = func(ctx context.Context) error { return r.stopped(ctx, cl, app) }
 	ctx, stop := context.WithCancelCause(cmd.Context())
 	defer stop(nil)
-	r.Link.OnAway = f.GiveUpWhenAway(stop)
+	r.Link.OnUnreachable = f.GiveUpWhenAway(stop)
 	if r.cancel {
 		return rescale.Cancel(ctx, r.Options)
 	}

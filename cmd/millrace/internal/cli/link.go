@@ -23,7 +23,7 @@ func (f *Flags) Link(group string) (kafkaio.Config, error) {
 	return cfg, err
 }
 
-// GiveUpWhenAway returns a callback for kafkaio.Config.OnAway. It calls stop once the cluster has been unreachable for
+// GiveUpWhenAway returns a callback for kafkaio.Config.OnUnreachable. It calls stop once the cluster has been unreachable for
 // --timeout, which ends a long-running command.
 func (f *Flags) GiveUpWhenAway(stop context.CancelCauseFunc) func(cause error) {
 	var away atomic.Pointer[time.Timer]

@@ -33,7 +33,7 @@ var (
 type Fetched struct {
 	Records []plan.Raw   // in offset order
 	More    *Unread      // further records that [Begin] has not decoded; may be nil
-	Loan    *FetchBuffer // the pooled memory of the keys and values, if the caller has set it
+	Buffer  *FetchBuffer // the pooled memory of the keys and values, if the caller has set it
 	Next    int64        // the offset after the last batch, or the start offset if there is none
 	Epoch   int32        // leader epoch of the last batch, -1 if there is none
 	Bytes   int64        // approximate memory of Records and More

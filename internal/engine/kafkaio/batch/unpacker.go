@@ -95,8 +95,8 @@ func (u *Unpacker) End(f *Fetched) {
 	if len(u.taken) == 0 {
 		return
 	}
-	taken, fetch := u.taken, f.Loan
-	f.Loan = NewFetchBuffer(func() {
+	taken, fetch := u.taken, f.Buffer
+	f.Buffer = NewFetchBuffer(func() {
 		fetch.Return() // uncompressed batches still point into the fetch
 		for _, memory := range taken {
 			if invariant.Enabled { // lets tests catch a use after the return

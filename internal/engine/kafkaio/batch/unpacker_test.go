@@ -42,7 +42,7 @@ func unpacked(t *testing.T, src []byte, loan *FetchBuffer) Fetched {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Loan = loan
+	f.Buffer = loan
 	u.End(&f)
 	return f
 }
@@ -57,7 +57,7 @@ func TestUnpackedBatchesStayUntilTheirLoanIsReturned(t *testing.T) {
 			src, values := compressedFetch(comp, r, 3000, 100, 3000, 200_000, 9000, bufpool.Most, 500, 500, 700_000, 700_000)
 			f := unpacked(t, src, nil)
 			if round%2 == 0 {
-				f.Loan.Return()
+				f.Buffer.Return()
 				continue
 			}
 			held, want = append(held, f), append(want, values)
@@ -89,9 +89,9 @@ func TestUnpackedBatchesLieSideBySideAndTheirMemoryCounts(t *testing.T) {
 		if err != nil || len(u.taken) > 4 || taken-u.spare < batches*length*3/4 {
 			t.Errorf("%d bytes lie in %d pieces of memory: %v", taken-u.spare, len(u.taken), err)
 		}
-		f.Loan = NewFetchBuffer(func() { returned = true })
+		f.Buffer = NewFetchBuffer(func() { returned = true })
 		u.End(&f)
-		if f.Loan.Return(); f.Bytes < int64(taken) || !returned {
+		if f.Buffer.Return(); f.Bytes < int64(taken) || !returned {
 			t.Errorf("%d of %d bytes count; the fetch's loan is returned: %t", f.Bytes, taken, returned)
 		}
 	}

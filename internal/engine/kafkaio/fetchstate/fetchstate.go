@@ -57,7 +57,7 @@ type Batch struct {
 	Partition assign.Partition
 	Records   []plan.Raw         // in offset order; not empty
 	More      *batch.Unread      // further records, not yet decoded; may be nil
-	Loan      *batch.FetchBuffer // the pooled memory of the keys and values
+	Buffer    *batch.FetchBuffer // the pooled memory of the keys and values
 	Next      int64              // the offset to fetch next; transaction markers and compaction leave gaps
 	Epoch     int32              // leader epoch of the batch before Next, which may be a marker
 	End       int64              // the partition's last stable offset at the time of the fetch

@@ -217,7 +217,7 @@ func (s *Set) fetched(c *cursor, conn Conn, it *Item, a *Result, progress bool) 
 		if c.paused {
 			s.keptBytes += memory
 		}
-		b := Batch{Partition: c.part, Records: a.Records, More: a.More, Loan: a.Loan, Next: a.Next, Epoch: a.Epoch, End: a.end, Bytes: a.Bytes}
+		b := Batch{Partition: c.part, Records: a.Records, More: a.More, Buffer: a.Buffer, Next: a.Next, Epoch: a.Epoch, End: a.end, Bytes: a.Bytes}
 		c.pending = &pendingBatch{Batch: b, memory: memory, from: it.Offset, epoch: it.Epoch, conn: conn}
 		s.queue(c)
 	}

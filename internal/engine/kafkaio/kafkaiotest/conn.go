@@ -43,11 +43,11 @@ var errUnreachable = errors.New("connection refused")
 
 func (k *conn) reportUnreachable(away bool) {
 	switch {
-	case k.cfg.OnAway == nil:
+	case k.cfg.OnUnreachable == nil:
 	case away:
-		k.cfg.OnAway(errUnreachable)
+		k.cfg.OnUnreachable(errUnreachable)
 	default:
-		k.cfg.OnAway(nil)
+		k.cfg.OnUnreachable(nil)
 	}
 }
 

@@ -179,9 +179,9 @@ func (g *group) assignTasks() map[kafkaio.Partition]*member {
 			wanted[p] = m
 		}
 		told, err := assign.DecodeAssignment(data[i])
-		if err == nil && m.cfg.Balancing.Told != nil {
+		if err == nil && m.cfg.Balancing.OnAssignment != nil {
 			g.c.mu.Unlock()
-			m.cfg.Balancing.Told(told)
+			m.cfg.Balancing.OnAssignment(told)
 			g.c.mu.Lock()
 		}
 	}

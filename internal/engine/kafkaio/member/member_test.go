@@ -19,7 +19,7 @@ func part(n int32) assign.Partition { return assign.Partition{Topic: "a", Num: n
 // deal has lead deal out to the others and itself, and gives what each reads.
 func deal(t *testing.T, lead *member.Core, joined ...member.Joined) map[string][]byte {
 	t.Helper()
-	d := lead.Gather(joined).Deal(map[string]int32{"a": 4})
+	d := lead.Gather(joined).Balance(map[string]int32{"a": 4})
 	shares := map[string][]byte{}
 	for i, data := range d.Encode() {
 		shares[d.Plan.Shares[i].ID] = data
@@ -135,7 +135,7 @@ func TestAMemberThatCannotBeReadGetsNothing(t *testing.T) {
 	if len(r.Refused) != 1 || r.Refused[0].ID != "b" {
 		t.Errorf("refused: %v, want b", r.Refused)
 	}
-	d := r.Deal(map[string]int32{"a": 4})
+	d := r.Balance(map[string]int32{"a": 4})
 	if n := len(d.Plan.Shares); n != 2 {
 		t.Fatalf("%d shares, want 2", n)
 	}
@@ -163,12 +163,12 @@ func TestJudge(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	a := member.New(nil, topics, assign.Config{})
 	meta := a.Join(topics, map[string][]int32{"a": {1, 2}}, 3, assign.Data{Address: "host:1"})
-	d := a.Gather([]member.Joined{{ID: "a", Metadata: meta}}).Deal(map[string]int32{"a": 4})
+	d := a.Gather([]member.Joined{{ID: "a", Metadata: meta}}).Balance(map[string]int32{"a": 4})
 	f.Add(d.Encode()[0])
 	f.Add(meta)
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		c := member.New(nil, topics, assign.Config{})
 		_, _ = c.Read(data)
-		c.Gather([]member.Joined{{ID: "x", Metadata: data}}).Deal(map[string]int32{"a": 4})
+		c.Gather([]member.Joined{{ID: "x", Metadata: data}}).Balance(map[string]int32{"a": 4})
 	})
 }

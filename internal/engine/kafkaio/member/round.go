@@ -75,18 +75,18 @@ func Parse(j Joined) (assign.Member, error) {
 	return m, err
 }
 
-// A Dealt is the leader's assignment for the whole group.
-type Dealt struct {
+// A GroupAssignment is the leader's assignment for the whole group.
+type GroupAssignment struct {
 	Plan assign.Plan
 	// Unserved lists the topics that nobody reads from this rebalance on, because the members' programs disagree on
 	// which sub-topology reads them. It is nil if the list is unchanged since the last rebalance.
 	Unserved []string
 }
 
-// Deal assigns the tasks. partitions has the number of partitions of each topic.
-func (r *Round) Deal(partitions map[string]int32) Dealt {
+// Balance assigns the tasks. partitions has the number of partitions of each topic.
+func (r *Round) Balance(partitions map[string]int32) GroupAssignment {
 	c := r.core
-	d := Dealt{Plan: assign.Balance(assign.Input{
+	d := GroupAssignment{Plan: assign.Balance(assign.Input{
 		Members: r.members, Partitions: partitions, Last: c.last, Config: c.cfg,
 	})}
 	if !slices.Equal(c.unserved, d.Plan.Unserved) {
@@ -97,7 +97,7 @@ func (r *Round) Deal(partitions map[string]int32) Dealt {
 }
 
 // Encode returns the encoded assignments of all members, in the order of Plan.Shares.
-func (d *Dealt) Encode() [][]byte {
+func (d *GroupAssignment) Encode() [][]byte {
 	data := d.Plan.Encode()
 	out := make([][]byte, len(data))
 	for i, s := range d.Plan.Shares {
