@@ -16,8 +16,6 @@
 package serde
 
 import (
-	"unsafe"
-
 	"github.com/millrace/millrace/internal/encoding/serdecore"
 )
 
@@ -54,8 +52,10 @@ type Serde[T any] struct {
 	// a topology reports it, and Append and Decode return it. Default: nil.
 	Err error
 
-	extras serdecore.Extras
+	extras
 }
+
+type extras = serdecore.Extras
 
 // Valid reports whether s has a Name, an Append and a Decode.
 func (s Serde[T]) Valid() bool {
@@ -87,5 +87,7 @@ func erase[T any](s Serde[T]) serdecore.Untyped { return serdecore.Erase(serdeco
 
 func restore[T any](u serdecore.Untyped) Serde[T] { return public(serdecore.Restore[T](u)) }
 
-// public converts between two structs with the same fields. Go has no conversion for them, because one field is unexported.
-func public[T any](s serdecore.Serde[T]) Serde[T] { return *(*Serde[T])(unsafe.Pointer(&s)) }
+func public[T any](s serdecore.Serde[T]) (converted Serde[T]) {
+	serdecore.Convert(&converted, &s)
+	return converted
+}

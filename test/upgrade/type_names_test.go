@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -27,13 +28,14 @@ func TestStoresOfTheEnginesOwnTypesGoOn(t *testing.T) {
 		"runtime.TaskProgress":        processor.TaskProgress{},
 		"map[string][]runtime.TaskID": map[string][]processor.TaskID{},
 		// The second release.
-		"assign.TaskID":     processor.TaskID{},
-		"plan.Headers":      processor.Headers{},
-		"plan.Rules":        processor.StoreRules{},
-		"takeover.Progress": processor.TakeOverProgress{},
-		"task.Drop":         processor.Drop{},
-		"task.Taken":        processor.Taken{},
-		"topics.Finding":    processor.Finding{},
+		"assign.TaskID":      processor.TaskID{},
+		"connectstatus.Task": connect.TaskStatus{},
+		"plan.Headers":       processor.Headers{},
+		"plan.Rules":         processor.StoreRules{},
+		"takeover.Progress":  processor.TakeOverProgress{},
+		"task.Drop":          processor.Drop{},
+		"task.Taken":         processor.Taken{},
+		"topics.Finding":     processor.Finding{},
 		"opt.V[github.com/millrace/millrace/internal/runtime/assign.TaskID]": opt.V[processor.TaskID]{},
 	} {
 		of := func(name string) string { return storeformat.Of("keyvalue", "string,json("+name+")") }

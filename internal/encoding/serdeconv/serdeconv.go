@@ -5,8 +5,6 @@
 package serdeconv
 
 import (
-	"unsafe"
-
 	"github.com/millrace/millrace/internal/encoding/lossless"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
 	"github.com/millrace/millrace/internal/encoding/serdecore"
@@ -19,9 +17,10 @@ func Erase[T any](s serde.Serde[T]) serdecore.Untyped {
 }
 
 // Restore undoes [Erase].
-func Restore[T any](u serdecore.Untyped) serde.Serde[T] {
+func Restore[T any](u serdecore.Untyped) (converted serde.Serde[T]) {
 	s := serdecore.Restore[T](u)
-	return *(*serde.Serde[T])(unsafe.Pointer(&s)) // the two structs have the same fields
+	serdecore.Convert(&converted, &s)
+	return converted
 }
 
 // Text is [serdecore.Untyped.Text].

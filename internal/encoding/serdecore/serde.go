@@ -8,6 +8,7 @@ package serdecore
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 )
 
@@ -17,8 +18,7 @@ var ErrNone = errors.New("no encoding")
 // ErrNull is serde.ErrNull.
 var ErrNull = errors.New("null for a type that has none")
 
-// A Serde has the fields of a serde.Serde, which this package cannot import. The two are converted through a pointer, so
-// their fields must have the same types in the same order. A test of package serdeconv checks that.
+// A Serde has the fields of a serde.Serde, which this package cannot import. [Convert] copies one to the other.
 type Serde[T any] struct {
 	Name   string
 	Append func(dst []byte, v T) ([]byte, error)
@@ -27,7 +27,23 @@ type Serde[T any] struct {
 	Suffix int
 	Err    error
 
-	extras Extras
+	Extras
+}
+
+// A Pointer is a *[Serde] or a *serde.Serde.
+type Pointer interface{ extras() *Extras }
+
+func (e *Extras) extras() *Extras { return e }
+
+// Convert copies src to dst, which has the same type argument. Go has no conversion between the two struct types.
+func Convert(dst, src Pointer) {
+	*dst.extras() = *src.extras()
+	to := reflect.ValueOf(dst).Elem()
+	for field, value := range reflect.ValueOf(src).Elem().Fields() {
+		if !field.Anonymous {
+			to.FieldByName(field.Name).Set(value)
+		}
+	}
 }
 
 // none is an ErrNone for the type named typ.

@@ -40,7 +40,9 @@ func Erase(t Type, s any) Untyped {
 	}
 	p := reflect.New(reflect.TypeOf(s))
 	p.Elem().Set(reflect.ValueOf(s))
-	return eraseAt(t, p.UnsafePointer())
+	typed := t.newSerde()
+	Convert(typed, p.Interface().(Pointer))
+	return eraseAt(t, reflect.ValueOf(typed).UnsafePointer())
 }
 
 // isSerdeOf reports whether s is the type Serde[T] or serde.Serde[T], where T is value.
@@ -48,9 +50,8 @@ func isSerdeOf(value, s reflect.Type) bool {
 	if s == nil || s.Kind() != reflect.Struct || !strings.HasPrefix(s.Name(), "Serde[") {
 		return false
 	}
-	extras, ok := s.FieldByName("extras")
-	decode, _ := s.FieldByName("Decode")
-	return ok && len(extras.Index) == 1 && extras.Type == reflect.TypeFor[Extras]() && decode.Type.Out(0) == value
+	decode, ok := s.FieldByName("Decode")
+	return ok && len(decode.Index) == 1 && reflect.PointerTo(s).Implements(reflect.TypeFor[Pointer]()) && decode.Type.Out(0) == value
 }
 
 // eraseAt is [Erase] for a pointer to a Serde of t, or of a type with the same memory layout: see [byKind].
@@ -62,7 +63,7 @@ func eraseAt(t Type, s unsafe.Pointer) Untyped {
 
 // Restore undoes [Erase].
 func Restore[T any](u Untyped) Serde[T] {
-	s := Serde[T]{Name: u.Name, Suffix: u.Suffix, Err: u.Err, extras: u.Extras}
+	s := Serde[T]{Name: u.Name, Suffix: u.Suffix, Err: u.Err, Extras: u.Extras}
 	s.Append, _ = u.append.(func([]byte, T) ([]byte, error))
 	s.Decode, _ = u.decode.(func([]byte) (T, error))
 	s.IsNull, _ = u.isNull.(func(T) bool)
@@ -145,6 +146,7 @@ type Type interface {
 	decode(f, p any, src []byte) error
 	isNull(f, p any) bool
 
+	newSerde() Pointer
 	// erase sets the other fields of u to those of the Serde that s points to.
 	erase(u *Untyped, s unsafe.Pointer)
 	// adapt returns a Serde without a name that calls c.
@@ -172,9 +174,11 @@ func (*typeOf[T]) decode(f, p any, src []byte) (err error) {
 
 func (*typeOf[T]) isNull(f, p any) bool { return f.(func(T) bool)(*p.(*T)) }
 
+func (*typeOf[T]) newSerde() Pointer { return new(Serde[T]) }
+
 func (*typeOf[T]) erase(u *Untyped, s unsafe.Pointer) {
 	typed := (*Serde[T])(s)
-	u.Name, u.Suffix, u.Err, u.funcs, u.Extras = typed.Name, typed.Suffix, typed.Err, funcsOf(typed), typed.extras
+	u.Name, u.Suffix, u.Err, u.funcs, u.Extras = typed.Name, typed.Suffix, typed.Err, funcsOf(typed), typed.Extras
 	u.append, u.decode, u.isNull = unlessNil(typed.Append), unlessNil(typed.Decode), unlessNil(typed.IsNull)
 }
 

@@ -48,6 +48,9 @@ var renamed = [][3]string{
 	{"processor.InternalTopic", "internal/plan.InternalTopic", "internal/plan.InternalTopic"},
 	{"processor.EncodingDescription", "internal/plan.EncodingDescription"},
 	{"processor.StoreRules", "internal/plan.Rules"},
+	{"connect.State", "internal/connectstatus.State"},
+	{"connect.TaskStatus", "internal/connectstatus.Task"},
+	{"connect.Option", "connect/internal/options.Option"},
 }
 
 // typeName matches a named type as reflect prints it: with the name of its package, or, as a type argument, with the
