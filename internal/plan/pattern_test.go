@@ -85,4 +85,3 @@ func TestWhatFollowsFromMatches(t *testing.T) {
 		t.Errorf("%d sub-topologies, want 3: sources of one pattern are in one", len(names))
 	}
 }
-

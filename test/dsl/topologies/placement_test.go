@@ -202,7 +202,9 @@ func TestAnApplicationThatHasRunDoesNotGoOnWithKeysThatCannotMeet(t *testing.T) 
 	check(t, err)
 	findings, err := top.Preflight(c.ctx, processor.Config{Brokers: []string{c.broker.Addr()}, Logger: c.log})
 	check(t, err)
-	i := slices.IndexFunc(findings, func(f processor.Finding) bool { return strings.Contains(f.Problem, "which it is joined or aggregated with") })
+	i := slices.IndexFunc(findings, func(f processor.Finding) bool {
+		return strings.Contains(f.Problem, "which it is joined or aggregated with")
+	})
 	if i < 0 || !findings[i].Fatal {
 		t.Errorf("found %+v, want the keys to be rejected", findings)
 	}
