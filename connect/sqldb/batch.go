@@ -12,35 +12,35 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A batch turns the ops of one table into few statements. It keeps only the last state of each key, and writes the
-// deletions first, and then together the rows that have the same columns.
+// A batch turns the ops of one table into few statements. It keeps only the last state of each key. It writes the
+// deletions first, and then the rows, grouped by the columns that they set.
 type batch struct {
 	*dialect
 	tx    session
 	table *table
 
-	key   []*column // of all rows; none if they are only inserted
+	key   []*column // the key columns of all rows; empty if the rows are only inserted
 	rows  []*row
 	byKey map[string]*row
 	id    []byte
 }
 
-// A row is what becomes of one key.
+// A row is the net effect of a batch on one key.
 type row struct {
 	key     []any
-	deleted bool  // first
-	values  []any // then: by the index of the column; nil if the row stays deleted
+	deleted bool  // the key is deleted before values are written
+	values  []any // by column index; nil if the row stays deleted
 }
 
-// absent stands among the values of a row for a column that is not written.
+// absent is the placeholder in row.values for a column that is not written.
 type absent struct{}
 
-var errNullKey = refusal{errors.New("a field of the key is null")}
+var errNullKey = dataError{errors.New("a field of the key is null")}
 
 func (b *batch) write(ctx context.Context, ops []*op) error {
 	if !b.table.exists() {
 		if slices.ContainsFunc(ops, func(o *op) bool { return o.action == put }) {
-			return refusal{errors.New("it is missing, and the record has no field to make a column of")}
+			return dataError{errors.New("it is missing, and the record has no field to make a column of")}
 		}
 		return nil
 	}
@@ -76,7 +76,7 @@ func (b *batch) add(ctx context.Context, o *op) error {
 	}
 	for i, c := range b.key {
 		if inValue := values[c.index]; o.key[i].Name == scalarKey && inValue != (absent{}) && fmt.Sprint(inValue) != fmt.Sprint(r.key[i]) {
-			return refusal{fmt.Errorf("the record's key differs from its field %q: choose the key with key.fields", c.name)}
+			return dataError{fmt.Errorf("the record's key differs from its field %q: choose the key with key.fields", c.name)}
 		}
 		values[c.index] = r.key[i]
 	}
@@ -89,7 +89,8 @@ func (b *batch) add(ctx context.Context, o *op) error {
 	return nil
 }
 
-// formerKey returns the key that an update has changed, or nil. Sources send none, but key.fields may name any field.
+// formerKey returns the old key if an update changes the key, or nil. Sources send no such updates, but key.fields may
+// name any field.
 func (o *op) formerKey() (old rows.Row) {
 	if o.action != put || !slices.ContainsFunc(o.key, func(f rows.Field) bool { return !slices.Equal(o.before.Get(f.Name), f.Value) }) {
 		return nil
@@ -103,7 +104,7 @@ func (o *op) formerKey() (old rows.Row) {
 	return old
 }
 
-// rowOf returns the row of an op's key. If the rows so far have a key of other columns, it writes them first.
+// rowOf returns the row for an op's key. If the buffered rows use different key columns, it flushes them first.
 func (b *batch) rowOf(ctx context.Context, o *op) (_ *row, err error) {
 	key, args := make([]*column, 0, 4), make([]any, len(o.key))
 	b.id = b.id[:0]
@@ -114,7 +115,7 @@ func (b *batch) rowOf(ctx context.Context, o *op) (_ *row, err error) {
 		case f.Value.Null():
 			return nil, errNullKey
 		case c == nil:
-			return nil, refusal{fmt.Errorf("there is no column %q for the key", name)}
+			return nil, dataError{fmt.Errorf("there is no column %q for the key", name)}
 		}
 		if args[i], err = b.argument(o, c, f.Value); err != nil {
 			return nil, err
@@ -147,18 +148,18 @@ func appendID(id []byte, arg any) []byte {
 	return fmt.Appendf(id, "(%v)", arg)
 }
 
-// values returns the arguments for fields, by the index of their columns.
+// values converts fields to statement arguments, by column index.
 func (b *batch) values(o *op, fields rows.Row) (values []any, err error) {
 	values = slices.Repeat([]any{absent{}}, len(b.table.columns))
 	for _, f := range fields {
 		switch c := b.table.columnOf(o, f.Name); {
 		case c == nil && f.Value.Null(), c != nil && c.generated:
 		case c == nil && o.scalar:
-			return nil, refusal{fmt.Errorf("the value is not a JSON object, and there is no column %q for it", f.Name)}
+			return nil, dataError{fmt.Errorf("the value is not a JSON object, and there is no column %q for it", f.Name)}
 		case c == nil:
-			return nil, refusal{fmt.Errorf("there is no column %.200q", f.Name)}
+			return nil, dataError{fmt.Errorf("there is no column %.200q", f.Name)}
 		case values[c.index] != (absent{}):
-			return nil, refusal{fmt.Errorf("two fields belong to column %q", c.name)}
+			return nil, dataError{fmt.Errorf("two fields belong to column %q", c.name)}
 		default:
 			if err := b.set(values, o, c, f.Value); err != nil {
 				return nil, err

@@ -12,13 +12,14 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A cursor is a task's hold on a partition. It is fenced once the entry's version is another.
+// A cursor is a task's claim on a partition. It is fenced once someone else changes the version of the partition's
+// entry.
 type cursor struct {
 	position        // as committed
 	source   string // the table of the last event that was read
 }
 
-// A position is a partition's entry with its state decoded.
+// A position is a partition's entry in the offsets table, with its state decoded.
 type position struct {
 	entry
 	cursorState
@@ -27,16 +28,16 @@ type position struct {
 type cursorState struct {
 	TopicID string              `json:"topic_id,omitempty"`
 	Source  string              `json:"source,omitempty"` // the table of the last event
-	Tables  map[string]progress `json:"tables,omitempty"` // those that have got change events
-	// Rejected says that a record was rejected since the last truncation.
+	Tables  map[string]progress `json:"tables,omitempty"` // the tables that have received change events
+	// Rejected is set if a record was rejected since the last truncation.
 	Rejected bool `json:"rejected,omitempty"`
 }
 
-// A progress says how far a partition has come in a table.
+// A progress records how far a partition has been applied to one table.
 type progress struct {
-	Met    uint64 `json:"met,string,omitempty"`   // the hash of its last truncation
-	Latest int64  `json:"ms,omitempty"`           // the time of its last change that was applied
-	Ended  uint64 `json:"ended,string,omitempty"` // the hash of the truncation whose snapshot it has read to the end
+	Met    uint64 `json:"met,string,omitempty"`   // the hash of the last truncation that the partition reached
+	Latest int64  `json:"ms,omitempty"`           // the time of the partition's last applied change
+	Ended  uint64 `json:"ended,string,omitempty"` // the hash of the truncation whose snapshot was read to the end
 }
 
 // Resume fences the former owners of partitions, and returns their offsets.
@@ -44,11 +45,11 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 	offsets := map[connect.Partition]int64{}
 	w.ops = slices.DeleteFunc(w.ops, func(o op) bool { return slices.Contains(gained, o.record.Origin()) })
 	for _, p := range gained {
-		at, err := w.take(ctx, p, func(*position) {})
+		at, err := w.claim(ctx, p, func(*position) {})
 		if err != nil {
 			return nil, err
 		}
-		dropped, err := w.lacksCopy(ctx, at)
+		dropped, err := w.tableDropped(ctx, at)
 		if err != nil {
 			return nil, err
 		}
@@ -59,10 +60,11 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 	return offsets, nil
 }
 
-// lacksCopy reports whether a table has been dropped that a partition has written change events to. Its offset is void then.
-func (w *writer) lacksCopy(ctx context.Context, at position) (bool, error) {
+// tableDropped reports whether a table that received the partition's change events has been dropped. The partition's
+// offset is then invalid.
+func (w *writer) tableDropped(ctx context.Context, at position) (bool, error) {
 	for id, p := range at.Tables {
-		e, err := w.ledger.one(ctx, w.db.session(), id, wholeTable, "")
+		e, err := w.offsets.one(ctx, w.db.session(), id, wholeTable, "")
 		if err != nil {
 			return false, err
 		}
@@ -70,7 +72,7 @@ func (w *writer) lacksCopy(ctx context.Context, at position) (bool, error) {
 		if err := w.refresh(ctx, w.db.session(), t, e); err != nil {
 			return false, err
 		}
-		if p.Latest > 0 && len(t.state.Columns) > 0 && t.state.Pending == nil && !t.exists() && t.doubt == nil {
+		if p.Latest > 0 && len(t.state.Columns) > 0 && t.state.Pending == nil && !t.exists() && t.probeErr == nil {
 			w.task.Log.Warn("the table has been dropped", "table", id)
 			return true, nil
 		}
@@ -78,7 +80,8 @@ func (w *writer) lacksCopy(ctx context.Context, at position) (bool, error) {
 	return false, nil
 }
 
-// nameOf returns the table of an entry. Only the option can give it a schema: the table's own name may have dots.
+// nameOf returns the table name for an entry. The name has a schema only if table.name.format has one, because a
+// table's own name may contain dots.
 func (w *writer) nameOf(id string) name {
 	if parseName(w.Table).schema == "" {
 		return name{table: id}
@@ -86,19 +89,20 @@ func (w *writer) nameOf(id string) name {
 	return parseName(id)
 }
 
-// take gives a partition's entry a new version. It waits for a transaction of the former owner.
-func (w *writer) take(ctx context.Context, p connect.Partition, edit func(*position)) (at position, err error) {
+// claim fences the former owner of a partition by giving its entry a new version. It waits for that owner's open
+// transaction.
+func (w *writer) claim(ctx context.Context, p connect.Partition, edit func(*position)) (at position, err error) {
 	var id string
 	if w.task.TopicID != nil {
 		if id, err = w.task.TopicID(ctx, p.Topic); err != nil {
 			return at, err
 		}
 	}
-	if err := w.ledger.ensure(ctx, p.Topic, p.Number); err != nil {
+	if err := w.offsets.ensure(ctx, p.Topic, p.Number); err != nil {
 		return at, err
 	}
 	err = w.db.transact(ctx, func(tx session) (err error) {
-		if at.entry, err = w.ledger.lock(ctx, tx, p.Topic, p.Number); err != nil {
+		if at.entry, err = w.offsets.lock(ctx, tx, p.Topic, p.Number); err != nil {
 			return err
 		}
 		if at.cursorState, err = stateOf[cursorState](at.entry); err != nil {
@@ -110,7 +114,7 @@ func (w *writer) take(ctx context.Context, p connect.Partition, edit func(*posit
 		}
 		at.TopicID = cmp.Or(id, at.TopicID)
 		edit(&at)
-		at.entry, err = w.ledger.save(ctx, tx, at.entry, at.cursorState)
+		at.entry, err = w.offsets.save(ctx, tx, at.entry, at.cursorState)
 		return err
 	})
 	return at, err
@@ -120,12 +124,12 @@ func (w *writer) take(ctx context.Context, p connect.Partition, edit func(*posit
 func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
 	topics := map[string]bool{}
 	for p, offset := range offsets {
-		if _, err := w.take(ctx, p, func(at *position) { at.next, at.Tables = offset, nil }); err != nil {
+		if _, err := w.claim(ctx, p, func(at *position) { at.next, at.Tables = offset, nil }); err != nil {
 			return err
 		}
 		topics[p.Topic] = true
 	}
-	begun, err := w.ledger.find(ctx, w.db.session(), "part >= 0 AND next_offset > 0")
+	begun, err := w.offsets.find(ctx, w.db.session(), "part >= 0 AND next_offset > 0")
 	if err != nil {
 		return err
 	}
@@ -137,13 +141,13 @@ func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) 
 
 func (w *writer) forgetTruncations(ctx context.Context, topics map[string]bool) error {
 	return w.db.transact(ctx, func(tx session) error {
-		tables, err := w.ledger.find(ctx, tx, "part = ? ORDER BY name", wholeTable)
+		tables, err := w.offsets.find(ctx, tx, "part = ? ORDER BY name", wholeTable)
 		for _, e := range tables {
 			state, err := stateOf[tableState](e)
 			if err == nil && topics[state.Topic] && !state.Shared {
 				state.Topic, state.Truncation = "", truncation{}
 				state.abandonSnapshot()
-				_, err = w.ledger.save(ctx, tx, e, state)
+				_, err = w.offsets.save(ctx, tx, e, state)
 			}
 			if err != nil {
 				return err
@@ -153,11 +157,11 @@ func (w *writer) forgetTruncations(ctx context.Context, topics map[string]bool) 
 	})
 }
 
-// An advance is the positions that cursors have once a transaction commits.
-type advance map[*cursor]*position
+// pendingPositions holds the positions that cursors will have once a transaction commits.
+type pendingPositions map[*cursor]*position
 
-// of returns the position of a cursor, which begins as the committed one.
-func (a advance) of(c *cursor) *position {
+// of returns the pending position of a cursor, which starts as a copy of the committed one.
+func (a pendingPositions) of(c *cursor) *position {
 	if a[c] == nil {
 		a[c] = c.clone()
 	}
@@ -172,8 +176,8 @@ func (p position) clone() *position {
 }
 
 // snapshot returns copies of the positions that ops would move.
-func (a advance) snapshot(ops []op) advance {
-	before := advance{}
+func (a pendingPositions) snapshot(ops []op) pendingPositions {
+	before := pendingPositions{}
 	for i := range ops {
 		if c := ops[i].from; before[c] == nil {
 			before[c] = a.of(c).clone()
@@ -182,16 +186,16 @@ func (a advance) snapshot(ops []op) advance {
 	return before
 }
 
-// pass moves the op's cursor behind it, and returns its new position.
-func (a advance) pass(o *op) *position {
+// advancePast moves the op's cursor past the op, and returns the new position.
+func (a pendingPositions) advancePast(o *op) *position {
 	at := a.of(o.from)
 	at.next, at.Source = o.record.Offset+1, cmp.Or(o.source, at.Source)
 	at.Rejected = at.Rejected || o.record.Rejected
 	return at
 }
 
-// save fails if a cursor is fenced.
-func (a advance) save(ctx context.Context, tx session, l *ledger) (err error) {
+// save writes the positions in tx. It fails if a cursor is fenced.
+func (a pendingPositions) save(ctx context.Context, tx session, l *offsetsTable) (err error) {
 	for _, at := range slices.SortedFunc(maps.Values(a), func(a, b *position) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.part, b.part))
 	}) {
@@ -202,7 +206,7 @@ func (a advance) save(ctx context.Context, tx session, l *ledger) (err error) {
 	return nil
 }
 
-func (a advance) committed() {
+func (a pendingPositions) committed() {
 	for c, at := range a {
 		c.position = *at
 	}

@@ -21,12 +21,12 @@ type session interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
-// A database is a task's way to its target.
+// A database is a task's connection to the target database.
 type database struct {
 	*dialect
 	pool  *sql.DB
-	owned bool      // the pool is the task's own
-	conn  *sql.Conn // of a dialect that sets a session up, else nil
+	owned bool      // the task opened the pool and must close it
+	conn  *sql.Conn // set only if the dialect needs session settings
 }
 
 func (s Sink) connect(ctx context.Context) (*database, error) {
@@ -62,7 +62,7 @@ func (s Sink) connect(ctx context.Context) (*database, error) {
 	return db, nil
 }
 
-// dialectName returns "" if only the open pool can tell.
+// dialectName returns the configured or detected dialect, or "" if detection needs an open pool.
 func (s Sink) dialectName() string {
 	if s.DB != nil {
 		return cmp.Or(s.Dialect, dialectOf(fmt.Sprintf("%T", s.DB.Driver())))
@@ -84,7 +84,7 @@ func dialectOf(driver string) string {
 	return ""
 }
 
-// session returns where statements outside of a transaction run.
+// session returns the session for statements outside of a transaction.
 func (db *database) session() session {
 	if db.conn != nil {
 		return db.conn
@@ -92,7 +92,7 @@ func (db *database) session() session {
 	return db.pool
 }
 
-// transact commits what do has done, unless it returns an error.
+// transact runs do in a transaction, and commits unless do returns an error.
 func (db *database) transact(ctx context.Context, do func(tx session) error) error {
 	begin := db.pool.BeginTx
 	if db.conn != nil {
@@ -112,14 +112,14 @@ func (db *database) transact(ctx context.Context, do func(tx session) error) err
 		return err
 	}
 	if err := tx.Commit(); err != nil {
-		return db.judge(fmt.Errorf("commit: %w", err)) // a deferred constraint is checked here
+		return db.classify(fmt.Errorf("commit: %w", err)) // a deferred constraint is checked here
 	}
 	return nil
 }
 
 func (db *database) close() error {
 	if db.conn != nil {
-		// The session's settings must not get back into the program's pool: this error closes the connection.
+		// The session's settings must not leak into the program's pool. Returning this error closes the connection.
 		_ = db.conn.Raw(func(any) error { return driver.ErrBadConn })
 	}
 	if db.owned {
@@ -128,7 +128,7 @@ func (db *database) close() error {
 	return nil
 }
 
-// each runs a query, and calls row after it has scanned a row into the targets.
+// each runs a query. For every result row, it scans the values into targets and calls row.
 func each(ctx context.Context, s session, query string, args, targets []any, row func()) error {
 	found, err := s.QueryContext(ctx, query, args...)
 	if err != nil {
@@ -194,7 +194,7 @@ func sqliteSource(address string) (driverName, source string, err error) {
 	return driverName, "file:" + strings.NewReplacer("%", "%25", "#", "%23").Replace(path) + "?" + wait + "&" + query, err
 }
 
-// linked returns the first of the drivers that the program has.
+// linked returns the first of the drivers that is registered with database/sql.
 func linked(drivers ...string) (string, error) {
 	has := sql.Drivers()
 	for _, d := range drivers {
@@ -205,7 +205,7 @@ func linked(drivers ...string) (string, error) {
 	return "", fmt.Errorf("driver: the program imports no database/sql driver %q; it has %q", drivers[0], has)
 }
 
-// withoutSecrets takes the data source and its password out of a driver's error.
+// withoutSecrets redacts the data source name and the password in a driver's error.
 func (s Sink) withoutSecrets(err error) error {
 	_, source, _ := s.dataSource() // Check reports the error
 	secrets := []string{source, s.Password}

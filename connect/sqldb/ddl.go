@@ -12,24 +12,25 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A ddl changes a table that its transaction has to itself. Whatever it does is right to repeat after a crash.
+// A ddl alters a table that its transaction has locked exclusively. Every operation is safe to repeat after a crash.
 type ddl struct {
 	*writer
 	tx     session
 	table  *table
-	native bool // the source's own types may be used
+	native bool // the source's native column types may be used
 }
 
-// grow saves the state first: in MySQL the DDL commits it, and a crash leaves no column that the state lacks.
+// grow creates the table, or adds and widens columns, as ops need. It saves the state first: MySQL's DDL commits
+// implicitly, so a crash leaves no column that the state lacks.
 func (d ddl) grow(ctx context.Context, e entry, ops []*op) error {
-	g, err := d.growthOf(d.table, ops)
+	g, err := d.schemaChangeFor(d.table, ops)
 	if err != nil || !g.needed() {
 		return err
 	}
 	if err := d.addDigits(ctx, g.inexact); err != nil {
 		return err
 	}
-	if _, err := d.ledger.save(ctx, d.tx, e, g.state); err != nil || len(g.wanted.Columns) == 0 {
+	if _, err := d.offsets.save(ctx, d.tx, e, g.state); err != nil || len(g.wanted.Columns) == 0 {
 		return err
 	}
 	if !d.table.exists() {
@@ -41,7 +42,7 @@ func (d ddl) grow(ctx context.Context, e entry, ops []*op) error {
 	return d.widen(ctx, g)
 }
 
-func (d ddl) widen(ctx context.Context, g *growth) error {
+func (d ddl) widen(ctx context.Context, g *schemaChange) error {
 	var clauses []string
 	for _, c := range g.wanted.Columns {
 		has := d.table.column(c.Name)
@@ -59,18 +60,19 @@ func (d ddl) widen(ctx context.Context, g *growth) error {
 	return d.alter(ctx, clauses)
 }
 
-// settle gives a table the shape that is pending.
-func (d ddl) settle(ctx context.Context, e entry) error {
+// applyPending gives the table its pending shape.
+func (d ddl) applyPending(ctx context.Context, e entry) error {
 	state := d.table.state
 	if err := d.reshape(ctx, state.Columns, state.Pending); err != nil {
 		return err
 	}
 	state.Columns, state.Pending = state.Pending.Columns, nil
-	_, err := d.ledger.save(ctx, d.tx, e, state)
+	_, err := d.offsets.save(ctx, d.tx, e, state)
 	return err
 }
 
-// reshape does to the table what its source has done since it had the old columns. All else stays as it is.
+// reshape applies the difference between the source's old columns and its new shape to the table. Other columns stay as
+// they are.
 func (d ddl) reshape(ctx context.Context, old []change.Column, to *shape) error {
 	t := d.table
 	if !t.exists() {
@@ -120,18 +122,18 @@ func (d ddl) reshapeColumns(ctx context.Context, old []change.Column, to *shape,
 	return clauses, nil
 }
 
-// rekeys reports whether a shape has another key than the old columns.
+// rekeys reports whether the shape's key differs from the key of the old columns.
 func rekeys(old []change.Column, to *shape) bool {
 	return len(old) > 0 && !slices.Equal(keyOf(old), keyOf(to.Columns))
 }
 
-// retyped reports whether a column of a shape needs another type than it had among the old columns.
+// retyped reports whether column c of the shape needs a different type than it had in old.
 func retyped(old []change.Column, to *shape, c change.Column) bool {
 	was := find(old, c.Name)
-	return was != nil && (*was != c || c.Key && rekeys(old, to)) // the size of a key's column may depend on their number
+	return was != nil && (*was != c || c.Key && rekeys(old, to)) // a key column's size may depend on the number of key columns
 }
 
-// create creates the table. types overrides those of columns by name, and may be nil.
+// create creates the table. types overrides column types by column name, and may be nil.
 func (d ddl) create(ctx context.Context, s *shape, types map[string]string) error {
 	var definitions []string
 	for _, c := range s.Columns {
@@ -148,8 +150,8 @@ func (d ddl) create(ctx context.Context, s *shape, types map[string]string) erro
 		definitions = append(definitions, d.primaryKey(s))
 	}
 	err := d.run(ctx, "CREATE TABLE "+d.table.quoted+" ("+strings.Join(definitions, ", ")+")"+d.db.tableSuffix)
-	if err != nil && d.table.doubt != nil {
-		return errors.Join(err, d.table.doubt)
+	if err != nil && d.table.probeErr != nil {
+		return errors.Join(err, d.table.probeErr)
 	}
 	return err
 }
@@ -162,7 +164,7 @@ func (d ddl) define(ctx context.Context, s *shape, c change.Column) (string, err
 func (d ddl) typeOf(ctx context.Context, s *shape, c change.Column) (string, error) {
 	if d.native && d.db.native != nil {
 		if known, err := d.db.native(ctx, d.tx, s.Connector, c); known || err != nil {
-			return c.Native, d.db.judge(err)
+			return c.Native, d.db.classify(err)
 		}
 	}
 	return d.db.columnType(c, max(1, len(keyOf(s.Columns)))), nil
@@ -192,10 +194,10 @@ func (d ddl) alter(ctx context.Context, clauses []string) error {
 func (d ddl) run(ctx context.Context, statement string) error {
 	if _, err := d.tx.ExecContext(ctx, statement); err != nil {
 		err = fmt.Errorf("%.300s: %w", statement, err)
-		if strings.HasPrefix(sqlState(err), "23") { // PostgreSQL's catalog has seen two creations at once
+		if strings.HasPrefix(sqlState(err), "23") { // PostgreSQL: a concurrent CREATE violated a catalog constraint
 			return err
 		}
-		return d.db.judge(err)
+		return d.db.classify(err)
 	}
 	d.task.Log.Info("changing the table", "statement", statement)
 	return nil

@@ -12,41 +12,43 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A dialect is all that differs between databases. What may be nil or empty says so.
+// A dialect holds everything that differs between databases. Optional fields are marked as such.
 type dialect struct {
 	quoteMark   string
-	numbered    string // what precedes the number of a parameter; "" if each is a "?"
-	maxParams   int    // in a statement of several rows
+	numbered    string // the prefix of a parameter's number; "" if parameters are "?"
+	maxParams   int    // per multi-row statement
 	nameFits    func(name string) bool
-	foldsCase   bool   // names of columns that differ in case are the same
+	foldsCase   bool   // column names are case-insensitive
 	prologue    string // the first statement of a transaction, or ""
 	shareLock   string // ends a SELECT that takes a shared lock; "" if there is none
 	tableSuffix string // ends CREATE TABLE
 	nullable    string // ends the definition of a column that is not part of the key
 	overriding  string // precedes VALUES
 
-	savepoints    bool     // a transaction can undo a refused statement and go on
+	savepoints    bool     // a transaction can roll back a failed statement and continue
 	checkDeferred []string // statements that check deferred constraints before the commit; it may be empty
 
 	// describe fills in the columns and keys of a table. It leaves them empty if there is no such table.
 	describe func(ctx context.Context, s session, t *table) error
-	// columnType returns the type for a column, in a table whose primary key has so many columns.
+	// columnType returns the SQL type for a column. keys is the number of primary key columns.
 	columnType func(c change.Column, keys int) string
-	// native reports whether a type of a source is safe to write into a statement, and known here. It may be nil.
+	// native reports whether a source's native type exists here and is safe to put in a statement. It may be nil.
 	native func(ctx context.Context, s session, connector string, c change.Column) (bool, error)
-	// retype returns the clauses of ALTER TABLE that give a column a type. With nil, ALTER TABLE only adds a column.
+	// retype returns the ALTER TABLE clauses that change a column's type. It is nil if ALTER TABLE can only add a
+	// column.
 	retype func(c *column, typ string, key, empty bool) string
 	// dropKey returns the clause that drops the primary key.
 	dropKey func(t *table) string
-	// onConflict returns what makes an INSERT an upsert. It may be nil.
+	// onConflict returns the clause that makes an INSERT an upsert. It may be nil.
 	onConflict func(key, others []*column) string
-	// oneRow returns what surrounds a condition so that it chooses at most one row. It may be nil.
+	// oneRow returns the SQL around a condition that limits it to one row. It may be nil.
 	oneRow func(t *table) (before, after string)
-	// number returns the argument for the text of a number.
+	// number converts the text of a number to a statement argument.
 	number func(c *column, text string) (any, error)
-	// refuses reports whether an error is caused by the data of a statement, or by the names and types of columns.
-	refuses func(err error) bool
-	// guardDDL excludes other tasks, where DDL commits the transaction and so drops its locks. It may be nil.
+	// causedByData reports whether an error is caused by a statement's values, or by column names or types.
+	causedByData func(err error) bool
+	// guardDDL locks out other tasks in databases whose DDL commits implicitly, which releases the transaction's locks.
+	// It may be nil.
 	guardDDL func(ctx context.Context, s session, t *table) (release func(), err error)
 }
 
@@ -68,41 +70,41 @@ func (d *dialect) nullability(key bool) string {
 	return d.nullable
 }
 
-// checkName refuses a name that the database would cut off or can't have.
+// checkName rejects a name that the database would truncate or does not allow.
 func (d *dialect) checkName(name string) error {
 	if name == "" || strings.ContainsRune(name, 0) || !utf8.ValidString(name) || !d.nameFits(name) {
-		return refusal{fmt.Errorf("%.200q can't be a name in this database: it is empty, too long or has a character that is not allowed", name)}
+		return dataError{fmt.Errorf("%.200q can't be a name in this database: it is empty, too long or has a character that is not allowed", name)}
 	}
 	return nil
 }
 
-// A refusal is an error that one of the records at hand causes, and always will. All other errors restart the task.
-type refusal struct{ error }
+// A dataError is a permanent error that one of the records in the batch causes. All other errors restart the task.
+type dataError struct{ error }
 
-func (r refusal) Unwrap() error { return r.error }
+func (r dataError) Unwrap() error { return r.error }
 
-func refused(err error) bool {
-	_, ok := errors.AsType[refusal](err)
+func isDataError(err error) bool {
+	_, ok := errors.AsType[dataError](err)
 	return ok
 }
 
-// blameless returns an error that is no refusal, and so rejects no record.
-func blameless(err error) error {
-	if refused(err) {
+// asTaskError removes the dataError mark, so that the error restarts the task and rejects no record.
+func asTaskError(err error) error {
+	if isDataError(err) {
 		return errors.New(err.Error())
 	}
 	return err
 }
 
-// judge marks the error of a statement as a refusal if it is one.
-func (d *dialect) judge(err error) error {
-	if err != nil && d.refuses(err) {
-		return refusal{err}
+// classify wraps a statement's error in a dataError if the data caused it.
+func (d *dialect) classify(err error) error {
+	if err != nil && d.causedByData(err) {
+		return dataError{err}
 	}
 	return err
 }
 
-// sqlState returns the standard's code of an error, or "".
+// sqlState returns the SQLSTATE code of an error, or "".
 func sqlState(err error) string {
 	type stated interface {
 		error
@@ -114,7 +116,7 @@ func sqlState(err error) string {
 	return ""
 }
 
-// badData reports whether a state is a data exception or the violation of a constraint.
+// badData reports whether a SQLSTATE is a data exception or a constraint violation.
 func badData(state string) bool {
 	return strings.HasPrefix(state, "22") || strings.HasPrefix(state, "23")
 }
@@ -137,7 +139,7 @@ func list(columns []*column, format string) string {
 	return strings.Join(items, ", ")
 }
 
-// exceedsInt64 reports whether a source's whole numbers may need the 64th bit.
+// exceedsInt64 reports whether a source's integer column may hold values above the int64 range.
 func exceedsInt64(c change.Column) bool {
 	return c.Type == change.Int && (c.Native == "bit(64)" || strings.HasPrefix(c.Native, "bigint") && strings.Contains(c.Native, "unsigned"))
 }

@@ -16,11 +16,12 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// SQLite has no decimals: a double loses digits, and a text sorts above all numbers. So a number that no double holds
-// takes two columns. Its own gets the nearest double, and the one whose name has this suffix gets its text.
+// digitsSuffix ends the name of a digits column. SQLite has no decimal type: a double loses digits, and text sorts
+// above all numbers. So a number that does not fit a double takes two columns. Its own column gets the nearest double,
+// and the digits column gets the exact text.
 const digitsSuffix = "__digits"
 
-// nearestDouble returns the double for a number, and whether only a text holds that number.
+// nearestDouble returns the double nearest to a number, and whether the double loses digits.
 func nearestDouble(text string) (f float64, inexact bool) {
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return 0, false
@@ -32,12 +33,13 @@ func nearestDouble(text string) (f float64, inexact bool) {
 	return f, math.IsInf(f, 0) || !keepsDigits(f, text)
 }
 
-// mayBeInexact is a quick test that most values fail.
+// mayBeInexact is a cheap pre-check that rules out most values.
 func mayBeInexact(v rows.Value) bool {
 	return (v.Kind() == '0' || v.Kind() == '"') && (len(v) > 15 || bytes.ContainsAny(v, "eEI"))
 }
 
-// splits reports whether the column may have a column of digits. One of a key may not: two keys can share a double.
+// splits reports whether c may have a digits column. A key column may not, because two keys can round to the same
+// double.
 func (t *table) splits(o *op, c *column) bool {
 	if !c.double || slices.ContainsFunc(o.key, func(f rows.Field) bool { return t.columnOf(o, t.keyName(f.Name)) == c }) {
 		return false
@@ -50,8 +52,8 @@ func (t *table) splits(o *op, c *column) bool {
 	return true
 }
 
-// split notes the columns that need a column of digits for an op.
-func (g *growth) split(o *op) {
+// split records the columns that need a digits column for an op.
+func (g *schemaChange) split(o *op) {
 	for _, row := range [...]rows.Row{o.row, o.before} {
 		for _, f := range row {
 			c := g.table.columnOf(o, f.Name)
@@ -65,7 +67,7 @@ func (g *growth) split(o *op) {
 	}
 }
 
-// addDigits adds columns of digits, and moves there the numbers that earlier versions have stored as texts.
+// addDigits adds digits columns, and migrates the numbers that earlier releases stored as text.
 func (d ddl) addDigits(ctx context.Context, columns []*column) error {
 	if s := d.table.state.Snapshot; s.at(staging) && s.keyless() {
 		if err := d.addDigitsTo(ctx, d.stagingOf(d.table), columns); err != nil {
@@ -91,7 +93,7 @@ func (d ddl) addDigitsTo(ctx context.Context, t *table, columns []*column) error
 	return nil
 }
 
-// linkDigits finds the columns of digits in a table of SQLite.
+// linkDigits links each decimal column of a SQLite table to its digits column.
 func (t *table) linkDigits() {
 	for _, c := range t.columns {
 		if c.double = c.kind == change.Decimal; c.double {
@@ -100,18 +102,18 @@ func (t *table) linkDigits() {
 	}
 }
 
-// set puts the argument for a value among the values of a row, and its digits if they have a column.
+// set stores the argument for v in values, and the exact text too if c has a digits column.
 func (b *batch) set(values []any, o *op, c *column, v rows.Value) (err error) {
 	if c.digits != nil {
 		if values[c.digits.index] != (absent{}) {
-			return refusal{fmt.Errorf("two fields belong to column %q", c.digits.name)}
+			return dataError{fmt.Errorf("two fields belong to column %q", c.digits.name)}
 		}
 		values[c.digits.index] = nil
 	}
 	if c.double && mayBeInexact(v) {
 		if f, inexact := nearestDouble(v.Text()); inexact && b.table.splits(o, c) {
 			if c.digits == nil {
-				return refusal{fmt.Errorf("column %q: %.100s would lose digits: add the column %q of type TEXT", c.name, v, c.name+digitsSuffix)}
+				return dataError{fmt.Errorf("column %q: %.100s would lose digits: add the column %q of type TEXT", c.name, v, c.name+digitsSuffix)}
 			}
 			values[c.index], values[c.digits.index] = f, v.Text()
 			return nil
@@ -121,8 +123,8 @@ func (b *batch) set(values []any, o *op, c *column, v rows.Value) (err error) {
 	return err
 }
 
-// identifying returns the columns that find a row without a key. Digits stand for their double, which SQLite may have
-// rounded in another way.
+// identifying returns the columns that identify a row without a key. A digits column replaces its double, which SQLite
+// may have rounded differently.
 func (b *batch) identifying(values []any) []*column {
 	return slices.DeleteFunc(b.given(values), func(c *column) bool { return c.digits != nil && values[c.digits.index] != nil })
 }

@@ -7,7 +7,8 @@ import (
 	"fmt"
 )
 
-// exclusively runs a transaction beside which no task of the connector uses the table. do gets it freshly described.
+// exclusively runs do in a transaction that locks the connector's other tasks out of the table. It refreshes the
+// table's description first.
 func (w *writer) exclusively(ctx context.Context, t *table, do func(tx session, e entry) error) error {
 	defer func() { t.version = unread }()
 	if w.db.guardDDL != nil {
@@ -18,7 +19,7 @@ func (w *writer) exclusively(ctx context.Context, t *table, do func(tx session, 
 		defer release()
 	}
 	return w.db.transact(ctx, func(tx session) error {
-		e, err := w.ledger.lock(ctx, tx, t.id, wholeTable)
+		e, err := w.offsets.lock(ctx, tx, t.id, wholeTable)
 		if err != nil {
 			return err
 		}
@@ -29,20 +30,20 @@ func (w *writer) exclusively(ctx context.Context, t *table, do func(tx session, 
 	})
 }
 
-// evolve takes one step to make a table fit for ops. The caller looks again afterwards.
+// evolve makes one of the schema changes that ops need. The caller must check the table again afterwards.
 func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
-	seen, ending := t.state.Truncation, len(ops) > 0 && ops[0].action == conclude
-	// The second attempt is for a race with another connector. The third takes no types from the source, since they
-	// may be too large for a row or a key here.
+	seen, ending := t.state.Truncation, len(ops) > 0 && ops[0].action == snapshotEnd
+	// The second attempt covers a race with another connector. The third does not use the source's native types, which
+	// may be too large for a row or a key in this database.
 	for _, native := range []bool{true, true, false} {
 		err = w.exclusively(ctx, t, func(tx session, e entry) error {
 			d := ddl{writer: w, tx: tx, table: t, native: native}
 			switch {
 			case t.state.Pending != nil:
-				return d.settle(ctx, e)
-			case t.state.Truncation != seen: // it may have overtaken the ops
+				return d.applyPending(ctx, e)
+			case t.state.Truncation != seen: // a new truncation may have made the ops obsolete
 				return nil
-			case ending && !t.state.Snapshot.at(standingIn): // another task has swapped
+			case ending && !t.state.Snapshot.at(standingIn): // another task has done the swap
 				return nil
 			case ending:
 				return d.swap(ctx, e)
@@ -51,26 +52,27 @@ func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
 			}
 			return d.grow(ctx, e, ops)
 		})
-		if err == nil || native && !refused(err) && t.exists() {
+		if err == nil || native && !isDataError(err) && t.exists() {
 			break
 		}
 	}
-	if ending && err != nil { // a dead letter of the end would leave the table as it is for ever
-		return fmt.Errorf("end the snapshot of table %s: %w", t.name, blameless(err))
+	if ending && err != nil { // rejecting the end event would leave the snapshot unfinished forever
+		return fmt.Errorf("end the snapshot of table %s: %w", t.name, asTaskError(err))
 	} else if ending {
-		return w.tidy(ctx, t, true)
+		return w.finishDDL(ctx, t, true)
 	}
-	if !refused(err) || t.state.Pending == nil {
+	if !isDataError(err) || t.state.Pending == nil {
 		return err
 	}
-	// No task could ever go on. Rows that need the missing columns are rejected one by one instead.
+	// The pending shape would block every task forever. Drop it, so that rows that need the missing columns are
+	// rejected one by one.
 	w.task.Log.Warn("the table can't get the columns of its truncation", "table", t.id, "error", err)
 	hopeless := t.state.Truncation
 	return w.exclusively(ctx, t, func(tx session, e entry) error {
 		if t.state.Truncation == hopeless {
 			t.state.Pending = nil
 		}
-		_, err := w.ledger.save(ctx, tx, e, t.state)
+		_, err := w.offsets.save(ctx, tx, e, t.state)
 		return err
 	})
 }

@@ -23,9 +23,10 @@ import (
 func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 	for _, setting := range []string{
 		"SET NAMES utf8mb4",
-		// A value that does not fit is an error. What a source may hold is taken: zero dates, and 0 as a counter.
+		// Make a value that does not fit an error, but accept values that a source may hold: zero dates, and 0 in an
+		// AUTO_INCREMENT column.
 		"SET time_zone = '+00:00', autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION'",
-		"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", // locks of gaps would deadlock tasks
+		"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", // gap locks would deadlock tasks
 	} {
 		if _, err := conn.ExecContext(ctx, setting); err != nil {
 			return nil, err
@@ -37,7 +38,7 @@ func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 		nil, []any{&collation}, func() {})
 	return &dialect{
 		quoteMark: "`", maxParams: 8192, foldsCase: true, savepoints: true, shareLock: " LOCK IN SHARE MODE",
-		nullable:    " NULL", // else a TIMESTAMP may set itself
+		nullable:    " NULL", // or a TIMESTAMP may update itself
 		tableSuffix: " ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=" + collation,
 		nameFits: func(name string) bool {
 			return utf8.RuneCountInString(name) <= 64 && !strings.HasSuffix(name, " ") && !strings.ContainsFunc(name, func(r rune) bool { return r > 0xffff })
@@ -58,14 +59,14 @@ func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 			}
 			return " ON DUPLICATE KEY UPDATE " + list(others, "%[1]s = VALUES(%[1]s)")
 		},
-		oneRow:   func(*table) (string, string) { return "", " LIMIT 1" },
-		number:   mysqlNumber,
-		refuses:  mysqlRefuses,
-		guardDDL: guardMySQL,
+		oneRow:       func(*table) (string, string) { return "", " LIMIT 1" },
+		number:       mysqlNumber,
+		causedByData: mysqlDataError,
+		guardDDL:     guardMySQL,
 	}, err
 }
 
-// mysqlError matches the text of the driver's error, whose type this package can't name.
+// mysqlError matches the text of the driver's error, because this package can't import its type.
 var mysqlError = regexp.MustCompile(`^Error (\d+)(?: \((\w{5})\))?: `)
 
 // mysqlCodes returns the number and the SQL state of an error, or "".
@@ -79,18 +80,18 @@ func mysqlCodes(err error) (number, state string) {
 	return "", ""
 }
 
-func mysqlRefuses(err error) bool {
+func mysqlDataError(err error) bool {
 	number, _ := mysqlCodes(err)
-	return mysqlRefusesRow(err) || slices.Contains([]string{
+	return mysqlRowError(err) || slices.Contains([]string{
 		"1059", "1060", "1103", "1166", // names
 		"1063", "1064", "1071", "1074", "1097", "1117", "1118", "1170", "1291", "1425", "1426", "1427", "1439", "4161", // types and sizes
 	}, number)
 }
 
-func mysqlRefusesRow(err error) bool {
+func mysqlRowError(err error) bool {
 	number, state := mysqlCodes(err)
 	return badData(state) || slices.Contains([]string{
-		"1265", "1364", "1366", "1369", "1526", "3819", // a value is cut off, missing or wrong; a check; no partition takes it
+		"1265", "1364", "1366", "1369", "1526", "3819", // a truncated, missing or bad value; a check; no matching partition
 		"1267", "3988", // a character that the column's character set lacks
 	}, number)
 }
@@ -108,7 +109,7 @@ func describeMySQL(ctx context.Context, s session, t *table, collation string) e
 			added := t.add(c)
 			added.scale, added.single = scaleOf(c.declared), base == "float"
 			switch added.kind = mysqlKind(base); {
-			case base == "decimal": // a text would be compared as a double
+			case base == "decimal": // text would be compared as a double
 				digits, _, _ := strings.Cut(c.declared, " ")
 				added.equal = [2]string{" = CAST(", " AS " + digits + ")"}
 				added.same = added.equal
@@ -124,7 +125,7 @@ func describeMySQL(ctx context.Context, s session, t *table, collation string) e
 	var index, name string
 	err = each(ctx, s, "SELECT index_name, COALESCE(column_name, '') FROM information_schema.statistics"+mysqlWhere+"AND non_unique = 0",
 		args, []any{&index, &name}, func() { t.addToKey(index, index == "PRIMARY", name) })
-	if len(t.unique) > 1 { // ON DUPLICATE KEY would update a row that is equal in any of them
+	if len(t.unique) > 1 { // ON DUPLICATE KEY would update a row that matches any unique index
 		clear(t.unique)
 	}
 	return err
@@ -146,7 +147,7 @@ func mysqlKind(base string) change.Type {
 	}[base], change.Text)
 }
 
-// keyBytes is the most that InnoDB allows in a key.
+// keyBytes is InnoDB's maximum key size.
 const keyBytes = 3072
 
 func mysqlType(c change.Column, keys int) string {
@@ -182,7 +183,7 @@ func mysqlNative(_ context.Context, _ session, connector string, c change.Column
 }
 
 func mysqlNumber(c *column, text string) (any, error) {
-	if c.kind == change.Int { // as a text, a BIT would take the digits for bytes, and a YEAR 0 for 2000
+	if c.kind == change.Int { // given text, BIT would read the digits as bytes, and YEAR would read 0 as 2000
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			if 0 < n && n < 100 && strings.HasPrefix(c.declared, "year") {
 				return nil, fmt.Errorf("the year %d lacks its century", n)
@@ -191,13 +192,13 @@ func mysqlNumber(c *column, text string) (any, error) {
 		}
 		return strconv.ParseUint(text, 10, 64)
 	}
-	if c.single { // as a double, its shortest digits are another number, or out of range
+	if c.single { // parsed as a double, a float32's shortest text is a different number or out of range
 		return strconv.ParseFloat(text, 32)
 	}
 	return text, nil
 }
 
-// guardMySQL takes a lock that belongs to the session, so that it lasts while a statement of a killed task still runs.
+// guardMySQL takes a session-level lock, which lasts as long as a killed task's statement still runs.
 func guardMySQL(ctx context.Context, s session, t *table) (release func(), err error) {
 	lock := fmt.Sprintf("millrace:%x", xxhash.Sum64String(t.name.String()))
 	var got sql.NullBool
@@ -207,6 +208,6 @@ func guardMySQL(ctx context.Context, s session, t *table) (release func(), err e
 	if !got.Bool {
 		return nil, errors.New("another task has been altering it for five minutes")
 	}
-	// If this fails, so does the next statement, and the lock goes with the session.
+	// If the release fails, so does the next statement, and the lock ends with the session.
 	return func() { _, _ = s.ExecContext(ctx, "DO RELEASE_LOCK(?)", lock) }, nil
 }

@@ -38,8 +38,8 @@ func (d *dialect) toNumber(c *column, v rows.Value) (_ any, err error) {
 	return d.number(c, text)
 }
 
-// checkFloat rejects a number that the column would change. Whoever has chosen floating point for it expects fractions
-// to be rounded, but no whole number to become another, and none to become zero.
+// checkFloat rejects a number that the column would change. A user who chose a floating-point column expects fractions
+// to be rounded, but does not expect an integer to change or a number to become zero.
 func (c *column) checkFloat(text string) error {
 	bits := 64
 	if c.single {
@@ -66,7 +66,7 @@ func (c *column) checkScale(text string) error {
 	exponent, _ := strconv.ParseInt(power, 10, 32) // 0 if there is none
 	whole, fraction, _ := strings.Cut(strings.TrimLeft(mantissa, "+-"), ".")
 	digits := strings.TrimRight(whole+fraction, "0")
-	if digits == "" || strings.Trim(digits, "0123456789") != "" { // zero, or what the database decides
+	if digits == "" || strings.Trim(digits, "0123456789") != "" { // zero, or not a plain number: the database decides
 		return nil
 	}
 	if int64(len(digits)-len(whole))-exponent > int64(*c.scale) {
@@ -83,6 +83,6 @@ func scaleOf(declared string) *int {
 	if m == nil {
 		return nil
 	}
-	scale, _ := strconv.Atoi(m[1]) // the catalog's digits
+	scale, _ := strconv.Atoi(m[1]) // the pattern matches only digits
 	return &scale
 }

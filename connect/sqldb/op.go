@@ -15,43 +15,43 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// An action is what a record does to its table.
+// An action is a record's effect on its table.
 type action uint8
 
 const (
-	skip action = iota // nothing, but its offset counts
+	skip action = iota // only the offset moves
 	put
 	remove
 	truncate
-	conclude // a snapshot ends
+	snapshotEnd // a snapshot ends
 )
 
 // alone reports whether the action has a transaction of its own.
-func (a action) alone() bool { return a == truncate || a == conclude }
+func (a action) alone() bool { return a == truncate || a == snapshotEnd }
 
-// An op is a record that is taken apart.
+// An op is a parsed record.
 type op struct {
-	record connect.Record
-	from   *cursor
-	action action
-	table  name
-	key    rows.Row // nil if it has none
-	row    rows.Row
-	before rows.Row // the row that an event changes or deletes, or nil
-	scalar bool     // the value is not an object
-	fault  error    // why the record can't be read, until it is rejected
+	record   connect.Record
+	from     *cursor
+	action   action
+	table    name
+	key      rows.Row // nil if the record has no key
+	row      rows.Row
+	before   rows.Row // the row that an event changes or deletes, or nil
+	scalar   bool     // the value is not an object
+	parseErr error    // why parsing failed; cleared when the record is rejected
 
 	event    bool
 	debezium bool
-	snapshot bool   // it is a snapshot's beginning, one of its rows, or its end if the source has rejected no row
-	source   string // the event's table; for a tombstone, that of the event before it
+	snapshot bool   // a snapshot's first event or row, or its end if the source rejected no row
+	source   string // the event's table; for a tombstone, the previous event's table
 	shape    *shape // nil if the event has no columns
 	time     int64  // ms since the Unix epoch
 }
 
-func (o op) unreadable() bool { return o.fault != nil }
+func (o op) unreadable() bool { return o.parseErr != nil }
 
-// A shape is the columns that events declare. Events with equal columns share one.
+// A shape is the source's table schema, as change events declare it. Events with equal columns share one shape.
 type shape struct {
 	Connector string          `json:"connector"`
 	Columns   []change.Column `json:"columns"`
@@ -61,7 +61,7 @@ type shape struct {
 // scalarKey names a key that is not an object. No column can have this name.
 const scalarKey = "\x00"
 
-// A reader makes ops of records.
+// A reader parses records into ops.
 type reader struct {
 	Sink
 	dialect *dialect
@@ -70,10 +70,10 @@ type reader struct {
 	names   map[[2]string]name // by topic and table of the source
 }
 
-// cacheLimit is the number of shapes, names or tables at which a task forgets them.
+// cacheLimit is the number of shapes, names or tables at which a task clears that cache.
 const cacheLimit = 10000
 
-// read fills in an op that has its record and its cursor.
+// read parses o.record into o. o.from must be set.
 func (r *reader) read(o *op) (err error) {
 	o.time = o.record.Timestamp
 	switch value := o.record.Value; {
@@ -122,14 +122,14 @@ func (r *reader) readObject(o *op) (err error) {
 	case change.Read, change.Create:
 	case change.Update:
 		if o.before = e.Before; o.before == nil {
-			o.before = rows.Row{} // without a key it must not pass for an insertion
+			o.before = rows.Row{} // a keyless update must not look like an insert
 		}
 	case change.Delete:
 		o.action, o.before, o.row = remove, e.Before, nil
 	case change.Truncate:
 		o.action = truncate
 	case change.SnapshotEnd:
-		o.action = conclude
+		o.action = snapshotEnd
 	}
 	if o.action.alone() && r.Truncations == "ignore" {
 		o.action = skip
@@ -204,7 +204,7 @@ func (r *reader) recordKey(key []byte) (rows.Row, error) {
 			return fields, nil
 		}
 	}
-	// It is a text even if it looks like a number: the next key may be a word.
+	// Treat the key as text even if it looks like a number, because the next key may not.
 	text, err := rows.Scalar(key)
 	if err == nil && text.Kind() != '"' {
 		text, err = rows.Quote(key)

@@ -17,7 +17,7 @@ func plain(pool *sql.DB, placeholder string) *dialect {
 	return &dialect{
 		quoteMark: `"`, numbered: strings.TrimRight(placeholder, "?1"), maxParams: 1,
 		nameFits: func(name string) bool { return len(name) <= 128 },
-		// It asks outside of the transaction, which an error might end.
+		// Query outside of the transaction, because an error might abort it.
 		describe:   func(ctx context.Context, _ session, t *table) error { return describePlain(ctx, pool, t) },
 		columnType: plainType,
 		number: func(c *column, text string) (any, error) {
@@ -26,7 +26,7 @@ func plain(pool *sql.DB, placeholder string) *dialect {
 			}
 			return text, nil
 		},
-		refuses: func(err error) bool { return badData(sqlState(err)) },
+		causedByData: func(err error) bool { return badData(sqlState(err)) },
 	}
 }
 
@@ -39,11 +39,12 @@ func describePlain(ctx context.Context, pool *sql.DB, t *table) error {
 		}
 	}
 	if err != nil {
-		// No standard error tells that a table is missing. One that the sink has made must not lose deletions to a guess.
+		// There is no standard error for a missing table. Don't guess for a table that the sink created: deletions
+		// would be lost.
 		if len(t.state.Columns) > 0 && !strings.HasPrefix(sqlState(err), "42") {
 			return err
 		}
-		t.doubt = err
+		t.probeErr = err
 		return pool.PingContext(ctx)
 	}
 	defer found.Close()
@@ -57,7 +58,7 @@ func describePlain(ctx context.Context, pool *sql.DB, t *table) error {
 	return err
 }
 
-// kindByName guesses from the name of a type what it holds.
+// kindByName guesses the kind of values from the name of a SQL type.
 func kindByName(declared string) change.Type {
 	base, _, _ := strings.Cut(strings.ToUpper(declared), "(")
 	for word := range strings.FieldsSeq(base) {
@@ -80,7 +81,7 @@ func kindByName(declared string) change.Type {
 	}[strings.TrimSpace(base)], change.Text)
 }
 
-// plainType has no whole numbers, since it could not widen a column when a fraction comes.
+// plainType uses no integer types, because the dialect can't widen a column when a fraction arrives.
 func plainType(c change.Column, _ int) string {
 	text := "VARCHAR(4000)"
 	if c.Key {

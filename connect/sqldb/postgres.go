@@ -15,7 +15,7 @@ import (
 func postgres() *dialect {
 	d := &dialect{
 		quoteMark: `"`, numbered: "$", maxParams: 8192, shareLock: " FOR SHARE", overriding: " OVERRIDING SYSTEM VALUE",
-		// A task that freezes in a transaction must not keep its successor waiting for ever.
+		// A task that hangs in a transaction must not block its successor forever.
 		prologue:   "SET LOCAL idle_in_transaction_session_timeout = '5min'",
 		nameFits:   func(name string) bool { return len(name) <= 63 },
 		describe:   describePostgres,
@@ -26,8 +26,8 @@ func postgres() *dialect {
 		oneRow: func(t *table) (string, string) {
 			return "(tableoid, ctid) = (SELECT tableoid, ctid FROM " + t.quoted + " WHERE ", " LIMIT 1)"
 		},
-		number:  func(_ *column, text string) (any, error) { return text, nil }, // the server checks the range
-		refuses: postgresRefuses,
+		number:       func(_ *column, text string) (any, error) { return text, nil }, // the server checks the range
+		causedByData: postgresDataError,
 
 		savepoints:    true,
 		checkDeferred: []string{"SET CONSTRAINTS ALL IMMEDIATE", "SET CONSTRAINTS ALL DEFERRED"},
@@ -36,14 +36,14 @@ func postgres() *dialect {
 	return d
 }
 
-func postgresRefuses(err error) bool {
+func postgresDataError(err error) bool {
 	state := sqlState(err)
 	return badData(state) || slices.Contains([]string{
 		"21000",          // two keys of a statement are spelled differently and are equal
 		"44000",          // the check option of a view
-		"54000", "54001", // a row or an entry of an index is too large; a document is too deep
+		"54000", "54001", // a row or an index entry is too large; a document is too deep
 		"54011", "42701", // too many columns; the name of a system column
-		"42601", "42P16", "42704", // a text or a type that does not parse; a type that no column or no key can have
+		"42601", "42P16", "42704", // a value or type that does not parse; a type not allowed for a column or key
 	}, state)
 }
 
@@ -69,7 +69,7 @@ func describePostgres(ctx context.Context, s session, t *table) error {
 		} else if postgresTimes.MatchString(base) {
 			added.checkElement = checkTime
 		}
-		// Some types have no "=", and others one that takes different values for equal: 1.0 and 1.00.
+		// Some types have no "=", and others treat different values as equal, such as 1.0 and 1.00.
 		if added.kind = postgresKind(base); added.kind != change.Int {
 			added.same = [2]string{"::text = CAST(", " AS " + c.declared + ")::text"}
 		}
@@ -132,7 +132,7 @@ func retypePostgres(c *column, typ string, key, empty bool) string {
 		clauses[0] += " USING NULL" // not every type has a cast to every other
 	}
 	if empty && !key {
-		clauses = append(clauses, alter+" DROP NOT NULL") // it stays when a primary key goes
+		clauses = append(clauses, alter+" DROP NOT NULL") // NOT NULL outlives a dropped primary key
 	}
 	return strings.Join(clauses, ", ")
 }

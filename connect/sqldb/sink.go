@@ -98,13 +98,13 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 		return nil, fmt.Errorf("connect to the database: %w", s.withoutSecrets(err))
 	}
 	w := newWriter(s, task, db)
-	if err := w.ledger.create(ctx); err != nil {
+	if err := w.offsets.create(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("create table %s: %w", s.Offsets, err), w.Close())
 	}
 	return w, nil
 }
 
-// A name is that of a table. Without a schema it is in the connection's own.
+// A name is a table name. An empty schema means the connection's default schema.
 type name struct{ schema, table string }
 
 func parseName(text string) name {
@@ -123,7 +123,7 @@ func (n name) String() string {
 	return n.schema + "." + n.table
 }
 
-// tableName fills in the format. Dots in what is filled in never choose a schema.
+// tableName expands table.name.format. A dot in a substituted value never selects a schema.
 func (s Sink) tableName(topic, sourceTable string) name {
 	if sourceTable == "" {
 		sourceTable = topic[strings.LastIndexByte(topic, '.')+1:]

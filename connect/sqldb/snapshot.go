@@ -15,26 +15,27 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A snapshot is one that has begun on a table with rows, and has not ended. The table keeps its rows meanwhile, and
-// the sink has a staging table for it.
+// A snapshot is the state of a source snapshot in progress on a non-empty table. The table keeps its rows meanwhile,
+// and the sink uses a staging table in one of three modes:
 //
-// With a key, the snapshot's rows replace the table's as they come, and the staging table lists the keys that were
-// written. The end deletes all other rows. Without a key, the snapshot's rows go to the staging table, and changes to
-// both tables. The end replaces the table's rows with the staged ones in one transaction.
-//
-// If the old rows don't fit the snapshot's columns, the staging table gets those columns and stands in for the table:
-// it takes all rows and changes, and the table's state describes it. The end reshapes the table and replaces its rows.
+//   - With a key, the snapshot's rows are upserted as they arrive, and the staging table lists the written keys. The
+//     end of the snapshot deletes all other rows.
+//   - Without a key, the snapshot's rows go to the staging table, and changes go to both tables. The end replaces the
+//     table's rows with the staged ones in one transaction.
+//   - If the old rows don't fit the snapshot's columns, the staging table gets those columns and stands in for the
+//     table: it receives all rows and changes, and the tableState describes it. The end reshapes the table and replaces
+//     its rows.
 type snapshot struct {
 	Stage stage `json:"stage"`
-	// Shape is that of its first row; until then, of its truncation. Once the table's state has the columns, only the
-	// key is left here, since the plain dialect limits the size of a state.
+	// Shape is the shape of the snapshot's first row or, until that arrives, of its truncation. Once the tableState has
+	// the columns, only the key is kept here, because the plain dialect limits the size of a state.
 	Shape      *shape          `json:"shape"`
-	Incomplete bool            `json:"incomplete,omitempty"` // rows were rejected, so its end removes nothing
+	Incomplete bool            `json:"incomplete,omitempty"` // rows were rejected, so the end deletes nothing
 	Former     []change.Column `json:"former,omitempty"`     // the table's Columns, while the staging table stands in
 }
 
-// A stage says how far a table is prepared for a snapshot. Nothing is done before its first row: that has the columns
-// as transforms leave them, and a snapshot whose rows are all rejected must leave the table alone.
+// A stage is how far a table has been prepared for a snapshot. Nothing is done before the first row, because only a row
+// shows the columns after transforms, and a snapshot whose rows are all rejected must not change the table.
 type stage int
 
 const (
@@ -56,7 +57,7 @@ func (s *tableState) abandonSnapshot() {
 	s.Snapshot = nil
 }
 
-// awaits reports whether the table must be prepared before it takes ops.
+// awaits reports whether the table must be prepared for the snapshot before ops are written.
 func (s *snapshot) awaits(ops []*op) bool {
 	return s != nil && !s.hasStaging() && slices.ContainsFunc(ops, (*op).describesRow)
 }
@@ -65,22 +66,22 @@ func (o *op) describesRow() bool { return o.action == put || o.shape != nil }
 
 func (s *snapshot) keyless() bool { return keyOf(s.Shape.Columns) == nil }
 
-// stagingOf returns a table's staging table, which is in the schema of the offsets. It has the table's description.
+// stagingOf returns t's staging table, with t's description. It is in the same schema as the offsets table.
 func (w *writer) stagingOf(t *table) *table {
-	n := w.ledger.table.name
-	n.table = fmt.Sprintf("millrace_snapshot_%016x", xxhash.Sum64String(w.ledger.connector+"\x00"+t.id))
+	n := w.offsets.table.name
+	n.table = fmt.Sprintf("millrace_snapshot_%016x", xxhash.Sum64String(w.offsets.connector+"\x00"+t.id))
 	staged := w.db.newTable(n)
 	staged.description = t.description
 	return staged
 }
 
-// announce returns the snapshot that a truncation begins, or nil if the table is to be emptied.
-func (w *writer) announce(ctx context.Context, tx session, t *table, o *op) (*snapshot, error) {
+// beginSnapshot returns the snapshot that a truncation begins, or nil if the table must be emptied instead.
+func (w *writer) beginSnapshot(ctx context.Context, tx session, t *table, o *op) (*snapshot, error) {
 	if !o.snapshot || o.shape == nil || !t.exists() {
 		return nil, nil
 	}
 	var found *snapshot
-	query := w.ledger.statement("SELECT 1 FROM @ WHERE connector = ? AND name = ? AND part = ?", w.ledger.connector, t.id, wholeTable)
+	query := w.offsets.statement("SELECT 1 FROM @ WHERE connector = ? AND name = ? AND part = ?", w.offsets.connector, t.id, wholeTable)
 	query.add(" AND EXISTS (SELECT 1 FROM ", t.quoted, ")") // LIMIT is not standard
 	err := each(ctx, tx, query.String(), query.args, []any{new(int)}, func() { found = &snapshot{Shape: o.shape} })
 	if err != nil {
@@ -89,10 +90,10 @@ func (w *writer) announce(ctx context.Context, tx session, t *table, o *op) (*sn
 	return found, nil
 }
 
-// prepare takes a table's snapshot to its next stage.
+// prepare advances a table's snapshot to its next stage.
 func (d ddl) prepare(ctx context.Context, e entry, ops []*op) error {
 	t, s := d.table, d.table.state.Snapshot
-	var next *shape // that the table has yet to get
+	var next *shape // the shape that the table still needs
 	if s.Stage == announced {
 		s.Shape = cmp.Or(ops[slices.IndexFunc(ops, (*op).describesRow)].shape, s.Shape)
 		next = s.Shape
@@ -105,13 +106,13 @@ func (d ddl) prepare(ctx context.Context, e entry, ops []*op) error {
 	case next != nil && d.canKeepRows(next):
 		s.Stage, s.Shape, t.state.Pending = shaped, next.keyOnly(), next
 	default:
-		if err := d.createStaging(ctx, s); refused(err) && d.native { // see evolve
+		if err := d.createStaging(ctx, s); isDataError(err) && d.native { // see evolve
 			return err
 		} else if err != nil {
-			return fmt.Errorf("stage the snapshot of table %s: %w (to empty the table instead, set snapshots=truncate)", t.name, blameless(err))
+			return fmt.Errorf("stage the snapshot of table %s: %w (to empty the table instead, set snapshots=truncate)", t.name, asTaskError(err))
 		}
 	}
-	_, err := d.ledger.save(ctx, d.tx, e, t.state)
+	_, err := d.offsets.save(ctx, d.tx, e, t.state)
 	return err
 }
 
@@ -119,7 +120,7 @@ func (s *shape) keyOnly() *shape {
 	return &shape{Connector: s.Connector, Columns: slices.DeleteFunc(slices.Clone(s.Columns), func(c change.Column) bool { return !c.Key })}
 }
 
-// canKeepRows reports whether the table can get a shape with its rows in it.
+// canKeepRows reports whether the table can be reshaped without deleting its rows.
 func (d ddl) canKeepRows(to *shape) bool {
 	old := d.table.state.Columns
 	return !rekeys(old, to) && d.table.hasColumns(keyOf(to.Columns)) && !slices.ContainsFunc(old, func(was change.Column) bool {
@@ -128,22 +129,22 @@ func (d ddl) canKeepRows(to *shape) bool {
 	})
 }
 
-// writable returns the table's columns that a statement may name, and for which wanted holds.
+// writable returns the non-generated columns for which wanted returns true.
 func (t *table) writable(wanted func(*column) bool) []*column {
 	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return c.generated || !wanted(c) })
 }
 
-// named returns the writable columns of these names.
+// named returns the writable columns with these names.
 func (t *table) named(names []string) []*column {
 	return t.writable(func(c *column) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return t.column(name) == c })
 	})
 }
 
-// hasColumns reports whether all names are those of writable columns.
+// hasColumns reports whether every name is a writable column.
 func (t *table) hasColumns(names []string) bool { return len(t.named(names)) == len(names) }
 
-// createStaging takes a snapshot to the stage staging or standingIn.
+// createStaging creates the staging table, and sets the stage to staging or standingIn.
 func (d ddl) createStaging(ctx context.Context, s *snapshot) error {
 	t, staged := d.table, d.stagingOf(d.table)
 	if err := d.run(ctx, "DROP TABLE IF EXISTS "+staged.quoted); err != nil {
@@ -171,8 +172,8 @@ func (d ddl) createStaging(ctx context.Context, s *snapshot) error {
 	return nil
 }
 
-// growStaging adds to staged rows the columns that their table is about to get.
-func (d ddl) growStaging(ctx context.Context, g *growth) error {
+// growStaging applies g to the staging table of a keyless snapshot, which holds whole rows.
+func (d ddl) growStaging(ctx context.Context, g *schemaChange) error {
 	if s := d.table.state.Snapshot; !s.at(staging) || !s.keyless() {
 		return nil
 	}
@@ -183,7 +184,7 @@ func (d ddl) growStaging(ctx context.Context, g *growth) error {
 	return d.widen(ctx, g)
 }
 
-// stage writes the staging table's share of ops, and returns those for the table itself.
+// stage writes the rows or keys of ops to the staging table, and returns the ops for the table itself.
 func (w *writer) stage(ctx context.Context, tx session, t *table, ops []*op) ([]*op, error) {
 	s := t.state.Snapshot
 	if !s.at(staging) {
@@ -206,19 +207,20 @@ func (w *writer) stage(ctx context.Context, tx session, t *table, ops []*op) ([]
 	return ops, b.write(ctx, keys)
 }
 
-// conclude notes that a partition has reached the end of a snapshot. The last one to do so removes the old rows.
-func (w *writer) conclude(ctx context.Context, t *table, o *op) error {
-	moved := advance{}
-	at := moved.pass(o)
+// endSnapshot records that a partition has reached the end of a snapshot. The last partition to do so removes the old
+// rows.
+func (w *writer) endSnapshot(ctx context.Context, t *table, o *op) error {
+	moved := pendingPositions{}
+	at := moved.advancePast(o)
 	p, staged := at.Tables[t.id], false
 	err := w.exclusively(ctx, t, func(tx session, e entry) error {
 		s := t.state.Snapshot
 		if s == nil || t.state.Topic != at.name || t.state.Truncation.covers(p.Met, o.time) {
-			return moved.save(ctx, tx, w.ledger)
+			return moved.save(ctx, tx, w.offsets)
 		}
 		p.Ended, staged = t.state.Truncation.Hash, s.hasStaging()
 		at.Tables[t.id] = p
-		if err := moved.save(ctx, tx, w.ledger); err != nil {
+		if err := moved.save(ctx, tx, w.offsets); err != nil {
 			return err
 		}
 		s.Incomplete = s.Incomplete || !o.snapshot || at.Rejected
@@ -227,8 +229,8 @@ func (w *writer) conclude(ctx context.Context, t *table, o *op) error {
 			return err
 		}
 		for _, other := range others {
-			if other.Ended != p.Ended && other.Latest <= o.time { // else it was added after the end
-				_, err := w.ledger.save(ctx, tx, e, t.state)
+			if other.Ended != p.Ended && other.Latest <= o.time { // a partition with later changes was added after the end
+				_, err := w.offsets.save(ctx, tx, e, t.state)
 				return err
 			}
 		}
@@ -237,7 +239,7 @@ func (w *writer) conclude(ctx context.Context, t *table, o *op) error {
 				return fmt.Errorf("rows of the snapshot were rejected, and table %s can't keep its old rows, since its columns or its key have changed: "+
 					"to continue without the rejected rows, set snapshots=truncate", t.name)
 			}
-			return unfit{t, []*op{o}} // the offset stays before the end until the swap is done
+			return schemaMismatch{t, []*op{o}} // the offset does not move until the swap is done
 		}
 		return w.removeOldRows(ctx, tx, t, e)
 	})
@@ -245,17 +247,17 @@ func (w *writer) conclude(ctx context.Context, t *table, o *op) error {
 		return err
 	}
 	moved.committed()
-	return w.tidy(ctx, t, staged)
+	return w.finishDDL(ctx, t, staged)
 }
 
-// removeOldRows ends the table's snapshot.
+// removeOldRows deletes the rows that the snapshot did not have, and clears the snapshot state.
 func (w *writer) removeOldRows(ctx context.Context, tx session, t *table, e entry) error {
 	s, staged := t.state.Snapshot, w.stagingOf(t)
 	var statements []string
 	switch {
 	case s.Incomplete:
 		w.task.Log.Warn("rows of the snapshot were rejected, so the table keeps its old rows until a snapshot is complete", "table", t.id)
-	case s.Stage == announced: // it had no rows
+	case s.Stage == announced: // the snapshot had no rows
 		return w.empty(ctx, tx, t, e, s.Shape)
 	case s.Stage == shaped:
 		return w.empty(ctx, tx, t, e, nil)
@@ -274,11 +276,11 @@ func (w *writer) removeOldRows(ctx context.Context, tx session, t *table, e entr
 	}
 	for _, statement := range statements {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {
-			return fmt.Errorf("end the snapshot of table %s: %w", t.name, w.db.judge(err))
+			return fmt.Errorf("end the snapshot of table %s: %w", t.name, w.db.classify(err))
 		}
 	}
 	t.state.Snapshot = nil
-	_, err := w.ledger.save(ctx, tx, e, t.state)
+	_, err := w.offsets.save(ctx, tx, e, t.state)
 	return err
 }
 
@@ -290,9 +292,9 @@ func (d *dialect) replacing(t, staged *table, columns string) []string {
 	}
 }
 
-// tidy runs the DDL that follows the transaction of a truncation or of a snapshot's end. staged says that the table had
-// a staging table before. One that a crash leaves behind here is dropped by the next snapshot.
-func (w *writer) tidy(ctx context.Context, t *table, staged bool) error {
+// finishDDL runs the DDL that follows the transaction of a truncation or a snapshot's end. staged means that the table
+// had a staging table before. If a crash leaves that table behind, the next snapshot drops it.
+func (w *writer) finishDDL(ctx context.Context, t *table, staged bool) error {
 	if staged && !t.state.Snapshot.hasStaging() {
 		if err := w.exclusively(ctx, t, func(tx session, _ entry) error {
 			if t.state.Snapshot.hasStaging() { // another task has begun the next snapshot

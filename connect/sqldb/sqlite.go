@@ -26,13 +26,13 @@ func sqlite() *dialect {
 		oneRow: func(t *table) (string, string) {
 			return "_rowid_ = (SELECT _rowid_ FROM " + t.quoted + " WHERE ", " LIMIT 1)"
 		},
-		number:  sqliteNumber,
-		refuses: sqliteRefuses,
+		number:       sqliteNumber,
+		causedByData: sqliteDataError,
 	}
 }
 
-// sqliteRefuses goes by the library's own messages, which all its drivers pass on.
-func sqliteRefuses(err error) bool {
+// sqliteDataError matches SQLite's own messages, which all its drivers pass on.
+func sqliteDataError(err error) bool {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
@@ -48,7 +48,7 @@ func describeSQLite(ctx context.Context, s session, t *table) error {
 	args := []any{t.stored.table, cmp.Or(t.stored.schema, "main")}
 	err := each(ctx, s, `SELECT name, type, "notnull" AND dflt_value IS NULL, hidden > 0, pk > 0 FROM pragma_table_xinfo(?, ?)`,
 		args, []any{&c.name, &c.declared, &c.required, &c.generated, &primary}, func() {
-			// Any column that takes whole numbers takes fractions too.
+			// In SQLite, an integer column accepts fractions too.
 			if c.kind = kindByName(c.declared); c.kind == change.Int || c.declared == "" {
 				c.kind = change.Decimal
 			}
@@ -68,7 +68,7 @@ func describeSQLite(ctx context.Context, s session, t *table) error {
 
 func sqliteType(c change.Column, _ int) string {
 	if c.Type == change.Decimal || exceedsInt64(c) {
-		return "" // in a key, NUMERIC would round to 15 digits what a column without a type keeps as text
+		return "" // NUMERIC would round a long key to 15 digits; an untyped column keeps it as text
 	}
 	return cmp.Or(map[change.Type]string{change.Bool: "BOOLEAN", change.Int: "BIGINT", change.Float: "REAL", change.Bytes: "BLOB"}[c.Type], "TEXT")
 }
@@ -89,7 +89,7 @@ func sqliteNumber(c *column, text string) (any, error) {
 	return nil, fmt.Errorf("%.100s would lose digits: declare the column as TEXT or without a type", text)
 }
 
-// keepsDigits reports whether the shortest digits of a double are the number that it was read from.
+// keepsDigits reports whether f's shortest decimal form equals the number in text.
 func keepsDigits(f float64, text string) bool {
 	shortest := strconv.FormatFloat(f, 'g', -1, 64)
 	if shortest == text {

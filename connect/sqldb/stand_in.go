@@ -23,8 +23,8 @@ func (d ddl) createStandIn(ctx context.Context, s *snapshot, staged *table) erro
 	return d.create(ctx, to, kept)
 }
 
-// swap ends a snapshot whose staging table stands in: it reshapes the table, and gives it the staged rows. That is one
-// transaction, but takes two calls where DDL commits.
+// swap ends a snapshot whose staging table stands in: it reshapes the table and copies the staged rows into it. That is
+// one transaction, or two calls in a database whose DDL commits implicitly.
 func (d ddl) swap(ctx context.Context, e entry) (err error) {
 	staged, state := d.table, &d.table.state
 	d.table = d.db.newTable(staged.name)
@@ -37,7 +37,7 @@ func (d ddl) swap(ctx context.Context, e entry) (err error) {
 			return err
 		}
 		s.Former = state.Columns
-		if e, err = d.ledger.save(ctx, d.tx, e, state); err != nil || d.db.guardDDL != nil {
+		if e, err = d.offsets.save(ctx, d.tx, e, state); err != nil || d.db.guardDDL != nil {
 			return err
 		}
 	}
@@ -51,21 +51,21 @@ func (d ddl) swap(ctx context.Context, e entry) (err error) {
 		}
 	}
 	state.Snapshot = nil
-	_, err = d.ledger.save(ctx, d.tx, e, state)
+	_, err = d.offsets.save(ctx, d.tx, e, state)
 	return err
 }
 
-// reshapeWithRows reshapes a table whose rows are about to be replaced. Where DDL would commit their deletion, they are
-// converted instead. RENAME TABLE is no way around that: it takes triggers and foreign keys along with the old table, and
-// the sink's user may not even see them.
+// reshapeWithRows reshapes a table whose rows are about to be replaced. It deletes them first, unless the DDL would
+// commit that deletion; then the database converts them. RENAME TABLE is no alternative: triggers and foreign keys
+// would move with the old table, and the sink's user may not even be able to see them.
 func (d ddl) reshapeWithRows(ctx context.Context, old []change.Column, to *shape) error {
 	if d.db.guardDDL != nil {
 		err := d.reshape(ctx, old, to)
-		if err == nil || !mysqlRefusesRow(err) {
+		if err == nil || !mysqlRowError(err) {
 			return err
 		}
 		if d.Snapshots != "truncate" {
-			return fmt.Errorf("its old rows don't fit the new type or key: %w (to empty the table until the new rows are copied, set snapshots=truncate)", blameless(err))
+			return fmt.Errorf("its old rows don't fit the new type or key: %w (to empty the table until the new rows are copied, set snapshots=truncate)", asTaskError(err))
 		}
 	}
 	if d.table.exists() {
@@ -76,7 +76,7 @@ func (d ddl) reshapeWithRows(ctx context.Context, old []change.Column, to *shape
 	return d.reshape(ctx, old, to)
 }
 
-// addDigitsOf gives the table the columns of digits that its stand-in has.
+// addDigitsOf adds the staging table's digits columns to the table.
 func (d ddl) addDigitsOf(ctx context.Context, staged *table) error {
 	if !staged.doubles {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// A statement is a text that grows, with its arguments. No value is ever part of the text.
+// A statement builds SQL text and its arguments. Values are never part of the text.
 type statement struct {
 	strings.Builder
 	dialect *dialect
@@ -61,10 +61,10 @@ func (s *statement) exec(ctx context.Context, in session) (sql.Result, error) {
 	return in.ExecContext(ctx, s.String(), s.args...)
 }
 
-// statementBytes is the size of values at which a statement takes no more rows. MySQL limits that of a packet.
+// statementBytes limits the size of the values in one statement, because MySQL limits the packet size.
 const statementBytes = 1 << 20
 
-// chunks divides rows among statements. Their numbers are powers of two, so that a driver has few statements to cache.
+// chunks divides rows among statements. Chunk sizes are powers of two, so that a driver has few statements to cache.
 func chunks[T any](all []T, most int, values func(T) []any) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		for len(all) > 0 {
@@ -107,7 +107,7 @@ func (b *batch) run(ctx context.Context, s *statement) error {
 }
 
 func (b *batch) failure(err error) error {
-	if err = b.judge(err); err != nil && !refused(err) {
+	if err = b.classify(err); err != nil && !isDataError(err) {
 		return fmt.Errorf("write table %s: %w", b.table.name, err)
 	}
 	return err
@@ -134,7 +134,7 @@ func (b *batch) putAll(ctx context.Context, group []*row) error {
 	others := slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return slices.Contains(b.key, c) })
 	switch {
 	case len(columns) == 0:
-		return refusal{errors.New("the record has no field that has a column")}
+		return dataError{errors.New("the record has no field that has a column")}
 	case len(b.key) == 0:
 		return b.insert(ctx, columns, group, "")
 	case b.onConflict != nil && b.table.canUpsert(b.key, columns):
@@ -168,7 +168,8 @@ func (b *batch) insert(ctx context.Context, columns []*column, group []*row, onC
 	return nil
 }
 
-// putOne upserts without the database's help. It asks first, since MySQL does not count a row that an update leaves equal.
+// putOne upserts without an upsert statement. It selects first, because MySQL does not count a row that an update
+// leaves unchanged.
 func (b *batch) putOne(ctx context.Context, columns, others []*column, r *row) error {
 	s, found := b.begin("SELECT 1 FROM ", b.table.quoted, " WHERE "), false
 	s.whereKey(b.key, r.key)
@@ -185,7 +186,7 @@ func (b *batch) putOne(ctx context.Context, columns, others []*column, r *row) e
 	return b.run(ctx, s)
 }
 
-// update returns a statement that lacks its condition.
+// update returns an UPDATE statement that ends in WHERE.
 func (b *batch) update(columns []*column, values []any) *statement {
 	s := b.begin("UPDATE ", b.table.quoted, " SET ")
 	for i, c := range columns {
@@ -212,9 +213,9 @@ func (b *batch) changeOne(ctx context.Context, o *op) error {
 	known, set := b.identifying(before), b.given(after)
 	switch {
 	case b.oneRow == nil:
-		return refusal{errors.New("the plain dialect can't change one row of a table without a key")}
+		return dataError{errors.New("the plain dialect can't change one row of a table without a key")}
 	case len(known) == 0:
-		return refusal{errors.New(`the change has neither a key nor a row "before"`)}
+		return dataError{errors.New(`the change has neither a key nor a row "before"`)}
 	}
 	s := b.begin("DELETE FROM ", b.table.quoted, " WHERE ")
 	if o.action == put {

@@ -13,58 +13,59 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A table is what a task knows of a table of the target.
+// A table is a task's cached view of a target table.
 type table struct {
 	name   name
-	id     string // its name in the ledger
-	stored name   // where its rows go: name, or a staging table that stands in
-	quoted string // stored
+	id     string // its name in the offsets table
+	stored name   // where rows are written: name, or a staging table that stands in
+	quoted string // stored, quoted for SQL
 	folds  bool   // see dialect.foldsCase
 
 	state   tableState // as of version
-	version int64      // of its entry in the ledger when it was described; unread if it must be described again
+	version int64      // the entry's version when the table was described, or unread to force a refresh
 	description
 }
 
 const unread = -1
 
-// A description is what the database says of a table.
+// A description is a table's definition, as read from the database.
 type description struct {
 	columns     []*column // none if the table is missing
 	byName      map[string]*column
 	primary     []*column
 	primaryName string
 	unique      map[string][]*column // the indexes that an upsert can use
-	tag         string               // a comment that changes with the columns' types
-	doubles     bool                 // it has a column that keeps decimals as doubles
-	doubt       error                // why the table counts as missing, if the dialect can't be sure
+	tag         string               // a SQL comment that changes with the column types
+	doubles     bool                 // some column stores decimals as doubles
+	probeErr    error                // the error that was taken to mean that the table is missing (plain dialect)
 }
 
-// A column is a column of the target.
+// A column is a column of a target table.
 type column struct {
 	name, quoted string
 	index        int
-	declared     string      // its type, in the database's words
-	kind         change.Type // what that holds
+	declared     string      // the SQL type
+	kind         change.Type // the kind of values that the type holds
 	required     bool        // an INSERT must name it
 	generated    bool        // no statement may name it
-	// equal and same surround a parameter to compare the column with it: as a key, and to tell rows without a key apart.
+	// equal and same are the SQL before and after a parameter that is compared with the column. equal is for keys, and
+	// same is for matching a row without a key.
 	equal, same [2]string
 
-	scale        *int               // the decimal places that it rounds to; nil if it does not
+	scale        *int               // the decimal places that it rounds to; nil if it does not round
 	single       bool               // its floats have 32 bits
-	inferred     bool               // the sink has chosen its type by the first values
-	double       bool               // it keeps decimals as doubles
+	inferred     bool               // the sink inferred the type from the first values
+	double       bool               // it stores decimals as doubles
 	digits       *column            // see digitsSuffix; it may be nil
-	verbatim     bool               // it keeps a date or time as it is written
-	checkElement func(string) error // of an array or a range; it may be nil
+	verbatim     bool               // it stores dates and times as written
+	checkElement func(string) error // validates an element of an array or range; may be nil
 }
 
 func (db *database) newTable(n name) *table {
 	return &table{name: n, stored: n, id: n.String(), quoted: db.qualify(n), folds: db.foldsCase, version: unread}
 }
 
-// read asks the database for the table's description.
+// read loads the table's description from the database.
 func (db *database) read(ctx context.Context, s session, t *table) error {
 	t.description = description{byName: map[string]*column{}, unique: map[string][]*column{}}
 	if err := db.describe(ctx, s, t); err != nil {
@@ -74,9 +75,9 @@ func (db *database) read(ctx context.Context, s session, t *table) error {
 	types := xxhash.New()
 	for _, c := range t.columns {
 		c.quoted = db.quote(c.name)
-		_, _ = types.WriteString(c.declared) // a hash takes all
+		_, _ = types.WriteString(c.declared) // writing to a hash never fails
 	}
-	// A driver that caches prepared statements by their text would go on with the old types of the parameters.
+	// Without the tag, a driver that caches prepared statements by text would keep the old parameter types.
 	t.tag = fmt.Sprintf("/* %x */ ", types.Sum64())
 	for _, own := range t.state.Columns {
 		if c := t.column(own.Name); c != nil && own.Type == change.JSON && c.declared == "longtext" { // MariaDB's JSON
@@ -101,14 +102,14 @@ func (t *table) add(c column) *column {
 }
 
 func (t *table) addToKey(index string, primary bool, name string) {
-	c := t.column(name) // nil for an expression, which equals no key
+	c := t.column(name) // nil for an expression, which matches no key
 	t.unique[index] = append(t.unique[index], c)
 	if primary {
 		t.primary, t.primaryName = append(t.primary, c), index
 	}
 }
 
-// column returns the column that the database takes a name for, or nil.
+// column returns the column that the database resolves a name to, or nil.
 func (t *table) column(name string) *column {
 	if c := t.byName[name]; c != nil || !t.folds {
 		return c
@@ -116,8 +117,8 @@ func (t *table) column(name string) *column {
 	return t.byName[foldASCII(name)]
 }
 
-// columnOf returns the column of a field, or nil. A field "Name" finds a column that was declared as Name without
-// quotes, unless the field's source has declared columns of its own.
+// columnOf returns the column for a field, or nil. Unless the source declares its columns, a field "Name" also matches
+// "name" or "NAME", which is how databases store an unquoted Name.
 func (t *table) columnOf(o *op, field string) *column {
 	if c := t.column(field); c != nil || o.shape != nil {
 		return c
@@ -128,7 +129,7 @@ func (t *table) columnOf(o *op, field string) *column {
 	return t.byName[strings.ToUpper(field)]
 }
 
-// foldASCII leaves other letters alone, as SQLite does.
+// foldASCII lowercases only ASCII letters, as SQLite does.
 func foldASCII(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {
@@ -138,7 +139,8 @@ func foldASCII(name string) string {
 	}, name)
 }
 
-// keyName returns the column's name for a field of a key. A key that is not an object has no name of its own.
+// keyName returns the column name for a key field. A scalar key uses the primary key if that has one column, or else
+// "key".
 func (t *table) keyName(field string) string {
 	switch {
 	case field != scalarKey:

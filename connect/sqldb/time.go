@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// Only spellings with one meaning reach a database, which would read 04.03.24 by its settings and "today" by its clock.
-// They are those of ISO 8601, and what sources write beyond it: infinity, years BC, zero dates, MySQL's long times.
-// The database checks the ranges.
+// Only unambiguous formats are sent, because a database would interpret 04.03.24 by its settings and "today" by its
+// clock. These patterns match ISO 8601 and the extensions that sources write: infinity, years BC, zero dates, and
+// MySQL's long times. The database checks the ranges.
 var (
 	isoTime    = regexp.MustCompile(`^-?\d{1,3}:\d\d(?::\d\d(?:\.\d+)?)?` + isoZone + `$`)
 	isoDate    = regexp.MustCompile(`^(\d{4,7}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?` + isoZone + `)?( BC)?$`)
@@ -47,7 +47,7 @@ func toTime(kind change.Type, text string) (string, error) {
 	case kind == change.Instant || zone == "":
 		return text, nil
 	}
-	// The column has no zone, and gets UTC. PostgreSQL would ignore the zone, and MariaDB refuse it.
+	// The column has no time zone, so convert to UTC. PostgreSQL would ignore the zone, and MariaDB would reject it.
 	local := day + "T" + minute + cmp.Or(second, ":00")
 	if isUTC(zone) {
 		return local + era, nil
@@ -85,7 +85,7 @@ func toTimeOfDay(text string) (string, error) {
 
 func isUTC(zone string) bool { return strings.Trim(zone, "Zz+-0:") == "" }
 
-// checkTime checks a date or time that its column keeps whole.
+// checkTime validates a date or time that is stored without conversion.
 func checkTime(text string) error {
 	if isoTime.MatchString(text) {
 		return nil

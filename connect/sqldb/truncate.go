@@ -10,50 +10,50 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// A truncation identifies the event that has emptied a table. The zero value is none.
+// A truncation identifies the event that emptied a table. The zero value means none.
 //
-// The event is in every partition of its topic, and partitions are read at different speeds. The first that reaches
-// it empties the target. The others are behind until they reach it too, and their rows are skipped until then, because
-// the truncation would have removed them. Times only decide for a partition that is behind: it may meet earlier
-// truncations, or lack the event since retention has removed it.
+// The event is in every partition of its topic, and partitions are read at different speeds. The first partition to
+// reach it empties the table. The rows of the other partitions are skipped until those reach it too, because the
+// truncation would have removed them. Timestamps matter only for such a lagging partition: it may still contain earlier
+// truncations, or retention may have removed the event from it.
 type truncation struct {
 	Hash uint64 `json:"hash,string"` // of the event's bytes
 	Time int64  `json:"ms"`
 }
 
-// truncationOf returns the identity of an event with its time.
+// truncationOf returns the truncation for an event and its time.
 func truncationOf(event []byte, time int64) truncation {
 	return truncation{xxhash.Sum64(event) | 1, time}
 }
 
-// covers reports whether the target's last truncation has come after a row of that time. met is the Hash of the last
-// truncation that the row's partition has met.
+// covers reports whether the table's last truncation came after a row with the given time. met is the Hash of the last
+// truncation that the row's partition reached.
 func (last truncation) covers(met uint64, time int64) bool {
 	return last.Hash != 0 && met != last.Hash && time <= last.Time
 }
 
-// precedes reports whether next, which a partition meets now, has yet to be applied to the target.
+// precedes reports whether next, which a partition has just reached, has yet to be applied to the table.
 func (last truncation) precedes(met uint64, next truncation) bool {
 	return last.Hash == 0 || met == last.Hash || next.Hash != last.Hash && next.Time > last.Time
 }
 
-// truncate empties a table if no other partition has brought the event before, and then gives it the event's columns.
-// If the event begins a [snapshot], the rows stay.
+// truncate empties a table, unless another partition has already applied the event, and then gives it the event's
+// columns. If the event begins a [snapshot], the rows stay.
 //
-// The rows, the offset and the note that the table needs another shape are committed together. The DDL comes after
-// that, since MySQL would commit it alone. If the task dies in between, the next one that needs the table finds the note.
+// The deletion, the offset and the pending shape are committed together. The DDL runs afterwards, because MySQL would
+// commit it separately. If the task dies in between, the next task that uses the table finds the pending shape.
 func (w *writer) truncate(ctx context.Context, t *table, o *op) error {
-	moved := advance{}
-	at := moved.pass(o)
+	moved := pendingPositions{}
+	at := moved.advancePast(o)
 	event, met := truncationOf(o.record.Value, o.time), at.Tables[t.id].Met
 	at.Tables[t.id], at.Rejected = progress{Met: event.Hash}, false
 	staged := false
 	err := w.exclusively(ctx, t, func(tx session, e entry) error {
-		if err := moved.save(ctx, tx, w.ledger); err != nil {
+		if err := moved.save(ctx, tx, w.offsets); err != nil {
 			return err
 		}
 		if t.state.Shared || t.state.Topic != "" && t.state.Topic != at.name {
-			return refusal{errors.New("the truncation would remove rows of other topics: give each topic its own table, or set truncations=ignore")}
+			return dataError{errors.New("the truncation would remove rows of other topics: give each topic its own table, or set truncations=ignore")}
 		}
 		if !t.state.Truncation.precedes(met, event) {
 			return nil
@@ -67,46 +67,46 @@ func (w *writer) truncate(ctx context.Context, t *table, o *op) error {
 				return err
 			}
 		}
-		s, err := w.announce(ctx, tx, t, o)
+		s, err := w.beginSnapshot(ctx, tx, t, o)
 		if err != nil {
 			return err
 		}
 		if t.state.Topic, t.state.Truncation, t.state.Snapshot = at.name, event, s; s == nil {
 			return w.empty(ctx, tx, t, e, o.shape)
 		}
-		_, err = w.ledger.save(ctx, tx, e, t.state)
+		_, err = w.offsets.save(ctx, tx, e, t.state)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	moved.committed()
-	return w.tidy(ctx, t, staged)
+	return w.finishDDL(ctx, t, staged)
 }
 
-// checkPartitions refuses a truncation that would remove rows that have come after it.
+// checkPartitions rejects a truncation that would remove rows that are newer than it.
 func (w *writer) checkPartitions(ctx context.Context, tx session, t *table, o *op) error {
 	if o.debezium {
 		if others, err := w.otherPartitions(ctx, tx, o); err != nil {
 			return err
 		} else if len(others) > 0 || o.from.part > 0 {
-			return refusal{errors.New("Debezium sends a truncation to one partition, and the topic has several: its position in the other partitions is unknown")}
+			return dataError{errors.New("Debezium sends a truncation to one partition, and the topic has several: its position in the other partitions is unknown")}
 		}
 	}
 	others, err := w.progressOfOthers(ctx, tx, t, o)
 	for part, p := range others {
 		if p.Latest > o.time {
-			return refusal{fmt.Errorf("partition %d lacks this truncation, and its later changes are in the table already", part)}
+			return dataError{fmt.Errorf("partition %d lacks this truncation, and its later changes are in the table already", part)}
 		}
 	}
 	return err
 }
 
 func (w *writer) otherPartitions(ctx context.Context, tx session, o *op) ([]entry, error) {
-	return w.ledger.find(ctx, tx, "name = ? AND part >= 0 AND part <> ?", o.from.name, o.from.part)
+	return w.offsets.find(ctx, tx, "name = ? AND part >= 0 AND part <> ?", o.from.name, o.from.part)
 }
 
-// progressOfOthers returns how far the other partitions of an op's topic are, if they have brought the table any event.
+// progressOfOthers returns the progress of the topic's other partitions that have written an event to the table.
 func (w *writer) progressOfOthers(ctx context.Context, tx session, t *table, o *op) (map[int32]progress, error) {
 	others, err := w.otherPartitions(ctx, tx, o)
 	found := map[int32]progress{}
@@ -122,7 +122,7 @@ func (w *writer) progressOfOthers(ctx context.Context, tx session, t *table, o *
 	return found, err
 }
 
-// empty deletes a table's rows, and notes the shape that it must get, which may be nil.
+// empty deletes a table's rows, and records next, which may be nil, as its pending shape.
 func (w *writer) empty(ctx context.Context, tx session, t *table, e entry, next *shape) error {
 	if t.exists() {
 		if _, err := tx.ExecContext(ctx, "DELETE FROM "+t.quoted); err != nil {
@@ -133,6 +133,6 @@ func (w *writer) empty(ctx context.Context, tx session, t *table, e entry, next 
 	if t.state.Snapshot = nil; next != nil && w.Evolution != "none" {
 		t.state.Pending = next
 	}
-	_, err := w.ledger.save(ctx, tx, e, t.state)
+	_, err := w.offsets.save(ctx, tx, e, t.state)
 	return err
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// argument returns what a driver gets for a value. Texts stand for most types, so that the database does the parsing.
+// argument converts a value to a driver argument. Most types are passed as text, so that the database parses them.
 func (d *dialect) argument(o *op, c *column, v rows.Value) (any, error) {
 	arg, err := d.convert(o, c, v)
 	if err != nil {
-		return nil, refusal{fmt.Errorf("column %q of type %s: %w", c.name, c.declared, err)}
+		return nil, dataError{fmt.Errorf("column %q of type %s: %w", c.name, c.declared, err)}
 	}
 	return arg, nil
 }
@@ -113,7 +113,7 @@ func numberType(v rows.Value) change.Type {
 	return change.Int
 }
 
-// wider returns a type that holds the values of two.
+// wider returns a type that holds the values of both a and b.
 func wider(a, b change.Type) change.Type {
 	numeric := func(t change.Type) bool { return t == change.Int || t == change.Decimal || t == change.Float }
 	switch {

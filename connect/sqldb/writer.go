@@ -13,18 +13,19 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A writer collects records, and writes them with their offsets in transactions. None is open between its calls.
+// A writer buffers records, and writes them with their offsets in transactions. No transaction stays open between
+// calls.
 type writer struct {
 	reader
 	task    *connect.Task
 	db      *database
-	ledger  *ledger
+	offsets *offsetsTable
 	cursors map[connect.Partition]*cursor
 	tables  map[name]*table
 	ops     []op // not yet committed
-	bytes   int  // of their records
+	bytes   int  // the size of their records
 
-	deadLetters func() error // waits for those that may not be durable yet; nil if all are
+	deadLetters func() error // waits for the dead letters in flight; nil if there are none
 	bisecting   bool         // savepoints have failed in this flush
 }
 
@@ -35,7 +36,7 @@ func newWriter(s Sink, task *connect.Task, db *database) *writer {
 	return &writer{
 		reader: reader{Sink: s, dialect: db.dialect, shapes: map[string]*shape{}, names: map[[2]string]name{}},
 		task:   task, db: db,
-		ledger:  &ledger{db: db, table: db.newTable(parseName(s.Offsets)), connector: task.Connector},
+		offsets: &offsetsTable{db: db, table: db.newTable(parseName(s.Offsets)), connector: task.Connector},
 		cursors: map[connect.Partition]*cursor{}, tables: map[name]*table{},
 	}
 }
@@ -47,7 +48,7 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 		if o.from == nil {
 			return fmt.Errorf("partition %d of %s is written before it is resumed", r.Partition, r.Origin().Topic)
 		}
-		if o.fault = w.read(&o); o.unreadable() {
+		if o.parseErr = w.read(&o); o.unreadable() {
 			o.action, unreadable = skip, true
 		}
 		if o.action.alone() {
@@ -62,7 +63,7 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 			}
 		}
 	}
-	if unreadable { // during the call the task still has the records as their topics had them
+	if unreadable { // reject during this call, while the task still has the untransformed records
 		return w.Flush(ctx)
 	}
 	return nil
@@ -75,7 +76,7 @@ func (w *writer) Flush(ctx context.Context) error {
 	if len(w.tables) >= cacheLimit {
 		clear(w.tables)
 	}
-	err := w.sift(ctx, w.ops)
+	err := w.commitOrBisect(ctx, w.ops)
 	clear(w.ops)
 	w.ops, w.bytes, w.bisecting = w.ops[:0], 0, false
 	return err
@@ -86,17 +87,17 @@ func (*writer) WatchesRejections() {}
 
 func (w *writer) Close() error { return w.db.close() }
 
-// An unfit is the error of a transaction that has found that a table must be changed first.
-type unfit struct {
+// A schemaMismatch is the error of a transaction that found that a table must be altered first.
+type schemaMismatch struct {
 	table *table
 	ops   []*op
 }
 
-func (u unfit) Error() string {
+func (u schemaMismatch) Error() string {
 	return fmt.Sprintf("table %s still lacks columns after they were added", u.table.name)
 }
 
-// commit writes ops in one transaction, after it has made their tables fit.
+// commit writes ops in one transaction, after altering their tables as needed.
 func (w *writer) commit(ctx context.Context, ops []op) error {
 	if err := w.awaitDeadLetters(); err != nil {
 		return err
@@ -109,13 +110,13 @@ func (w *writer) commit(ctx context.Context, ops []op) error {
 		return w.truncate(ctx, tables[0], &ops[0])
 	}
 	for range 20 * (len(tables) + 1) { // other tasks may change the tables meanwhile
-		moved := advance{}
-		if ops[0].action == conclude {
-			err = w.conclude(ctx, tables[0], &ops[0])
+		moved := pendingPositions{}
+		if ops[0].action == snapshotEnd {
+			err = w.endSnapshot(ctx, tables[0], &ops[0])
 		} else if err = w.db.transact(ctx, func(tx session) error { return w.apply(ctx, tx, tables, ops, moved) }); err == nil {
 			moved.committed()
 		}
-		u, ok := errors.AsType[unfit](err)
+		u, ok := errors.AsType[schemaMismatch](err)
 		if !ok {
 			return err
 		}
@@ -135,7 +136,7 @@ func (w *writer) tablesOf(ctx context.Context, ops []op) ([]*table, error) {
 			continue
 		}
 		if w.tables[n] == nil {
-			if err := w.ledger.ensure(ctx, n.String(), wholeTable); err != nil {
+			if err := w.offsets.ensure(ctx, n.String(), wholeTable); err != nil {
 				return nil, err
 			}
 			w.tables[n] = w.db.newTable(n)
@@ -145,24 +146,25 @@ func (w *writer) tablesOf(ctx context.Context, ops []op) ([]*table, error) {
 	return slices.SortedFunc(maps.Values(used), func(a, b *table) int { return cmp.Compare(a.id, b.id) }), nil
 }
 
-func (w *writer) apply(ctx context.Context, tx session, tables []*table, ops []op, moved advance) error {
-	if err := w.share(ctx, tx, tables); err != nil {
+func (w *writer) apply(ctx context.Context, tx session, tables []*table, ops []op, moved pendingPositions) error {
+	if err := w.lockTables(ctx, tx, tables); err != nil {
 		return err
 	}
 	live := w.live(ops, moved)
-	if err := moved.save(ctx, tx, w.ledger); err != nil {
+	if err := moved.save(ctx, tx, w.offsets); err != nil {
 		return err
 	}
-	if err := w.checkFit(tables, live); err != nil {
+	if err := w.checkSchema(tables, live); err != nil {
 		return err
 	}
 	return w.write(ctx, tx, tables, live)
 }
 
-// share keeps other tasks from changing tables until the transaction ends, and reads those again that have changed.
-func (w *writer) share(ctx context.Context, tx session, tables []*table) error {
+// lockTables keeps other tasks from altering tables until the transaction ends, and refreshes the tables that have
+// changed.
+func (w *writer) lockTables(ctx context.Context, tx session, tables []*table) error {
 	for _, t := range tables {
-		e, err := w.ledger.share(ctx, tx, t.id)
+		e, err := w.offsets.lockShared(ctx, tx, t.id)
 		if err == nil && e.version != t.version {
 			err = w.refresh(ctx, tx, t, e)
 		}
@@ -173,16 +175,16 @@ func (w *writer) share(ctx context.Context, tx session, tables []*table) error {
 	return nil
 }
 
-// checkFit returns an unfit if a table must be changed for its ops.
-func (w *writer) checkFit(tables []*table, live map[*table][]*op) error {
+// checkSchema returns a schemaMismatch if a table must be altered for its ops.
+func (w *writer) checkSchema(tables []*table, live map[*table][]*op) error {
 	for _, t := range tables {
 		if t.state.Snapshot.awaits(live[t]) {
-			return unfit{t, live[t]}
+			return schemaMismatch{t, live[t]}
 		}
-		if g, err := w.growthOf(t, live[t]); err != nil {
+		if g, err := w.schemaChangeFor(t, live[t]); err != nil {
 			return err
 		} else if g.needed() {
-			return unfit{t, live[t]}
+			return schemaMismatch{t, live[t]}
 		}
 	}
 	return nil
@@ -202,7 +204,7 @@ func (w *writer) write(ctx context.Context, tx session, tables []*table, live ma
 	return nil
 }
 
-// refresh reads a table again, whose entry the transaction has locked.
+// refresh reloads the state and description of a table. The transaction must have locked its entry.
 func (w *writer) refresh(ctx context.Context, tx session, t *table, e entry) (err error) {
 	if t.state, err = stateOf[tableState](e); err != nil {
 		return err
@@ -211,7 +213,8 @@ func (w *writer) refresh(ctx context.Context, tx session, t *table, e entry) (er
 	return w.describe(ctx, tx, t)
 }
 
-// describe points a table at the one that takes its rows, which may be its staging table, and reads that.
+// describe points t at the table that receives its rows, which may be its staging table, and reads that table's
+// description.
 func (w *writer) describe(ctx context.Context, tx session, t *table) error {
 	if t.stored = t.name; t.state.Snapshot.at(standingIn) {
 		t.stored = w.stagingOf(t).name
@@ -220,18 +223,18 @@ func (w *writer) describe(ctx context.Context, tx session, t *table) error {
 	return w.db.read(ctx, tx, t)
 }
 
-// live moves the cursors, and returns for each table the ops that no truncation has overtaken.
-func (w *writer) live(ops []op, moved advance) map[*table][]*op {
+// live advances the cursors, and returns the ops of each table that no truncation has made obsolete.
+func (w *writer) live(ops []op, moved pendingPositions) map[*table][]*op {
 	live := map[*table][]*op{}
 	for i := range ops {
 		o := &ops[i]
-		at := moved.pass(o)
+		at := moved.advancePast(o)
 		if o.action == skip {
 			continue
 		}
 		t := w.tables[o.table]
 		p, time := at.Tables[t.id], o.time
-		if o.record.Value == nil { // a tombstone follows its deletion
+		if o.record.Value == nil { // a tombstone takes the time of the delete event before it
 			time = p.Latest
 		}
 		if t.state.Topic == at.name && t.state.Truncation.covers(p.Met, time) {

@@ -10,23 +10,23 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A growth is what a table and its state need before they can take some rows.
-type growth struct {
+// A schemaChange lists the changes that a table and its state need before some rows can be written.
+type schemaChange struct {
 	table *table
-	state tableState // the new one
-	noted bool       // it differs from the table's
+	state tableState // the new state
+	noted bool       // state has a new Topic or Shared value
 	// wanted are the columns to add or widen, and those that events declare for the first time.
 	wanted shape
-	// inexact are the columns that need a column of digits.
+	// inexact are the columns that need a digits column.
 	inexact []*column
 }
 
-func (g *growth) needed() bool {
+func (g *schemaChange) needed() bool {
 	return g.noted || g.state.Pending != nil || len(g.wanted.Columns) > 0 || len(g.inexact) > 0
 }
 
-func (w *writer) growthOf(t *table, ops []*op) (*growth, error) {
-	g := &growth{table: t, state: t.state}
+func (w *writer) schemaChangeFor(t *table, ops []*op) (*schemaChange, error) {
+	g := &schemaChange{table: t, state: t.state}
 	objects := slices.ContainsFunc(ops, func(o *op) bool { return o.action == put && !o.scalar })
 	var declared *shape
 	for _, o := range ops {
@@ -44,7 +44,7 @@ func (w *writer) growthOf(t *table, ops []*op) (*growth, error) {
 				declared = o.shape
 				g.declare(declared)
 			}
-		case o.action == put && (!o.scalar || !objects && !t.exists()): // a stray text among rows adds no column
+		case o.action == put && (!o.scalar || !objects && !t.exists()): // a stray scalar among objects adds no column
 			g.infer(o)
 		}
 	}
@@ -52,7 +52,7 @@ func (w *writer) growthOf(t *table, ops []*op) (*growth, error) {
 }
 
 // note records that a topic writes to the table.
-func (g *growth) note(topic string) {
+func (g *schemaChange) note(topic string) {
 	switch {
 	case g.state.Topic == "":
 		g.state.Topic, g.noted = topic, true
@@ -61,7 +61,7 @@ func (g *growth) note(topic string) {
 	}
 }
 
-func (g *growth) declare(s *shape) {
+func (g *schemaChange) declare(s *shape) {
 	g.wanted.Connector = s.Connector
 	for _, c := range s.Columns {
 		if (g.table.column(c.Name) == nil || find(g.state.Columns, c.Name) == nil) && find(g.wanted.Columns, c.Name) == nil {
@@ -70,10 +70,10 @@ func (g *growth) declare(s *shape) {
 	}
 }
 
-func (g *growth) infer(o *op) {
+func (g *schemaChange) infer(o *op) {
 	first := !g.table.exists() && len(g.wanted.Columns) == 0
 	for _, f := range o.key {
-		// The value's field has a type where the record's key is a text.
+		// Prefer the value's field: it has a type, while the record's key is only text.
 		name := g.table.keyName(f.Name)
 		if inValue := o.row.Get(name); inValue != nil {
 			f.Value = inValue
@@ -90,10 +90,10 @@ func (g *growth) infer(o *op) {
 	}
 }
 
-func (g *growth) inferField(o *op, f rows.Field) {
+func (g *schemaChange) inferField(o *op, f rows.Field) {
 	name, typ := f.Name, change.Type("")
 	if c := g.table.columnOf(o, f.Name); c != nil {
-		// Only a column that the sink has guessed to hold whole numbers is widened.
+		// Widen only a column that the sink itself inferred to be an integer.
 		if c.kind != change.Int || f.Value.Kind() != '0' || numberType(f.Value) == change.Int {
 			return
 		}
@@ -106,7 +106,7 @@ func (g *growth) inferField(o *op, f rows.Field) {
 	wanted.Type = wider(wanted.Type, wider(typ, typeOf(f.Value)))
 }
 
-func (g *growth) want(name string) *change.Column {
+func (g *schemaChange) want(name string) *change.Column {
 	if c := find(g.wanted.Columns, name); c != nil {
 		return c
 	}
@@ -119,8 +119,8 @@ func (g *growth) want(name string) *change.Column {
 	return &g.wanted.Columns[len(g.wanted.Columns)-1]
 }
 
-// complete checks the wanted columns and takes them into the state. A field that has only been null gets no column yet.
-func (g *growth) complete(d *dialect) error {
+// complete validates the wanted columns and adds them to the state. A field that has only been null gets no column yet.
+func (g *schemaChange) complete(d *dialect) error {
 	if !g.table.exists() && slices.ContainsFunc(g.wanted.Columns, func(c change.Column) bool { return c.Key && c.Type == "" }) {
 		return errNullKey
 	}
