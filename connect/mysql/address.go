@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// An address is what the URL and the options that override it say together.
+// An address is the URL, merged with the options that override it.
 type address struct {
 	network, host, target    string
 	user, password, database string
@@ -49,7 +49,7 @@ func (s Source) address() (address, error) {
 	return a, nil
 }
 
-// tlsConfig reads the files of the options. It returns nil if TLS is disabled.
+// tlsConfig loads the certificate files that the options name. It returns nil if TLS is disabled.
 func (s Source) tlsConfig(host string) (*tls.Config, error) {
 	if s.SSLMode == "disabled" {
 		return nil, nil

@@ -18,8 +18,9 @@ import (
 
 const firstPos = 4 // of the first event in a file
 
-// A binlog reads the binary log as a replica does, on the caller's goroutine. The library's BinlogSyncer can't tell
-// when the server is idle, and ends by a KILL that may hit another client's connection after a restart of the server.
+// A binlog reads the binary log as a replica does, on the caller's goroutine. The library's BinlogSyncer is not used:
+// it can't report when the server is idle, and it closes with a KILL that may hit another client's connection after a
+// server restart.
 type binlog struct {
 	server *server
 	id     uint32       // the server ends an earlier connection with the same id
@@ -28,14 +29,14 @@ type binlog struct {
 	conn   *conn
 	parser *replication.BinlogParser
 	at     point  // after the last event
-	stamp  string // who made at.File and when
-	ended  bool   // the last event was the proper end of a file
+	stamp  string // which server created at.File, and when
+	ended  bool   // the last event was a clean end of file
 
 	unpacked []*replication.BinlogEvent // the rest of a compressed transaction
-	bodies   [][]byte                   // the rows of the rows events that are parsed but not returned yet
+	bodies   [][]byte                   // the row data of events that are parsed but not yet returned
 }
 
-// An event is one of the log. The rows of a rows event are not decoded yet.
+// An event is a binary log event. The rows of a rows event are not decoded yet.
 type event struct {
 	*replication.BinlogEvent
 	rows []byte
@@ -49,7 +50,7 @@ func (b *binlog) open(ctx context.Context, from point) (err error) {
 	}
 	b.conn.socket.idle, b.conn.socket.timeout = b.idle, b.server.dialer.timeout
 	b.at, b.stamp, b.unpacked, b.bodies = from, "", nil, nil
-	if from.Pos > math.MaxUint32 { // the request has no room for it
+	if from.Pos > math.MaxUint32 { // the request's position has only 32 bits
 		b.at.Pos = firstPos
 	}
 	b.newParser()
@@ -93,7 +94,7 @@ func (b *binlog) request() error {
 		return err
 	}
 	var flags uint16
-	if b.conn.mariaDB() { // from 11.4 on, events lack their position: all must be counted
+	if b.conn.mariaDB() { // from 11.4 on, events lack their position, so the sizes of all events must be summed
 		flags = replication.BINLOG_SEND_ANNOTATE_ROWS_EVENT
 	}
 	packet := binary.LittleEndian.AppendUint32([]byte{0, 0, 0, 0, proto.COM_BINLOG_DUMP}, uint32(b.at.Pos))
@@ -154,13 +155,13 @@ func (b *binlog) read() (e *replication.BinlogEvent, err error) {
 		}
 	}()
 	e, err = b.parser.Parse(packet[1:])
-	if bad, ok := errors.AsType[*replication.EventError](err); ok { // its text has all the event's data
+	if bad, ok := errors.AsType[*replication.EventError](err); ok { // its text contains all the event's data
 		err = fmt.Errorf("malformed %v: %s", bad.Header.EventType, bad.Err)
 	}
 	return e, err
 }
 
-// advance moves past an event. Its header has the low 32 bits of its end, or 0.
+// advance moves past an event. The header has the low 32 bits of the event's end position, or 0.
 func (b *binlog) advance(h *replication.EventHeader) {
 	describes := h.EventType == replication.FORMAT_DESCRIPTION_EVENT
 	if describes {
@@ -175,7 +176,8 @@ func (b *binlog) advance(h *replication.EventHeader) {
 	}
 }
 
-// rotate goes on in another file. logged says that the event is the end of the old file, and not made up by the server.
+// rotate switches to another file. logged means that the rotate event is the end of the old file, and was not
+// synthesized by the server.
 func (b *binlog) rotate(to point, logged bool) {
 	if to.File == b.at.File {
 		return
@@ -187,8 +189,8 @@ func (b *binlog) rotate(to point, logged bool) {
 	b.at = to
 }
 
-// skipTorn goes on in the next file, after an event that MariaDB was writing when it crashed. The server has rolled
-// its transaction back, but leaves it in the log. skipTorn returns an event that stands for the new file's first.
+// skipTorn continues in the next file after a partial event, which MariaDB was writing when it crashed. The server has
+// rolled the transaction back, but leaves it in the log. skipTorn returns a placeholder for the new file's first event.
 func (b *binlog) skipTorn(ctx context.Context, cause error) (event, error) {
 	files, err := b.server.logFiles()
 	i := slices.IndexFunc(files, func(end point) bool { return end.File == b.at.File })

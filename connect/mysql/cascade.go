@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// checkCascades returns an error for each foreign key of a chosen table that changes rows without events. It looks at
-// one table, or at all if only is nil.
+// checkCascades returns an error for each foreign key of a captured table that changes rows without logging them. It
+// checks one table, or all tables if only is nil.
 func (r *reader) checkCascades(only *name) error {
 	if r.server.settings["innodb_native_foreign_keys"] == "OFF" { // MySQL 9.6 logs these rows
 		return nil

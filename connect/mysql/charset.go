@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// A charset converts the texts of the log to UTF-8. It asks the server for each character once, so that the result
-// equals that of a snapshot in every character set. A nil charset is UTF-8 or binary.
+// A charset converts text from the log to UTF-8. It has the server convert each character once, so that the result
+// matches a snapshot's in every character set. A nil charset is UTF-8 or binary.
 type charset struct {
 	server *server
 	name   string
-	ascii  bool // bytes below 0x80 stand for themselves
+	ascii  bool // bytes below 0x80 are ASCII
 	known  map[string]string
 	text   []byte
 }
@@ -31,7 +31,7 @@ func (s *server) charset(name string) *charset {
 // charsetOf returns the name of the character set of a collation.
 func (s *server) charsetOf(collation uint64) (string, error) {
 	rows, err := s.query("SELECT CHARACTER_SET_NAME FROM information_schema.COLLATIONS WHERE ID = ?", collation)
-	if err == nil && len(rows) == 0 && s.mariaDB() { // its newer collations serve several sets
+	if err == nil && len(rows) == 0 && s.mariaDB() { // its newer collations apply to several character sets
 		rows, err = s.query("SELECT CHARACTER_SET_NAME FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY WHERE ID = ?", collation)
 	}
 	if err == nil && len(rows) == 0 {

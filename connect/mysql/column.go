@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A column is what is stored of one.
+// A column is a column definition, as stored in the offsets.
 type column struct {
 	Name    string `json:"name"`
 	Native  string `json:"type"` // COLUMN_TYPE of the information schema
@@ -20,11 +20,11 @@ type column struct {
 	Key     bool   `json:"key,omitempty"`
 }
 
-// A kind is what the types of one name share.
+// A kind holds the properties of a base type, such as "decimal".
 type kind struct {
-	form change.Type
-	wire byte // the type in a table map
-	size int  // bytes of an integer, or of a type with a binary form of its own
+	changeType change.Type
+	wire       byte // the type in a table map
+	size       int  // bytes of an integer, or of a type with its own binary encoding
 }
 
 func kindOf(base string) (kind, bool) {
@@ -83,17 +83,17 @@ func kindOf(base string) (kind, bool) {
 	return kind{}, false
 }
 
-// A field is a column that is ready to convert values.
+// A field is a column with the state needed to convert its values.
 type field struct {
 	kind
 	name     string
-	base     string // "decimal" of "decimal(12,2) unsigned"
-	length   int    // 12 of it
+	base     string // "decimal" in "decimal(12,2) unsigned"
+	length   int    // 12 in that example
 	unsigned bool
-	excluded bool     // events lack it
+	excluded bool     // left out of events
 	labels   []string // of an ENUM or SET
 	charset  *charset
-	text     []byte // room for a value
+	text     []byte // scratch buffer for a value
 }
 
 func newField(c column) (field, error) {
@@ -101,7 +101,7 @@ func newField(c column) (field, error) {
 	f := field{name: c.Name, base: t.next()}
 	var known bool
 	f.kind, known = kindOf(f.base)
-	// MariaDB tells in a comment of COMPRESSED, and of the times of its version 5.3.
+	// MariaDB marks COMPRESSED columns and the temporal types of version 5.3 with a comment.
 	if labelled := f.base == "enum" || f.base == "set"; !known || !labelled && strings.Contains(c.Native, "/*") {
 		return f, fmt.Errorf("column %s has the type %s, which the connector can't read: change it, or exclude the table", quote(c.Name), c.Native)
 	}
@@ -117,22 +117,23 @@ func newField(c column) (field, error) {
 	return f, nil
 }
 
-// selected returns the expression for a snapshot. The server would round floats, and fill decimals with zeros.
+// selected returns the SELECT expression for a snapshot. With the bare column, the server would round floats and
+// zero-fill decimals.
 func (f *field) selected() string {
 	switch {
 	case f.excluded:
 		return "NULL"
-	case f.form == change.Float:
+	case f.changeType == change.Float:
 		return quote(f.name) + " * 1e0"
-	case f.form == change.Decimal, f.base == "bit":
+	case f.changeType == change.Decimal, f.base == "bit":
 		return quote(f.name) + " + 0"
-	case f.form == change.Text && f.size > 0:
+	case f.changeType == change.Text && f.size > 0:
 		return "UNHEX(HEX(" + quote(f.name) + "))"
 	}
 	return quote(f.name)
 }
 
-// takes reports whether a type in a table map is the field's.
-func (f *field) takes(wire byte) bool {
-	return wire == f.wire || f.base == "vector" && wire == proto.MYSQL_TYPE_VARCHAR // MariaDB's
+// hasWireType reports whether a type in a table map matches the field.
+func (f *field) hasWireType(wire byte) bool {
+	return wire == f.wire || f.base == "vector" && wire == proto.MYSQL_TYPE_VARCHAR // MariaDB logs VECTOR as VARCHAR
 }

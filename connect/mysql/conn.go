@@ -24,7 +24,7 @@ type dialer struct {
 	timeout, lockWait time.Duration
 }
 
-// A conn is a session in utf8mb4 and UTC. It is closed when the context of its dial ends.
+// A conn is a session in utf8mb4 and UTC. It is closed when the context passed to dial ends.
 type conn struct {
 	client *client.Conn
 	socket *socket
@@ -33,7 +33,7 @@ type conn struct {
 
 func (d *dialer) dial(ctx context.Context) (*conn, error) {
 	c, err := d.handshake(ctx, d.tls)
-	if err != nil && d.tlsOptional && strings.Contains(err.Error(), "does not support TLS") { // the library has no type for it
+	if err != nil && d.tlsOptional && strings.Contains(err.Error(), "does not support TLS") { // the library has no error type for this
 		c, err = d.handshake(ctx, nil)
 	}
 	if err != nil {
@@ -43,7 +43,7 @@ func (d *dialer) dial(ctx context.Context) (*conn, error) {
 	if c.mariaDB() {
 		noLimit = "max_statement_time = 0"
 	}
-	// The server waits for us while the broker is slow, and while another connection is read.
+	// The timeouts are long because the server must wait while the broker is slow, or while another connection is read.
 	err = c.exec("SET NAMES utf8mb4", "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", fmt.Sprintf(
 		"SET time_zone = '+00:00', sql_mode = '', autocommit = 1, sql_big_selects = 1, sql_select_limit = 18446744073709551615, "+
 			"net_write_timeout = 86400, wait_timeout = 2147483, lock_wait_timeout = %d, %s", max(1, d.lockWait/time.Second), noLimit))
@@ -76,7 +76,7 @@ func (d *dialer) handshake(ctx context.Context, config *tls.Config) (*conn, erro
 
 func (c *conn) close() {
 	if c.stop() && c.client != nil && c.socket.err == nil {
-		_ = c.client.Quit() // spares the server's log a warning
+		_ = c.client.Quit() // avoids a warning in the server's log
 	}
 	_ = c.socket.Close()
 }
@@ -112,7 +112,7 @@ func (c *conn) query(statement string, args ...any) ([][]string, error) {
 	return rows, nil
 }
 
-// variables runs a SHOW of names and values. The names are in lower case.
+// variables runs a SHOW statement that returns names and values. It lowercases the names.
 func (c *conn) variables(show string) (map[string]string, error) {
 	rows, err := c.query(show)
 	values := map[string]string{}
@@ -122,7 +122,7 @@ func (c *conn) variables(show string) (map[string]string, error) {
 	return values, err
 }
 
-// explain returns the socket's own error if it has one: the library keeps only its text.
+// explain returns the socket's error instead of err if there is one, because the library keeps only its text.
 func (c *conn) explain(err error) error {
 	if err != nil && c.socket.err != nil {
 		return c.socket.err
@@ -130,7 +130,7 @@ func (c *conn) explain(err error) error {
 	return err
 }
 
-// code returns the server's number of an error, or 0.
+// code returns the MySQL error number of err, or 0.
 func code(err error) uint16 {
 	if e, ok := errors.AsType[*proto.MyError](err); ok {
 		return e.Code
@@ -144,12 +144,12 @@ const (
 	urgentIdleAfter = time.Millisecond
 )
 
-// A socket notices a server that has nothing to send, and one that has stopped answering.
+// A socket detects a server that is idle, and one that has stopped responding.
 type socket struct {
 	net.Conn
 	timeout time.Duration
 	idle    func() error // if set, it is called before a longer wait
-	urgent  bool         // records wait for the next call of idle
+	urgent  bool         // records are waiting for the next call of idle
 	err     error        // why a read has failed
 }
 

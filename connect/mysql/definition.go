@@ -11,10 +11,10 @@ import (
 	proto "github.com/go-mysql-org/go-mysql/mysql"
 )
 
-// A definition is what the server says of a table.
+// A definition is a table's schema, as the server reports it.
 type definition struct {
-	Columns []column `json:"columns,omitempty"` // none: there is no such table
-	Hidden  int      `json:"hidden,omitempty"`  // the log has so many more, for MariaDB's UNIQUE ... USING HASH
+	Columns []column `json:"columns,omitempty"` // empty if there is no such table
+	Hidden  int      `json:"hidden,omitempty"`  // extra columns in the log, for MariaDB's UNIQUE ... USING HASH
 	engine  string
 	rowless bool // a sequence or a view
 }
@@ -27,8 +27,8 @@ func (d definition) has(name string) bool {
 	return slices.ContainsFunc(d.Columns, func(c column) bool { return c.Name == name })
 }
 
-// define returns the definition of a table, and a point of the log at which it holds. If there is no table, the point
-// is one before the server said so.
+// define returns the definition of a table, and a log position at which it is valid. If there is no such table, the
+// position is from before the lookup.
 func (s *server) define(n name) (d definition, at point, err error) {
 	if at, err = s.logEnd(); err != nil {
 		return d, at, err
@@ -36,7 +36,7 @@ func (s *server) define(n name) (d definition, at point, err error) {
 	if err = s.exec("START TRANSACTION READ ONLY"); err != nil {
 		return d, at, err
 	}
-	if err = s.hold(n); err == nil {
+	if err = s.lockMetadata(n); err == nil {
 		if d, err = s.describe(n); err == nil {
 			at, err = s.logEnd()
 		}
@@ -48,20 +48,21 @@ func (s *server) define(n name) (d definition, at point, err error) {
 	return d, at, errors.Join(err, s.exec("ROLLBACK"))
 }
 
-// hold keeps others from altering a table until the transaction ends. It fails unless the user may read all columns.
-func (c *conn) hold(n name) error { return c.exec("SELECT * FROM " + n.quoted() + " LIMIT 0") }
+// lockMetadata keeps others from altering a table until the transaction ends. It fails unless the user may read all
+// columns.
+func (c *conn) lockMetadata(n name) error { return c.exec("SELECT * FROM " + n.quoted() + " LIMIT 0") }
 
 func isGone(err error) bool {
 	return code(err) == proto.ER_NO_SUCH_TABLE || code(err) == proto.ER_BAD_DB_ERROR
 }
 
-// about selects from a table of the information schema.
-func (s *server) about(n name, what, more string) ([][]string, error) {
+// queryInfoSchema selects the rows about table n from the information schema.
+func (s *server) queryInfoSchema(n name, what, more string) ([][]string, error) {
 	return s.query("SELECT "+what+" WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? "+more, n.Database, n.Table)
 }
 
 func (s *server) describe(n name) (d definition, err error) {
-	tables, err := s.about(n, "TABLE_TYPE, ENGINE FROM information_schema.TABLES", "")
+	tables, err := s.queryInfoSchema(n, "TABLE_TYPE, ENGINE FROM information_schema.TABLES", "")
 	switch {
 	case err != nil || len(tables) == 0:
 		return d, err
@@ -71,7 +72,7 @@ func (s *server) describe(n name) (d definition, err error) {
 		return definition{rowless: true}, nil
 	}
 	d.engine = tables[0][1]
-	indexes, err := s.about(n, "INDEX_NAME, COLUMN_NAME, INDEX_TYPE, SEQ_IN_INDEX FROM information_schema.STATISTICS", "")
+	indexes, err := s.queryInfoSchema(n, "INDEX_NAME, COLUMN_NAME, INDEX_TYPE, SEQ_IN_INDEX FROM information_schema.STATISTICS", "")
 	if err != nil {
 		return d, err
 	}
@@ -83,15 +84,15 @@ func (s *server) describe(n name) (d definition, err error) {
 			d.Hidden++
 		}
 	}
-	columns, err := s.about(n, "COLUMN_NAME, COLUMN_TYPE, CHARACTER_SET_NAME FROM information_schema.COLUMNS", "ORDER BY ORDINAL_POSITION")
+	columns, err := s.queryInfoSchema(n, "COLUMN_NAME, COLUMN_TYPE, CHARACTER_SET_NAME FROM information_schema.COLUMNS", "ORDER BY ORDINAL_POSITION")
 	for _, c := range columns {
 		d.Columns = append(d.Columns, column{c[0], c[1], c[2], key[c[0]]})
 	}
 	return d, err
 }
 
-// vet returns an error if the log has no changes of a table, and warns if it may lack some.
-func (s *server) vet(n name, d definition) error {
+// checkCapturable returns an error if the server does not log a table's changes, and warns if its labels may be wrong.
+func (s *server) checkCapturable(n name, d definition) error {
 	for _, c := range d.Columns {
 		if strings.Contains(c.Native, "?") && c.Charset == "utf8mb4" && s.settings["binlog_row_metadata"] != "FULL" {
 			s.log.Warn("if a ? in these labels stands for a character such as an emoji, changes will have the ?: "+

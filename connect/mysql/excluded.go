@@ -4,8 +4,8 @@ package mysql
 
 import "slices"
 
-// checkColumns returns an error if an entry of the column lists matches nothing. It is called before a table is sent in
-// a new form, because an excluded column may have been renamed.
+// checkColumns returns an error if an entry of the column lists matches nothing. It is called before a table is sent
+// with a new schema, because an excluded column may have been renamed.
 func (c *catalog) checkColumns() error {
 	if c.filter.columns.All() {
 		return nil
@@ -27,7 +27,7 @@ func (c *catalog) excludes(n name, column string) bool {
 	return !c.filter.columns.Has(n.String() + "." + column)
 }
 
-// excluded returns the columns that the table's events lack.
+// excluded returns the columns that are left out of the table's events.
 func (t *table) excluded() (names []string) {
 	for i := range t.fields {
 		if t.fields[i].excluded {
@@ -37,7 +37,7 @@ func (t *table) excluded() (names []string) {
 	return names
 }
 
-// applyColumnLists follows a change of the lists since the last run.
+// applyColumnLists applies changes made to the column lists since the last run.
 func (r *reader) applyColumnLists() error {
 	for _, n := range r.names() {
 		t := r.tables[n]

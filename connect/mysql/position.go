@@ -12,12 +12,12 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A position is the place in the log up to which all was sent.
+// A position is the place in the log up to which everything was sent.
 type position struct {
 	point
-	Steps    int              `json:"steps,omitempty"`       // of the transaction at the point, so many were sent too
-	Stamp    string           `json:"created_by,omitempty"`  // of the file; it tells it from others of its name
-	Server   string           `json:"server_uuid,omitempty"` // MySQL's
+	Steps    int              `json:"steps,omitempty"`       // how many steps of the transaction at the point were sent too
+	Stamp    string           `json:"created_by,omitempty"`  // identifies the file among others of the same name
+	Server   string           `json:"server_uuid,omitempty"` // MySQL only
 	Prepared map[string]point `json:"prepared,omitempty"`    // where the undecided XA transactions start; never changed in place
 }
 
@@ -36,7 +36,7 @@ func (r *reader) start(ctx context.Context) error {
 		return err
 	}
 	for _, n := range r.names() {
-		if !r.filter.has(n) { // if it comes back, it has missed changes
+		if !r.filter.has(n) { // if it is included again, it will have missed changes
 			if err := r.forget(n); err != nil {
 				return err
 			}
@@ -62,7 +62,8 @@ func (r *reader) start(ctx context.Context) error {
 	return r.begin(ctx)
 }
 
-// begin starts at the end of the log. Tables of an earlier start get a snapshot too, which empties those that are gone.
+// begin starts at the end of the log. Tables known from an earlier run get a snapshot too, which truncates the dropped
+// ones.
 func (r *reader) begin(ctx context.Context) error {
 	end, err := r.server.logEnd()
 	if err != nil {
@@ -85,7 +86,8 @@ func (r *reader) begin(ctx context.Context) error {
 	return r.mark()
 }
 
-// resume goes on at the stored position, if the server's log still has all that follows it, and all that was read.
+// resume continues at the stored position. It returns errGap unless the server's log still reaches from there to
+// everything that was read.
 func (r *reader) resume(ctx context.Context) error {
 	if id := r.server.settings["server_uuid"]; r.at.Server != "" && r.at.Server != id {
 		return fmt.Errorf("the offsets belong to server %s, but this is %q: %w", r.at.Server, id, errGap)
@@ -109,7 +111,7 @@ func (r *reader) resume(ctx context.Context) error {
 			return fmt.Errorf("the binary log was read up to %v but ends at %d, so it has lost its tail or is another server's: %w", p, files[i].Pos, errGap)
 		}
 	}
-	// In another file of that name, the position may be inside an event.
+	// Check the file from its start first: in another file of that name, the position may be inside an event.
 	if err := r.open(ctx, firstPos); err != nil {
 		return err
 	}
@@ -122,7 +124,7 @@ func (r *reader) resume(ctx context.Context) error {
 	return r.open(ctx, r.at.Pos)
 }
 
-// open opens the position's file, if it is still the same.
+// open opens the position's file at pos, and checks that the file was not replaced.
 func (r *reader) open(ctx context.Context, pos uint64) error {
 	if err := r.binlog.open(ctx, point{r.at.File, pos}); err != nil {
 		return err
@@ -143,7 +145,7 @@ func (r *reader) chosenTables() ([]name, error) {
 	return names, err
 }
 
-// discover starts to follow tables that may have rows already.
+// discover starts to capture tables that may already have rows.
 func (r *reader) discover(names []name) error {
 	if !r.changesOnly() {
 		return r.put(due, names...)

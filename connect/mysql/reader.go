@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	maxHeld     = 16 << 20 // bytes of a transaction's rows in memory; a larger one is read twice
+	maxBuffered = 16 << 20 // bytes of a transaction's rows in memory; a larger one is read twice
 	maxPrepared = 256      // XA transactions in memory; the others are read twice
 )
 
@@ -30,7 +30,7 @@ type reader struct {
 	binlog, again binlog // again reads a transaction a second time
 	ahead         lookahead
 	at            position
-	prepared      map[string]held
+	prepared      map[string]bufferedTx
 
 	listed   []name // the server's tables at a restart; see catchUp
 	listedAt point
@@ -39,10 +39,10 @@ type reader struct {
 	before, after change.Row
 }
 
-// A held transaction has been read to its end.
-type held struct {
+// A bufferedTx is a transaction that has been read to its end.
+type bufferedTx struct {
 	*transaction
-	steps []step // those that may concern the connector; nil if they are too large
+	steps []step // the steps that may concern the connector; nil if they are too large
 	bytes int
 }
 
@@ -70,7 +70,7 @@ func capture(ctx context.Context, s Source, log *slog.Logger, out connect.Output
 		return out.Commit()
 	}
 	r := &reader{
-		Source: s, log: log, encoder: change.NewEncoder(out), prepared: map[string]held{}, pending: true,
+		Source: s, log: log, encoder: change.NewEncoder(out), prepared: map[string]bufferedTx{}, pending: true,
 		catalog: catalog{out: out, server: srv, prefix: s.Prefix, tables: map[name]*table{}},
 		binlog:  binlog{server: srv, id: cmp.Or(s.ServerID, replicaID()), idle: caughtUp},
 		again:   binlog{server: srv, id: replicaID(), idle: out.Commit},
@@ -110,15 +110,15 @@ func (r *reader) advance(ctx context.Context) error {
 	default:
 		err = r.send(ctx, tx, tx.transaction)
 	}
-	if err != nil || r.at.point == r.binlog.at { // the server makes up some events
+	if err != nil || r.at.point == r.binlog.at { // a synthesized event does not move the position
 		return err
 	}
 	r.at.point, r.at.Steps, r.at.Stamp = r.binlog.at, 0, r.binlog.stamp
 	return r.mark()
 }
 
-// catchUp discovers the tables that were listed at a restart, once the log has had its chance to tell of their creation.
-// They have come by a change of the options or privileges.
+// catchUp adds the tables that were listed at a restart and are still unknown once the reader has reached listedAt. The
+// log did not show their creation, so they appeared through a change of options or privileges.
 func (r *reader) catchUp() error {
 	if r.listed == nil || r.at.before(r.listedAt) {
 		return nil
@@ -129,9 +129,9 @@ func (r *reader) catchUp() error {
 }
 
 // read reads a transaction to its end.
-func (r *reader) read(ctx context.Context, from *binlog) (h held, err error) {
+func (r *reader) read(ctx context.Context, from *binlog) (h bufferedTx, err error) {
 	h.transaction, err = from.transaction(ctx, func(s step) error {
-		if s.number%1024 == 1023 { // earlier transactions don't wait for a long one
+		if s.number%1024 == 1023 { // don't make earlier transactions wait for a long one
 			if err := r.out.Commit(); err != nil {
 				return err
 			}
@@ -139,7 +139,7 @@ func (r *reader) read(ctx context.Context, from *binlog) (h held, err error) {
 		if s.rows != nil && !r.wants(r.nameIn(s)) {
 			return nil
 		}
-		if h.bytes += len(s.data) + 1024; h.bytes <= maxHeld {
+		if h.bytes += len(s.data) + 1024; h.bytes <= maxBuffered {
 			h.steps = append(h.steps, s)
 		} else {
 			h.steps = nil
@@ -155,9 +155,9 @@ func (r *reader) nameIn(s step) name {
 	return r.server.fold(name{string(s.rows.Table.Schema), string(s.rows.Table.Table)})
 }
 
-// send applies the steps of tx that were not sent before a restart. They take effect with commit, which is another
-// transaction if tx was prepared.
-func (r *reader) send(ctx context.Context, tx held, commit *transaction) error {
+// send applies the steps of tx that were not sent before a restart. commit is the transaction that makes them take
+// effect: tx itself, or the XA COMMIT if tx was prepared.
+func (r *reader) send(ctx context.Context, tx bufferedTx, commit *transaction) error {
 	if tx.bytes == 0 {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (r *reader) send(ctx context.Context, tx held, commit *transaction) error {
 		}
 		return r.mark()
 	}
-	if tx.bytes > maxHeld {
+	if tx.bytes > maxBuffered {
 		defer r.again.close()
 		if err := r.again.open(ctx, tx.start); err != nil {
 			return err
@@ -193,9 +193,9 @@ func (r *reader) send(ctx context.Context, tx held, commit *transaction) error {
 	return nil
 }
 
-// prepare puts an XA transaction aside.
-func (r *reader) prepare(tx held) {
-	if len(r.prepared) < maxPrepared && tx.bytes <= maxHeld/maxPrepared {
+// prepare remembers a prepared XA transaction until it is decided.
+func (r *reader) prepare(tx bufferedTx) {
+	if len(r.prepared) < maxPrepared && tx.bytes <= maxBuffered/maxPrepared {
 		r.prepared[tx.xid] = tx
 	}
 	starts := map[string]point{tx.xid: tx.start}
@@ -210,7 +210,7 @@ func (r *reader) decide(ctx context.Context, decision *transaction) (err error) 
 	switch {
 	case decision.decision == xaRollback:
 	case !known:
-		err = r.repair("an XA transaction that was prepared before the connector's first start has committed", r.names()...)
+		err = r.scheduleSnapshots("an XA transaction that was prepared before the connector's first start has committed", r.names()...)
 	case inMemory:
 		err = r.send(ctx, tx, decision)
 	default:

@@ -19,7 +19,7 @@ func (r *reader) applyRows(ctx context.Context, s step) error {
 	switch {
 	case err != nil || t == nil:
 	case s.partial || !isFull(s.rows.ColumnBitmap1, len(t.fields)) || s.rows.ColumnBitmap2 != nil && !isFull(s.rows.ColumnBitmap2, len(t.fields)):
-		err = r.repair("a session has logged parts of rows: it needs binlog_row_image=FULL and no binlog_row_value_options", n)
+		err = r.scheduleSnapshots("a session has logged parts of rows: it needs binlog_row_image=FULL and no binlog_row_value_options", n)
 	default:
 		err = r.sendRows(t, s)
 	}
@@ -29,7 +29,7 @@ func (r *reader) applyRows(ctx context.Context, s step) error {
 	return nil
 }
 
-// isFull reports whether the first bits of a bitmap are set.
+// isFull reports whether the first count bits of a bitmap are set.
 func isFull(bitmap []byte, count int) bool {
 	for i, b := range bitmap {
 		if bits.TrailingZeros8(^b) < min(8, count-8*i) {
@@ -39,13 +39,13 @@ func isFull(bitmap []byte, count int) bool {
 	return true
 }
 
-// ready returns a table with the definition for a table map, or nil if its rows are skipped.
+// ready returns table n with a definition that matches the table map, or nil if its rows are skipped.
 func (r *reader) ready(ctx context.Context, n name, m *replication.TableMapEvent) (*table, error) {
 	if r.tables[n] == nil {
 		if !r.filter.has(n) {
 			return nil, nil
 		}
-		if err := r.meet(n); err != nil {
+		if err := r.track(n); err != nil {
 			return nil, err
 		}
 	}
@@ -65,14 +65,14 @@ func (r *reader) ready(ctx context.Context, n name, m *replication.TableMapEvent
 	return t, r.relabel(t, m)
 }
 
-// concerns reports whether the current transaction is news for a table.
+// concerns reports whether the current transaction applies to t, because no snapshot covers it.
 func (r *reader) concerns(t *table) bool { return t.State != due && !r.at.before(t.Since) }
 
 func (r *reader) sendRows(t *table, s step) error {
 	e := s.rows
-	e.Table.SignednessBitmap = nil // the fields know, and the library would make a map of it for each row
+	e.Table.SignednessBitmap = nil // the fields know the signedness, and the library would build a map for each row
 	if err := e.DecodeData(0, s.data); err != nil {
-		return fmt.Errorf("%.120s", err.Error()) // its text goes on with the event's data
+		return fmt.Errorf("%.120s", err.Error()) // the rest of the text is the event's data
 	}
 	rows := e.Rows
 	e.Rows, e.SkippedColumns = nil, nil // the event lives as long as its transaction

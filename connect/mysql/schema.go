@@ -11,14 +11,14 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// applyStatement follows a statement that concerns tables.
+// applyStatement applies a statement that affects tables.
 func (r *reader) applyStatement(ctx context.Context, s statement) error {
 	names := s.tables
 	switch {
 	case s.verb == incident:
-		return r.repair("the server has logged an incident: its binary log lacks changes", r.names()...)
+		return r.scheduleSnapshots("the server has logged an incident: its binary log lacks changes", r.names()...)
 	case s.verb == write:
-		return r.repair("a session has logged a statement in place of rows: it needs binlog_format=ROW", names...)
+		return r.scheduleSnapshots("a session has logged a statement in place of rows: it needs binlog_format=ROW", names...)
 	case s.verb == drop && names[0].Table == "":
 		names = slices.DeleteFunc(r.names(), func(n name) bool { return n.Database != s.tables[0].Database })
 	}
@@ -45,7 +45,7 @@ func (r *reader) applyTo(ctx context.Context, n name, v verb) error {
 	case v == drop && t == nil:
 		return nil
 	case v == drop:
-		if err := r.bury(t); err != nil {
+		if err := r.sendDropped(t); err != nil {
 			return err
 		}
 		return r.forget(n)
@@ -56,7 +56,7 @@ func (r *reader) applyTo(ctx context.Context, n name, v verb) error {
 		next = created
 	case v == redefine, v == amend:
 	case t == nil:
-		return r.meet(n)
+		return r.track(n)
 	case v == truncate:
 		return r.encoder.Truncate(t.events)
 	default:
@@ -68,8 +68,8 @@ func (r *reader) applyTo(ctx context.Context, n name, v verb) error {
 	return r.resolve(ctx, r.tables[n], nil)
 }
 
-// meet starts to follow a table that the log tells of, but not of its creation.
-func (r *reader) meet(n name) error {
+// track starts to capture a table that appears in the log without its CREATE statement.
+func (r *reader) track(n name) error {
 	if r.changesOnly() {
 		return r.put(altered, n)
 	}
@@ -77,8 +77,8 @@ func (r *reader) meet(n name) error {
 	return r.put(due, n)
 }
 
-// bury tells that a table is gone, by a truncation without columns.
-func (r *reader) bury(t *table) error {
+// sendDropped reports that a table is gone, by sending a truncation without columns.
+func (r *reader) sendDropped(t *table) error {
 	known := len(t.Columns) > 0
 	if err := r.adopt(t, definition{}); err != nil || !known {
 		return err
@@ -86,8 +86,8 @@ func (r *reader) bury(t *table) error {
 	return r.encoder.Truncate(t.events)
 }
 
-// repair makes snapshots due for tables whose changes the log does not tell.
-func (r *reader) repair(cause string, names ...name) error {
+// scheduleSnapshots schedules snapshots of tables whose changes can't be read from the log.
+func (r *reader) scheduleSnapshots(cause string, names ...name) error {
 	for _, n := range names {
 		if t := r.tables[n]; t != nil && r.concerns(t) {
 			r.log.Warn("the table needs a new snapshot", "table", n, "cause", cause, "at", r.at.point)
@@ -100,9 +100,9 @@ func (r *reader) repair(cause string, names ...name) error {
 	return nil
 }
 
-// accept adopts a definition that the server has now.
+// accept validates and adopts the server's current definition of a table.
 func (r *reader) accept(t *table, d definition) error {
-	if err := errors.Join(r.server.vet(t.name, d), r.checkCascades(&t.name)); err != nil {
+	if err := errors.Join(r.server.checkCapturable(t.name, d), r.checkCascades(&t.name)); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(t.Excluded, func(was string) bool { return !d.has(was) }) {
@@ -116,11 +116,11 @@ func (r *reader) accept(t *table, d definition) error {
 	return r.adopt(t, d)
 }
 
-// resolve finds the definition that a table has in the current transaction. That is the server's, if the rest of the
-// log does not change it, or else that of the table map m. If neither serves, a snapshot is due. Without a map, resolve
-// may leave the table as it is until its next rows.
+// resolve finds the definition that a table has in the current transaction. It uses the server's current definition if
+// the rest of the log does not change it, or else the one in the table map m. If neither works, it schedules a
+// snapshot. If m is nil, resolve may leave the table unresolved until its next rows.
 func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapEvent) error {
-	if err := r.out.Commit(); err != nil { // the look ahead may be long
+	if err := r.out.Commit(); err != nil { // the lookahead may take long
 		return err
 	}
 	was := t.definition
@@ -135,7 +135,7 @@ func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapE
 	case !changes && now.rowless:
 		return r.set(t, rowless)
 	case t.State == following && r.snapshotsAltered() && !slices.Equal(was.Columns, now.Columns):
-		return r.repair("its columns have changed without a statement in the log", t.name)
+		return r.scheduleSnapshots("its columns have changed without a statement in the log", t.name)
 	case !changes && len(now.Columns) > 0:
 		if err := r.accept(t, now); err != nil {
 			return err
@@ -148,7 +148,7 @@ func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapE
 		return nil
 	}
 	if len(m.ColumnName) == 0 {
-		return r.repair("its columns at the time of these rows are unknown: SET GLOBAL binlog_row_metadata = 'FULL' to have them logged", t.name)
+		return r.scheduleSnapshots("its columns at the time of these rows are unknown: SET GLOBAL binlog_row_metadata = 'FULL' to have them logged", t.name)
 	}
 	then, err := r.server.definitionIn(m, slices.Concat(was.Columns, now.Columns))
 	if err == nil {
@@ -160,7 +160,7 @@ func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapE
 	return r.follow(t)
 }
 
-// follow stores that a table's definition holds. A new table's topic begins with its columns.
+// follow marks a table's definition as valid. For a new table, it first sends a truncation with the columns.
 func (r *reader) follow(t *table) error {
 	if t.State == created {
 		if err := r.encoder.Truncate(t.events); err != nil {
@@ -170,13 +170,14 @@ func (r *reader) follow(t *table) error {
 	return r.set(t, following)
 }
 
-// A lookahead knows the statements of a stretch of the log that the reader has not reached.
+// A lookahead finds the DDL statements in a part of the log that the reader has not reached.
 type lookahead struct {
 	binlog binlog
 	last   map[name]point // the end of the last statement that changed the definition of a table or database
 }
 
-// changes reports whether a statement between two points changes the definition of a table. from never goes back.
+// changes reports whether a statement between two points changes the definition of a table. from must not decrease
+// between calls.
 func (l *lookahead) changes(ctx context.Context, n name, from, to point) (bool, error) {
 	b := &l.binlog
 	if b.at.before(from) {

@@ -14,17 +14,17 @@ import (
 	proto "github.com/go-mysql-org/go-mysql/mysql"
 )
 
-// A server is the connection for questions, and the settings that were found.
+// A server is the connection for metadata queries, with the server's settings.
 type server struct {
 	*conn
 	dialer   *dialer
 	log      *slog.Logger
 	settings map[string]string
-	status   string // the statement that tells the end of the log
+	status   string // the statement that returns the end of the log
 	charsets map[string]*charset
 }
 
-// check reads the server's settings, and returns all that keep its log from telling every change.
+// check reads the server's settings, and returns an error for each one that keeps changes out of the log.
 func (s *server) check() (err error) {
 	s.settings, err = s.variables("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format', 'binlog_row_image', " +
 		"'binlog_row_value_options', 'binlog_row_metadata', 'sync_binlog', 'server_uuid', 'lower_case_table_names', 'innodb_native_foreign_keys')")
@@ -101,7 +101,7 @@ func (s *server) tables() ([]name, error) {
 	return names, err
 }
 
-// fold returns the one spelling of a name on a server that ignores its case.
+// fold lowercases a name if the server's table names are case-insensitive.
 func (s *server) fold(n name) name {
 	if s.settings["lower_case_table_names"] == "0" {
 		return n
@@ -139,7 +139,7 @@ func parsePoint(file, pos string) (point, error) {
 	return point{file, n}, nil
 }
 
-// before compares the files' lengths first, because binlog.1000000 follows binlog.999999.
+// before compares the lengths of the file names first, because binlog.1000000 follows binlog.999999.
 func (p point) before(q point) bool {
 	return cmp.Or(cmp.Compare(len(p.File), len(q.File)), cmp.Compare(p.File, q.File), cmp.Compare(p.Pos, q.Pos)) < 0
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// errMoved says that a snapshot must begin again.
+// errMoved means that a snapshot must be retried.
 var errMoved = errors.New("the table's definition or the server's log position keeps changing")
 
-// snapshots sends the snapshots that are due. A table stays due until its last row is sent, so a commit may come at any
-// time, and a restart begins again with that table.
+// snapshots sends the snapshots that are due. A table stays due until its last row is sent, so a commit is safe at any
+// time, and a restart repeats that table's snapshot.
 func (r *reader) snapshots(ctx context.Context) error {
 	if !r.pending {
 		return nil
@@ -36,7 +36,7 @@ func (r *reader) snapshots(ctx context.Context) error {
 				return err
 			}
 			defer c.close()
-			r.binlog.close() // the server would hold a file open, and a proxy end the connection
+			r.binlog.close() // if left idle, it would hold a server file open, and a proxy might close it
 		}
 		if err = r.retry(ctx, func() error { return r.snapshot(c, t) }); err != nil {
 			return fmt.Errorf("snapshot of %v: %w", n, err)
@@ -49,7 +49,7 @@ func (r *reader) snapshots(ctx context.Context) error {
 }
 
 func (r *reader) retry(ctx context.Context, try func() error) error {
-	const retries = 13 // some 8 s in all
+	const retries = 13 // about 8 s in total
 	delays := backoff.Exponential{First: time.Millisecond, Max: 5 * time.Second}
 	for n := 1; ; n++ {
 		err := try()
@@ -74,14 +74,15 @@ func (r *reader) snapshot(c *conn, t *table) (err error) {
 		return r.snapshotNothing(t, d, at)
 	}
 	defer func() {
-		if err == nil || code(err) != 0 || errors.Is(err, errMoved) { // else the connection may be inside a result
+		if err == nil || code(err) != 0 || errors.Is(err, errMoved) { // otherwise the connection may be in the middle of a result
 			err = errors.Join(err, c.exec("ROLLBACK", "UNLOCK TABLES"))
 		}
 	}()
-	if at, err = r.freeze(c, t.name, d.engine); err != nil {
+	if at, err = r.openReadView(c, t.name, d.engine); err != nil {
 		return err
 	}
-	// MariaDB sends a transaction to replicas before it commits it. The reader may have skipped one that the view lacks.
+	// MariaDB sends a transaction to replicas before it commits it, so the reader may have skipped a transaction that
+	// the view lacks.
 	if held, err := r.server.describe(t.name); err != nil {
 		return err
 	} else if !held.equal(d) || held.engine != d.engine || at.before(r.at.point) {
@@ -100,10 +101,10 @@ func (r *reader) snapshot(c *conn, t *table) (err error) {
 	return r.set(t, following)
 }
 
-// snapshotNothing is the snapshot of a name that is no table.
+// snapshotNothing is the snapshot of a table that is missing, or is a view or a sequence.
 func (r *reader) snapshotNothing(t *table, d definition, at point) error {
 	r.encoder.At(change.Origin{Time: time.Now().UnixMilli(), File: at.File, Pos: at.Pos})
-	if err := r.bury(t); err != nil {
+	if err := r.sendDropped(t); err != nil {
 		return err
 	}
 	if t.Since = at; d.rowless {
@@ -112,13 +113,13 @@ func (r *reader) snapshotNothing(t *table, d definition, at point) error {
 	return r.set(t, created)
 }
 
-// copyRows sends the beginning of a snapshot, all rows as they come, and its end.
+// copyRows streams a snapshot: the begin event, all rows, and the end event.
 func (r *reader) copyRows(c *conn, t *table, at point) (count int, err error) {
 	selected := make([]string, len(t.fields))
 	for i := range t.fields {
 		selected[i] = t.fields[i].selected()
 	}
-	// The columns are stored first: if the table is dropped during a restart, its topic must learn of it.
+	// Store the columns first, so that a truncation is sent if the table is dropped during a restart.
 	if err := r.set(t, due); err != nil {
 		return 0, err
 	}

@@ -98,7 +98,7 @@ func (s Source) snapshotsAltered() bool {
 
 func (s Source) changesOnly() bool { return s.Snapshot == "no_data" || s.Snapshot == "never" }
 
-// A filter chooses tables and columns.
+// A filter selects tables and columns.
 type filter struct {
 	database                   string // of the URL
 	databases, tables, columns namelist.Filter

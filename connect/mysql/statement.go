@@ -11,7 +11,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// A verb says what a statement does.
+// A verb is the kind of a statement.
 type verb int
 
 const (
@@ -24,18 +24,18 @@ const (
 	xaCommit
 	xaRollback
 
-	// These concern tables.
+	// The following verbs affect tables.
 	create
 	createIfMissing
 	drop
-	amend    // the rows stay as they are, but it gains a foreign key, or columns that are NULL
-	redefine // columns, key or name change, or rows do with the partitions
+	amend    // adds a foreign key or all-NULL columns; the rows do not change
+	redefine // changes columns, key or name, or changes rows through partitions
 	truncate
 	write    // INSERT, UPDATE or the like, logged as text
-	incident // the server says that its log lacks changes
+	incident // the server reports that its log lacks changes
 )
 
-// A statement is what the connector must know of one in the log.
+// A statement is a logged statement, reduced to the parts that the connector needs.
 type statement struct {
 	verb   verb
 	tables []name
@@ -66,7 +66,8 @@ func (s *server) statement(e *replication.QueryEvent) (statement, error) {
 	return parsed, nil
 }
 
-// loadStatement parses a whole event of LOAD DATA. It is a query's, with 13 more bytes after the first 13.
+// loadStatement parses a raw LOAD DATA event. Its layout is that of a query event, with 13 more bytes after the first
+// 13.
 func (s *server) loadStatement(raw []byte) (statement, error) {
 	body := raw[replication.EventHeaderSize:]
 	if len(body) < 26 || len(body) <= 26+int(body[8])+int(binary.LittleEndian.Uint16(body[11:])) {
@@ -100,7 +101,7 @@ func session(vars []byte) (escapes bool, collation uint64) {
 	return escapes, 0
 }
 
-// parse reads a statement that the server has accepted, in a session that uses database.
+// parse parses a statement that the server has accepted. database is the session's default database.
 func parse(t tokens, database string) statement {
 	if t.take("SET", "STATEMENT") {
 		t.seek("FOR")
@@ -141,7 +142,7 @@ func parse(t tokens, database string) statement {
 }
 
 func parseXA(t tokens) (s statement) {
-	s.verb = map[string]verb{"END": xaEnd, "COMMIT": xaCommit, "ROLLBACK": xaRollback}[t.next()] // the server spells these
+	s.verb = map[string]verb{"END": xaEnd, "COMMIT": xaCommit, "ROLLBACK": xaRollback}[t.next()] // the server generates these, in upper case
 	for len(t) > 0 && !t.take("ONE", "PHASE") {
 		s.id += strings.ToLower(t.next())
 	}
@@ -185,7 +186,7 @@ func parseDrop(t tokens, database string) (s statement) {
 
 func parseAlter(t tokens, database string) statement {
 	t.take("ONLINE")
-	ignores := t.take("IGNORE") // it deletes the rows that a new index refuses
+	ignores := t.take("IGNORE") // IGNORE deletes the rows that violate a new index
 	t.take("ONLINE")
 	if !t.take("TABLE") {
 		return statement{}
@@ -254,8 +255,8 @@ func addsNulls(t tokens) bool {
 	return true
 }
 
-// parseWrite returns the tables that a statement may write to. For UPDATE and DELETE, which may join, it takes every
-// name before WHERE for a table.
+// parseWrite returns the tables that a statement may write to. UPDATE and DELETE may join, so for them every name
+// before WHERE counts as a table.
 func parseWrite(t tokens, database string) statement {
 	s := statement{verb: write}
 	switch {

@@ -15,35 +15,35 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A state says what a table's next rows in the log need.
+// A state determines how a table's next rows in the log are handled.
 type state string
 
 const (
-	following state = "following" // nothing: the definition holds
-	due       state = "snapshot"  // they are skipped, since a snapshot will have them
-	created   state = "created"   // a definition, and a truncation that tells of it
-	altered   state = "altered"   // a definition
-	rowless   state = "rowless"   // they are skipped: it is a sequence
+	following state = "following" // send them: the definition is valid
+	due       state = "snapshot"  // skip them: a snapshot will have them
+	created   state = "created"   // resolve the definition first, and announce it with a truncation
+	altered   state = "altered"   // resolve the definition first
+	rowless   state = "rowless"   // skip them: the table is a sequence
 )
 
-// A tablePosition is what is stored of a table.
+// A tablePosition is a table's state, as stored in the offsets.
 type tablePosition struct {
 	State state `json:"state"`
 	Since point `json:"since"` // earlier events are skipped
-	// Excluded are the columns that its events lack. They stay out until the next snapshot, even if the options no longer
-	// name them. They can't name one that was dropped, and the log may still have its values.
+	// Excluded are the columns left out of the table's events. They stay out until the next snapshot, even if the
+	// options no longer name them: the options can't name a dropped column, but the log may still have its values.
 	Excluded []string `json:"excluded,omitempty"`
 	definition
 }
 
-// A table is one that the connector follows.
+// A table is a captured table.
 type table struct {
 	name name
 	tablePosition
 
 	fields  []field
 	events  *change.Table
-	checked *replication.TableMapEvent // the last map that fitted
+	checked *replication.TableMapEvent // the last table map that matched
 }
 
 // fits reports whether a table map has the types of the table's columns.
@@ -52,16 +52,16 @@ func (t *table) fits(m *replication.TableMapEvent) bool {
 		return false
 	}
 	for i := range t.fields {
-		if !t.fields[i].takes(m.ColumnType[i]) {
+		if !t.fields[i].hasWireType(m.ColumnType[i]) {
 			return false
 		}
 	}
 	return true
 }
 
-// A catalog keeps the tables in the connector's offsets: each in a part of its own, and their names in another.
+// A catalog stores the tables in the connector's offsets: one [connect.Part] per table, and one for the list of names.
 //
-// Any mark may commit. So each change of the catalog leaves a state from which the log can be read again.
+// Any call of Mark may commit, so every change must leave a state from which the log can be read again.
 type catalog struct {
 	out    connect.Output
 	server *server
@@ -110,7 +110,7 @@ func (c *catalog) adopt(t *table, d definition) (err error) {
 		t.fields[i].charset = c.server.charset(one.Charset)
 		t.fields[i].excluded = c.excludes(t.name, one.Name) || slices.Contains(t.Excluded, one.Name)
 		if !t.fields[i].excluded {
-			columns = append(columns, change.Column{Name: one.Name, Type: t.fields[i].form, Native: one.Native, Key: one.Key})
+			columns = append(columns, change.Column{Name: one.Name, Type: t.fields[i].changeType, Native: one.Native, Key: one.Key})
 		} else if one.Key && c.filter.has(t.name) && c.excludes(t.name, one.Name) {
 			return fmt.Errorf("the column lists leave out %s, a part of the key, which events need: include it, or exclude the table", quote(one.Name))
 		}
@@ -123,7 +123,7 @@ func (c *catalog) events(n name, columns []change.Column) *change.Table {
 	return change.NewTable(change.Origin{Connector: "mysql", Name: c.prefix, Database: n.Database, Table: n.Table}, columns)
 }
 
-// relabel takes the labels that the information schema can't spell from a table map.
+// relabel takes ENUM and SET labels from a table map if the information schema shows them with a "?".
 func (c *catalog) relabel(t *table, m *replication.TableMapEvent) error {
 	for i, one := range t.Columns {
 		if len(m.ColumnName) == 0 || !strings.Contains(one.Native, "?") {

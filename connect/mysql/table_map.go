@@ -12,8 +12,8 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// definitionIn returns the definition in a table map of binlog_row_metadata=FULL. The map shows MariaDB's UUID and INET
-// as BINARY: they are taken from similar columns of the same name.
+// definitionIn returns the definition in a table map logged with binlog_row_metadata=FULL. The map shows MariaDB's UUID
+// and INET as BINARY, so these types are taken from the column of the same name in similar.
 func (s *server) definitionIn(m *replication.TableMapEvent, similar []column) (d definition, err error) {
 	collations, labelCollations, unsigned := m.CollationMap(), m.EnumSetCollationMap(), m.UnsignedMap()
 	for i, columnName := range m.ColumnNameString() {
@@ -43,7 +43,7 @@ func (s *server) definitionIn(m *replication.TableMapEvent, similar []column) (d
 	return d, nil
 }
 
-// nativeIn spells the type of column i of a table map.
+// nativeIn returns the SQL type of column i of a table map.
 func (s *server) nativeIn(m *replication.TableMapEvent, i int, set string) (string, error) {
 	meta := int(m.ColumnMeta[i])
 	high, low := meta>>8, meta&0xff
@@ -74,7 +74,7 @@ func (s *server) nativeIn(m *replication.TableMapEvent, i int, set string) (stri
 		}
 		return base, nil
 	}
-	return fmt.Sprintf("number %d", m.ColumnType[i]), nil // newField refuses it
+	return fmt.Sprintf("number %d", m.ColumnType[i]), nil // newField rejects it
 }
 
 func (s *server) stringType(prefix string, bytes int, set string) (string, error) {

@@ -4,7 +4,7 @@ package mysql
 
 import "strings"
 
-// A token is a word, a quoted name or text, or a sign.
+// A token is a word, a quoted name or string, or a punctuation character.
 type token struct {
 	text   string
 	quoted bool
@@ -13,8 +13,8 @@ type token struct {
 // tokens are the rest of a statement.
 type tokens []token
 
-// split returns the tokens of a statement. What a comment such as /*!40005 ... */ holds is part of the statement.
-// escapes says whether a backslash escapes in texts.
+// split returns the tokens of a statement, including those in versioned comments such as /*!40005 ... */. escapes
+// enables backslash escapes in strings.
 func split(sql string, escapes bool) (all tokens) {
 	for sql != "" {
 		n := 1
@@ -49,7 +49,7 @@ func inWord(c byte) bool {
 	return c >= 0x80 || c == '_' || c == '$' || c-'0' <= 9 || (c|0x20)-'a' < 26
 }
 
-// unquote returns the text between the quote that sql begins with and its match, and the length with both.
+// unquote returns the content of the quoted string that sql begins with, and the string's length including the quotes.
 func unquote(sql string, escapes bool) (string, int) {
 	var text []byte
 	for i := 1; i < len(sql); i++ {
@@ -70,7 +70,7 @@ func unquote(sql string, escapes bool) (string, int) {
 	return string(text), len(sql)
 }
 
-// take removes keywords or signs from the front if they are all there.
+// take consumes a sequence of keywords or punctuation, if the tokens begin with all of it.
 func (t *tokens) take(words ...string) bool {
 	if len(*t) < len(words) {
 		return false
@@ -84,7 +84,7 @@ func (t *tokens) take(words ...string) bool {
 	return true
 }
 
-// takeAny removes one of some keywords.
+// takeAny consumes the next token if it is one of words.
 func (t *tokens) takeAny(words ...string) bool {
 	for _, word := range words {
 		if t.take(word) {
@@ -94,7 +94,7 @@ func (t *tokens) takeAny(words ...string) bool {
 	return false
 }
 
-// seek removes all up to and including keywords. If they are missing, nothing is left.
+// seek consumes tokens up to and including a sequence of keywords. If the sequence is missing, it consumes all tokens.
 func (t *tokens) seek(words ...string) bool {
 	for len(*t) > 0 {
 		if t.take(words...) {
@@ -107,7 +107,7 @@ func (t *tokens) seek(words ...string) bool {
 
 func (t tokens) has(words ...string) bool { return t.seek(words...) }
 
-// next removes a token and returns its text, or "" at the end.
+// next consumes a token and returns its text, or "" at the end.
 func (t *tokens) next() string {
 	if len(*t) == 0 {
 		return ""
@@ -117,7 +117,7 @@ func (t *tokens) next() string {
 	return text
 }
 
-// name removes the name of a table, which may leave out its database.
+// name consumes a table name. database is the default for an unqualified name.
 func (t *tokens) name(database string) name {
 	t.take(".")
 	first := t.next()

@@ -12,7 +12,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// A transaction is a group of events that take effect together, a statement on its own, or an event between those.
+// A transaction is a group of events that take effect together, a standalone statement, or a single event outside of
+// both.
 type transaction struct {
 	start    point
 	gtid     string
@@ -23,7 +24,7 @@ type transaction struct {
 	prepared bool     // it takes effect at a later XA COMMIT
 	decision verb     // xaCommit or xaRollback, if it decides a prepared one
 
-	open       bool // it goes on after a statement
+	open       bool // it continues after the current statement
 	savepoints map[string]int
 }
 
@@ -32,7 +33,7 @@ type step struct {
 	number    int // in its transaction, from 0
 	rows      *replication.RowsEvent
 	data      []byte // of rows
-	partial   bool   // rows has differences of JSON documents
+	partial   bool   // rows has partial JSON updates
 	statement statement
 }
 
@@ -40,8 +41,8 @@ func (tx *transaction) rolledBack(s step) bool {
 	return slices.ContainsFunc(tx.undone, func(r [2]int) bool { return r[0] <= s.number && s.number < r[1] })
 }
 
-// transaction reads the next transaction, and calls each for its steps. One that a crash has cut off is returned as
-// rolled back.
+// transaction reads the next transaction, and passes every step to the callback. A transaction that a crash cut off is
+// returned as rolled back.
 func (b *binlog) transaction(ctx context.Context, each func(step) error) (*transaction, error) {
 	tx := &transaction{start: b.at}
 	for begun := false; ; {
@@ -49,7 +50,7 @@ func (b *binlog) transaction(ctx context.Context, each func(step) error) (*trans
 		if err != nil {
 			return nil, err
 		}
-		if tx.time == 0 || b.conn.mariaDB() { // MySQL has told it exactly
+		if tx.time == 0 || b.conn.mariaDB() { // MySQL's GTID event has the exact time
 			tx.time = int64(e.Header.Timestamp) * 1000
 		}
 		s, done := step{number: tx.count}, false
@@ -106,7 +107,7 @@ func (tx *transaction) identify(e *replication.GTIDEvent) {
 	}
 }
 
-// control notes what a statement means for the transaction, and reports whether it is the last.
+// control applies a statement to the transaction's state, and reports whether it ends the transaction.
 func (tx *transaction) control(s statement) (last bool) {
 	switch s.verb {
 	case commit:

@@ -85,13 +85,13 @@ func (f *field) addFloat(row *change.Row, v float64) {
 	row.Number(f.text)
 }
 
-// addLabels adds the label that an ENUM has the number of, or those that a SET has the bits of.
+// addLabels adds the label for an ENUM's index, or the labels for a SET's bits.
 func (f *field) addLabels(row *change.Row, v uint64) error {
 	f.text = f.text[:0]
 	switch {
 	case f.base == "enum" && v > uint64(len(f.labels)), f.base == "set" && v>>len(f.labels) != 0:
 		return fmt.Errorf("value %d has no label", v)
-	case f.base == "enum" && v > 0: // 0 stands for a value that was refused
+	case f.base == "enum" && v > 0: // 0 stands for an invalid value
 		f.text = append(f.text, f.labels[v-1]...)
 	case f.base == "set":
 		for i, label := range f.labels {
@@ -119,20 +119,20 @@ func (f *field) addEncoded(row *change.Row, text []byte) error {
 // addText adds a value that is UTF-8 or binary. text may be f.text.
 func (f *field) addText(row *change.Row, text []byte) error {
 	switch {
-	case f.form == change.Decimal, f.form == change.Int:
+	case f.changeType == change.Decimal, f.changeType == change.Int:
 		row.Number(text)
 	case f.base == "binary":
 		row.Bytes(f.padded(text, f.length))
-	case f.form == change.Bytes:
+	case f.changeType == change.Bytes:
 		row.Bytes(text)
-	case f.form == change.JSON:
+	case f.changeType == change.JSON:
 		document, err := compact(text)
 		row.Text(document)
 		return err
-	case f.form != change.Text:
+	case f.changeType != change.Text:
 		row.Text(f.temporal(text))
 	case f.size > 0:
-		row.Text(f.spelled(f.padded(text, f.size)))
+		row.Text(f.formatBinary(f.padded(text, f.size)))
 	default:
 		row.Text(text)
 	}
@@ -145,8 +145,8 @@ func (f *field) padded(data []byte, size int) []byte {
 	return f.text
 }
 
-// spelled returns the text of a UUID or an IP address.
-func (f *field) spelled(data []byte) []byte {
+// formatBinary returns the text of a UUID or an IP address.
+func (f *field) formatBinary(data []byte) []byte {
 	var id [16]byte
 	copy(id[:], data)
 	if f.base != "uuid" {
@@ -161,30 +161,30 @@ func (f *field) spelled(data []byte) []byte {
 	return f.text
 }
 
-// temporal returns a date or time with all the digits of the column's fraction. A date that no calendar has keeps the
-// server's spelling.
+// temporal formats a date or time with the column's number of fractional digits. An invalid date keeps the server's
+// format.
 func (f *field) temporal(text []byte) []byte {
 	const date = len(time.DateOnly)
 	f.text = append(f.text[:0], text...)
 	if f.length > 0 && bytes.IndexByte(text, '.') < 0 {
 		f.text = append(f.text, ".000000"[:1+min(f.length, 6)]...)
 	}
-	if f.form == change.Time || len(f.text) <= date {
+	if f.changeType == change.Time || len(f.text) <= date {
 		return f.text
 	}
-	if f.form == change.Instant && f.text[0] == '0' && bytes.ContainsAny(f.text, "123456789") {
-		copy(f.text, "1970-01-01") // the library takes the epoch's first second for the zero date
+	if f.changeType == change.Instant && f.text[0] == '0' && bytes.ContainsAny(f.text, "123456789") {
+		copy(f.text, "1970-01-01") // the library mistakes the epoch's first second for the zero date
 	}
 	if _, err := time.Parse(time.DateOnly, string(f.text[:date])); err != nil {
 		return f.text
 	}
-	if f.text[date] = 'T'; f.form == change.Instant {
+	if f.text[date] = 'T'; f.changeType == change.Instant {
 		f.text = append(f.text, 'Z')
 	}
 	return f.text
 }
 
-// compact returns a document of MySQL in one spelling, whether the server or the library has written it.
+// compact normalizes a MySQL JSON document, so that the server's and the library's output are the same.
 func compact(document []byte) ([]byte, error) {
 	if len(document) == 0 { // a NOT NULL column that got no value
 		return []byte("null"), nil
@@ -198,7 +198,7 @@ func compact(document []byte) ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return bytes.TrimSpace(out.Bytes()), nil
 		case err == nil && t.Kind() == '0':
-			err = encoder.WriteValue(respell([]byte(t.String())))
+			err = encoder.WriteValue(normalizeNumber([]byte(t.String())))
 		case err == nil:
 			err = encoder.WriteToken(t)
 		}
@@ -208,8 +208,8 @@ func compact(document []byte) ([]byte, error) {
 	}
 }
 
-// respell gives a double an exponent only if it is huge or tiny. Integers and decimals keep their digits.
-func respell(number []byte) []byte {
+// normalizeNumber gives a double an exponent only if it is huge or tiny. Integers and decimals keep their digits.
+func normalizeNumber(number []byte) []byte {
 	if !bytes.ContainsAny(number, "eE") && !bytes.HasSuffix(number, []byte(".0")) {
 		return number
 	}

@@ -10,13 +10,13 @@ import (
 
 const (
 	openView   = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
-	quietTries = 100 // for a pause in XA transactions, each of up to four round trips
+	quietTries = 100 // attempts to find a pause in XA transactions, each up to four round trips
 )
 
-// freeze gives c a view of a table that stays as it is, and returns the point of the log that the view equals.
-func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
+// openReadView gives c a consistent view of a table, and returns the log position that matches the view.
+func (r *reader) openReadView(c *conn, n name, engine string) (at point, err error) {
 	switch {
-	case engine != "InnoDB": // it keeps no versions of rows
+	case engine != "InnoDB": // other engines have no row versions
 		if err := c.exec("LOCK TABLES " + n.quoted() + " READ"); err != nil {
 			return at, fmt.Errorf("a table of %s needs a lock, so the user needs the privilege LOCK TABLES: %w", engine, err)
 		}
@@ -25,7 +25,7 @@ func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
 		if err = r.server.viewBetweenXACommits(c); err == nil {
 			at, err = c.viewPoint()
 		}
-	default: // MySQL does not tell the point of a view, so writers must wait while it is taken
+	default: // MySQL does not report a view's log position, so writers are blocked while it is opened
 		if err := r.server.exec("FLUSH TABLES " + n.quoted() + " WITH READ LOCK"); err != nil {
 			return at, fmt.Errorf("MySQL needs a short lock, so the user needs the privileges RELOAD and LOCK TABLES: %w", err)
 		}
@@ -37,12 +37,12 @@ func (r *reader) freeze(c *conn, n name, engine string) (at point, err error) {
 	if err != nil {
 		return at, err
 	}
-	return at, c.hold(n)
+	return at, c.lockMetadata(n)
 }
 
-// viewBetweenXACommits opens a view of MariaDB while no XA COMMIT runs. The server logs that statement before InnoDB
-// commits, and does not order a view with the two: the view's point could be behind a transaction that its rows lack.
-// Commits are held up only if the server has no pause in its XA transactions.
+// viewBetweenXACommits opens a view on MariaDB while no XA COMMIT runs. The server logs that statement before InnoDB
+// commits, and a view can open in between: its log position would then be after a transaction that its rows lack.
+// Commits are blocked only if no pause in the XA transactions is found.
 func (s *server) viewBetweenXACommits(c *conn) error {
 	for range quietTries {
 		if quiet, err := s.viewInPause(c); err != nil || quiet {
@@ -59,8 +59,8 @@ func (s *server) viewBetweenXACommits(c *conn) error {
 	return errors.Join(err, s.exec("BACKUP STAGE END"))
 }
 
-// viewInPause opens a view, and reports whether it is sure that no XA COMMIT ran meanwhile. The server counts the
-// statement at its start, and lists its transaction as prepared until its end.
+// viewInPause opens a view, and reports whether it is certain that no XA COMMIT ran meanwhile. The server counts that
+// statement when it starts, and lists its transaction as prepared until it ends.
 func (s *server) viewInPause(c *conn) (bool, error) {
 	const begun = "SHOW GLOBAL STATUS LIKE 'Com_xa_commit'"
 	before, err := s.variables(begun)
@@ -77,8 +77,8 @@ func (s *server) viewInPause(c *conn) (bool, error) {
 	return maps.Equal(before, after), err
 }
 
-// viewPoint returns the point of a consistent snapshot of MariaDB. It asks until two answers agree, as a guard against
-// the SHOW STATUS of another session, which shares these variables.
+// viewPoint returns the log position of a MariaDB consistent snapshot. It queries until two results agree, because
+// another session's SHOW STATUS shares these variables.
 func (c *conn) viewPoint() (point, error) {
 	for last := (point{}); ; {
 		status, err := c.variables("SHOW SESSION STATUS LIKE 'binlog_snapshot_%'")

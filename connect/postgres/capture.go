@@ -16,15 +16,15 @@ import (
 // A capture is one run of a source.
 type capture struct {
 	Source
-	ledger
+	offsetStore
 	log     *slog.Logger
 	events  *change.Encoder
 	lists   filter
 	db      *conn // for the catalog and for single rows
 	server  server
-	managed bool // the source keeps the publication up to date
+	managed bool // the source manages the publication
 	watch   watch
-	next    *snapshot // is sent once the stream has reached its point
+	next    *snapshot // the snapshot to send once the stream reaches its point
 	first   bool      // there is a slot, but no snapshot has ended yet
 	warned  map[string]bool
 	busy    map[string]retry // by statement
@@ -54,7 +54,7 @@ func (c *capture) run(ctx context.Context, out connect.Output) (err error) {
 	}
 }
 
-// start checks that the slot can go on from the stored position, or begins anew.
+// start checks that the slot can resume at the stored position, or starts from scratch.
 func (c *capture) start(ctx context.Context, out connect.Output) error {
 	if err := c.inspect(ctx); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (c *capture) start(ctx context.Context, out connect.Output) error {
 	}
 	if gap := c.gapAtStart(s, p); resumed && gap != "" {
 		if c.Snapshot != "when_needed" {
-			return refuse(gap)
+			return gapError(gap)
 		}
 		c.log.Warn("starting over with a snapshot", "reason", gap)
 		resumed = false
@@ -113,7 +113,7 @@ func (c *capture) gapAtStart(s *slot, p *publication) string {
 // begin finds the first position. The publication comes before the slot, because the server decodes a change with the
 // catalog of its time. The slot comes before the snapshot, so that no change falls between them.
 func (c *capture) begin(ctx context.Context, s *slot) error {
-	entries, tables, err := c.survey(ctx)
+	entries, tables, err := c.syncPublication(ctx)
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (c *capture) begin(ctx context.Context, s *slot) error {
 		return err
 	}
 	for _, n := range c.names() {
-		if err := c.spoil(n); err != nil {
+		if err := c.markStale(n); err != nil {
 			return err
 		}
 	}

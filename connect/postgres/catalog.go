@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A name is that of a table.
+// A name is a schema-qualified table name.
 type name struct {
 	Schema string `json:"schema"`
 	Table  string `json:"table"`
@@ -18,7 +18,7 @@ type name struct {
 
 func (n name) String() string { return n.Schema + "." + n.Table }
 
-// key returns a text that differs for each name, and is plain for most.
+// key returns a string that is unique for each name. It is quoted only if necessary.
 func (n name) key() string {
 	if strings.ContainsAny(n.Schema+n.Table, `."`) {
 		return n.quoted()
@@ -28,18 +28,18 @@ func (n name) key() string {
 
 func (n name) quoted() string { return identifier(n.Schema) + "." + identifier(n.Table) }
 
-// A table is what the catalog says about one.
+// A table is a table's description in the catalog.
 type table struct {
 	storage
 	Partitioned bool
 	Partitions  []storage // of all levels, by OID
-	Columns     []column  // those that the publication has
+	Columns     []column  // the published columns
 	Derived     []derived // generated columns that the publication lacks, unless it has a column list
 	Unsent      bool      // it has generated columns that the publication lacks
 	KeyID       uint32    // the OID of the primary key
 	Attributes  int64     // changes whenever a column is altered
-	Dropped     int       // how many columns it has lost
-	Filled      []string  // the columns that were added with a value for the rows that it had
+	Dropped     int       // the number of dropped columns
+	Filled      []string  // the added columns that have a value in existing rows
 	Labels      []string  // of the columns' enums, by OID
 	Fields      []string  // of the columns' composite types
 	Excluded    nameSet   // the columns that the options leave out
@@ -64,10 +64,10 @@ type column struct {
 	Modifier int32
 }
 
-// key returns the columns that tell the rows of the table's events apart, or nil.
+// key returns the key columns of the table's events, or nil.
 func (t *table) key() []string { return keyAmong(t.Key, t.Columns) }
 
-// keyAmong returns key if all its columns are there, and nil otherwise.
+// keyAmong returns key if columns contains all of it, and nil otherwise.
 func keyAmong(key []string, columns []column) []string {
 	for _, k := range key {
 		if !slices.ContainsFunc(columns, func(c column) bool { return c.Name == k }) {
@@ -77,7 +77,8 @@ func keyAmong(key []string, columns []column) []string {
 	return key
 }
 
-// unidentified returns the parts of a table whose updates and deletions would not say which row they mean.
+// unidentified returns the table and partitions whose replica identity does not identify the row of an update or
+// deletion.
 func (t *table) unidentified() (parts []storage) {
 	key := t.key()
 	for _, s := range t.parts() {
@@ -88,8 +89,8 @@ func (t *table) unidentified() (parts []storage) {
 	return parts
 }
 
-// readable reports whether the stream says all about a published table. Without any identity it does, because the
-// server then refuses updates and deletions.
+// readable reports whether the stream fully describes a published table's changes. That includes a table without any
+// replica identity, because the server then rejects updates and deletions.
 func (t *table) readable() bool {
 	return len(t.unidentified()) == 0 ||
 		!slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity || len(s.Key) > 0 })
@@ -97,7 +98,7 @@ func (t *table) readable() bool {
 
 func (t *table) parts() []storage { return append([]storage{t.storage}, t.Partitions...) }
 
-// selectFrom returns a query for some columns of the table's own rows. The tables that inherit from it have their own.
+// selectFrom returns a query for some columns of the table's own rows. Inheriting tables are captured separately.
 func (t *table) selectFrom(columns []column) string {
 	names := make([]string, len(columns))
 	for i, c := range columns {
@@ -149,7 +150,7 @@ LATERAL (WITH RECURSIVE used(id) AS (
 	SELECT array_agg(id) AS types FROM used) own
 WHERE c.oid = ANY ('{{oids}}'::oid[]) ORDER BY 1, 2`
 
-// describe returns those of some tables that exist, by name.
+// describe returns the tables with these OIDs that exist, sorted by name.
 func (c *capture) describe(ctx context.Context, db *conn, oids ...uint32) ([]*table, error) {
 	list := make([]string, len(oids))
 	for i, oid := range oids {

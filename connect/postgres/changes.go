@@ -21,7 +21,7 @@ func (s *stream) sendTruncation(ctx context.Context, body []byte) error {
 		return err
 	}
 	var tables []*change.Table
-	for _, oid := range m.RelationIDs { // this may commit, so it comes before the first event
+	for _, oid := range m.RelationIDs { // relation may commit, so call it before the first event
 		r, err := s.relation(ctx, oid)
 		if err != nil {
 			return err
@@ -102,9 +102,11 @@ func (m *rowChange) fillFromBefore() (lacking bool) {
 	return lacking
 }
 
-// lookUp reads the unchanged values of a row whose key has changed: under its new key, no consumer has them. The table
-// may be further than the stream. If the values have changed again, or the row has moved or is gone, a later event says so.
-// Unless whole is set, it reads only the generated columns that could not be computed.
+// lookUp queries the values that the log lacks. If whole is set, these are all unchanged (TOAST) values: the row's key
+// is new, so no consumer has them. Otherwise they are only the generated columns that could not be computed.
+//
+// The table may be ahead of the stream. If the values have changed again, or the row has moved or is gone, a later
+// event reports that.
 func (s *stream) lookUp(ctx context.Context, r *relation, fields []field, whole bool) error {
 	if r.now == nil || len(r.key) == 0 {
 		return nil
@@ -128,9 +130,9 @@ func (s *stream) lookUp(ctx context.Context, r *relation, fields []field, whole 
 	sql := r.now.selectFrom(wanted) + " WHERE " + strings.Join(conditions, " AND ") + " LIMIT 1"
 	result := s.readRow(ctx, r, sql)
 	switch err := result.Err; {
-	case inFlux(err) || hasCode(err, "22", "42") && !hasCode(err, codeNoRight): // bad data or bad SQL: the key has another type now
+	case lockedOrAltered(err) || hasCode(err, "22", "42") && !hasCode(err, codeNoPrivilege): // bad data or bad SQL: the key's type has changed
 		r.now = nil
-		return s.giveUp(r)
+		return s.scheduleSnapshot(r)
 	case err != nil:
 		return fmt.Errorf("read a row of %v for values that the log lacks: %w", r.name, s.db.explain(err))
 	}

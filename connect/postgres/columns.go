@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// checkColumns returns an error if an entry of the column lists matches nothing. It is called before a table is sent in
-// a new form, because an excluded column may have been renamed.
+// checkColumns returns an error if an entry of the column lists matches nothing. It is called before a table is sent
+// with a new schema, because an excluded column may have been renamed.
 func (c *capture) checkColumns(ctx context.Context, db *conn) error {
 	if c.lists.columns.All() {
 		return nil
@@ -46,7 +46,7 @@ func (c *capture) exclude(t *table) {
 	}
 }
 
-// A nameSet holds names of columns in a form that can be compared: each is quoted, and ends in a zero byte.
+// A nameSet is a comparable set of column names: each is quoted, and ends in a zero byte.
 type nameSet string
 
 func (s nameSet) has(col column) bool {

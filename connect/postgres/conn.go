@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// lockWait is how long a statement waits for a table, unless it says otherwise. The stream waits with it.
+// lockWait is the default lock_timeout of statements. The stream is stalled during that wait.
 const lockWait = 500 * time.Millisecond
 
-// settings make every session write values in the same way, whatever the server, database or role has set. Without
-// row security, a policy makes a snapshot fail instead of hiding rows.
+// settings make every session format values in the same way, whatever the server, database or role has set. With
+// row_security off, a policy makes a snapshot fail instead of hiding rows.
 const settings = `
 SET search_path = pg_catalog; SET client_encoding = 'UTF8'; SET standard_conforming_strings = on;
 SET DateStyle = 'ISO, YMD'; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex;
@@ -37,7 +37,7 @@ const (
 	codeFixed        = "55P02"
 	codeLocked       = "55P03"
 	codeDeadlock     = "40P01"
-	codeNoRight      = "42501"
+	codeNoPrivilege  = "42501"
 	codeNoTable      = "42P01"
 	codeNoColumn     = "42703"
 	codeNoObject     = "42704"
@@ -45,13 +45,13 @@ const (
 	codeNoSchema     = "3F000"
 )
 
-// A conn is a session whose every read and write is limited in time.
+// A conn is a session with a timeout on every read and write.
 type conn struct {
-	pg       *pgconn.PgConn
-	timeout  time.Duration
-	patience atomic.Int64 // how long a read waits, in ns
-	silence  atomic.Int64 // how long reads have waited since the last byte, in ns
-	hangUp   context.CancelFunc
+	pg          *pgconn.PgConn
+	timeout     time.Duration
+	readTimeout atomic.Int64 // the timeout of one read, in ns
+	silence     atomic.Int64 // how long reads have waited since the last byte, in ns
+	hangUp      context.CancelFunc
 }
 
 // dial opens a session that ends with ctx.
@@ -65,7 +65,7 @@ func (s Source) dial(ctx context.Context, replication bool) (*conn, error) {
 	}
 	life, hangUp := context.WithCancel(ctx)
 	c := &conn{timeout: s.Timeout, hangUp: hangUp}
-	c.patience.Store(int64(s.Timeout))
+	c.readTimeout.Store(int64(s.Timeout))
 	config.DialFunc = func(_ context.Context, network, addr string) (net.Conn, error) {
 		raw, err := (&net.Dialer{Timeout: config.ConnectTimeout}).DialContext(life, network, addr)
 		if err != nil {
@@ -89,7 +89,7 @@ func (s Source) dial(ctx context.Context, replication bool) (*conn, error) {
 }
 
 func (c *conn) close() {
-	_ = c.pg.Close(context.Background()) // only says goodbye
+	_ = c.pg.Close(context.Background()) // only sends Terminate
 	c.hangUp()
 	<-c.pg.CleanupDone()
 }
@@ -129,7 +129,7 @@ func value[T any](ctx context.Context, c *conn, expression string) (T, error) {
 
 var errPending = errors.New("still not so")
 
-// await asks for a condition until it holds. It returns errPending after half the timeout.
+// await polls a SQL condition until it is true. It returns errPending after half the timeout.
 func (c *conn) await(ctx context.Context, condition string) error {
 	end := time.Now().Add(c.timeout / 2)
 	delays := backoff.Exponential{First: time.Millisecond, Max: time.Second}
@@ -160,13 +160,13 @@ type socket struct {
 }
 
 func (s socket) Read(p []byte) (int, error) {
-	patience := s.of.patience.Load()
-	_ = s.SetReadDeadline(time.Now().Add(time.Duration(patience))) // Read reports a closed socket
+	timeout := s.of.readTimeout.Load()
+	_ = s.SetReadDeadline(time.Now().Add(time.Duration(timeout))) // Read reports a closed socket
 	n, err := s.Conn.Read(p)
 	if n > 0 {
 		s.of.silence.Store(0)
 	} else if timedOut(err) {
-		s.of.silence.Add(patience)
+		s.of.silence.Add(timeout)
 	}
 	return n, err
 }
@@ -181,14 +181,14 @@ func timedOut(err error) bool {
 	return ok && e.Timeout()
 }
 
-// hasCode reports whether err is an error of the server with one of these codes, or classes of codes.
+// hasCode reports whether err is a server error with one of these SQLSTATE codes or classes.
 func hasCode(err error, codes ...string) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && slices.ContainsFunc(codes, func(code string) bool { return strings.HasPrefix(e.Code, code) })
 }
 
-// inFlux reports whether a statement has failed because its table is locked, or has just been changed.
-func inFlux(err error) bool {
+// lockedOrAltered reports whether a statement failed because its table is locked or has just been changed.
+func lockedOrAltered(err error) bool {
 	return hasCode(err, codeLocked, codeDeadlock, codeNoTable, codeNoColumn, codeNoSchema)
 }
 

@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// A derived column is a generated one that the stream lacks: any before PostgreSQL 18, and a virtual one since. Its
-// expression is immutable, so the server can compute it again from the values of a change.
+// A derived is a generated column that the stream lacks: every generated column before PostgreSQL 18, and virtual ones
+// since. Its expression is immutable, so the server can recompute it from the values of a change.
 type derived struct {
 	column
-	Version uint32 // the OID of its expression, which changes with that
+	Version uint32 // the OID of the expression, which changes when the expression does
 	Inputs  []input
-	// Foreign says that it calls a function that is not built in. The source does not run other users' code with its
-	// own rights, and reads such a column from the table.
+	// Foreign is set if the expression calls a function that is not built in. The source does not run other users' code
+	// with its own privileges, so it reads such a column from the table.
 	Foreign bool
 }
 
-// An input is a column of an expression.
+// An input is a column that an expression reads.
 type input struct {
 	column
 	Collate string // a COLLATE clause, or ""
@@ -37,7 +37,7 @@ ARRAY(SELECT json_build_object('name', attname, 'number', attnum, 'type', atttyp
 	FROM pg_attribute JOIN pg_attrdef d ON adrelid = attrelid AND adnum = attnum
 	WHERE attrelid = c.oid AND attgenerated <> '' AND NOT {sent} AND NOT {listed} ORDER BY attnum) AS derived`
 
-// all returns the columns of the table's snapshot, with those that are excluded.
+// all returns the columns of the table's snapshot, including the excluded ones.
 func (t *table) all() []column {
 	columns := slices.Clone(t.Columns)
 	for _, d := range t.Derived {
@@ -49,12 +49,12 @@ func (t *table) all() []column {
 // A formula computes a derived column of a relation.
 type formula struct {
 	sql    string   // "" if the column must be read from the table
-	inputs []int    // the places of its parameters among the relation's columns
+	inputs []int    // the indexes of its parameters in the relation's columns
 	types  []uint32 // of its parameters
 }
 
-// addDerived gives a relation the derived columns that its table has now. One whose inputs have been altered since is
-// left out until the snapshot that follows from that.
+// addDerived adds the table's current derived columns to a relation. A column whose inputs were altered after this
+// point of the stream is left out until the snapshot that the change triggers.
 func (s *stream) addDerived(ctx context.Context, r *relation, excluded func(column) bool) error {
 	if r.now == nil {
 		return nil
@@ -82,7 +82,8 @@ func (s *stream) addDerived(ctx context.Context, r *relation, excluded func(colu
 	return nil
 }
 
-// compile fills a formula's query and types. It uses the types below domains, whose checks are other users' code too.
+// compile fills a formula's query and types. It uses the base types of domains, because domain checks are other users'
+// code too.
 func (s *stream) compile(ctx context.Context, r *relation, d derived, f *formula) error {
 	columns, parameters := []column{d.column}, make([]string, len(d.Inputs))
 	for i, in := range d.Inputs {
@@ -102,8 +103,8 @@ func (s *stream) compile(ctx context.Context, r *relation, d derived, f *formula
 	return s.db.explain(result.Err)
 }
 
-// derive appends the fields of the derived columns to a row. One that is not computed is marked as unchanged, and
-// unknown reports whether that may be untrue.
+// derive appends the fields of the derived columns to a row. A column that is not computed is marked as unchanged, and
+// unknown reports whether it may in fact have changed.
 func (s *stream) derive(ctx context.Context, r *relation, fields []field, onlyIdentity bool) (_ []field, unknown bool, err error) {
 	for _, f := range r.derived {
 		var values [][]byte
@@ -125,7 +126,7 @@ func (s *stream) derive(ctx context.Context, r *relation, fields []field, onlyId
 				return nil, false, fmt.Errorf("compute a generated column of %v: %w", r.name, s.db.explain(result.Err))
 			} else { // the row is older than the expression or a type; the error may quote an excluded value
 				unknown = true
-				if err := s.giveUp(r); err != nil {
+				if err := s.scheduleSnapshot(r); err != nil {
 					return nil, false, err
 				}
 			}
@@ -135,11 +136,11 @@ func (s *stream) derive(ctx context.Context, r *relation, fields []field, onlyId
 	return fields, unknown, nil
 }
 
-// giveUp makes a snapshot due for a table whose events lack values.
-func (s *stream) giveUp(r *relation) error {
+// scheduleSnapshot schedules a snapshot of a table whose events lack values.
+func (s *stream) scheduleSnapshot(r *relation) error {
 	s.warn(r.name, "some rows lack large or generated values until the next snapshot")
 	if err := s.mark(); err != nil {
 		return err
 	}
-	return s.spoil(r.name)
+	return s.markStale(r.name)
 }

@@ -25,14 +25,14 @@ type format struct {
 	scratch    []byte
 }
 
-// A baseType is the type of a column, or the one below its domain.
+// A baseType is the type of a column, or the base type of its domain.
 type baseType struct {
-	OID    uint32
-	Native string
-	form   change.Type
+	OID        uint32
+	Native     string
+	changeType change.Type
 }
 
-// typesQuery has a row for each of some types and modifiers. A type that has been dropped is text.
+// typesQuery returns a row for each given type and modifier. A dropped type is reported as text.
 const typesQuery = `
 WITH RECURSIVE chain(place, depth, id, modifier) AS (
 	SELECT place, 0, id, modifier FROM unnest('{%s}'::oid[], '{%s}'::int[]) WITH ORDINALITY AS c(id, modifier, place)
@@ -59,13 +59,13 @@ func (c *capture) formatOf(ctx context.Context, n name, columns []column, key []
 	}
 	described := make([]change.Column, len(columns))
 	for i, col := range columns {
-		types[i].form = formOf(types[i].OID)
-		described[i] = change.Column{Name: col.Name, Type: types[i].form, Native: types[i].Native, Key: slices.Contains(key, col.Name)}
+		types[i].changeType = changeTypeOf(types[i].OID)
+		described[i] = change.Column{Name: col.Name, Type: types[i].changeType, Native: types[i].Native, Key: slices.Contains(key, col.Name)}
 	}
 	return &format{events: change.NewTable(c.origin(n), described), types: types, moneyScale: c.server.MoneyScale}, nil
 }
 
-func formOf(oid uint32) change.Type {
+func changeTypeOf(oid uint32) change.Type {
 	switch oid {
 	case pgtype.BoolOID:
 		return change.Bool
@@ -97,7 +97,7 @@ func (f *format) add(row *change.Row, i int, text []byte) {
 		row.Null()
 		return
 	}
-	switch t := &f.types[i]; t.form {
+	switch t := &f.types[i]; t.changeType {
 	case change.Bool:
 		row.Bool(string(text) == "t")
 	case change.Int, change.Float, change.Decimal:

@@ -14,18 +14,19 @@ type entry struct {
 	OID         uint32
 	Parent      uint32 // if it is a partition
 	Partitioned bool
-	Extension   bool // it belongs to one
+	Extension   bool // it belongs to an extension
 	Unlogged    bool // the log has none of its changes
 	Member      bool // the publication names it
 	Covered     bool // the publication has all tables, or all of its schema
-	ViaRoot     bool // the publication gives the changes of partitions the name of their table
+	ViaRoot     bool // the publication has publish_via_partition_root
 	published   bool // the stream has changes under its name
 }
 
-// ordinary reports whether a table is one that the source may publish by itself.
+// ordinary reports whether the source may add the table to the publication: it is no partition, and not part of an
+// extension.
 func (e entry) ordinary() bool { return e.Parent == 0 && !e.Extension }
 
-// listQuery does without pg_publication_tables, which waits for locks on the tables in some versions.
+// listQuery avoids pg_publication_tables, which waits for table locks in some versions.
 const listQuery = `
 SELECT n.nspname AS schema, c.relname AS table, c.oid::int8, c.relkind = 'p' AS partitioned, p.pubviaroot AS viaroot,
 	c.relpersistence = 'u' AND c.relkind = 'r' AS unlogged,
@@ -37,7 +38,8 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_publi
 WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
 ORDER BY 1, 2`
 
-// list returns the tables of the database that are logged, by name. An unlogged one that is to be captured is an error.
+// list returns the database's logged tables, sorted by name. An unlogged table that should be captured causes an error
+// or a warning.
 func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
 	inSchema := "false"
 	if c.server.Version >= version15 {
@@ -73,7 +75,7 @@ func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.Unlogged }), nil
 }
 
-// wants reports whether the options and the publication choose a table, or one that it is a partition of.
+// wants reports whether the options and the publication select a table or one of its partition ancestors.
 func (c *capture) wants(e entry, byOID map[uint32]*entry) bool {
 	for up := &e; up != nil; up = byOID[up.Parent] {
 		if c.manages(*up) || !c.managed && up.published && c.includes(up.name) {

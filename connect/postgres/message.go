@@ -18,7 +18,7 @@ type rowChange struct {
 	before, after []field
 }
 
-// A field is a column's value. Its text is a part of the message.
+// A field is a column's value. Its text aliases the message.
 type field struct {
 	text      []byte // nil is NULL
 	unchanged bool   // the value is stored out of line (TOAST), and the log lacks it

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// An lsn is a point in the log. In JSON it has PostgreSQL's spelling.
+// An lsn is a position in the write-ahead log. In JSON it has PostgreSQL's notation.
 type lsn uint64
 
 func (l lsn) String() string { return pglogrepl.LSN(l).String() }
@@ -27,24 +27,25 @@ func (l *lsn) UnmarshalText(text []byte) error {
 	return err
 }
 
-// A position says how much of the stream was sent.
+// A position records how much of the stream was sent.
 type position struct {
 	System string `json:"system"`
 	timeline
-	LSN lsn `json:"lsn"` // all transactions that commit before it
-	// Of the transaction that commits at Next, the first Done changes. The server repeats a transaction from its start.
+	LSN lsn `json:"lsn"` // all transactions that commit before it were sent
+	// The first Done changes of the transaction that commits at Next were sent too. The server resends a transaction
+	// from its start.
 	Next lsn   `json:"next,omitempty"`
 	Done int64 `json:"done,omitempty"`
 }
 
-// reach notes that all before a point was sent.
+// reach records that everything before point was sent.
 func (p *position) reach(point lsn) {
 	if p.LSN = max(p.LSN, point); p.LSN > p.Next {
 		p.Next, p.Done = 0, 0
 	}
 }
 
-// A state says which form of a table its topic has. [table] explains the fields.
+// A state records the version of a table that its topic reflects. [table] explains the fields.
 type state struct {
 	Stale      bool   `json:"stale,omitempty"` // it needs a snapshot
 	OID        uint32 `json:"oid"`
@@ -59,8 +60,8 @@ type state struct {
 	Labels     digest `json:"labels,omitzero"`
 	Fields     digest `json:"fields,omitzero"`
 	Derived    digest `json:"derived,omitzero"`
-	// Excluded columns stay out until the next snapshot, even if the options no longer name them. They can't name one that
-	// was dropped, and the stream may still have its values.
+	// Excluded columns stay out until the next snapshot, even if the options no longer name them: the options can't
+	// name a dropped column, but the stream may still have its values.
 	Excluded nameSet `json:"excluded,omitempty"`
 }
 
@@ -73,10 +74,10 @@ func stateOf(t *table) state {
 	}
 }
 
-// grownInto reports whether a table has the columns of the state, and at most some more that were NULL in all rows at
-// first, unless the table was rewritten. The stream may have met such columns already. One that was dropped since could
-// have had the same name.
-func (s state) grownInto(t *table) bool {
+// onlyAddedNulls reports whether t differs from the state at most by added columns that started as NULL in all rows
+// (unless the table was rewritten). The stream may have seen these columns already. No column may have been dropped
+// since, because it could have had the same name.
+func (s state) onlyAddedNulls(t *table) bool {
 	if !extends(t.Columns, s.Shape) || !extends(signature(t.Columns, t.key()), s.Columns) {
 		return false
 	}
@@ -87,7 +88,7 @@ func (s state) grownInto(t *table) bool {
 	return !slices.ContainsFunc(added, func(c column) bool { return slices.Contains(t.Filled, c.Name) || slices.Contains(t.Key, c.Name) })
 }
 
-// signature returns what both the catalog and the stream know about columns.
+// signature returns the column properties that both the catalog and the stream provide.
 func signature(columns []column, key []string) (all []string) {
 	for _, c := range columns {
 		all = append(all, fmt.Sprint(identifier(c.Name), c.Type, c.Modifier, slices.Contains(key, c.Name)))
@@ -102,25 +103,25 @@ func files(partitions []storage) (all [][2]uint32) {
 	return all
 }
 
-// A digest stands for a list: its length and its checksum.
+// A digest summarizes a list by its length and its checksum.
 type digest [2]uint32
 
 func digestOf[T any](list []T) digest {
 	sum := crc32.NewIEEE()
 	for _, item := range list {
-		_, _ = fmt.Fprintf(sum, "%v\x00", item) // a hash takes all
+		_, _ = fmt.Fprintf(sum, "%v\x00", item) // writing to a hash never fails
 	}
 	return digest{uint32(len(list)), sum.Sum32()}
 }
 
-// extends reports whether a list begins with the one that d stands for.
+// extends reports whether a list begins with the list that d summarizes.
 func extends[T any](list []T, d digest) bool {
 	return int64(d[0]) <= int64(len(list)) && digestOf(list[:d[0]]) == d
 }
 
-// A ledger keeps the source's positions in the output. Each table has a part of its own, so that the frequent marks
-// of the stream stay small. One more part lists the tables.
-type ledger struct {
+// An offsetStore keeps the source's positions in the output. Each table has its own [connect.Part], so that the
+// frequent marks of the stream stay small. One more part lists the tables.
+type offsetStore struct {
 	out        connect.Output
 	stream     connect.Part
 	index      connect.Part
@@ -135,10 +136,10 @@ type index struct {
 func partOf(n name) connect.Part { return connect.PartOf("table", n.key()) }
 
 // load reads the positions, and reports whether the stream has one.
-func (l *ledger) load(out connect.Output, prefix string) (found bool, err error) {
-	*l = ledger{out: out, stream: connect.PartOf("server", prefix), index: connect.PartOf("tables", "all"), tables: map[name]state{}}
+func (o *offsetStore) load(out connect.Output, prefix string) (found bool, err error) {
+	*o = offsetStore{out: out, stream: connect.PartOf("server", prefix), index: connect.PartOf("tables", "all"), tables: map[name]state{}}
 	var list index
-	if _, err := out.Position(l.index, &list); err != nil {
+	if _, err := out.Position(o.index, &list); err != nil {
 		return false, err
 	}
 	for _, n := range list.Tables {
@@ -146,91 +147,91 @@ func (l *ledger) load(out connect.Output, prefix string) (found bool, err error)
 		if _, err := out.Position(partOf(n), &s); err != nil {
 			return false, err
 		}
-		l.tables[n] = s
+		o.tables[n] = s
 	}
-	found, err = out.Position(l.stream, &l.at)
-	l.marked = l.at
+	found, err = out.Position(o.stream, &o.at)
+	o.marked = o.at
 	return found, err
 }
 
 // mark marks the stream's position if it has moved.
-func (l *ledger) mark() error {
-	if l.at == l.marked {
+func (o *offsetStore) mark() error {
+	if o.at == o.marked {
 		return nil
 	}
-	l.marked = l.at
-	return l.out.Mark(l.stream, l.at)
+	o.marked = o.at
+	return o.out.Mark(o.stream, o.at)
 }
 
-func (l *ledger) commit() error {
-	if err := l.mark(); err != nil {
+func (o *offsetStore) commit() error {
+	if err := o.mark(); err != nil {
 		return err
 	}
-	return l.out.Commit()
+	return o.out.Commit()
 }
 
 // The following methods may commit, so the stream's position must have been marked.
 
-// enter lists tables. Those that are new have no OID, and so need a snapshot.
-func (l *ledger) enter(names ...name) error {
-	known := len(l.tables)
+// register adds tables to the list. A new table has no OID yet, and so needs a snapshot.
+func (o *offsetStore) register(names ...name) error {
+	known := len(o.tables)
 	for _, n := range names {
-		if _, ok := l.tables[n]; !ok {
-			l.tables[n] = state{}
+		if _, ok := o.tables[n]; !ok {
+			o.tables[n] = state{}
 		}
 	}
-	if len(l.tables) == known {
+	if len(o.tables) == known {
 		return nil
 	}
-	return l.markIndex()
+	return o.markIndex()
 }
 
-// set marks the state of a listed table.
-func (l *ledger) set(n name, s state) error {
-	if l.tables[n] == s {
+// set stores the state of a registered table.
+func (o *offsetStore) set(n name, s state) error {
+	if o.tables[n] == s {
 		return nil
 	}
-	l.tables[n] = s
-	return l.out.Mark(partOf(n), s)
+	o.tables[n] = s
+	return o.out.Mark(partOf(n), s)
 }
 
-// spoil marks that a table needs a snapshot, if it is listed.
-func (l *ledger) spoil(n name) error {
-	s, ok := l.tables[n]
+// markStale records that a table needs a snapshot, if the table is registered.
+func (o *offsetStore) markStale(n name) error {
+	s, ok := o.tables[n]
 	if !ok {
 		return nil
 	}
 	s.Stale = true
-	return l.set(n, s)
+	return o.set(n, s)
 }
 
 // forget removes the tables for which gone returns true.
-func (l *ledger) forget(gone func(name) bool) error {
-	known := len(l.tables)
-	for _, n := range l.names() {
+func (o *offsetStore) forget(gone func(name) bool) error {
+	known := len(o.tables)
+	for _, n := range o.names() {
 		if !gone(n) {
 			continue
 		}
-		delete(l.tables, n)
-		if err := l.out.Mark(partOf(n), nil); err != nil {
+		delete(o.tables, n)
+		if err := o.out.Mark(partOf(n), nil); err != nil {
 			return err
 		}
 	}
-	if len(l.tables) == known {
+	if len(o.tables) == known {
 		return nil
 	}
-	return l.markIndex()
+	return o.markIndex()
 }
 
 // hasSent reports whether the snapshot of any table has ended.
-func (l *ledger) hasSent() bool {
-	return slices.ContainsFunc(l.names(), func(n name) bool { return l.tables[n].Shape != digest{} })
+func (o *offsetStore) hasSent() bool {
+	return slices.ContainsFunc(o.names(), func(n name) bool { return o.tables[n].Shape != digest{} })
 }
 
-func (l *ledger) markIndex() error { return l.out.Mark(l.index, index{l.names()}) }
+func (o *offsetStore) markIndex() error { return o.out.Mark(o.index, index{o.names()}) }
 
-func (l *ledger) names() []name {
-	return slices.SortedFunc(maps.Keys(l.tables), func(a, b name) int {
+func (o *offsetStore) names() []name {
+	return slices.SortedFunc(maps.Keys(o.tables), func(a, b name) int {
 		return cmp.Or(cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Table, b.Table))
 	})
 }

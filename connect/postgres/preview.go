@@ -45,7 +45,7 @@ func (c *capture) preview(ctx context.Context, out connect.Output) error {
 	for _, t := range tables {
 		wanted := t.readable()
 		if c.managed {
-			wanted, _ = c.identify(t, func(name, uint32, string) (bool, error) { return true, nil }) // only the function could fail
+			wanted, _ = c.ensureIdentity(t, func(name, uint32, string) (bool, error) { return true, nil }) // only the callback could fail
 		}
 		if !wanted {
 			continue

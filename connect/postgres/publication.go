@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A publication is what the catalog says about the source's.
+// A publication describes the source's publication.
 type publication struct {
 	AllTables bool
 	Complete  bool // it has all four kinds of changes
@@ -55,8 +55,8 @@ func (c *capture) preparePublication(ctx context.Context, p *publication) error 
 	return nil
 }
 
-// publish makes the publication name exactly those included tables that have a replica identity. With any other
-// table in it, the server would refuse the user's updates and deletions. A busy table is left for a later call.
+// publish makes the publication contain exactly the included tables that have a replica identity. For any other
+// published table, the server would reject the user's updates and deletions. A busy table is left for a later call.
 func (c *capture) publish(ctx context.Context, entries []entry, tables []*table) (changed bool, err error) {
 	alter := func(n name, oid uint32, sql string) (bool, error) {
 		done, err := c.alterTable(ctx, n, oid, sql)
@@ -65,7 +65,7 @@ func (c *capture) publish(ctx context.Context, entries []entry, tables []*table)
 	}
 	wanted := map[uint32]bool{}
 	for _, t := range tables {
-		if wanted[t.OID], err = c.identify(t, alter); err != nil {
+		if wanted[t.OID], err = c.ensureIdentity(t, alter); err != nil {
 			return false, err
 		}
 	}
@@ -84,8 +84,9 @@ func (c *capture) publish(ctx context.Context, entries []entry, tables []*table)
 	return changed, nil
 }
 
-// identify gives a table a replica identity if it needs one, and may get one. It reports whether the table has one.
-func (c *capture) identify(t *table, alter func(name, uint32, string) (bool, error)) (bool, error) {
+// ensureIdentity gives a table a replica identity if it needs one and the options allow it. It reports whether the
+// table has one.
+func (c *capture) ensureIdentity(t *table, alter func(name, uint32, string) (bool, error)) (bool, error) {
 	lacking := t.unidentified()
 	full := len(lacking) > 0 || slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity })
 	switch {
@@ -104,14 +105,14 @@ func (c *capture) identify(t *table, alter func(name, uint32, string) (bool, err
 	return true, nil
 }
 
-// A retry says when a statement that has waited in vain may run again.
+// A retry is the backoff state of a statement that found its table busy.
 type retry struct {
 	at    time.Time
 	pause time.Duration
 }
 
-// alterTable reports whether a statement has been run. The user's queries queue behind one that waits for a lock, so
-// the pauses between its attempts grow.
+// alterTable runs a statement unless its table is busy, and reports whether it ran. It backs off between attempts,
+// because the user's queries queue behind a statement that waits for a lock.
 func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string) (bool, error) {
 	last := c.busy[sql]
 	if time.Now().Before(last.at) {
@@ -120,7 +121,7 @@ func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string
 	// Another table may have taken the name since the catalog was read.
 	check := fmt.Sprintf("BEGIN IF %s::regclass::oid <> %d THEN RAISE undefined_table; END IF; END", literal(n.quoted()), oid)
 	err := c.alter(ctx, sql, "DO "+literal(check), "must own the table and the publication")
-	if !inFlux(err) && !hasCode(err, codeNoObject, codeDuplicate) {
+	if !lockedOrAltered(err) && !hasCode(err, codeNoObject, codeDuplicate) {
 		delete(c.busy, sql)
 		return err == nil, err
 	}
@@ -130,15 +131,15 @@ func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string
 	return false, nil
 }
 
-// alterWait is longer than the default deadlock_timeout, after which autovacuum gives way.
+// alterWait is longer than the default deadlock_timeout, after which autovacuum releases its lock.
 const alterWait = 1500 * time.Millisecond
 
-// alter changes the database, and logs that. If check fails afterwards, the change is undone. need says
-// which right the user must have.
+// alter runs and logs a DDL statement. If check fails afterwards, the change is rolled back. need describes the
+// required privilege, for the error message.
 func (c *capture) alter(ctx context.Context, sql, check, need string) error {
 	err := c.db.execAsUser(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d; %s; %s", min(alterWait, c.Timeout/2).Milliseconds(), sql, check))
 	switch {
-	case hasCode(err, codeNoRight):
+	case hasCode(err, codeNoPrivilege):
 		return fmt.Errorf("%s: %w: the user %s; or let an owner publish the tables, and set publication.autocreate.mode=disabled", sql, err, need)
 	case err != nil:
 		return fmt.Errorf("%s: %w", sql, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// A relation is a table as it was at a place in the stream. The catalog may be further.
+// A relation is a table as of a position in the stream. The catalog may be ahead of it.
 type relation struct {
 	name
 	oid      uint32
@@ -19,14 +19,15 @@ type relation struct {
 	identity []bool // for each column: it is part of the replica identity
 	full     bool
 
-	// These are set at its first change, because the stream also announces partitions that have no changes of their own.
+	// These are set at the relation's first change, because the stream also announces partitions that have no changes
+	// of their own.
 	resolved bool
 	format   *format   // nil if it is not captured
 	derived  []formula // their fields follow those of the stream
-	sent     []column  // the format's
-	places   []int     // of the format's columns among the fields of a row
+	sent     []column  // the format's columns
+	places   []int     // the index of each sent column in a row's fields
 	key      []string
-	now      *table // nil if its rows can't be looked up
+	now      *table // the current catalog entry; nil if rows can't be looked up
 }
 
 func (s *stream) announce(body []byte) error {
@@ -96,11 +97,11 @@ func (s *stream) resolve(ctx context.Context, r *relation) error {
 	return s.reconcile(r)
 }
 
-// keyOf returns the columns of a relation's key. With REPLICA IDENTITY FULL the stream does not name them, and the
-// catalog's key may not have held at this place, unless it is that of the last snapshot.
+// keyOf returns a relation's key columns. With REPLICA IDENTITY FULL, the stream does not name them. The catalog's key
+// is then trusted only if the last snapshot had it too, because it may not have been valid at this position.
 func (s *stream) keyOf(r *relation) (key []string) {
 	if r.full {
-		if r.now == nil || s.repeats() && r.now.KeyID != s.tables[r.name].KeyID {
+		if r.now == nil || s.snapshotsAltered() && r.now.KeyID != s.tables[r.name].KeyID {
 			return nil
 		}
 		return keyAmong(r.now.Key, r.columns)
@@ -113,17 +114,17 @@ func (s *stream) keyOf(r *relation) (key []string) {
 	return key
 }
 
-// reconcile notes that a table needs a snapshot if it is not the one whose rows the topic has, or has other columns.
-// Its changes are sent in the meantime, after a truncation. If it has only gained columns, the catalog decides.
+// reconcile marks a table as stale if its OID or its columns differ from those in the topic. Until the snapshot, its
+// changes are sent after a truncation. If it has only gained columns, the next catalog poll decides.
 func (s *stream) reconcile(r *relation) error {
 	was, columns := s.tables[r.name], signature(r.columns, r.key)
-	if was.OID == r.oid && (was.Columns == digestOf(columns) || !s.repeats()) {
+	if was.OID == r.oid && (was.Columns == digestOf(columns) || !s.snapshotsAltered()) {
 		return nil
 	}
 	if err := s.mark(); err != nil {
 		return err
 	}
-	if err := s.enter(r.name); err != nil {
+	if err := s.register(r.name); err != nil {
 		return err
 	}
 	fits := was.OID == r.oid && extends(columns, was.Columns) &&
@@ -133,7 +134,7 @@ func (s *stream) reconcile(r *relation) error {
 			return err
 		}
 	}
-	s.watch.look = time.Time{}
+	s.watch.nextPoll = time.Time{}
 	was.Stale, was.OID, was.Columns = was.Stale || !fits, r.oid, digestOf(columns)
 	return s.set(r.name, was)
 }

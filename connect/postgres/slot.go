@@ -20,7 +20,7 @@ const (
 	version18 = 180000
 )
 
-// A server is what the source needs to know about its own.
+// A server holds the settings and identity of the database server.
 type server struct {
 	Version    int
 	WALLevel   string
@@ -31,7 +31,7 @@ type server struct {
 	identity
 }
 
-// inspect reads c.server, and refuses one that can't serve.
+// inspect fills c.server, and rejects a server that does not support the capture.
 func (c *capture) inspect(ctx context.Context) error {
 	rows, err := query[server](ctx, c.db, `SELECT current_setting('server_version_num')::int AS version, current_setting('wal_level') AS wallevel,
 		pg_is_in_recovery() AS standby, current_database() AS database, session_user AS user, scale(0::money::numeric) AS moneyscale`)
@@ -59,17 +59,17 @@ func (c *capture) inspect(ctx context.Context) error {
 
 func (c *capture) dialReplication(ctx context.Context) (*conn, error) {
 	session, err := c.dial(ctx, true)
-	if hasCode(err, codeNoRight) {
+	if hasCode(err, codeNoPrivilege) {
 		return nil, fmt.Errorf("%w: run ALTER ROLE %s REPLICATION", err, identifier(c.server.User))
 	}
 	return session, err
 }
 
-// A slot is what the catalog says about the source's.
+// A slot describes the source's replication slot.
 type slot struct {
 	Ours      bool // it is for pgoutput and this database
-	Lost      bool // the server has removed a part of the log that it needs
-	Decoded   bool // it is known to have been read on this server. Standbys and restores don't inherit statistics
+	Lost      bool // the server has removed log that the slot needs
+	Decoded   bool // statistics show reads on this server; standbys and restores don't inherit them
 	Confirmed lsn
 }
 
@@ -99,7 +99,7 @@ func (c *capture) awaitSlot(ctx context.Context) error {
 	return err
 }
 
-// gap returns why the slot can't go on from the position, or "".
+// gap returns why the slot can't resume at the position, or "".
 func (c *capture) gap(s *slot) string {
 	switch {
 	case c.at.System != c.server.System:
@@ -119,7 +119,7 @@ func (c *capture) gap(s *slot) string {
 	return ""
 }
 
-func refuse(gap string) error {
+func gapError(gap string) error {
 	return fmt.Errorf("%s, so changes may be missing: to start over with a snapshot, delete the connector's offsets or set snapshot.mode=when_needed", gap)
 }
 
@@ -147,8 +147,8 @@ func (c *capture) ensureSlot(ctx context.Context, old *slot) (lsn, error) {
 	}
 }
 
-// createSlot returns the consistent point of a new slot, and the name of its snapshot. The server waits for each
-// transaction that has written something; after wait, the error is codeLocked.
+// createSlot returns the consistent point of a new slot, and the name of its snapshot. The server waits for all open
+// transactions that have written. If that takes longer than wait, the error is codeLocked.
 func (c *conn) createSlot(ctx context.Context, name string, wait time.Duration, options pglogrepl.CreateReplicationSlotOptions) (point lsn, snapshot string, err error) {
 	if err := c.exec(ctx, fmt.Sprint("SET lock_timeout = ", wait.Milliseconds())); err != nil {
 		return 0, "", err

@@ -23,10 +23,10 @@ type snapshot struct {
 	db     *conn
 	point  lsn
 	time   time.Time
-	tables map[uint32]uint32 // those to send, which were published before the point: table.Member by OID
+	tables map[uint32]uint32 // the tables to send, all published before the point: table.Member by OID
 }
 
-// openSnapshot returns nil if open transactions keep the server from making one.
+// openSnapshot opens a snapshot for tables. It returns nil if open transactions keep the server from creating one.
 func (c *capture) openSnapshot(ctx context.Context, tables []*table) (*snapshot, error) {
 	exporter, err := c.dialReplication(ctx)
 	if err != nil {
@@ -96,14 +96,14 @@ func (c *capture) sendSnapshot(ctx context.Context) error {
 	if err := c.sendDropped(c.missing(entries)); err != nil {
 		return err
 	}
-	if err := c.enter(names...); err != nil {
+	if err := c.register(names...); err != nil {
 		return err
 	}
 	for _, t := range tables {
 		if t.Member != s.tables[t.OID] {
 			continue
 		}
-		if err := c.sendTable(ctx, s.db, t); hasCode(err, codeNoRight) {
+		if err := c.sendTable(ctx, s.db, t); hasCode(err, codeNoPrivilege) {
 			return fmt.Errorf("snapshot of %v: %w: the user needs USAGE on the schema, SELECT on the table, and BYPASSRLS if it has policies", t.name, err)
 		} else if err != nil {
 			return fmt.Errorf("snapshot of %v: %w", t.name, err)
@@ -116,7 +116,7 @@ func (c *capture) sendSnapshot(ctx context.Context) error {
 func (c *capture) sendDropped(names []name) error {
 	for _, n := range names {
 		c.log.Info("the table is gone", "table", n.String())
-		if !c.repeats() {
+		if !c.snapshotsAltered() {
 			continue
 		}
 		if err := c.events.Truncate(change.NewTable(c.origin(n), nil)); err != nil {
@@ -128,7 +128,7 @@ func (c *capture) sendDropped(names []name) error {
 
 // sendTable sends a table's snapshot. A table that has been changed since the point is left for a later snapshot.
 func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
-	if err := c.spoil(t.name); err != nil { // it stays stale if this is interrupted
+	if err := c.markStale(t.name); err != nil { // it stays stale if this is interrupted
 		return err
 	}
 	unchanged, err := c.lock(ctx, db, t)
@@ -145,10 +145,10 @@ func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
 	return db.exec(ctx, "ROLLBACK TO unlocked")
 }
 
-// lock keeps a table from being altered, and reports whether it still is as the snapshot sees it. A table that was
-// rewritten or truncated after the point would seem to be empty.
+// lock keeps a table from being altered, and reports whether its definition is still the one in the snapshot. A table
+// that was rewritten or truncated after the point would appear empty.
 func (c *capture) lock(ctx context.Context, db *conn, t *table) (bool, error) {
-	if err := db.exec(ctx, t.selectFrom(t.Excluded.without(t.all()))+" LIMIT 0"); inFlux(err) {
+	if err := db.exec(ctx, t.selectFrom(t.Excluded.without(t.all()))+" LIMIT 0"); lockedOrAltered(err) {
 		return false, c.commit()
 	} else if err != nil {
 		return false, err
@@ -174,7 +174,7 @@ func (c *capture) sendRows(ctx context.Context, db *conn, t *table) error {
 	var row change.Row
 	count := 0
 	sql := t.selectFrom(columns) + " WHERE " + cmp.Or(filter, "true")
-	rows := db.pg.ExecParams(ctx, sql, nil, nil, nil, nil) // after an error it ends with db; to close it would read all rows
+	rows := db.pg.ExecParams(ctx, sql, nil, nil, nil, nil) // not closed on errors, since Close reads all rows; closing db ends it
 	for ; rows.NextRow(); count++ {
 		row.Reset()
 		for i, text := range rows.Values() {
@@ -199,7 +199,7 @@ func (c *capture) sendRows(ctx context.Context, db *conn, t *table) error {
 	return c.set(t.name, stateOf(t))
 }
 
-// rowFilter returns the publication's condition for the rows of a table that db has locked, or "".
+// rowFilter returns the publication's row filter for a table that db has locked, or "".
 func (c *capture) rowFilter(ctx context.Context, db *conn, t *table) (string, error) {
 	if c.server.Version < version15 {
 		return "", nil

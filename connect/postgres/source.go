@@ -106,7 +106,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	return s.with(ctx, task, out, (*capture).run)
 }
 
-// with connects, and does a job.
+// with connects, and runs job.
 func (s Source) with(ctx context.Context, task *connect.Task, out connect.Output, job func(*capture, context.Context, connect.Output) error) error {
 	s, err := connect.Complete(s)
 	if err != nil {
@@ -137,8 +137,8 @@ func slotOf(prefix string) string {
 
 func (s Source) snapshots() bool { return s.Snapshot != "no_data" && s.Snapshot != "never" }
 
-// repeats reports whether a table is read again after it was altered.
-func (s Source) repeats() bool { return s.snapshots() && s.SchemaChange == "snapshot" }
+// snapshotsAltered reports whether a table gets a new snapshot after it is altered.
+func (s Source) snapshotsAltered() bool { return s.snapshots() && s.SchemaChange == "snapshot" }
 
 func (s Source) config() (*pgconn.Config, error) {
 	text := strings.TrimPrefix(s.URL, "jdbc:")
@@ -172,7 +172,7 @@ func (s Source) config() (*pgconn.Config, error) {
 	return config, nil
 }
 
-// A filter chooses tables and columns.
+// A filter selects tables and columns.
 type filter struct{ schemas, tables, columns namelist.Filter }
 
 func (s Source) filter() (filter, error) {

@@ -19,8 +19,8 @@ import (
 const (
 	// confirmEvery is how often the position is committed, also inside a transaction, and confirmed to the server.
 	confirmEvery = time.Second
-	// lull is how long the server must be silent for changes to be committed at once.
-	lull = time.Millisecond
+	// idleAfter is how long the server must be silent before pending changes are committed early.
+	idleAfter = time.Millisecond
 )
 
 // A stream is one connection to the slot.
@@ -29,7 +29,7 @@ type stream struct {
 	session   *conn
 	relations map[uint32]*relation
 	confirmAt time.Time
-	unsettled bool // changes have come since the last lull
+	dirty     bool // changes have arrived since the server was last idle
 	pace      pace.Pace
 
 	open    bool // between Begin and Commit
@@ -62,8 +62,8 @@ func (c *capture) follow(ctx context.Context) (err error) {
 	return nil
 }
 
-// attach starts the stream. The server would silently skip ahead to where the slot is, so the slot is checked once
-// nobody else can move it.
+// attach starts replication. The server would silently skip ahead to the slot's position, so attach checks the slot
+// afterwards, when nobody else can move it.
 func (s *stream) attach(ctx context.Context) error {
 	if now, err := s.session.identify(ctx); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (s *stream) attach(ctx context.Context) error {
 		return err
 	}
 	if gap := s.gap(found); gap != "" {
-		return refuse(gap)
+		return gapError(gap)
 	}
 	if failure != nil {
 		return fmt.Errorf("read the slot %s: %w", s.Slot, s.session.explain(failure))
@@ -92,7 +92,7 @@ func (s *stream) attach(ctx context.Context) error {
 	return nil
 }
 
-// step does what is due, and handles one message if one comes.
+// step runs the periodic work that is due, and handles one message if one arrives.
 func (s *stream) step(ctx context.Context) error {
 	now := time.Now()
 	if !now.Before(s.confirmAt) {
@@ -101,16 +101,16 @@ func (s *stream) step(ctx context.Context) error {
 		}
 	}
 	if !s.open {
-		if err := s.tend(ctx, now); err != nil || s.atSnapshot() {
+		if err := s.runPeriodic(ctx, now); err != nil || s.atSnapshot() {
 			return err
 		}
 	}
-	patience := lull
-	if !s.unsettled {
-		patience = max(lull, min(s.confirmAt.Sub(now), s.Poll))
+	timeout := idleAfter
+	if !s.dirty {
+		timeout = max(idleAfter, min(s.confirmAt.Sub(now), s.Poll))
 	}
-	s.session.patience.Store(int64(patience))
-	received, err := s.session.pg.ReceiveMessage(context.Background()) // the socket ends with ctx, at no cost per message
+	s.session.readTimeout.Store(int64(timeout))
+	received, err := s.session.pg.ReceiveMessage(context.Background()) // ctx closes the socket, which avoids a cost per message
 	switch m := received.(type) {
 	case *pgproto3.CopyData:
 		return s.handle(ctx, m.Data)
@@ -124,8 +124,8 @@ func (s *stream) step(ctx context.Context) error {
 		return nil
 	case !timedOut(err) || s.session.silent():
 		return fmt.Errorf("read the slot %s: %w", s.Slot, s.session.explain(err))
-	case s.unsettled:
-		s.unsettled = false
+	case s.dirty:
+		s.dirty = false
 		if err := s.commit(); err != nil || s.open {
 			return err
 		}
@@ -134,7 +134,8 @@ func (s *stream) step(ctx context.Context) error {
 	return nil
 }
 
-// confirm lets the server remove the log before the position, once that is durable. A silent server is asked to answer.
+// confirm commits the position, and lets the server remove the log before it. If the server has been silent, it
+// requests a reply.
 func (s *stream) confirm(now time.Time) error {
 	s.confirmAt = now.Add(min(confirmEvery, s.Timeout/4))
 	if err := s.commit(); err != nil {
@@ -153,7 +154,7 @@ func (s *stream) handle(ctx context.Context, data []byte) error {
 	if len(data) > 0 && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		alive, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
 		if err == nil && !s.open {
-			s.at.reach(lsn(alive.ServerWALEnd)) // the log up to here has nothing for us
+			s.at.reach(lsn(alive.ServerWALEnd)) // the log up to here has no published changes
 		}
 		return err
 	}
@@ -178,10 +179,10 @@ func (s *stream) decode(ctx context.Context, kind pglogrepl.MessageType, body []
 		}
 		s.open = false
 		s.at.reach(lsn(commit.TransactionEndLSN))
-		if s.count == 0 { // before PostgreSQL 15, also the transactions of other tables come
+		if s.count == 0 { // before PostgreSQL 15, transactions on other tables arrive empty
 			return nil
 		}
-		s.unsettled = true
+		s.dirty = true
 		return s.mark()
 	case pglogrepl.MessageTypeRelation:
 		return s.announce(body)
@@ -197,7 +198,7 @@ func (s *stream) beginTransaction(body []byte) error {
 		return err
 	}
 	commit := lsn(s.begin.FinalLSN)
-	if s.next != nil && commit >= s.next.point { // it comes again after the snapshot
+	if s.next != nil && commit >= s.next.point { // the server resends it after the snapshot
 		s.at.reach(s.next.point)
 		return nil
 	}
@@ -217,7 +218,7 @@ func (s *stream) sendOnce(ctx context.Context, kind pglogrepl.MessageType, body 
 	} else {
 		err = s.sendRow(ctx, kind, body)
 	}
-	s.at.Next, s.at.Done, s.unsettled = commit, s.count, true
+	s.at.Next, s.at.Done, s.dirty = commit, s.count, true
 	return err
 }
 
@@ -227,7 +228,7 @@ func (s *stream) awaitVisible(ctx context.Context) error {
 	if s.visible {
 		return nil
 	}
-	// The stream has the low 32 bits of the transaction's number. The whole number is the nearest one with these bits.
+	// The stream has the low 32 bits of the transaction ID. The full ID is the nearest one with these bits.
 	err := s.db.await(ctx, fmt.Sprintf(`txid_visible_in_snapshot(x + (%d - x)::bit(32)::int, s)
 		FROM txid_current_snapshot() s, txid_snapshot_xmax(s) x`, s.begin.Xid))
 	if errors.Is(err, errPending) {

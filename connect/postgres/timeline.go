@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// A timeline is a branch of the log. A promoted standby begins a new one, and writes other records at the addresses
-// that the old primary has used after the fork. Two standbys may choose the same number, so the fork is part of it.
+// A timeline is a branch of the log. A promoted standby begins a new one, and reuses the LSNs that the old primary
+// wrote after the fork. Two standbys may choose the same number, so the fork is part of the identity.
 type timeline struct {
 	Number int32 `json:"timeline,omitempty"` // 0 in a position that was stored without one
 	Fork   lsn   `json:"fork,omitempty"`     // where it begins
@@ -23,7 +23,8 @@ type history []timeline
 
 func (h history) current() timeline { return h[len(h)-1] }
 
-// parseHistory reads a history file. Each line has an ancestor of the current timeline, and where that was left.
+// parseHistory parses a timeline history file. Each line has an ancestor of the current timeline, and the LSN at which
+// it ended.
 func parseHistory(file string, current int32) (history, error) {
 	var h history
 	var fork lsn
@@ -41,7 +42,7 @@ func parseHistory(file string, current int32) (history, error) {
 	return append(h, timeline{current, fork}), nil
 }
 
-// gap returns why a position is not in the log that has this history, or "".
+// gap returns why a position is not part of this history, or "".
 func (h history) gap(p position) string {
 	switch i := slices.Index(h, p.timeline); {
 	case p.Number == 0 || i == len(h)-1:
@@ -56,10 +57,11 @@ func (h history) gap(p position) string {
 	return ""
 }
 
-// proves reports whether a slot shows that a position without a timeline is in the log that has this history.
+// proves reports whether a slot shows that a position stored without a timeline is part of this history.
 //
-// The source has moved the slot, so the position is on the slot's timeline or a later one. But a slot that is made after
-// a failover is on the new timeline too. It is taken for the source's own if it has been read, or is exactly at the position.
+// The source has advanced the slot, so the position is on the slot's timeline or a later one. But a slot that is
+// created after a failover is on the new timeline too. The slot counts as the source's original if it has been read, or
+// is exactly at the position.
 func (h history) proves(p position, s *slot) bool {
 	for _, t := range h {
 		if t.Fork < s.Confirmed {
@@ -83,7 +85,7 @@ func (c *conn) identify(ctx context.Context) (identity, error) {
 	return identity{system.SystemID, h, lsn(system.XLogPos)}, err
 }
 
-// An identity says which log a server has.
+// An identity identifies a server's log.
 type identity struct {
 	System  string // identifies the cluster, with its standbys
 	History history

@@ -9,21 +9,22 @@ import (
 	"time"
 )
 
-// A watch is what the source remembers between its looks at the catalog.
+// A watch is the state that the source keeps between catalog polls.
 type watch struct {
-	look, beat time.Time // when the next look and the next heartbeat are due
-	// A snapshot holds back the server's vacuum while the stream catches up with it. So it is not opened before the
-	// stream has reached the point at which the need was noticed.
+	nextPoll, nextHeartbeat time.Time // when the next poll and the next heartbeat are due
+	// noticed is the LSN at which a snapshot was found to be needed. The snapshot is not opened until the stream is
+	// close to it, because an open snapshot holds back vacuum while the stream catches up.
 	noticed lsn
-	// After open transactions have kept a snapshot from being made, the next attempt is made when all before blocker
-	// have ended, and waits longer.
+	// If open transactions have blocked a snapshot, the next attempt is made once all transaction IDs before blocker
+	// have ended, with a longer wait.
 	blocker int64
 	wait    time.Duration
 }
 
-// tend does what is due between two transactions. It may open c.next.
-func (c *capture) tend(ctx context.Context, now time.Time) error {
-	beat, look := c.Heartbeat > 0 && !now.Before(c.watch.beat), c.next == nil && !now.Before(c.watch.look)
+// runPeriodic runs the heartbeat and the catalog poll if they are due. It is called between transactions, and may open
+// c.next.
+func (c *capture) runPeriodic(ctx context.Context, now time.Time) error {
+	beat, look := c.Heartbeat > 0 && !now.Before(c.watch.nextHeartbeat), c.next == nil && !now.Before(c.watch.nextPoll)
 	if !beat && !look {
 		return nil
 	}
@@ -31,7 +32,7 @@ func (c *capture) tend(ctx context.Context, now time.Time) error {
 		return err
 	}
 	if beat {
-		c.watch.beat = now.Add(c.Heartbeat)
+		c.watch.nextHeartbeat = now.Add(c.Heartbeat)
 		if err := c.db.execAsUser(ctx, c.HeartbeatQuery); hasCode(err, codeLocked) {
 			c.log.Warn("skipping a heartbeat", "error", err)
 		} else if err != nil {
@@ -41,12 +42,12 @@ func (c *capture) tend(ctx context.Context, now time.Time) error {
 	if !look {
 		return nil
 	}
-	return c.look(ctx)
+	return c.pollCatalog(ctx)
 }
 
-// look compares the catalog with what the topics have.
-func (c *capture) look(ctx context.Context) error {
-	entries, tables, err := c.survey(ctx)
+// pollCatalog compares the catalog with the stored table states, and opens a snapshot for the stale tables.
+func (c *capture) pollCatalog(ctx context.Context) error {
+	entries, tables, err := c.syncPublication(ctx)
 	if err != nil || !c.snapshots() {
 		return err
 	}
@@ -64,7 +65,7 @@ func (c *capture) look(ctx context.Context) error {
 		if captured[n] {
 			continue
 		}
-		if err := c.spoil(n); err != nil {
+		if err := c.markStale(n); err != nil {
 			return err
 		}
 	}
@@ -72,15 +73,15 @@ func (c *capture) look(ctx context.Context) error {
 		c.watch.noticed = 0
 		return err
 	}
-	if ripe, err := c.ripe(ctx); !ripe {
+	if ready, err := c.readyForSnapshot(ctx); !ready {
 		return err
 	}
 	c.next, err = c.openSnapshot(ctx, stale)
 	return err
 }
 
-// survey brings the publication up to date. It returns all tables of the database, and those that are captured.
-func (c *capture) survey(ctx context.Context) (entries []entry, tables []*table, err error) {
+// syncPublication brings the publication up to date. It returns all tables of the database, and the captured ones.
+func (c *capture) syncPublication(ctx context.Context) (entries []entry, tables []*table, err error) {
 	if entries, tables, err = c.candidates(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -101,7 +102,7 @@ func (c *capture) survey(ctx context.Context) (entries []entry, tables []*table,
 	}), nil
 }
 
-// candidates returns all tables, and describes those that are included and are published or should be.
+// candidates lists all tables, and describes the included ones that are or should be published.
 func (c *capture) candidates(ctx context.Context) ([]entry, []*table, error) {
 	began := time.Now()
 	entries, err := c.list(ctx, c.db)
@@ -118,14 +119,14 @@ func (c *capture) candidates(ctx context.Context) ([]entry, []*table, error) {
 		}
 	}
 	tables, err := c.describe(ctx, c.db, oids...)
-	c.watch.look = time.Now().Add(max(c.Poll, 10*time.Since(began))) // a large catalog is read less often
+	c.watch.nextPoll = time.Now().Add(max(c.Poll, 10*time.Since(began))) // a large catalog is read less often
 	return entries, tables, err
 }
 
-// manages reports whether the source is to publish a table.
+// manages reports whether the source should add a table to the publication.
 func (c *capture) manages(e entry) bool { return c.managed && e.ordinary() && c.includes(e.name) }
 
-// missing returns the listed tables that were dropped or renamed.
+// missing returns the registered tables that were dropped or renamed.
 func (c *capture) missing(entries []entry) []name {
 	exists := map[name]bool{}
 	for _, e := range entries {
@@ -142,11 +143,11 @@ func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 		return false, nil
 	case slices.ContainsFunc(t.Excluded.without(t.all()), was.Excluded.has):
 		return false, nil
-	case !c.repeats():
+	case !c.snapshotsAltered():
 		return true, nil
 	case was.Excluded != is.Excluded || was.Derived != is.Derived:
 		return false, nil
-	case !was.grownInto(t) || was.KeyID != is.KeyID || was.Fields != is.Fields:
+	case !was.onlyAddedNulls(t) || was.KeyID != is.KeyID || was.Fields != is.Fields:
 		return false, nil
 	case was.File != is.File && was.Attributes != is.Attributes:
 		// ALTER COLUMN TYPE ... USING changes both, even if the type stays. TRUNCATE or SET DEFAULT changes only one.
@@ -154,9 +155,9 @@ func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 	case !extends(t.Labels, was.Labels) || !extends(files(t.Partitions), was.Partitions):
 		return false, nil
 	}
-	for _, p := range t.Partitions[was.Partitions[0]:] { // the stream lacks the rows that a partition is attached with
+	for _, p := range t.Partitions[was.Partitions[0]:] { // the stream lacks the rows that a partition had when it was attached
 		empty, err := value[bool](ctx, c.db, fmt.Sprintf("pg_relation_size(%d) = 0", p.OID))
-		if err != nil && !inFlux(err) {
+		if err != nil && !lockedOrAltered(err) {
 			return false, err
 		} else if !empty {
 			return false, nil
@@ -166,8 +167,8 @@ func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 	return true, c.set(t.name, is)
 }
 
-// ripe reports whether it is time to open a snapshot that is needed.
-func (c *capture) ripe(ctx context.Context) (_ bool, err error) {
+// readyForSnapshot reports whether a needed snapshot can be opened now. See watch.
+func (c *capture) readyForSnapshot(ctx context.Context) (_ bool, err error) {
 	if c.watch.noticed == 0 {
 		if c.watch.noticed, err = value[lsn](ctx, c.db, "pg_current_wal_flush_lsn()"); err != nil {
 			return false, err
@@ -179,5 +180,5 @@ func (c *capture) ripe(ctx context.Context) (_ bool, err error) {
 	return value[bool](ctx, c.db, fmt.Sprint("txid_snapshot_xmin(txid_current_snapshot()) >= ", c.watch.blocker))
 }
 
-// shortLag is a length of log that the stream reads in a moment.
+// shortLag is a lag, in bytes of log, that the stream makes up quickly.
 const shortLag = 16 << 20
