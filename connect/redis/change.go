@@ -33,7 +33,7 @@ func (w *writer) change(ctx context.Context, e rows.Event) error {
 	key, err := w.key.fill(&w.parser, w.record)
 	switch {
 	case err != nil:
-		return refusal{err}
+		return dataError{err}
 	case e.Op == change.Delete:
 		w.remove(key)
 		return nil
@@ -69,8 +69,9 @@ func (w *writer) remove(key []byte) {
 	}
 }
 
-// written names the set of the keys that change events of the record's partition have written. Each partition has the
-// truncation, and deletes only its own keys there: so it does not matter which is ahead, and no other key is touched.
+// written returns the name of the set of keys that change events of the record's partition have written. A truncation
+// is in every partition, and each partition deletes only the keys in its own set. So it does not matter which partition
+// is ahead, and no other key is touched.
 func (w *writer) written() string {
 	return reserved + "keys:" + w.task.Connector + ":" + w.cursors[w.record.Origin()].field + ":" + w.record.Topic
 }
@@ -79,13 +80,14 @@ func (w *writer) written() string {
 func (w *writer) partial(e rows.Event) bool {
 	if string(e.Columns) != w.columns {
 		var columns []struct{}
-		_ = json.Unmarshal(e.Columns, &columns) // none are known then
+		_ = json.Unmarshal(e.Columns, &columns) // on an error, no columns are known
 		w.columns, w.width = string(e.Columns), len(columns)
 	}
 	return e.Withheld || len(e.After) < w.width
 }
 
-// merged returns the stored row with the fields of an update. Lua's JSON would round its numbers.
+// merged returns the stored row with an update's fields applied. It merges on the client, because Lua's JSON would
+// round numbers.
 func (w *writer) merged(ctx context.Context, key []byte, update rows.Row) (rows.Row, error) {
 	if err := w.Flush(ctx); err != nil {
 		return nil, err
@@ -109,7 +111,8 @@ func (w *writer) merged(ctx context.Context, key []byte, update rows.Row) (rows.
 	return row, nil
 }
 
-// truncate deletes in steps, between which Redis serves others. The offset moves after the last.
+// truncate deletes the partition's keys in batches, so that Redis serves other clients in between. The offset moves
+// after the last batch.
 func (w *writer) truncate(ctx context.Context, e rows.Event) error {
 	if e.Debezium {
 		if err := w.checkOnlyPartition(ctx); err != nil {
@@ -134,13 +137,13 @@ func (w *writer) truncate(ctx context.Context, e rows.Event) error {
 }
 
 func (w *writer) checkOnlyPartition(ctx context.Context) error {
-	fields, err := w.client.HKeys(ctx, w.ledger.key).Result()
+	fields, err := w.client.HKeys(ctx, w.offsetStore.key).Result()
 	if err != nil {
-		return fmt.Errorf("read %s: %w", w.ledger.key, err)
+		return fmt.Errorf("read %s: %w", w.offsetStore.key, err)
 	}
 	topic := w.record.Origin().Topic + ":"
 	if slices.ContainsFunc(fields, func(f string) bool { return strings.HasPrefix(f, topic) && f != topic+"0" }) {
-		return refusal{errors.New("Debezium sends a truncation to one partition, and the topic has several: its position in the other partitions is unknown")}
+		return dataError{errors.New("Debezium sends a truncation to one partition, and the topic has several: its position in the other partitions is unknown")}
 	}
 	return nil
 }

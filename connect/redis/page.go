@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A stream is one that a task reads.
+// A stream is a Redis stream that a task reads.
 type stream struct {
 	key      string
 	part     connect.Part
@@ -21,12 +21,12 @@ type stream struct {
 	begun    bool // it has a position
 }
 
-// A page is the next entries of a stream, and the stream's state at the same moment.
+// A page holds the next entries of a stream, and the stream's state at the same moment.
 type page struct {
 	entries       []entry
 	exists        bool
-	first, last   id    // of the first entry that it has, and of the last that it has had
-	length, added int64 // the entries that it has, and that it has had
+	first, last   id    // of the first remaining entry, and of the last entry ever added
+	length, added int64 // the number of entries now, and ever added
 }
 
 type entry struct {

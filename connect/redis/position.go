@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// An id is that of a stream's entry.
+// An id is the ID of a stream entry.
 type id struct{ ms, sequence uint64 }
 
 func (i id) String() string {
@@ -20,7 +20,7 @@ func (i id) before(other id) bool {
 	return cmp.Or(cmp.Compare(i.ms, other.ms), cmp.Compare(i.sequence, other.sequence)) < 0
 }
 
-// timestamp returns 0, which is now, for an id that its writer has chosen and that is no time.
+// timestamp returns the ID's time in ms. It returns 0, which means now, for a custom ID that is not a plausible time.
 func (i id) timestamp() int64 {
 	const year2001, year2286 = 1e12, 1e13
 	if i.ms < year2001 || i.ms >= year2286 {
@@ -44,11 +44,11 @@ func (i *id) UnmarshalText(text []byte) (err error) {
 
 // A position is a place in a stream.
 //
-// Ids have holes, so they can't tell whether trimming has passed a position or has stopped right at it. Counts can:
-// once the first entry is after the position, all that the stream has ever removed must be among those counted.
+// IDs are not consecutive, so they can't show whether trimming has passed a position or stopped right at it. Counts
+// can: if the first entry is after the position, unread entries were lost exactly when more than Count were removed.
 type position struct {
 	ID    id    `json:"id"`    // of the last entry that was read
-	Count int64 `json:"count"` // of the entries that were ever added up to it; 0 beside an id is unknown
+	Count int64 `json:"count"` // the entries ever added up to ID; 0 with a nonzero ID means unknown
 }
 
 // start returns the first position in a stream.
@@ -59,7 +59,7 @@ func (p page) start(latest bool) position {
 	return position{Count: p.added - p.length}
 }
 
-// check returns the position from which to go on, and what is missing before it, or "".
+// check returns the position at which to continue, and a description of the gap before it, or "".
 func (at position) check(p page) (_ position, gap string) {
 	removed, beforePage := p.added-p.length, p.added-int64(len(p.entries))
 	passed := p.length == 0 || at.ID.before(p.first)
@@ -71,16 +71,16 @@ func (at position) check(p page) (_ position, gap string) {
 	case at.unknown():
 	case passed && removed > at.Count:
 		return position{at.ID, removed}, fmt.Sprintf("%d entries after %s were trimmed or deleted before they were read", removed-at.Count, at.ID)
-	case len(p.entries) < pageSize && beforePage > at.Count: // the holes of XDEL show only at the end
+	case len(p.entries) < pageSize && beforePage > at.Count: // entries removed by XDEL are only detectable at the end
 		return position{at.ID, beforePage}, fmt.Sprintf("%d entries up to %s were deleted with XDEL before they were read", beforePage-at.Count, p.last)
 	}
 	return at, ""
 }
 
-// unknown reports whether an operator has set the position without a count.
+// unknown reports whether a user has set the position without a count.
 func (at position) unknown() bool { return at.Count == 0 && at.ID != id{} }
 
-// after returns the position behind a page that begins here.
+// after returns the position after a page that begins at this position.
 func (at position) after(p page) position {
 	n := len(p.entries)
 	if n > 0 {

@@ -44,7 +44,7 @@ func clientOptions(address, password string) (*goredis.Options, error) {
 	o.Password = cmp.Or(password, o.Password)
 	o.ReadTimeout = cmp.Or(o.ReadTimeout, timeout)
 	o.Protocol = 2                        // replies are arrays, so the fields of an entry keep their order
-	o.MaxRetries, o.DialerRetries = -1, 1 // the worker restarts the task, which then asks where it is
+	o.MaxRetries, o.DialerRetries = -1, 1 // the worker restarts the task, which then rereads its offsets
 	o.DisableIdentity, o.ContextTimeoutEnabled = true, true
 	return o, nil
 }

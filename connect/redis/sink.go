@@ -77,5 +77,5 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 	if err := client.Ping(ctx).Err(); err != nil {
 		return nil, errors.Join(fmt.Errorf("connect to Redis: %w", err), client.Close())
 	}
-	return &writer{Sink: s, key: key, task: task, ledger: newLedger(client, task)}, nil
+	return &writer{Sink: s, key: key, task: task, offsetStore: newOffsetStore(client, task)}, nil
 }

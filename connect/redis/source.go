@@ -94,7 +94,7 @@ func (r *reader) round(ctx context.Context) error {
 	}
 	more := false
 	for i, st := range r.streams {
-		again, err := r.take(st, pages[i])
+		again, err := r.sendPage(st, pages[i])
 		if err != nil {
 			return err
 		}
@@ -110,8 +110,8 @@ func (r *reader) round(ctx context.Context) error {
 	return r.wait(ctx)
 }
 
-// take sends a page, and reports whether the stream may have more.
-func (r *reader) take(st *stream, p page) (more bool, err error) {
+// sendPage sends a page, and reports whether the stream may have more.
+func (r *reader) sendPage(st *stream, p page) (more bool, err error) {
 	at, gap := st.position, ""
 	if st.begun {
 		at, gap = at.check(p)
@@ -123,7 +123,7 @@ func (r *reader) take(st *stream, p page) (more bool, err error) {
 	} else if gap != "" {
 		r.task.Log.Warn("the source continues after a gap", "stream", st.key, "gap", gap)
 	}
-	if more = at.ID != st.position.ID; !more { // else the page was read from another place
+	if more = at.ID != st.position.ID; !more { // otherwise the page was read from the wrong position
 		for _, e := range p.entries {
 			if err := r.send(st, e); err != nil {
 				return false, err
@@ -147,7 +147,7 @@ func (r *reader) send(st *stream, e entry) error {
 	if err == nil {
 		return r.out.Send(record)
 	}
-	for pair := range slices.Chunk(e.pairs, 2) { // the dead letter has all of the entry
+	for pair := range slices.Chunk(e.pairs, 2) { // the dead letter gets the whole entry
 		record.Headers = append(record.Headers, connect.Header{Key: "redis.field." + pair[0], Value: []byte(pair[1])})
 	}
 	return r.task.Reject(record, fmt.Errorf("entry %s of stream %q: %w", e.id, st.key, err))
@@ -185,7 +185,8 @@ func (r *reader) fill(record *connect.Record, pairs []string) (err error) {
 	return nil
 }
 
-// wait blocks until a stream has a new entry, but not for long: one that is made anew may have none after the position.
+// wait blocks until a stream has a new entry, but at most briefly: a recreated stream may have no entry after the
+// position.
 func (r *reader) wait(ctx context.Context) error {
 	args := make([]string, 2*len(r.streams))
 	for i, st := range r.streams {

@@ -16,7 +16,7 @@ import (
 // A template makes the Redis key of a record.
 type template []piece
 
-// A piece is a text and the variable after it, if there is one.
+// A piece is literal text and the variable after it, if there is one.
 type piece struct{ text, variable string }
 
 func parseTemplate(text string) (t template, err error) {
@@ -64,7 +64,7 @@ func appendKey(dst []byte, parser *rows.Parser, key []byte, field string) ([]byt
 	}
 	var fields rows.Row
 	if rows.IsObject(key) {
-		fields, _ = parser.Row(key) // it is a text if it does not parse
+		fields, _ = parser.Row(key) // a key that does not parse is used as text
 	}
 	switch {
 	case field != "" && fields.Get(field).Null():

@@ -13,30 +13,30 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A writer turns records into commands. It holds none back between its calls.
+// A writer turns records into commands. It buffers none between calls.
 type writer struct {
 	Sink
-	*ledger
+	*offsetStore
 	key    template
 	task   *connect.Task
 	parser rows.Parser
 
-	record   *connect.Record // at hand
+	record   *connect.Record // the record being translated
 	commands []command
 	bytes    int
 
 	columns string // of the last change event
-	width   int    // their number
+	width   int    // the number of those columns
 }
 
-// Redis serves nobody else while a script runs. These keep that to a few milliseconds.
+// Redis serves no other client while a script runs. These limits keep that to a few milliseconds.
 const (
 	scriptCommands = 1000
 	scriptBytes    = 4 << 20
 )
 
-// A refusal is the fault of a record.
-type refusal struct{ error }
+// A dataError is an error that a record causes, so the record is rejected.
+type dataError struct{ error }
 
 func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 	for i := range records {
@@ -45,7 +45,7 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 			return fmt.Errorf("partition %d of %s is written before it is resumed", r.Partition, r.Origin().Topic)
 		}
 		err := w.translate(ctx)
-		bad, rejected := errors.AsType[refusal](err)
+		bad, rejected := errors.AsType[dataError](err)
 		if rejected {
 			if err = w.Flush(ctx); err == nil {
 				err = w.task.Reject(*r, bad.error)
@@ -57,11 +57,12 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 		if rejected || r.Rejected {
 			w.noteRejection()
 		}
-		// Unless the record is appended somewhere, its commands can be repeated, and the last one counts.
+		// The record's last command moves the offset. The commands are idempotent, except an append, which moves it
+		// too.
 		if n := len(w.commands); n == 0 || w.commands[n-1].record != r {
 			w.add()
 		}
-		w.commands[len(w.commands)-1].counts = true
+		w.commands[len(w.commands)-1].movesOffset = true
 		if w.bytes += len(r.Key) + len(r.Value); len(w.commands) >= scriptCommands || w.bytes >= scriptBytes {
 			if err := w.Flush(ctx); err != nil {
 				return err
@@ -84,7 +85,7 @@ func (w *writer) add(args ...any) {
 	w.commands = append(w.commands, command{args: args, record: w.record})
 }
 
-// translate adds the commands of the record at hand. If it refuses the record, it has added none.
+// translate adds the commands for w.record. If it returns a dataError, it has added none.
 func (w *writer) translate(ctx context.Context) error {
 	r := w.record
 	if r.Value == nil && (r.Key == nil || w.Tombstones == "ignore" || w.appends() && w.KeyField == "") {
@@ -96,7 +97,7 @@ func (w *writer) translate(ctx context.Context) error {
 	}
 	if row != nil && !w.appends() {
 		if e, ok, err := w.parser.Event(row); err != nil {
-			return refusal{err}
+			return dataError{err}
 		} else if ok {
 			return w.change(ctx, e)
 		}
@@ -104,7 +105,7 @@ func (w *writer) translate(ctx context.Context) error {
 	key, err := w.key.fill(&w.parser, r)
 	switch {
 	case err != nil:
-		return refusal{err}
+		return dataError{err}
 	case w.appends():
 		return w.append(key, row)
 	case r.Value == nil:
@@ -122,7 +123,7 @@ func (w *writer) object() (rows.Row, error) {
 	}
 	row, err := w.parser.Row(w.record.Value)
 	if err != nil && w.spreads() {
-		return nil, refusal{fmt.Errorf("value: %w", err)}
+		return nil, dataError{fmt.Errorf("value: %w", err)}
 	}
 	return row, nil
 }
@@ -177,7 +178,7 @@ func (w *writer) append(key []byte, row rows.Row) error {
 	if w.Type == "stream" {
 		pairs, err := w.entry(row)
 		if err != nil {
-			return refusal{err}
+			return dataError{err}
 		}
 		if args = []any{"XADD", key}; w.MaxLength > 0 {
 			args = append(args, "MAXLEN", w.MaxLength)

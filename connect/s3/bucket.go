@@ -132,7 +132,7 @@ func (b *bucket) close() { b.transport.CloseIdleConnections() }
 
 func (b *bucket) url(key string) string { return "s3://" + b.name + "/" + key }
 
-// failure adds to an error what was being done.
+// failure wraps err with the operation and the object's URL. It returns nil if err is nil.
 func (b *bucket) failure(verb, key string, err error) error {
 	if err == nil {
 		return nil
@@ -141,8 +141,8 @@ func (b *bucket) failure(verb, key string, err error) error {
 }
 
 func hasCode(err error, codes ...string) bool {
-	answer, ok := errors.AsType[minio.ErrorResponse](err)
-	return ok && slices.Contains(codes, answer.Code)
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	return ok && slices.Contains(codes, response.Code)
 }
 
 // put writes an object in one request, so that a crash leaves no parts behind, and returns its ETag.
@@ -152,7 +152,7 @@ func (b *bucket) put(ctx context.Context, key string, content []byte, o minio.Pu
 	return info.ETag, b.failure("write", key, err)
 }
 
-// list calls visit with each object whose name has a prefix, in the order of names.
+// list calls visit for each object under prefix, in name order.
 func (b *bucket) list(ctx context.Context, prefix string, visit func(minio.ObjectInfo) error) error {
 	for info := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		if info.Err != nil {

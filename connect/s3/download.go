@@ -12,20 +12,20 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// wholeBytes is the size up to which an object is fetched in one request for reading at any place.
+// wholeBytes is the size up to which ReadAt fetches an object in one request.
 const wholeBytes = 64 << 20
 
-// A download reads one version of an object: as a stream, or at any place.
+// A download reads one version of an object, sequentially or by random access.
 type download struct {
 	get    func(from, to int64) (io.ReadCloser, error)
 	size   int64
 	offset int64
 	stream io.ReadCloser // from offset on, or nil
 	whole  []byte
-	failed error // the first error of ReadAt, which is not the content's fault
+	failed error // the first fetch error of ReadAt, as opposed to bad content
 }
 
-// ranges returns a function that fetches a part of an object, and fails if the object is another by then.
+// ranges returns a function that fetches a byte range of an object, and fails if the object has been replaced.
 func (b *bucket) ranges(ctx context.Context, info minio.ObjectInfo) func(from, to int64) (io.ReadCloser, error) {
 	return func(from, to int64) (io.ReadCloser, error) {
 		var o minio.GetObjectOptions
@@ -82,7 +82,7 @@ func (d *download) Close() error {
 	return nil
 }
 
-// ReadAt implements [io.ReaderAt], for one goroutine.
+// ReadAt implements [io.ReaderAt]. It is not safe for concurrent use.
 func (d *download) ReadAt(p []byte, offset int64) (int, error) {
 	switch {
 	case offset < 0:

@@ -40,7 +40,7 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 	if b.prefix != "" && !strings.HasSuffix(b.prefix, "/") {
 		b.prefix += "/"
 	}
-	// A key that is limited to a prefix may not ask about the bucket, and Resume shows what it lacks.
+	// An access key that is limited to a prefix may be denied this request. Resume reports missing permissions.
 	exists, err := b.client.BucketExists(ctx, b.name)
 	if err == nil && !exists {
 		err = errors.New("there is no such bucket")

@@ -34,7 +34,7 @@ type Source struct {
 // Check validates the options.
 func (s Source) Check() error { return errors.Join(s.check(), formats.Check(s.Format, s.Reading)) }
 
-// A place is how far an object was read. Of Parquet, Line counts the rows.
+// A place records how far an object was read. For Parquet, Line counts the rows.
 type place struct {
 	formats.Position
 	ETag  string `json:"etag"`
@@ -50,7 +50,8 @@ type scan struct {
 	reader *formats.Reader
 	keys   *formats.Keys
 	bad    map[string]string // the ETags of objects that were rejected as a whole
-	// archived has the ETags of rejected objects that are tried again at each poll, since a restore keeps the ETag.
+	// archived holds the ETags of objects that were rejected as archived. They are retried at each poll, because a
+	// restore keeps the ETag.
 	archived map[string]string
 }
 
@@ -78,7 +79,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	}
 }
 
-// round lists all objects and sends what is new. It lists from the start, since new names need not sort last.
+// round lists all objects and sends the new data. It lists from the start, because new names need not sort last.
 func (s *scan) round(ctx context.Context) (found int, _ error) {
 	defer s.reader.Close()
 	err := s.bucket.list(ctx, s.bucket.prefix, func(info minio.ObjectInfo) error {
@@ -105,10 +106,10 @@ func (s *scan) round(ctx context.Context) (found int, _ error) {
 	return found, err
 }
 
-// isArchived is the code of a request for an object in an archive, such as Glacier.
+// isArchived is the error code for reading an archived object, as in Glacier.
 const isArchived = "InvalidObjectState"
 
-// rejectArchived rejects an object once in a run. It has no new position, so it is read when it has been restored.
+// rejectArchived rejects an archived object once per run. It stores no position, so the object is read after a restore.
 func (s *scan) rejectArchived(info minio.ObjectInfo, cause error) error {
 	if etag, rejected := s.archived[info.Key]; rejected && etag == info.ETag {
 		return nil
@@ -118,12 +119,12 @@ func (s *scan) rejectArchived(info minio.ObjectInfo, cause error) error {
 	return s.task.Reject(connect.Record{Key: []byte(name)}, fmt.Errorf("%s is archived, and can be read only after a restore: %w", name, cause))
 }
 
-// hidden reports whether an object is a folder's marker, or has a name or a folder below the prefix that Hadoop's tools
+// hidden reports whether an object is a directory marker, or has a path element below the prefix that Hadoop's tools
 // skip: _SUCCESS, _temporary/, .part.crc, and the sink's own state.
 func hidden(prefix, key string) bool {
 	names := strings.Split(strings.TrimPrefix(key, prefix[:strings.LastIndexByte(prefix, '/')+1]), "/")
 	if !strings.HasSuffix(prefix, "/") && prefix != "" {
-		names = names[1:] // the prefix names it
+		names = names[1:] // the user named this element in the prefix
 	}
 	return strings.HasSuffix(key, "/") || slices.ContainsFunc(names, func(name string) bool {
 		return strings.HasPrefix(name, "_") || strings.HasPrefix(name, ".")
@@ -153,7 +154,7 @@ func (s *scan) read(ctx context.Context, part connect.Part, info minio.ObjectInf
 	at.ETag, at.Whole = info.ETag, false
 	err := send()
 	if errors.Is(err, formats.ErrReplaced) {
-		return err // the position keeps its ETag, so that the question stays open
+		return err // keep the old ETag, so that the next run detects the replacement again
 	}
 	if hasCode(err, "NoSuchKey") {
 		s.task.Log.Warn("an object was deleted before it was read to its end", "object", name)
@@ -169,7 +170,7 @@ func (s *scan) read(ctx context.Context, part connect.Part, info minio.ObjectInf
 	return err
 }
 
-// sendText leaves in at how far it has come, also after an error.
+// sendText sends an object in a text format. It stores its progress in at, also after an error.
 func (s *scan) sendText(ctx context.Context, name string, content *download, at *place, same bool, part connect.Part) error {
 	file := formats.File{Name: name, Content: content}
 	err := s.reader.Open(file, at.Position, !same)

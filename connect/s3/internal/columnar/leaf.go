@@ -20,7 +20,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// leafOf returns the function that appends a column's values as JSON, in the spellings of package change.
+// leafOf returns the function that appends a column's values as JSON, in the formats of package change.
 func leafOf(t parquet.Type) func(dst []byte, v parquet.Value) []byte {
 	switch l := logical(t).(type) {
 	case *format.StringType, *format.EnumType:
@@ -118,7 +118,7 @@ func appendBase64(dst, raw []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(dst, '"'), raw), '"')
 }
 
-// appendText keeps the bytes of a string that is not UTF-8, in base64.
+// appendText appends a JSON string. Text that is not UTF-8 is written in base64, to keep its bytes.
 func appendText(dst, text []byte) []byte {
 	if !utf8.Valid(text) {
 		return appendBase64(dst, text)

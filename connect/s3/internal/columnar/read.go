@@ -14,7 +14,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// Rows yields the rows of a Parquet file from one on, as JSON objects. Each is valid until the next. An error ends them.
+// Rows yields the rows of a Parquet file as JSON objects, starting at row number from. Each row is valid until the next
+// one. An error ends the sequence.
 func Rows(in io.ReaderAt, size, from int64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		var t table
@@ -33,7 +34,7 @@ func Rows(in io.ReaderAt, size, from int64) iter.Seq2[[]byte, error] {
 
 var errEnd = errors.New("no more rows")
 
-// guard returns a panic as an error: the library panics at some damaged files.
+// guard converts a panic to an error, because the library panics on some damaged files.
 func guard(do func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -46,13 +47,13 @@ func guard(do func() error) (err error) {
 // A table is a file that is being read.
 type table struct {
 	root    *node
-	groups  []parquet.RowGroup // that are yet to be opened
+	groups  []parquet.RowGroup // not yet opened
 	rows    parquet.Rows       // of the open group
 	left    int64              // rows of the open group that are yet to be read
 	skip    int64
 	batch   []parquet.Row
 	unread  []parquet.Row
-	columns [][]parquet.Value // what is left of the present row
+	columns [][]parquet.Value // the remaining values of the current row
 	text    []byte
 }
 
@@ -111,7 +112,7 @@ func (t *table) readBatch() error {
 	return nil
 }
 
-// A node is a field of a schema, with the levels by which Parquet tells which of its values are there.
+// A node is a field of a schema, with its Parquet definition and repetition levels.
 type node struct {
 	name               []byte // as JSON, with a colon
 	first, end         int    // its columns
@@ -126,13 +127,13 @@ type shape int
 
 const (
 	asObject shape = iota
-	asField        // only its one field is written: a list, and the group around each element
+	asField        // only its single field is written: a list, or the group around an element
 	asMap          // its one field is repeated, and has a key and a value
 	asEntry
 )
 
 func nodeOf(c *parquet.Column) *node {
-	name, _ := jsontext.AppendQuote(nil, c.Name()) // what is not UTF-8 is replaced
+	name, _ := jsontext.AppendQuote(nil, c.Name()) // invalid UTF-8 is replaced
 	n := &node{
 		name: append(name, ':'), defined: c.MaxDefinitionLevel(), repeats: c.MaxRepetitionLevel(),
 		optional: c.Optional(), repeated: c.Repeated(),
@@ -151,7 +152,7 @@ func nodeOf(c *parquet.Column) *node {
 	if inner := n.fields[0]; len(n.fields) == 1 && inner.repeated {
 		switch logical(c.Type()).(type) {
 		case *format.ListType:
-			// Old writers have no group around an element, and mark that by the name.
+			// Old writers put no group around an element, and indicate that by the name.
 			name := c.Columns()[0].Name()
 			if n.shape = asField; len(inner.fields) == 1 && name != "array" && !strings.HasSuffix(name, "_tuple") {
 				inner.shape = asField
@@ -184,7 +185,7 @@ func (t *table) field(n *node) {
 	}
 }
 
-// absent reports whether a node has no value here, and then takes the placeholder of each of its columns.
+// absent reports whether a node has no value here. If so, it consumes the placeholder in each of the node's columns.
 func (t *table) absent(n *node) bool {
 	if t.columns[n.first][0].DefinitionLevel() >= n.defined {
 		return false

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package columnar translates between rows of JSON and Parquet.
+// Package columnar translates between JSON rows and Parquet.
 //
-// It writes flat tables whose columns may all be null. No value loses a digit: one that its column can't hold changes
-// the column. It reads nested tables too.
+// It writes flat tables whose columns are all nullable. No value loses a digit: if a column can't hold a value, its
+// type changes. It also reads nested tables.
 package columnar
 
 import (
@@ -20,7 +20,7 @@ import (
 
 const (
 	mostColumns = 4096
-	mostSchemas = 1024 // that a task remembers
+	mostSchemas = 1024 // cached per task
 )
 
 // A Column is a column of a table. Its type is "" while it has had only nulls.
@@ -29,13 +29,13 @@ type Column struct {
 	Type      change.Type `json:"type,omitempty"`
 	Precision int         `json:"precision,omitempty"` // of a decimal
 	Scale     int         `json:"scale,omitempty"`
-	Large     bool        `json:"large,omitempty"` // it has had a whole number that a double does not hold
+	Large     bool        `json:"large,omitempty"` // it has held an integer that does not fit a double
 
-	declared bool // by a change event, whose spelling its values have
+	declared bool // declared by a change event, so its values are in that format
 }
 
-// A Schema is the columns of an object. It may gain columns, and whole numbers may become doubles: its earlier rows
-// fit all the same. Any other change makes a new Schema.
+// A Schema is the columns of an object. It may gain columns, and integers may become doubles, because earlier rows
+// still fit. Any other change makes a new Schema.
 type Schema struct {
 	columns  []Column
 	index    map[string]int
@@ -53,10 +53,10 @@ func newSchema(columns []Column, declared bool) *Schema {
 // Columns returns a copy of the columns.
 func (s *Schema) Columns() []Column { return slices.Clone(s.columns) }
 
-// Declared reports whether the schema is that of change events.
+// Declared reports whether the schema comes from change events.
 func (s *Schema) Declared() bool { return s.declared }
 
-// Schemas are the present schemas of a task's topics. The zero value is ready.
+// Schemas holds the current schemas of a task's topics. The zero value is ready to use.
 type Schemas struct {
 	byTopic map[string]map[string]*Schema // and by the text of the declared columns
 	count   int
@@ -118,7 +118,7 @@ func (all *Schemas) Fit(topic string, declared, row []byte) (*Schema, error) {
 	return s, err
 }
 
-// cut takes back the columns from n on.
+// cut removes the columns from index n on.
 func (s *Schema) cut(n int) {
 	for _, c := range s.columns[n:] {
 		delete(s.index, c.Name)
@@ -126,7 +126,8 @@ func (s *Schema) cut(n int) {
 	s.columns = s.columns[:n]
 }
 
-// widen returns the narrowest column that holds a value and all that c holds, and whether c's rows may share an object with it.
+// widen returns the narrowest column that holds both value and c's values. keeps reports whether the earlier rows can
+// stay in the same object.
 func (v *values) widen(c Column, value jsontext.Value) (_ Column, keeps bool) {
 	if parsed, ok := v.of(&c, value); ok {
 		const exact = 1 << 53
@@ -149,7 +150,7 @@ func (v *values) widen(c Column, value jsontext.Value) (_ Column, keeps bool) {
 
 var decimalSize = regexp.MustCompile(`\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\)`)
 
-// Declared returns the columns that the member "columns" of a change event has.
+// Declared parses the member "columns" of a change event.
 func Declared(text []byte) (columns []Column, _ error) {
 	var all []change.Column
 	if len(text) > 0 {
@@ -166,7 +167,7 @@ func Declared(text []byte) (columns []Column, _ error) {
 		}
 		c := Column{Name: d.Name, Type: d.Type, declared: true}
 		if size := decimalSize.FindStringSubmatch(d.Native); d.Type == change.Decimal && size != nil {
-			c.Precision, _ = strconv.Atoi(size[1]) // what is too large is refused below
+			c.Precision, _ = strconv.Atoi(size[1]) // a precision that is too large is handled below
 			c.Scale, _ = strconv.Atoi(size[2])     // 0 if there is none
 		}
 		if d.Type == change.Decimal && (c.Precision < 1 || c.Precision > widestDecimal || c.Scale > c.Precision) {

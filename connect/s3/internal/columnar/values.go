@@ -23,13 +23,13 @@ const (
 	secondsPerDay = 24 * 60 * 60
 )
 
-// The spellings of package change. When parsing, Go takes a fraction after the seconds by itself.
+// These are the time formats of package change. When parsing, Go accepts fractional seconds in any layout.
 const (
 	timeLayout      = "15:04:05.999999999"
 	timestampLayout = "2006-01-02T15:04:05.999999999"
 )
 
-// values turns JSON into values of Parquet. They are valid until reset.
+// values converts JSON to Parquet values, which are valid until reset.
 type values struct {
 	arena []byte
 }
@@ -49,7 +49,7 @@ func (v *values) typeOf(value jsontext.Value) change.Type {
 	return change.JSON
 }
 
-// of returns a value as a column has it, and reports whether the column can hold it.
+// of converts a value to a column's type, and reports whether the column can hold it.
 func (v *values) of(c *Column, value jsontext.Value) (parquet.Value, bool) {
 	switch kind := value.Kind(); {
 	case kind == 'n':

@@ -16,15 +16,15 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// Write writes rows that [Schemas.Fit] has returned s for. A column without a type is left out, since a guess would
-// differ from the objects that come later. compression is none, gzip, zstd, or else snappy.
+// Write writes rows for which [Schemas.Fit] returned s. A column without a type is left out, because a guessed type
+// could differ from that in later objects. compression is none, gzip or zstd; anything else means snappy.
 func (s *Schema) Write(out io.Writer, rows iter.Seq[[]byte], compression string) error {
 	columns := slices.DeleteFunc(s.Columns(), func(c Column) bool { return c.Type == "" })
 	if len(columns) == 0 {
 		columns = []Column{{Name: "value", Type: change.Text}} // a table needs one
 	}
 	typed := newSchema(columns, s.declared)
-	// Pages of version 1 with plain values are what every reader has.
+	// Every reader supports version 1 pages with plain encoding.
 	w := parquet.NewWriter(out, typed.parquet(), parquet.Compression(codec(compression)), parquet.DataPageVersion(1))
 
 	const batchValues = 1 << 14
@@ -93,7 +93,7 @@ func (s *Schema) parquet() *parquet.Schema {
 	return parquet.NewSchema("record", root)
 }
 
-// ordered is a group that keeps the order of its fields, where a [parquet.Group] sorts them by name.
+// ordered is a group that keeps the order of its fields. A [parquet.Group] sorts them by name.
 type ordered struct {
 	parquet.Group
 	fields []parquet.Field

@@ -16,41 +16,42 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// reserved begins the keys that the sink keeps for itself.
+// reserved is the prefix of the sink's own keys.
 const reserved = "millrace:sink:"
 
-// A ledger runs commands and moves offsets in one step. A connector's offsets are a hash: the field "topic:partition"
-// holds "next owner topicID", where the owner is random, and new whenever a task takes the partition.
-type ledger struct {
+// An offsetStore runs commands and advances offsets atomically. A connector's offsets are a hash: the field
+// "topic:partition" holds "next owner topicID". The owner is a random token that changes whenever a task claims the
+// partition.
+type offsetStore struct {
 	client  *goredis.Client
 	task    *connect.Task
 	key     string
 	cursors map[connect.Partition]*cursor
 }
 
-// A cursor is a task's hold on a partition.
+// A cursor is a task's claim on a partition.
 type cursor struct {
 	field string
 	next  int64  // the offset of the next record, or -1
-	hold  string // the rest of the field's value
+	owner string // the rest of the field's value: " owner topicID"
 }
 
-// A command is one of Redis, or none if it has no arguments.
+// A command is a Redis command. Without arguments, it is a no-op.
 type command struct {
-	args   []any
-	record *connect.Record
-	counts bool // once it has run, the record must not come again
+	args        []any
+	record      *connect.Record
+	movesOffset bool // it moves the offset: once it has run, the record must not be redelivered
 }
 
-func newLedger(client *goredis.Client, task *connect.Task) *ledger {
-	return &ledger{client, task, reserved + "offsets:" + task.Connector, map[connect.Partition]*cursor{}}
+func newOffsetStore(client *goredis.Client, task *connect.Task) *offsetStore {
+	return &offsetStore{client, task, reserved + "offsets:" + task.Connector, map[connect.Partition]*cursor{}}
 }
 
 func fieldOf(p connect.Partition) string { return p.Topic + ":" + strconv.Itoa(int(p.Number)) }
 
-// takeScript gives the field ARGV[1] the owner ARGV[2], for the topic ARGV[3], and the offset ARGV[4] unless that is
-// empty. It returns the offset, the topic's id, and whether the topic is another than before.
-const takeScript = `
+// claimScript sets the owner ARGV[2] and the topic ID ARGV[3] of the field ARGV[1], and the offset ARGV[4] unless that
+// is empty. It returns the offset, the topic ID, and whether the topic ID has changed.
+const claimScript = `
 local at, id = string.match(redis.call('HGET', KEYS[1], ARGV[1]) or '-1 - ', '^(%S+) %S+ (.*)$')
 local anew = id ~= '' and ARGV[3] ~= '' and id ~= ARGV[3]
 if ARGV[4] ~= '' then at = ARGV[4] elseif anew then at = '-1' end
@@ -58,15 +59,15 @@ if ARGV[3] ~= '' then id = ARGV[3] end
 redis.call('HSET', KEYS[1], ARGV[1], at .. ' ' .. ARGV[2] .. ' ' .. id)
 return {at, id, tostring(anew)}`
 
-func (l *ledger) take(ctx context.Context, p connect.Partition, offset string) (_ *cursor, err error) {
+func (o *offsetStore) claim(ctx context.Context, p connect.Partition, offset string) (_ *cursor, err error) {
 	var id string
-	if l.task.TopicID != nil {
-		if id, err = l.task.TopicID(ctx, p.Topic); err != nil {
+	if o.task.TopicID != nil {
+		if id, err = o.task.TopicID(ctx, p.Topic); err != nil {
 			return nil, err
 		}
 	}
 	c, owner := &cursor{field: fieldOf(p)}, rand.Text()
-	reply, err := l.client.Eval(ctx, takeScript, []string{l.key}, c.field, owner, id, offset).StringSlice()
+	reply, err := o.client.Eval(ctx, claimScript, []string{o.key}, c.field, owner, id, offset).StringSlice()
 	if err == nil && len(reply) != 3 {
 		err = errReply
 	}
@@ -74,23 +75,23 @@ func (l *ledger) take(ctx context.Context, p connect.Partition, offset string) (
 		c.next, err = strconv.ParseInt(reply[0], 10, 64)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("take the offset %s in %s: %w", c.field, l.key, err)
+		return nil, fmt.Errorf("take the offset %s in %s: %w", c.field, o.key, err)
 	}
-	if c.hold = " " + owner + " " + reply[1]; reply[2] == "true" {
-		l.task.Log.Warn("the topic was deleted and recreated: its offset in Redis is discarded", "topic", p.Topic, "partition", p.Number)
+	if c.owner = " " + owner + " " + reply[1]; reply[2] == "true" {
+		o.task.Log.Warn("the topic was deleted and recreated: its offset in Redis is discarded", "topic", p.Topic, "partition", p.Number)
 	}
 	return c, nil
 }
 
 // Resume fences the former owners of partitions, and returns their offsets.
-func (l *ledger) Resume(ctx context.Context, gained []connect.Partition) (map[connect.Partition]int64, error) {
+func (o *offsetStore) Resume(ctx context.Context, gained []connect.Partition) (map[connect.Partition]int64, error) {
 	offsets := map[connect.Partition]int64{}
 	for _, p := range gained {
-		c, err := l.take(ctx, p, "")
+		c, err := o.claim(ctx, p, "")
 		if err != nil {
 			return nil, err
 		}
-		if l.cursors[p] = c; c.next >= 0 {
+		if o.cursors[p] = c; c.next >= 0 {
 			offsets[p] = c.next
 		}
 	}
@@ -98,21 +99,25 @@ func (l *ledger) Resume(ctx context.Context, gained []connect.Partition) (map[co
 }
 
 // Move sets offsets.
-func (l *ledger) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
+func (o *offsetStore) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
 	for p, offset := range offsets {
-		if _, err := l.take(ctx, p, strconv.FormatInt(offset, 10)); err != nil {
+		if _, err := o.claim(ctx, p, strconv.FormatInt(offset, 10)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// runScript takes the number of cursors; for each its field, offset and hold; and then for each command the number of
-// its arguments, the cursor that it moves or 0, that cursor's new offset, and the arguments. It returns how many
-// commands have run, and the error of the next.
+// runScript runs commands and saves the offsets. It returns how many commands have run, and the error of the next one.
+// Its arguments are:
 //
-// Redis undoes nothing, so the offsets must be written whatever fails. Memory and rights are checked by a first HSET
-// that changes nothing: once a script has written, Redis refuses it nothing for lack of memory.
+//   - the number of cursors;
+//   - for each cursor, its field, offset and owner;
+//   - for each command, the number of its arguments, the cursor that it moves or 0, that cursor's new offset, and the
+//     arguments.
+//
+// Redis has no rollback, so the offsets must be written whatever fails. A first HSET that changes nothing checks memory
+// and ACLs: once a script has written, Redis rejects none of its commands for lack of memory.
 const runScript = `
 local cursors, at = tonumber(ARGV[1]), {}
 for c = 1, cursors do
@@ -141,15 +146,15 @@ end
 save()
 return {tostring(done), failure}`
 
-// maxArguments is what Lua can unpack, with a margin.
+// maxArguments is the number of values that Lua can unpack, less a margin.
 const maxArguments = 7000
 
 var errReply = errors.New("the reply has an unknown form")
 
-// run runs commands in order, and rejects the records that meet a key of another type.
-func (l *ledger) run(ctx context.Context, commands []command) error {
+// run runs commands in order, and rejects the records whose Redis key has the wrong type.
+func (o *offsetStore) run(ctx context.Context, commands []command) error {
 	for len(commands) > 0 {
-		done, failure, err := l.eval(ctx, commands)
+		done, failure, err := o.eval(ctx, commands)
 		if err != nil {
 			return fmt.Errorf("write to Redis: %w", err)
 		}
@@ -161,7 +166,7 @@ func (l *ledger) run(ctx context.Context, commands []command) error {
 		if !strings.HasPrefix(failure, "WRONGTYPE") {
 			return cause
 		}
-		if err := l.task.Reject(*failed.record, cause); err != nil {
+		if err := o.task.Reject(*failed.record, cause); err != nil {
 			return err
 		}
 		for i := 0; i < len(commands) && commands[i].record == failed.record; i++ {
@@ -171,23 +176,23 @@ func (l *ledger) run(ctx context.Context, commands []command) error {
 	return nil
 }
 
-func (l *ledger) eval(ctx context.Context, commands []command) (done int, failure string, err error) {
+func (o *offsetStore) eval(ctx context.Context, commands []command) (done int, failure string, err error) {
 	var used []*cursor
 	head, body := []any{nil}, make([]any, 0, 7*len(commands))
 	for _, c := range commands {
-		from := l.cursors[c.record.Origin()]
+		from := o.cursors[c.record.Origin()]
 		slot := slices.Index(used, from) + 1
 		if slot == 0 {
-			used, head = append(used, from), append(head, from.field, from.next, from.hold)
+			used, head = append(used, from), append(head, from.field, from.next, from.owner)
 			slot = len(used)
 		}
-		if !c.counts {
+		if !c.movesOffset {
 			slot = 0
 		}
 		body = append(append(body, len(c.args), slot, c.record.Offset+1), c.args...)
 	}
 	head[0] = len(used)
-	reply, err := l.client.Eval(ctx, runScript, []string{l.key}, append(head, body...)...).StringSlice()
+	reply, err := o.client.Eval(ctx, runScript, []string{o.key}, append(head, body...)...).StringSlice()
 	if err != nil {
 		return 0, "", err
 	}
@@ -198,8 +203,8 @@ func (l *ledger) eval(ctx context.Context, commands []command) (done int, failur
 		return 0, "", errReply
 	}
 	for _, c := range commands[:done] {
-		if c.counts {
-			l.cursors[c.record.Origin()].next = c.record.Offset + 1
+		if c.movesOffset {
+			o.cursors[c.record.Origin()].next = c.record.Offset + 1
 		}
 	}
 	return done, reply[1], nil
