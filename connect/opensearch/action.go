@@ -19,28 +19,29 @@ import (
 )
 
 const (
-	// originField names the partition that a row's document comes from, so that a truncation finds it. For the row
-	// of a snapshot, "@" and the snapshot's time follow, so that the end of the snapshot finds all other documents.
+	// originField is the document field that names the source partition of a row, so that a truncation can find the
+	// document. For a snapshot row, "@" and the snapshot's time follow, so that the end of the snapshot can find all
+	// other documents.
 	originField = "__origin"
 	// maxIDBytes is the server's limit. One longer id fails the whole request.
 	maxIDBytes = 512
 )
 
-// A kind is what a record asks for.
+// A kind is the operation that a record requests.
 type kind int
 
 const (
 	skip     kind = iota
-	put           // the document is whole
-	patch         // the document lacks the columns that have not changed
-	remove        // the document of the id
-	truncate      // all documents from the record's partition
+	put           // write a whole document
+	patch         // write a document that lacks its unchanged columns
+	remove        // delete the document with the id
+	truncate      // delete all documents from the record's partition
 	begin         // a snapshot begins, and the documents stay
-	sweep         // it ends: all documents from the record's partition that it has not written
-	abandon       // it ends without some of its rows
+	sweep         // a snapshot ends: delete the partition's documents that it did not write
+	abandon       // a snapshot ends without some of its rows
 )
 
-// An action is a record as the server sees it.
+// An action is a record, translated into an operation on the server.
 type action struct {
 	kind     kind
 	index    string
@@ -49,11 +50,11 @@ type action struct {
 	record   connect.Record
 	snapshot string // at the end of a snapshot, the originField of its documents
 
-	replaces bool // it is a row of a snapshot, which takes the place of a document that has been created before
+	replaces bool // a snapshot row, which must replace an existing document despite write.method=create
 	evicted  bool // that document's deletion has been sent
 }
 
-// An address tells a document from all others.
+// An address identifies a document.
 type address struct {
 	Index string `json:"_index"`
 	ID    string `json:"_id"`
@@ -88,7 +89,7 @@ func (a *action) appendTo(body []byte, s *Sink) []byte {
 }
 
 func appendQuote[T string | []byte](dst []byte, text T) []byte {
-	dst, _ = jsontext.AppendQuote(dst, text) // its only error says that it has replaced invalid UTF-8
+	dst, _ = jsontext.AppendQuote(dst, text) // its only error reports that invalid UTF-8 was replaced
 	return dst
 }
 
@@ -96,11 +97,11 @@ func appendQuote[T string | []byte](dst []byte, text T) []byte {
 type mapper struct {
 	sink    Sink
 	parser  rows.Parser
-	columns []change.Column // of the last event that had some
-	written []byte          // how that event has them
+	columns []change.Column // of the last event that declared columns
+	written []byte          // the JSON of those columns
 }
 
-// fill completes an action from its record. An error is the record's fault.
+// fill completes an action from its record. An error is caused by the record.
 func (m *mapper) fill(a *action) (err error) {
 	r := &a.record
 	keyed := len(r.Key) > 0 && !m.sink.IgnoreKey
@@ -203,9 +204,10 @@ func (m *mapper) columnsOf(e *rows.Event) []change.Column {
 	return m.columns
 }
 
-// complete makes a patch whole, with the fields of the document before it. Those of dropped columns are left out.
+// complete turns a patch into a put by adding the missing fields from the previous document, except those of dropped
+// columns.
 func (m *mapper) complete(a *action, before []byte) {
-	// The parser has accepted all of these before, or the server has.
+	// These can't fail: the parser or the server has accepted each input before.
 	fields, _ := m.parser.Row(a.record.Value)
 	event, _, _ := m.parser.Event(fields)
 	row, _ := m.parser.Row(a.document)

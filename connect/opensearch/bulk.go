@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// An outcome is the server's answer to one action.
+// An outcome is the server's result for one action.
 type outcome struct {
 	Index  string   `json:"_index"` // behind an alias or a data stream, the index that has the document
 	Status int      `json:"status"`
@@ -42,21 +42,22 @@ func (w *writer) send(ctx context.Context, actions []action) error {
 	return nil
 }
 
-// sendBatch repeats the actions that the server is too busy for. If it finds the request too large, it gets the halves.
+// sendBatch sends actions, and retries those that the server is too busy for. It splits a request that is too large in
+// half.
 func (w *writer) sendBatch(ctx context.Context, actions []action) error {
-	var refused error // by Reject, and never retried
+	var rejectErr error // returned by Reject, and never retried
 	err := w.cluster.client.Retry(ctx, func() (err error) {
 		for len(actions) > 0 && err == nil {
 			var items []item
 			if items, err = w.bulk(ctx, actions); err == nil {
-				actions, err, refused = w.judge(actions, items)
+				actions, err, rejectErr = w.classify(actions, items)
 			}
 		}
 		return err
 	})
 	switch {
 	case httpclient.Status(err) != http.StatusRequestEntityTooLarge:
-		return cmp.Or(refused, err)
+		return cmp.Or(rejectErr, err)
 	case len(actions) == 1:
 		return w.reject(actions[0].record, err)
 	}
@@ -76,21 +77,21 @@ func (w *writer) bulk(ctx context.Context, actions []action) ([]item, error) {
 	for i := range actions {
 		body = actions[i].appendTo(body, &w.sink)
 	}
-	var answer struct {
+	var response struct {
 		Items []item `json:"items"`
 	}
-	if err := w.cluster.call(ctx, http.MethodPost, "/_bulk?filter_path=items.*.status,items.*.error,items.create._index", body, &answer); err != nil {
+	if err := w.cluster.call(ctx, http.MethodPost, "/_bulk?filter_path=items.*.status,items.*.error,items.create._index", body, &response); err != nil {
 		return nil, err
 	}
-	if len(answer.Items) != len(actions) {
-		return nil, fmt.Errorf("the response has %d items for %d actions: check url", len(answer.Items), len(actions))
+	if len(response.Items) != len(actions) {
+		return nil, fmt.Errorf("the response has %d items for %d actions: check url", len(response.Items), len(actions))
 	}
-	return answer.Items, nil
+	return response.Items, nil
 }
 
-// judge returns the actions to send again, with a temporary error if they must wait. Later actions on their ids
-// are among them, even if they have succeeded: else the repeated action would be the last. final ends the task.
-func (w *writer) judge(actions []action, items []item) (again []action, busy, final error) {
+// classify returns the actions to send again, and a temporary error if they must wait. Later actions on the same ids
+// are included even if they succeeded, because otherwise the repeated action would win. final ends the task.
+func (w *writer) classify(actions []action, items []item) (again []action, busy, final error) {
 	behind := map[string]bool{} // by id alone, since an index may have several names
 	for i, it := range items {
 		a, o := &actions[i], cmp.Or(it.Index, it.Create, it.Update, it.Delete)
@@ -125,7 +126,7 @@ func (w *writer) judge(actions []action, items []item) (again []action, busy, fi
 	return again, busy, nil
 }
 
-// noteConflict tells, once a minute, that a record has changed nothing.
+// noteConflict logs, at most once a minute, that a record changed nothing.
 func (w *writer) noteConflict(a *action) {
 	if time.Since(w.warned) < time.Minute {
 		return

@@ -13,15 +13,16 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// A cluster is asked at one node, until that fails.
+// A cluster sends requests to one node, and moves to the next when a request fails.
 type cluster struct {
 	client *httpclient.Client
 	urls   []string
 	at     int
 }
 
-// call sends a request once, and decodes its answer. A body of bytes is JSON lines, and any other is encoded.
-func (c *cluster) call(ctx context.Context, method, path string, body, answer any) (err error) {
+// call sends a request once, and decodes the response. A []byte body is sent as JSON lines; any other is encoded as
+// JSON.
+func (c *cluster) call(ctx context.Context, method, path string, body, response any) (err error) {
 	r := httpclient.Request{Method: method, URL: strings.TrimRight(c.urls[c.at%len(c.urls)], "/") + path}
 	switch body := body.(type) {
 	case nil:
@@ -38,7 +39,7 @@ func (c *cluster) call(ctx context.Context, method, path string, body, answer an
 		c.at++
 		return err
 	}
-	if err := json.Unmarshal(got.Body, answer, jsontext.AllowInvalidUTF8(true)); err != nil {
+	if err := json.Unmarshal(got.Body, response, jsontext.AllowInvalidUTF8(true)); err != nil {
 		return fmt.Errorf("the response is not from OpenSearch: check url: %w", err)
 	}
 	return nil
@@ -60,7 +61,7 @@ func (f *failure) Error() string {
 
 const noIndex = "index_not_found_exception"
 
-// ofDocument reports whether the document is at fault, and not the index or the connector's options.
+// ofDocument reports whether the document caused the error, and not the index or the connector's options.
 func (f *failure) ofDocument() bool {
 	switch f.Type {
 	case "mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception", "x_content_parse_exception":

@@ -64,7 +64,7 @@ func (s Sink) Check() error {
 	return s.Client.Check()
 }
 
-// indexOf returns the index of a topic's records. The name never is a pattern or a list.
+// indexOf returns the index for a topic's records. It rejects names that would be a pattern or a list.
 func (s Sink) indexOf(topic string) (string, error) {
 	name := strings.ReplaceAll(s.Index, "${topic}", strings.ToLower(topic))
 	switch {
@@ -91,6 +91,6 @@ func (s Sink) Open(_ context.Context, task *connect.Task) (connect.Writer, error
 	}
 	return &writer{
 		sink: s, task: task, cluster: cluster{client: client, urls: s.URLs, at: task.Index}, mapper: mapper{sink: s},
-		holes: map[connect.Partition]bool{}, unstamped: map[connect.Partition]bool{}, written: map[connect.Partition]string{},
+		rejected: map[connect.Partition]bool{}, unstamped: map[connect.Partition]bool{}, written: map[connect.Partition]string{},
 	}, nil
 }

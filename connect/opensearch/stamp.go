@@ -17,27 +17,28 @@ import (
 // aliased is the identity of an alias or a data stream. Its indexes may come and go.
 const aliased = "alias"
 
-// withHoles ends the stamp of a partition of which a record was rejected since its last snapshot began.
-const withHoles = " rejected"
+// rejectedSuffix ends a partition's stamp if one of its records was rejected since its last snapshot began.
+const rejectedSuffix = " rejected"
 
 // Stamp implements [connect.Stamper].
 func (w *writer) Stamp(ctx context.Context, stamps map[connect.Partition]string) ([]connect.Partition, error) {
 	for p, stamp := range stamps {
-		index, had := strings.CutSuffix(stamp, withHoles)
-		if stamps[p] = index; !w.unstamped[p] { // another task may have had the partition
-			w.holes[p] = had
+		index, had := strings.CutSuffix(stamp, rejectedSuffix)
+		if stamps[p] = index; !w.unstamped[p] { // another task may have owned the partition meanwhile
+			w.rejected[p] = had
 		}
 	}
 	lost, err := w.stampIndexes(ctx, stamps)
 	for p := range stamps {
-		if delete(w.unstamped, p); w.holes[p] {
-			stamps[p] += withHoles
+		if delete(w.unstamped, p); w.rejected[p] {
+			stamps[p] += rejectedSuffix
 		}
 	}
 	return lost, err
 }
 
-// stampIndexes makes each stamp the index of the partition's last record, a space and its identity.
+// stampIndexes sets each stamp to "INDEX IDENTITY" for the index of the partition's last record. It returns the
+// partitions whose index was deleted or recreated.
 func (w *writer) stampIndexes(ctx context.Context, stamps map[connect.Partition]string) (lost []connect.Partition, _ error) {
 	identities := map[string]string{}
 	for p, stamp := range stamps {

@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// truncate deletes the documents that earlier records of a partition have made. Each partition has the event, and
-// clears only its own: the others may be far ahead or behind. The deletions have the event's offset as their version,
-// which _delete_by_query can't give them. A sweep leaves the documents that its snapshot has written.
+// truncate deletes the documents that earlier records of a partition wrote. The event is in every partition, and each
+// deletes only its own documents, because the others may be far ahead or behind. The deletions use the event's offset
+// as their version, which _delete_by_query can't do. A sweep keeps the documents that its snapshot wrote.
 func (w *writer) truncate(ctx context.Context, event *action) error {
 	if event.record.Offset == 0 && w.sink.versioned() {
 		return nil // the beginning of the first snapshot
@@ -28,8 +28,8 @@ func (w *writer) truncate(ctx context.Context, event *action) error {
 	return nil
 }
 
-// abandon ends an incomplete snapshot. The old documents stay. Rows without a key have replaced none of them, so
-// theirs would be duplicates, and are deleted.
+// abandon ends an incomplete snapshot. The old documents stay. Snapshot rows without a key have replaced none of them
+// and would be duplicates, so they are deleted.
 func (w *writer) abandon(ctx context.Context, end *action) error {
 	w.task.Log.Warn("rows of the snapshot were rejected, so old documents stay until a snapshot is complete", "index", end.index)
 	place := string(httpclient.AppendPartition(nil, &end.record)) + "+"
@@ -50,14 +50,14 @@ func (w *writer) abandon(ctx context.Context, end *action) error {
 	return nil
 }
 
-// deleteAll deletes those documents of a scan for which doomed holds.
-func (w *writer) deleteAll(ctx context.Context, event *action, doomed func(hit) bool) error {
+// deleteAll deletes the scanned documents for which matches returns true.
+func (w *writer) deleteAll(ctx context.Context, event *action, matches func(hit) bool) error {
 	var failed error // the deletions have retries of their own
 	err := w.cluster.client.Retry(ctx, func() error {
 		return w.scan(ctx, event, func(hits []hit) bool {
 			var deletions []action
 			for _, h := range hits {
-				if doomed(h) {
+				if matches(h) {
 					deletions = append(deletions, action{kind: remove, index: h.Index, id: []byte(h.ID), record: event.record})
 				}
 			}
@@ -80,7 +80,7 @@ func (h hit) origin() string {
 	return field
 }
 
-// A page is an answer to a search or a refresh.
+// A page is the response to a search or a refresh.
 type page struct {
 	Scroll   string `json:"_scroll_id"`
 	TimedOut bool   `json:"timed_out"`
@@ -94,8 +94,8 @@ type page struct {
 	} `json:"hits"`
 }
 
-// scan gives each the documents that earlier records of an event's partition have made, a page at a time. After an
-// error it must begin anew, since a scroll does not repeat a page.
+// scan passes the documents that earlier records of the event's partition wrote to each, a page at a time. After an
+// error the scan must restart, because a scroll does not repeat a page.
 func (w *writer) scan(ctx context.Context, event *action, each func([]hit) bool) error {
 	index, origin := "/"+url.PathEscape(event.index), string(httpclient.AppendPartition(nil, &event.record))
 	var p page
@@ -106,7 +106,7 @@ func (w *writer) scan(ctx context.Context, event *action, each func([]hit) bool)
 	}
 	scroll := ""
 	defer func() {
-		if scroll != "" { // it also ends by itself
+		if scroll != "" { // errors don't matter: the scroll also expires
 			_ = w.cluster.call(ctx, http.MethodDelete, "/_search/scroll", map[string]any{"scroll_id": scroll}, new(page))
 		}
 	}()
@@ -128,7 +128,8 @@ func (w *writer) scan(ctx context.Context, event *action, each func([]hit) bool)
 	}
 }
 
-// search finds at least the documents of an origin, whether its field is mapped as text, as a keyword or not at all.
+// search returns a query that matches at least the documents of an origin, whether the field is mapped as text, as a
+// keyword or not at all.
 func search(origin string, size int) map[string]any {
 	type object = map[string]any
 	return object{"size": size, "sort": []string{"_doc"}, "version": true, "_source": []string{originField}, "query": object{"bool": object{"should": []object{

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// A writer collects actions, and sends them one request after the other.
+// A writer buffers actions, and sends them in sequential requests.
 type writer struct {
 	sink    Sink
 	task    *connect.Task
@@ -24,11 +24,11 @@ type writer struct {
 	topic, index string // of the last record
 	pending      []action
 	pendingBytes int
-	warned       time.Time                    // of conflicts
-	holes        map[connect.Partition]bool   // a record was rejected since the partition's last snapshot began
-	unstamped    map[connect.Partition]bool   // holes is newer than the partition's stamp
+	warned       time.Time                    // when a conflict was last logged
+	rejected     map[connect.Partition]bool   // a record was rejected since the partition's last snapshot began
+	unstamped    map[connect.Partition]bool   // rejected is newer than the partition's stamp
 	written      map[connect.Partition]string // the index of the last record since the last stamp
-	forbidden    bool                         // to read the settings of an index
+	forbidden    bool                         // the sink may not read index settings
 }
 
 func (w *writer) Write(ctx context.Context, records []connect.Record) error {
@@ -47,7 +47,7 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 
 func (w *writer) add(ctx context.Context, r connect.Record) (err error) {
 	if r.Rejected {
-		w.setHoles(r.Origin(), true)
+		w.setRejected(r.Origin(), true)
 		return nil
 	}
 	if r.Topic != w.topic || w.index == "" {
@@ -68,8 +68,8 @@ func (w *writer) add(ctx context.Context, r connect.Record) (err error) {
 		}
 		switch {
 		case a.kind == begin:
-			w.setHoles(r.Origin(), false)
-		case a.kind == abandon, a.kind == sweep && w.holes[r.Origin()]:
+			w.setRejected(r.Origin(), false)
+		case a.kind == abandon, a.kind == sweep && w.rejected[r.Origin()]:
 			return w.abandon(ctx, &a)
 		default:
 			return w.truncate(ctx, &a)
@@ -85,11 +85,13 @@ func (w *writer) add(ctx context.Context, r connect.Record) (err error) {
 func (*writer) WatchesRejections() {}
 
 func (w *writer) reject(r connect.Record, cause error) error {
-	w.setHoles(r.Origin(), true)
+	w.setRejected(r.Origin(), true)
 	return w.task.Reject(r, cause)
 }
 
-func (w *writer) setHoles(p connect.Partition, has bool) { w.holes[p], w.unstamped[p] = has, true }
+func (w *writer) setRejected(p connect.Partition, has bool) {
+	w.rejected[p], w.unstamped[p] = has, true
+}
 
 func (w *writer) Flush(ctx context.Context) error {
 	err := w.completePatches(ctx)
@@ -106,7 +108,8 @@ func (w *writer) Close() error {
 	return nil
 }
 
-// completePatches makes the pending patches whole. The server's own partial update takes no external version.
+// completePatches turns the pending patches into whole documents, because the server's partial update accepts no
+// external version.
 func (w *writer) completePatches(ctx context.Context) error {
 	if !slices.ContainsFunc(w.pending, func(a action) bool { return a.kind == patch }) {
 		return nil
@@ -135,22 +138,22 @@ func (w *writer) completePatches(ctx context.Context) error {
 	return nil
 }
 
-// fetch reads documents as they are now, refreshed or not.
+// fetch reads the current documents, including those that are not refreshed yet.
 func (w *writer) fetch(ctx context.Context, wanted []address, into map[address][]byte) error {
-	var answer struct {
+	var response struct {
 		Docs []struct {
 			Found  bool           `json:"found"`
 			Source jsontext.Value `json:"_source"`
 			Error  *failure       `json:"error"`
 		} `json:"docs"`
 	}
-	if err := w.cluster.call(ctx, http.MethodPost, "/_mget", map[string]any{"docs": wanted}, &answer); err != nil {
+	if err := w.cluster.call(ctx, http.MethodPost, "/_mget", map[string]any{"docs": wanted}, &response); err != nil {
 		return err
 	}
-	if len(answer.Docs) != len(wanted) {
-		return fmt.Errorf("the response has %d of %d documents", len(answer.Docs), len(wanted))
+	if len(response.Docs) != len(wanted) {
+		return fmt.Errorf("the response has %d of %d documents", len(response.Docs), len(wanted))
 	}
-	for i, d := range answer.Docs {
+	for i, d := range response.Docs {
 		switch {
 		case d.Error != nil && d.Error.Type != noIndex:
 			return httpclient.Temporary(d.Error)

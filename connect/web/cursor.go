@@ -16,8 +16,8 @@ import (
 // maxSeen bounds the items that a cursor remembers, so that a position fits into a record.
 const maxSeen = 10_000
 
-// A cursor is the greatest value of a field so far. Several items may have that value, and some of them may appear
-// later, so it remembers those that it has seen.
+// A cursor is the greatest value of a field so far. Several items may have that value, and some may appear later, so
+// the cursor remembers the items that it has seen with it.
 type cursor struct {
 	Value string          `json:"cursor,omitzero"`
 	Seen  map[uint64]bool `json:"seen,omitempty"` // hashes of items
@@ -34,7 +34,7 @@ func (c cursor) covers(value string, item []byte) bool {
 	return order < 0 || order == 0 && c.Seen[xxhash.Sum64(item)]
 }
 
-// advance notes an item that is sent.
+// advance records a sent item.
 func (c *cursor) advance(value string, item []byte) {
 	order := 1
 	if c.Value != "" {
@@ -52,7 +52,7 @@ func (c *cursor) advance(value string, item []byte) {
 	}
 }
 
-// compare orders two numbers by their values, two times of RFC 3339 by their instants, and other texts by their bytes.
+// compare orders two numbers by value, two RFC 3339 times chronologically, and other strings bytewise.
 func compare(a, b string) int {
 	if x, err := strconv.ParseInt(a, 10, 64); err == nil {
 		if y, err := strconv.ParseInt(b, 10, 64); err == nil {
@@ -70,7 +70,7 @@ func compare(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// decimal returns a number of digits, sign and point, or nil. It takes no exponent: "12e4" may be hexadecimal.
+// decimal parses a plain decimal number, or returns nil. It accepts no exponent, because "12e4" may be hexadecimal.
 func decimal(text string) *big.Rat {
 	if len(text) > 100 || strings.Trim(text, "-.0123456789") != "" {
 		return nil

@@ -19,7 +19,7 @@ const maxItems = 1_000_000
 
 var errTooMany = fmt.Errorf("the body has more than %d records", maxItems)
 
-// formatOf returns the format of a body: that of the option, or for "auto" that of its media type.
+// formatOf returns the format of a body. If option is "auto", the media type decides, or else the first character.
 func formatOf(option, contentType string, body []byte) string {
 	media, _, _ := mime.ParseMediaType(contentType)
 	switch {
@@ -40,7 +40,7 @@ func formatOf(option, contentType string, body []byte) string {
 	return "lines"
 }
 
-// split returns the items of a body. They are parts of it, and it may be changed.
+// split returns the items of a body. They alias body, which split may modify.
 func split(format string, body []byte) (items [][]byte, err error) {
 	if format == "whole" && len(body) > 0 {
 		return [][]byte{body}, nil
@@ -60,8 +60,8 @@ func split(format string, body []byte) (items [][]byte, err error) {
 	return items, nil
 }
 
-// splitJSON returns the values that follow each other in body, each as one line. If arrays is set, an array stands for
-// its elements.
+// splitJSON returns the consecutive JSON values in body, each on one line. If arrays is set, a top-level array is
+// replaced by its elements.
 func splitJSON(body []byte, arrays bool) (items [][]byte, err error) {
 	d := jsontext.NewDecoder(bytes.NewReader(body), jsontext.AllowDuplicateNames(true))
 	for len(items) <= maxItems {
@@ -88,7 +88,7 @@ func notJSON(err error) error {
 	return fmt.Errorf("the body is not JSON: %w", err)
 }
 
-// oneLine removes the layout of a valid value that has several lines, in place.
+// oneLine compacts a valid JSON value in place if it has several lines.
 func oneLine(value jsontext.Value) []byte {
 	if bytes.ContainsAny(value, "\r\n") {
 		_ = value.Compact() // it is valid
@@ -103,8 +103,8 @@ type finder struct {
 	name    []byte
 }
 
-// find returns the part of value at a path of names that dots separate, or nil. A name may itself have dots, as
-// "@odata.nextLink" has.
+// find returns the part of value at a dot-separated path, or nil. A name may itself contain dots, as in
+// "@odata.nextLink".
 func (f *finder) find(value []byte, path string) []byte {
 	if path == "" {
 		return nil
@@ -139,7 +139,7 @@ func (f *finder) find(value []byte, path string) []byte {
 	return nil
 }
 
-// text is find for keys and cursors: a string loses its quotes, and null is nil.
+// text is like find, but unquotes a string and returns nil for null.
 func (f *finder) text(value []byte, path string) []byte {
 	field := f.find(value, path)
 	switch kind := jsontext.Value(field).Kind(); {

@@ -14,7 +14,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// nextPage returns the page after the one at an address, or the zero link.
+// nextPage returns the link to the page after address, or the zero link.
 func (p *poller) nextPage(address *url.URL, header http.Header, body []byte) (link, error) {
 	target := nextOf(header.Values("Link"))
 	if p.NextField != "" {
@@ -30,13 +30,13 @@ func (p *poller) nextPage(address *url.URL, header http.Header, body []byte) (li
 	switch {
 	case next == nil:
 		return link{}, errors.New("the next page is not a URL with the same scheme and host, so it is not requested: if next.field is a token, set next.parameter")
-	case p.asked[pageID(next)]: // some servers end with the same token again
+	case p.asked[pageID(next)]: // some servers repeat the token on the last page
 		return link{}, nil
 	}
 	return store(next, p.base), nil
 }
 
-// pageID tells the pages of a server apart, whatever the order of their parameters.
+// pageID identifies a page of a server, regardless of the order of its parameters.
 func pageID(u *url.URL) uint64 {
 	pairs := pairsOf(u)
 	slices.Sort(pairs)
@@ -59,8 +59,7 @@ func nextOf(headers []string) string {
 	return ""
 }
 
-// resolve returns the URL that a reference stands for. It returns nil for another server, which must not get the
-// credentials.
+// resolve resolves a URL reference. It returns nil for another server, which must not get the credentials.
 func resolve(from *url.URL, reference string) *url.URL {
 	to, err := from.Parse(reference)
 	if err != nil || to.Scheme != from.Scheme || !strings.EqualFold(to.Hostname(), from.Hostname()) || portOf(to) != portOf(from) {
@@ -77,7 +76,7 @@ func portOf(u *url.URL) string {
 	return map[string]string{"http": "80", "https": "443"}[u.Scheme]
 }
 
-// withParameter returns a URL with one parameter of its query set. The others keep their spelling.
+// withParameter returns a copy of u with one query parameter set. The other parameters keep their encoding.
 func withParameter(u *url.URL, name, value string) *url.URL {
 	with := *u
 	pairs := slices.DeleteFunc(pairsOf(u), func(pair string) bool { return nameOf(pair) == name })
@@ -95,8 +94,8 @@ func nameOf(pair string) string {
 	return name
 }
 
-// A link is the URL of a page in a position. It lacks the parameters that it shares with the option "url", since they
-// may be secrets.
+// A link is the URL of a page, as stored in a position. It omits the parameters that it shares with the option "url",
+// because they may be secrets.
 type link struct {
 	URL    string   `json:"url"` // path and query
 	Shared []string `json:"shared,omitempty"`

@@ -59,12 +59,12 @@ func (p Poll) Check() error {
 // MaxTasks returns 1: pages are read sequentially.
 func (Poll) MaxTasks() int { return 1 }
 
-// A position is where a Poll goes on.
+// A position is where a Poll resumes. A round is one pass through all pages.
 type position struct {
 	cursor        // of the last complete round
-	ETag   string `json:"etag,omitzero"`    // of the answer to that cursor, if it had one page
+	ETag   string `json:"etag,omitzero"`    // of the response to that cursor, if it had one page
 	Next   link   `json:"next,omitzero"`    // the next page of a round that is not complete
-	Ahead  cursor `json:"reached,omitzero"` // by the pages of that round
+	Ahead  cursor `json:"reached,omitzero"` // the cursor that the incomplete round has reached
 }
 
 // A poller is one run of a Poll.
@@ -110,7 +110,8 @@ func (p Poll) Read(ctx context.Context, task *connect.Task, out connect.Output) 
 	}
 }
 
-// round reads all pages. It reports whether to ask again at once: a server may cut its answer, and rely on the cursor.
+// round reads all pages. It reports whether to poll again at once, because a server may truncate its response and rely
+// on the cursor.
 func (p *poller) round(ctx context.Context) (more bool, _ error) {
 	before, sent := p.at.Value, 0
 	for p.asked = map[uint64]bool{}; ; {
@@ -135,7 +136,7 @@ func isExpired(status int) bool {
 	return status == http.StatusBadRequest || status == http.StatusNotFound || status == http.StatusGone || status == http.StatusUnprocessableEntity
 }
 
-// address returns the URL of the page to ask for.
+// address returns the URL of the page to request.
 func (p *poller) address() *url.URL {
 	if next := p.at.Next.restore(p.base); next != nil {
 		return next
@@ -146,18 +147,18 @@ func (p *poller) address() *url.URL {
 	return withParameter(p.base, p.CursorParameter, p.at.Value)
 }
 
-// page asks for a page, and commits its items with the position after it.
+// page requests a page, and commits its items with the position after it.
 func (p *poller) page(ctx context.Context, address *url.URL) (sent int, _ error) {
 	first := p.at.Next.URL == ""
-	answer, address, err := p.get(ctx, address)
+	response, address, err := p.get(ctx, address)
 	if err != nil {
 		return 0, err
 	}
-	body := answer.Body
+	body := response.Body
 	if p.Format != "whole" || p.Items != "" {
 		body = charset.Decode(body)
 	}
-	next, err := p.nextPage(address, answer.Header, body)
+	next, err := p.nextPage(address, response.Header, body)
 	if err != nil {
 		return 0, err
 	}
@@ -167,14 +168,14 @@ func (p *poller) page(ctx context.Context, address *url.URL) (sent int, _ error)
 	if token := p.fields.text(body, p.CursorInAnswer); len(token) > 0 {
 		p.at.Ahead.Value = string(token)
 	}
-	if sent, err = p.sendItems(answer.Body); err != nil {
+	if sent, err = p.sendItems(response.Body); err != nil {
 		return 0, err
 	}
 	was := p.at
 	if p.at.ETag, p.at.Next = "", next; next.URL == "" {
 		p.at = position{cursor: was.Ahead}
 		if first && (p.CursorParameter == "" || was.Value == p.at.Value) {
-			p.at.ETag = answer.Header.Get("ETag")
+			p.at.ETag = response.Header.Get("ETag")
 		}
 	}
 	if sent == 0 && first && next.URL == "" && was.Value == p.at.Value && was.ETag == p.at.ETag {
@@ -186,7 +187,7 @@ func (p *poller) page(ctx context.Context, address *url.URL) (sent int, _ error)
 	return sent, p.out.Commit()
 }
 
-// get follows redirects within the server, and returns the URL that has answered.
+// get requests address, following redirects within the server. It also returns the final URL.
 func (p *poller) get(ctx context.Context, address *url.URL) (httpclient.Answer, *url.URL, error) {
 	header := http.Header{}
 	if p.Format == "json" {
@@ -196,18 +197,18 @@ func (p *poller) get(ctx context.Context, address *url.URL) (httpclient.Answer, 
 		header.Set("If-None-Match", p.at.ETag)
 	}
 	for hops := 0; ; hops++ {
-		answer, err := p.client.Send(ctx, httpclient.Request{Method: http.MethodGet, URL: address.String(), Header: header})
+		response, err := p.client.Send(ctx, httpclient.Request{Method: http.MethodGet, URL: address.String(), Header: header})
 		moved, ok := errors.AsType[*httpclient.StatusError](err)
 		if !ok || moved.Code/100 != 3 || moved.Header.Get("Location") == "" || hops == 10 {
-			return answer, address, err
+			return response, address, err
 		}
 		if address = resolve(address, moved.Header.Get("Location")); address == nil {
-			return answer, nil, err
+			return response, nil, err
 		}
 	}
 }
 
-// sendItems sends the items of an answer that are new.
+// sendItems sends the new items of a response.
 func (p *poller) sendItems(body []byte) (sent int, _ error) {
 	items, err := p.itemsOf(body)
 	if err != nil {
@@ -238,7 +239,7 @@ func (p *poller) itemsOf(body []byte) ([][]byte, error) {
 	if p.Items == "" {
 		return split(p.Format, body)
 	}
-	whole, err := split("jsonl", body) // an answer that is cut off must not pass for one without items
+	whole, err := split("jsonl", body) // a truncated response must not look like an empty one
 	if err != nil || len(whole) == 0 {
 		return nil, err
 	}

@@ -25,24 +25,24 @@ type sender struct {
 	reject func(r *connect.Record, cause error) error
 }
 
-// sendLane sends records one request after the other.
-func (s sender) sendLane(ctx context.Context, lane []*connect.Record) error {
-	for len(lane) > 0 {
-		n := s.batchLength(lane)
-		if err := s.send(ctx, lane[:n]); err != nil {
+// sendQueue sends the records of a queue in sequential requests.
+func (s sender) sendQueue(ctx context.Context, queue []*connect.Record) error {
+	for len(queue) > 0 {
+		n := s.batchLength(queue)
+		if err := s.send(ctx, queue[:n]); err != nil {
 			return err
 		}
-		lane = lane[n:]
+		queue = queue[n:]
 	}
 	return nil
 }
 
 // batchLength returns how many of the first records go into one request.
-func (s sender) batchLength(lane []*connect.Record) int {
-	first, byKey := lane[0], strings.Contains(s.sink.URL, "${key}")
+func (s sender) batchLength(queue []*connect.Record) int {
+	first, byKey := queue[0], strings.Contains(s.sink.URL, "${key}")
 	n, size := 1, len(first.Value)
-	for ; n < min(len(lane), s.sink.BatchSize) && first.Value != nil; n++ {
-		r := lane[n]
+	for ; n < min(len(queue), s.sink.BatchSize) && first.Value != nil; n++ {
+		r := queue[n]
 		sameURL := r.Topic == first.Topic && (!byKey || bytes.Equal(r.Key, first.Key))
 		if size += len(r.Value); size > s.sink.BatchBytes || r.Value == nil || !sameURL {
 			break
@@ -51,7 +51,7 @@ func (s sender) batchLength(lane []*connect.Record) int {
 	return n
 }
 
-// send sends a batch. If its data is refused, it sends the halves, until the records at fault are alone.
+// send sends a batch. If the server rejects its data, send bisects the batch to isolate the bad records.
 func (s sender) send(ctx context.Context, batch []*connect.Record) error {
 	request, err := s.request(batch)
 	if err == nil {
@@ -73,7 +73,7 @@ func (s sender) send(ctx context.Context, batch []*connect.Record) error {
 	return s.send(ctx, batch[len(batch)/2:])
 }
 
-// request returns the request for a batch. An error is the fault of one of its records.
+// request returns the request for a batch. An error is caused by one of its records.
 func (s sender) request(batch []*connect.Record) (r httpclient.Request, err error) {
 	first := batch[0]
 	r = httpclient.Request{Method: s.sink.Method, Header: http.Header{"Idempotency-Key": {idempotencyKey(batch)}}, Discard: true}
@@ -118,7 +118,7 @@ func expand(address, placeholder string, value []byte) (string, error) {
 		return address, nil
 	}
 	text := string(value)
-	if text == "" || text == "." || text == ".." { // servers take these for the collection or its parent, escaped or not
+	if text == "" || text == "." || text == ".." { // servers read these as the collection or its parent, escaped or not
 		return "", fmt.Errorf("%q can't replace %s in a URL", text, placeholder)
 	}
 	return strings.ReplaceAll(address, placeholder, strings.ReplaceAll(url.QueryEscape(text), "+", "%20")), nil

@@ -33,7 +33,7 @@ type Sink struct {
 
 // Check validates the options.
 func (s Sink) Check() error {
-	plain := strings.NewReplacer("${topic}", "%2F", "${key}", "%2F").Replace(s.URL) // which no host may have
+	plain := strings.NewReplacer("${topic}", "%2F", "${key}", "%2F").Replace(s.URL) // no host may contain %2F
 	u, err := httpclient.ParseURL(plain)
 	switch {
 	case err != nil:
@@ -66,15 +66,15 @@ func (s Sink) Open(_ context.Context, task *connect.Task) (connect.Writer, error
 	return &writer{sink: s, task: task, client: client}, nil
 }
 
-// A writer holds nothing back: Write returns when the server has taken all records.
+// A writer buffers nothing: Write returns when the server has accepted all records.
 type writer struct {
 	sink   Sink
 	task   *connect.Task
 	client *httpclient.Client
 }
 
-// A rejection goes from a sender to the task's goroutine. The sender waits for the verdict, so that no record overtakes
-// one that stops the task.
+// A rejection is passed from a sender to the task's goroutine. The sender waits for the verdict, so that no record
+// overtakes one that stops the task.
 type rejection struct {
 	record  *connect.Record
 	cause   error
@@ -84,17 +84,17 @@ type rejection struct {
 func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	lanes, rejections := w.lanes(records), make(chan rejection)
+	queues, rejections := w.queues(records), make(chan rejection)
 	s := sender{w, func(r *connect.Record, cause error) error {
 		verdict := make(chan error)
 		rejections <- rejection{r, cause, verdict}
 		return <-verdict
 	}}
 	var senders, closer sync.WaitGroup
-	for range min(w.sink.Parallel, len(lanes)) {
+	for range min(w.sink.Parallel, len(queues)) {
 		senders.Go(func() {
-			for lane := range lanes {
-				if err := s.sendLane(ctx, lane); err != nil {
+			for queue := range queues {
+				if err := s.sendQueue(ctx, queue); err != nil {
 					fail(err)
 					return
 				}
@@ -112,8 +112,8 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 	return context.Cause(ctx)
 }
 
-// lanes divides records into lists that may be sent side by side. Each is of one partition, and in its order.
-func (w *writer) lanes(records []connect.Record) <-chan []*connect.Record {
+// queues divides records into queues that may be sent concurrently. Each holds records of one partition, in order.
+func (w *writer) queues(records []connect.Record) <-chan []*connect.Record {
 	type name struct {
 		partition connect.Partition
 		share     uint64
@@ -133,12 +133,12 @@ func (w *writer) lanes(records []connect.Record) <-chan []*connect.Record {
 		}
 		byName[n] = append(byName[n], r)
 	}
-	lanes := make(chan []*connect.Record, len(byName))
-	for _, lane := range byName {
-		lanes <- lane
+	queues := make(chan []*connect.Record, len(byName))
+	for _, queue := range byName {
+		queues <- queue
 	}
-	close(lanes)
-	return lanes
+	close(queues)
+	return queues
 }
 
 func (w *writer) Flush(context.Context) error { return nil }

@@ -88,21 +88,21 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	if err != nil {
 		return err
 	}
-	in := newIntake(s, listener.Addr(), task.Log)
+	h := newHandler(s, listener.Addr(), task.Log)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	stop := serve(listener, &http.Server{
-		Handler: in, ReadTimeout: s.Timeout, WriteTimeout: s.Timeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
+		Handler: h, ReadTimeout: s.Timeout, WriteTimeout: s.Timeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(task.Log.Handler(), slog.LevelDebug),
 	}, fail)
 	defer stop()
-	defer close(in.closed)
+	defer close(h.closed)
 	for {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case first := <-in.posts:
-			if err := commit(out, first, in.posts); err != nil {
+		case first := <-h.posts:
+			if err := commit(out, first, h.posts); err != nil {
 				return err
 			}
 		}
@@ -134,7 +134,8 @@ func (s Source) listen(ctx context.Context, log *slog.Logger) (net.Listener, err
 
 func isLoopback(a net.Addr) bool { return a.(*net.TCPAddr).IP.IsLoopback() }
 
-// serve runs a server until stop is called, which waits for its connections. Answers get two seconds to leave.
+// serve runs a server until stop is called. stop gives responses in flight two seconds, and waits for all connections
+// to close.
 func serve(listener net.Listener, server *http.Server, fail func(error)) (stop func()) {
 	var running sync.WaitGroup
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -157,8 +158,8 @@ func serve(listener net.Listener, server *http.Server, fail func(error)) (stop f
 	}
 }
 
-// commit writes a request, and those that arrive within 100 ms without a pause, in one transaction. It tells them all
-// of the outcome.
+// commit writes a request in a transaction, and adds further requests as long as one is waiting, for up to 100 ms. It
+// reports the outcome to all of them.
 func commit(out connect.Output, next *post, waiting <-chan *post) (err error) {
 	var taken []*post
 	defer func() {
