@@ -81,7 +81,7 @@ func (all Plugins) Build(name string, config map[string]string) (*Connector, err
 	return nil, &ConfigError{shortened(name), problems}
 }
 
-// These bound the work on a config, and the error about it.
+// These limits bound the work of validating a config, and the size of the resulting error.
 const (
 	maxOptions  = 10_000
 	maxSteps    = 200 // transforms and predicates
@@ -89,7 +89,7 @@ const (
 	maxQuoted   = 2000 // bytes of a name or a message
 )
 
-// shortened leaves out the middle of a long text. A message often has its cause at the end.
+// shortened cuts out the middle of a long text. It keeps the end, where a message often has its cause.
 func shortened(text string) string {
 	if len(text) <= maxQuoted {
 		return text
@@ -110,12 +110,12 @@ func (all Plugins) Of(config map[string]string) (Plugin, error) {
 	return all.Find(class, KindSource, KindSink)
 }
 
-// builder makes a Connector of a config.
+// builder builds a Connector from a config.
 type builder struct {
 	plugins  Plugins
 	config   map[string]string
 	c        *Connector
-	known    []Option // with their whole names
+	known    []Option // with their full names, including prefixes
 	problems options.Problems
 }
 
@@ -137,8 +137,8 @@ func (b *builder) build() {
 	if c.Plugin.Kind() == KindSource {
 		c.Source, c.source = value.(SourceConnector), b.decode("", sourceSettings{}).(sourceSettings)
 		c.Topic = c.source.Topic
-		if wordy, ok := value.(interface{ Compression() string }); ok && c.source.Compression == "" {
-			c.source.Compression = wordy.Compression()
+		if compressed, ok := value.(interface{ Compression() string }); ok && c.source.Compression == "" {
+			c.source.Compression = compressed.Compression()
 		}
 		if whole, ok := value.(interface{ KeepsHistory() bool }); ok {
 			c.source.keepsHistory = whole.KeepsHistory()
@@ -153,10 +153,10 @@ func (b *builder) build() {
 		c.sink.FlushEvery = cmp.Or(c.sink.FlushEvery, time.Second)
 	}
 	b.stages()
-	b.refuseUnknown()
+	b.rejectUnknown()
 }
 
-// decode fills a struct from the options below a prefix.
+// decode fills a struct from the options that have the given prefix.
 func (b *builder) decode(prefix string, value any) any {
 	config := options.Below(b.config, prefix)
 	for _, o := range options.Of(value) {
@@ -176,8 +176,8 @@ func (b *builder) decode(prefix string, value any) any {
 	return value
 }
 
-// refuseUnknown finds mistyped options, which would otherwise be left at their defaults in silence.
-func (b *builder) refuseUnknown() {
+// rejectUnknown reports unknown options. A mistyped option would otherwise silently keep its default.
+func (b *builder) rejectUnknown() {
 	names := make([]string, len(b.known))
 	for i, o := range b.known {
 		names[i] = o.Name
@@ -197,7 +197,7 @@ func (b *builder) refuseUnknown() {
 	}
 }
 
-// maxNameBytes leaves room for what the ids of groups and transactions add to a connector's name.
+// maxNameBytes leaves space for the affixes that group ids and transactional ids add to a connector's name.
 const maxNameBytes = 200
 
 func checkName(name string) error {

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// The keys of the config topic, each before a connector's name. docs/reference/connect.md has their values.
+// Key prefixes of the config topic. The connector's name follows. docs/reference/connect.md describes the values.
 const (
 	configKey  = "connector-"
 	targetKey  = "target-state-"
@@ -33,22 +33,22 @@ type targetValue struct {
 
 func restartKeyOf(name string, task int) string { return restartKey + name + "-" + strconv.Itoa(task) }
 
-// A definition is a connector as the worker has last read it. It does not change.
+// A definition is an immutable snapshot of a connector's config and target state.
 type definition struct {
 	name    string
 	config  map[string]string
 	plugins Plugins
-	plugin  Plugin // zero if the worker lacks it
+	plugin  Plugin // zero if the worker lacks the plugin
 	tasks   int
-	err     error // of build; the one task then fails with it
+	err     error // the error from build; if set, a single task runs and fails with it
 
 	target   State
-	restarts map[int]string // changes with each request to restart a task
+	restarts map[int]string // by task: a token that changes with each restart request
 }
 
 func define(plugins Plugins, name string, config map[string]string) *definition {
 	d := &definition{name: name, config: config, plugins: plugins, tasks: 1, target: Running}
-	d.plugin, _ = plugins.Of(config) // err has it
+	d.plugin, _ = plugins.Of(config) // build reports the same error
 	var c *Connector
 	if c, d.err = d.build(); d.err == nil {
 		d.tasks = c.Tasks
@@ -56,26 +56,26 @@ func define(plugins Plugins, name string, config map[string]string) *definition 
 	return d
 }
 
-// build returns the connector with the secrets of the moment.
+// build builds the connector with the current values of its secrets.
 func (d *definition) build() (*Connector, error) { return d.plugins.Build(d.name, d.config) }
 
-// runs reports whether the connector has a task of an index, and wants it to run.
+// runs reports whether the connector has a task with this index and its target state is Running.
 func (d *definition) runs(task int) bool { return d != nil && d.target == Running && task < d.tasks }
 
-// continues reports whether a task that was started for old can go on.
+// continues reports whether a task that was started from the definition old can keep running under d.
 func (d *definition) continues(old *definition, task int) bool {
 	return d.runs(task) && (d == old || d.tasks == old.tasks && d.restarts[task] == old.restarts[task] && maps.Equal(d.config, old.config))
 }
 
-// catalog has the definitions by name. A refresh replaces the whole map.
+// catalog holds the definitions by name. A refresh replaces the whole map.
 type catalog struct {
-	current atomic.Pointer[map[string]*definition]
-	turn    chan struct{} // capacity 1: holds one during a refresh, so that an older reading can't replace a newer
-	changes chan struct{} // capacity 1: holds one during a change through this worker
+	current     atomic.Pointer[map[string]*definition]
+	refreshLock chan struct{} // held during a refresh, so that an older read cannot overwrite a newer one
+	changeLock  chan struct{} // held while this worker changes a connector
 }
 
 func (c *catalog) open(fixed []*definition) {
-	c.turn, c.changes = make(chan struct{}, 1), make(chan struct{}, 1)
+	c.refreshLock, c.changeLock = make(chan struct{}, 1), make(chan struct{}, 1)
 	all := map[string]*definition{}
 	for _, d := range fixed {
 		all[d.name] = d
@@ -85,11 +85,11 @@ func (c *catalog) open(fixed []*definition) {
 
 func (c *catalog) all() map[string]*definition { return *c.current.Load() }
 
-// inTurn calls fn while it holds the one place of a channel.
-func inTurn(ctx context.Context, turn chan struct{}, fn func() error) error {
+// withLock calls fn while holding a lock, which is a channel of capacity 1. It stops waiting when ctx ends.
+func withLock(ctx context.Context, lock chan struct{}, fn func() error) error {
 	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
+	case lock <- struct{}{}:
+		defer func() { <-lock }()
 		return fn()
 	case <-ctx.Done():
 		return fmt.Errorf("wait for the cluster: %w", context.Cause(ctx))
@@ -101,7 +101,7 @@ func (w *Worker) refresh(ctx context.Context) error {
 	if w.configs == nil {
 		return nil
 	}
-	return inTurn(ctx, w.catalog.turn, func() error {
+	return withLock(ctx, w.catalog.refreshLock, func() error {
 		values, err := w.configs.Read(ctx, "")
 		if err != nil {
 			return err
@@ -113,7 +113,7 @@ func (w *Worker) refresh(ctx context.Context) error {
 	})
 }
 
-// definitions reads the values of the config topic. It builds only the configs that have changed or had failed.
+// definitions decodes the values of the config topic. It rebuilds only configs that changed or had failed to build.
 func definitions(values map[string][]byte, before map[string]*definition, plugins Plugins) map[string]*definition {
 	all := map[string]*definition{}
 	for key, value := range values {
@@ -129,7 +129,7 @@ func definitions(values map[string][]byte, before map[string]*definition, plugin
 			d = new(*d)
 		}
 		var target targetValue
-		_ = json.Unmarshal(values[targetKey+name], &target) // without one it runs
+		_ = json.Unmarshal(values[targetKey+name], &target) // no target state means Running
 		d.target, d.restarts = cmp.Or(target.State, Running), map[int]string{}
 		for task := range d.tasks {
 			if request := values[restartKeyOf(name, task)]; request != nil {
@@ -141,21 +141,21 @@ func definitions(values map[string][]byte, before map[string]*definition, plugin
 	return all
 }
 
-// configInterval is how often a worker looks for the changes that others have made.
+// configInterval is how often a worker polls for config changes made by other workers.
 const configInterval = time.Second
 
 func (w *Worker) followConfigs(ctx context.Context) {
-	var told string
+	var logged string
 	for w.configs != nil && backoff.Sleep(ctx, configInterval) == nil {
-		if err := w.refresh(ctx); err != nil && ctx.Err() == nil && err.Error() != told {
-			told = err.Error()
+		if err := w.refresh(ctx); err != nil && ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
 			w.log.Warn("cannot refresh the connector configs; the worker keeps its current ones", "err", err)
 		}
 	}
 }
 
-// refreshInTime is a refresh that must not hold up a round of the group. followConfigs logs failures.
-func (w *Worker) refreshInTime(ctx context.Context) {
+// refreshWithTimeout refreshes without stalling a rebalance. It ignores errors, which followConfigs logs.
+func (w *Worker) refreshWithTimeout(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, configInterval)
 	defer cancel()
 	_ = w.refresh(ctx)

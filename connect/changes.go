@@ -20,12 +20,12 @@ var (
 	ErrFixed  = errors.New("the worker's connectors are fixed")
 )
 
-// change writes what fn returns to the config topic. fn gets the connector as it is now, or nil.
+// change writes the entries that fn returns to the config topic. fn receives the current definition, or nil.
 func (w *Worker) change(ctx context.Context, name, what string, fn func(*definition) ([]table.Entry, error)) error {
 	if w.configs == nil {
 		return ErrFixed
 	}
-	return inTurn(ctx, w.catalog.changes, func() error {
+	return withLock(ctx, w.catalog.changeLock, func() error {
 		if err := w.refresh(ctx); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (w *Worker) changeExisting(ctx context.Context, name, what string, fn func(
 	})
 }
 
-// maxConfigBytes keeps a config within a record.
+// maxConfigBytes ensures that a config fits in one record.
 const maxConfigBytes = 900_000
 
 func (w *Worker) configEntry(name string, config map[string]string) (table.Entry, error) {

@@ -17,11 +17,11 @@ type Concealer interface {
 	Conceals() (key, value []string)
 }
 
-// conceal returns a rejected record and its cause without the fields that the connector's transforms conceal. They
-// become null at any depth. A key or value in which they can't be found for certain is left out.
+// conceal removes the concealed fields from a rejected record, and their values from the error. The fields become null
+// at any depth. If they cannot be located reliably, the whole key or value is dropped.
 func (c *Connector) conceal(r Record, cause error) (Record, error) {
 	var secrets []string
-	renamed := false // an earlier transform may have given a field its name
+	renamed := false // an earlier transform may have renamed a field
 	for _, s := range c.stages {
 		if s.conceals != nil {
 			key, value := s.conceals()
@@ -57,7 +57,8 @@ func concealField(data []byte, name string, mustExist bool, secrets *[]string) [
 	return v
 }
 
-// maxConcealDepth is the depth below which all is concealed. Each level scans its text again.
+// maxConcealDepth is the nesting depth beyond which everything is concealed. It bounds the cost, because each level
+// rescans its text.
 const maxConcealDepth = 64
 
 // A concealment removes the values of one field.
@@ -88,7 +89,7 @@ func (c *concealment) within(v jsondoc.Value, depth int) jsondoc.Value {
 				// Messages quote a value as text, as JSON, or by its first 60 characters.
 				*c.secrets = append(*c.secrets, string(f.Value.Text()), string(f.Value), string(f.Value[:min(len(f.Value), 60)]))
 			}
-		case name != "columns" || o.Get("op") == nil: // those of a change event are no data
+		case name != "columns" || o.Get("op") == nil: // a change event's "columns" are metadata
 			o[i].Value = c.within(f.Value, depth-1)
 		}
 	}

@@ -14,20 +14,20 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// rejectLogInterval is the least time between two log lines about bad records, unless "errors.log.enable" is set.
+// rejectLogInterval is the minimum time between log lines about bad records, unless "errors.log.enable" is set.
 const rejectLogInterval = 10 * time.Second
 
-// deadLetters decides about the bad records of one attempt of a task.
+// deadLetters handles the bad records of one attempt of a task.
 type deadLetters struct {
-	r      *runner
-	c      *Connector
-	lane   kafkaio.Producer
-	to     *destination // nil before the first
-	logged time.Time
+	r        *runner
+	c        *Connector
+	producer kafkaio.Producer
+	to       *destination // nil until the first dead letter
+	logged   time.Time
 }
 
-// reject returns nil if the task goes on without a record. Its dead letter is then appended to the lane, but not yet
-// acknowledged.
+// reject returns nil if the task may skip the record. The dead letter, if any, has then been appended to the producer,
+// but is not yet acknowledged.
 func (d *deadLetters) reject(ctx context.Context, r Record, at string, cause error) error {
 	s, class := d.c.settings, d.c.Plugin.Class()
 	if failed, ok := errors.AsType[*stageError](cause); ok {
@@ -71,7 +71,7 @@ func (d *deadLetters) log(r Record, cause error) {
 	d.r.log.Warn("a record is rejected", facts...)
 }
 
-// context returns the record's headers with those of KIP-298.
+// context returns the record's headers plus the error context headers of KIP-298.
 func (d *deadLetters) context(r Record, at, class string, cause error) Headers {
 	headers := slices.Clone(r.Headers)
 	add := func(name, value string) {
@@ -94,7 +94,7 @@ func (d *deadLetters) context(r Record, at, class string, cause error) Headers {
 
 func (d *deadLetters) append(ctx context.Context, r *Record) (err error) {
 	if s := d.c.settings; d.to == nil {
-		// It takes the records that were too large for their own topic.
+		// The dead-letter topic must accept records that were too large for their own topic.
 		configs := map[string]string{"max.message.bytes": strconv.Itoa(8 * createdRecordBytes)}
 		t := kafkaio.NewTopic{Name: s.DeadLetters, Partitions: 1, Replication: s.DeadReplicas, Optional: configs}
 		if d.to, err = d.r.w.destination(ctx, t, d.r.task.Index); err != nil {
@@ -104,6 +104,6 @@ func (d *deadLetters) append(ctx context.Context, r *Record) (err error) {
 	if err := d.to.fits(r); err != nil {
 		return err
 	}
-	r.Timestamp = time.Now().UnixMilli() // its own may be what was wrong, or older than the retention
-	return d.to.append(d.lane, r)
+	r.Timestamp = time.Now().UnixMilli() // the original may be invalid, or older than the retention
+	return d.to.append(d.producer, r)
 }

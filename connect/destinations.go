@@ -19,23 +19,23 @@ import (
 // createdRecordBytes is the max.message.bytes of the topics that are created for a connector.
 const createdRecordBytes = 8 << 20
 
-// A destination is a topic that a task writes.
+// A destination is a topic that a task writes to.
 type destination struct {
 	name     string
 	keyed    *kafkaio.Dest
 	keyless  *kafkaio.Dest
-	maxBytes int  // of a record
-	used     bool // in the open transaction
+	maxBytes int  // maximum record size
+	used     bool // written to in the open transaction
 }
 
-// errUnfit marks a record that no retry gets into its topic.
-var errUnfit = errors.New("the record can't be written")
+// errUnwritable marks a record that cannot be written to its topic, even with retries.
+var errUnwritable = errors.New("the record can't be written")
 
-// destination creates a topic if it is missing. Records without a key go to the partition of a task's index, or to
-// any if that is negative.
+// destination returns the destination for a topic, and creates the topic if it is missing. Records without a key go to
+// the partition chosen by the task index, or to any partition if the index is negative.
 func (w *Worker) destination(ctx context.Context, t kafkaio.NewTopic, task int) (*destination, error) {
 	if err := topicdef.CheckName(t.Name); err != nil {
-		return nil, fmt.Errorf("%w: %w", errUnfit, err)
+		return nil, fmt.Errorf("%w: %w", errUnwritable, err)
 	}
 	partitions, err := ensure(ctx, w.cluster, t, w.log)
 	if err != nil {
@@ -53,8 +53,8 @@ func (w *Worker) destination(ctx context.Context, t kafkaio.NewTopic, task int) 
 	return d, err
 }
 
-// ensure creates a topic if it is missing, and returns the number of its partitions. A new topic takes a moment
-// to be known to all brokers.
+// ensure creates a topic if it is missing, and returns its partition count. It polls, because a new topic takes a
+// moment to reach all brokers.
 func ensure(ctx context.Context, cluster kafkaio.Cluster, t kafkaio.NewTopic, log *slog.Logger) (int32, error) {
 	for created := false; ; created = true {
 		found, err := cluster.Topics(ctx, t.Name)
@@ -87,17 +87,17 @@ func (s sourceSettings) newTopic(name string) kafkaio.NewTopic {
 	return kafkaio.NewTopic{Name: name, Partitions: s.Partitions, Replication: s.Replicas, Configs: configs, Optional: defaults}
 }
 
-// fits returns an error if the topic would refuse a record for its size.
+// fits returns an error if the record is too large for the topic.
 func (d *destination) fits(r *Record) error {
 	if size := kafkaio.RecordBytes(r.Key, r.Value, r.Headers); size > d.maxBytes {
-		return fmt.Errorf("%w: it takes %d bytes, and topic %s has max.message.bytes=%d", errUnfit, size, d.name, d.maxBytes)
+		return fmt.Errorf("%w: it takes %d bytes, and topic %s has max.message.bytes=%d", errUnwritable, size, d.name, d.maxBytes)
 	}
 	return nil
 }
 
-func (d *destination) append(lane kafkaio.Producer, r *Record) error {
+func (d *destination) append(producer kafkaio.Producer, r *Record) error {
 	if r.Key == nil {
-		return lane.Append(d.keyless, nil, r.Value, r.Timestamp, r.Headers)
+		return producer.Append(d.keyless, nil, r.Value, r.Timestamp, r.Headers)
 	}
-	return lane.Append(d.keyed, r.Key, r.Value, r.Timestamp, r.Headers)
+	return producer.Append(d.keyed, r.Key, r.Value, r.Timestamp, r.Headers)
 }

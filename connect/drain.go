@@ -70,7 +70,7 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 			return fmt.Errorf("connector %s: topic %s does not exist", c.Name, name)
 		}
 	}
-	// The markers of a source's last transaction are written after its commit is answered.
+	// The broker writes the markers of a source's last transaction after it responds to the commit.
 	ends, err := w.settled(ctx, parts)
 	if err != nil {
 		return err
@@ -93,8 +93,8 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 	})
 }
 
-// settled waits until the transactions have ended that are open in partitions, and returns their ends at the call. Their
-// topics may be so new that a broker does not know them yet.
+// settled waits for the open transactions in the partitions to end, and returns the end offsets as of the call. It
+// retries on unknown topics, because a broker may not know a new topic yet.
 func (w *Worker) settled(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]kafkaio.Position, error) {
 	for try := 1; ; try++ {
 		ends, err := w.cluster.Settled(ctx, parts, nil)

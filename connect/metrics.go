@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are those of a worker and of its tasks.
+// metrics collects the Prometheus metrics of a worker and its tasks.
 type metrics struct {
-	worker atomic.Pointer[Worker] // nil before its start
+	worker atomic.Pointer[Worker] // nil until the worker starts
 
 	workers, state, records, rejected, filtered, commits, restarts, lag *prometheus.Desc
 }

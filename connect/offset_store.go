@@ -18,7 +18,7 @@ type OffsetStore struct{ w *Worker }
 
 // OpenOffsets connects like [Start] but joins no group, so it does not disturb a worker that runs the connectors.
 func OpenOffsets(ctx context.Context, cfg Config) (*OffsetStore, error) {
-	access, err := cfg.link()
+	access, err := cfg.kafkaConfig()
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
@@ -60,7 +60,7 @@ func (s *OffsetStore) Alter(ctx context.Context, name string, o Offsets) error {
 	return s.w.AlterOffsets(ctx, name, o)
 }
 
-// awaitStopped waits as long as the group keeps a worker that was killed.
+// awaitStopped waits for the group to become empty, long enough for the session of a killed worker to expire.
 func (s *OffsetStore) awaitStopped(ctx context.Context) error {
 	wait, cancel := context.WithTimeoutCause(ctx, s.w.cfg.Session*3/2, ErrNotStopped)
 	defer cancel()

@@ -85,10 +85,10 @@ func (w *Worker) alterOffsets(ctx context.Context, name string, o Offsets, reset
 	return err
 }
 
-// alterSource writes as task 0, after it has shut out the tasks that are still stopping.
+// alterSource writes positions as task 0, after fencing any tasks that are still stopping.
 func (w *Worker) alterSource(ctx context.Context, name string, changes map[Part][]byte, reset bool) error {
 	p := w.positionWriter(name, 0)
-	defer p.lane.Close()
+	defer p.producer.Close()
 	if err := p.begin(ctx); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (w *Worker) alterSink(ctx context.Context, d *definition, changes map[Parti
 	if err := guarded(func() error { return w.moveInTarget(ctx, c, changes) }); err != nil {
 		return options.Hide(fmt.Errorf("change the offsets in the sink's target: %w", err), c.secrets)
 	}
-	if err := w.forgetWitnesses(ctx, d.name, slices.Collect(maps.Keys(changes))); err != nil { // the offsets are of today's topics
+	if err := w.forgetWitnesses(ctx, d.name, slices.Collect(maps.Keys(changes))); err != nil { // the new offsets refer to the current topics
 		return err
 	}
 	var set kadm.Offsets
@@ -162,7 +162,7 @@ func awaitEmpty(ctx context.Context, admin *kadm.Client, group string) error {
 	}
 }
 
-// allPartitions returns -1 for each partition that a sink reads or has an offset of.
+// allPartitions returns -1 for each partition that a sink reads or has an offset for.
 func (w *Worker) allPartitions(ctx context.Context, c *Connector) (map[Partition]int64, error) {
 	all, err := w.sinkOffsets(ctx, c.Name)
 	if err != nil {

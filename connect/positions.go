@@ -13,20 +13,20 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// positionPrefix begins the keys of a source's positions, which are ["name",{part}] as in Kafka Connect.
+// positionPrefix returns the key prefix of a source's positions. The keys are ["name",{part}], as in Kafka Connect.
 func positionPrefix(connector string) string { return "[" + string(encode(connector)) + "," }
 
-// division is what the offsets topic says, under "tasks-<name>", of the tasks among which a source's parts are divided.
+// division records how many tasks share a source's parts. It is stored in the offsets topic under "tasks-<name>".
 //
-// A task's transactional id keeps two runs of that task apart. If the number of tasks changes, parts move between ids,
-// so task 0 shuts all old tasks out before any new one reads its positions (as in KIP-618):
+// A task's transactional id fences earlier runs of the same task. If the number of tasks changes, parts move between
+// ids, so task 0 fences all old tasks before any new task reads its positions (as in KIP-618):
 //
 //  1. It commits {Tasks: 0, Fence: old}.
 //  2. It fences the ids of the old tasks.
 //  3. It commits {Tasks: new}.
 //
-// Each task takes its id first and reads the division afterwards. An old task has therefore either been fenced in step 2,
-// or reads a number that is not its own.
+// Each task initializes its transactional id first and reads the division afterwards. An old task has therefore either
+// been fenced in step 2, or reads a task count that differs from its own.
 type division struct {
 	Tasks int `json:"tasks"`
 	Fence int `json:"fence,omitempty"`
@@ -37,28 +37,28 @@ func divisionKey(connector string) string { return "tasks-" + connector }
 // ids returns how many transactional ids may be in use. A source without a division has one task.
 func (d division) ids() int { return max(d.Tasks, d.Fence, 1) }
 
-// A positionWriter commits the records of a source's task together with its positions.
+// A positionWriter commits the records of a source task together with its positions.
 type positionWriter struct {
 	w         *Worker
 	connector string
 	task      int
-	lane      kafkaio.Producer
-	txn       kafkaio.TransactionalProducer // lane, or nil under at-least-once
+	producer  kafkaio.Producer
+	txn       kafkaio.TransactionalProducer // same as producer, or nil under at-least-once
 	offsets   *kafkaio.Dest
 }
 
 func (w *Worker) positionWriter(connector string, task int) *positionWriter {
 	p := &positionWriter{w: w, connector: connector, task: task, offsets: kafkaio.NewDest(w.offsets.Topic, 0)}
 	if w.cfg.AtLeastOnce {
-		p.lane = w.cluster.Producer()
+		p.producer = w.cluster.Producer()
 	} else {
 		p.txn = w.cluster.TransactionalProducer(w.cfg.Group + "-" + connector + "-" + strconv.Itoa(task))
-		p.lane = p.txn
+		p.producer = p.txn
 	}
 	return p
 }
 
-// begin aborts what an earlier run of the task has left open. That run can't commit afterwards.
+// begin fences earlier runs of the task and aborts any transaction that they left open.
 func (p *positionWriter) begin(ctx context.Context) error {
 	if p.txn == nil {
 		return nil
@@ -66,12 +66,12 @@ func (p *positionWriter) begin(ctx context.Context) error {
 	return p.txn.Begin(ctx)
 }
 
-// fence shuts out the tasks of a source from an index up to another.
+// fence fences the source's tasks whose indexes are in [from, to).
 func (w *Worker) fence(ctx context.Context, connector string, from, to int) error {
 	for task := from; task < to; task++ {
 		p := w.positionWriter(connector, task)
 		err := p.begin(ctx)
-		p.lane.Close()
+		p.producer.Close()
 		if err != nil {
 			return err
 		}
@@ -79,14 +79,14 @@ func (w *Worker) fence(ctx context.Context, connector string, from, to int) erro
 	return nil
 }
 
-// abort ends the open transaction, which would hold readers up until it times out. If the task has failed by being
-// fenced, the id is another run's.
+// abort aborts the open transaction, which would otherwise block consumers until it times out. If the task failed
+// because it was fenced, another run owns the transactional id, and abort leaves it alone.
 func (p *positionWriter) abort(ctx context.Context, failed error) {
-	p.lane.Close()
+	p.producer.Close()
 	if !kafkaio.ProducerFenced(failed) {
-		ctx, cancel := context.WithTimeout(ctx, farewell)
+		ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 		defer cancel()
-		_ = p.w.fence(ctx, p.connector, p.task, p.task+1) // the next run does it too
+		_ = p.w.fence(ctx, p.connector, p.task, p.task+1) // the next run fences again
 	}
 }
 
@@ -96,7 +96,7 @@ func (p *positionWriter) takeOver(ctx context.Context, def *definition) (map[Par
 		if err := p.begin(ctx); err != nil {
 			return nil, err
 		}
-		// A worker whose configs lag must not run a source whose offsets an operator is changing.
+		// A worker with stale configs must not run a source whose offsets a user is changing.
 		if err := p.w.refresh(ctx); err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (p *positionWriter) takeOver(ctx context.Context, def *definition) (map[Par
 		case p.task == 0:
 			err = p.redivide(ctx, divided, def.tasks)
 		default:
-			// Task 0 may fence this id meanwhile, so the next attempt takes it anew.
+			// Task 0 may fence this id in the meantime, so the next attempt initializes it again.
 			return nil, errUndivided
 		}
 		if err != nil {
@@ -119,7 +119,7 @@ func (p *positionWriter) takeOver(ctx context.Context, def *definition) (map[Par
 	}
 }
 
-// These end an attempt that is made again without counting as a failure.
+// These errors cause a retry that does not count as a failure.
 var (
 	errOutdated  = errors.New("the connector's config has changed")
 	errUndivided = errors.New("task 0 has not yet redistributed the source's parts")
@@ -138,7 +138,7 @@ func (p *positionWriter) redivide(ctx context.Context, old division, tasks int) 
 	return write(division{Tasks: tasks})
 }
 
-// positions returns all that was committed for a source before the call.
+// positions returns a source's positions and division, including everything committed before the call.
 func (w *Worker) positions(ctx context.Context, connector string) (map[Part][]byte, division, error) {
 	divided := division{Tasks: 1}
 	prefix, key := positionPrefix(connector), divisionKey(connector)
@@ -155,7 +155,7 @@ func (w *Worker) positions(ctx context.Context, connector string) (map[Part][]by
 	return positions, divided, err
 }
 
-// commit makes all that the lane has durable, with positions.
+// commit makes the producer's records durable, together with the positions.
 func (p *positionWriter) commit(ctx context.Context, positions map[Part][]byte) error {
 	entries, prefix := make(map[string][]byte, len(positions)), positionPrefix(p.connector)
 	for part, value := range positions {
@@ -165,21 +165,21 @@ func (p *positionWriter) commit(ctx context.Context, positions map[Part][]byte) 
 }
 
 func (p *positionWriter) commitEntries(ctx context.Context, entries map[string][]byte) error {
-	if p.txn == nil { // a position must not overtake its records
-		if err := kafkaio.Acknowledged(ctx, p.lane); err != nil {
+	if p.txn == nil { // a position must not become durable before its records
+		if err := kafkaio.Acknowledged(ctx, p.producer); err != nil {
 			return err
 		}
 	}
 	now := time.Now().UnixMilli()
 	for key, value := range entries {
-		if err := p.lane.Append(p.offsets, []byte(key), value, now, nil); err != nil {
+		if err := p.producer.Append(p.offsets, []byte(key), value, now, nil); err != nil {
 			return err
 		}
 	}
 	if p.txn != nil {
 		p.txn.Cut()
 	}
-	if err := kafkaio.Acknowledged(ctx, p.lane); err != nil || p.txn == nil {
+	if err := kafkaio.Acknowledged(ctx, p.producer); err != nil || p.txn == nil {
 		return err
 	}
 	return p.txn.Commit(ctx, nil, nil)

@@ -23,16 +23,16 @@ import (
 
 const (
 	firstRetryDelay = 100 * time.Millisecond
-	// recovery is how long a task that had failed must run to count as running again, if it commits no records.
+	// recovery is how long a failed task must run, if it commits no records, before it is reported as running again.
 	recovery = 5 * time.Second
-	// maxTraceBytes bounds the error in a status.
+	// maxTraceBytes limits the length of the error text in a status.
 	maxTraceBytes = 16 << 10
 )
 
-// errDropped stops the tasks of a worker that its group has dropped. Others may run them already.
+// errDropped stops the tasks of a worker that was removed from its group. Other workers may already run them.
 var errDropped = fmt.Errorf("the worker was removed from its group: %w", context.Canceled)
 
-// A runner runs one task on this worker, and again after each failure, until it is stopped.
+// A runner runs one task on this worker, and restarts it after each failure until it is stopped.
 type runner struct {
 	w    *Worker
 	task group.Task
@@ -47,7 +47,7 @@ type runner struct {
 	mu       sync.Mutex
 	status   connectstatus.Task
 	failures int                  // since the last commit of records
-	reported map[string]time.Time // topics, and when the status topic was told that the task uses them
+	reported map[string]time.Time // by topic: when its use was last published to the status topic
 }
 
 func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *runner {
@@ -64,7 +64,7 @@ func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *
 func (r *runner) run() {
 	defer r.ended()
 	r.log.Info("task started")
-	r.tell(func(s *connectstatus.Task) { s.State = connectstatus.Running })
+	r.updateStatus(func(s *connectstatus.Task) { s.State = connectstatus.Running })
 	for {
 		began := time.Now()
 		longest, err := r.attempt()
@@ -76,7 +76,7 @@ func (r *runner) run() {
 			return
 		case err == nil:
 			r.log.Info("the source is exhausted", "records", r.records.Load())
-			r.tell(func(s *connectstatus.Task) {
+			r.updateStatus(func(s *connectstatus.Task) {
 				s.State, s.Finished, s.Trace, s.RetryAt = connectstatus.Running, true, "", 0
 			})
 			<-r.ctx.Done()
@@ -92,7 +92,7 @@ func (r *runner) run() {
 	}
 }
 
-// attempt runs the task once. It also returns the longest pause before the next attempt.
+// attempt runs the task once. It also returns the maximum backoff before the next attempt.
 func (r *runner) attempt() (longest time.Duration, err error) {
 	c, err := r.def.build()
 	if err != nil {
@@ -101,7 +101,7 @@ func (r *runner) attempt() (longest time.Duration, err error) {
 	if c.Tasks != r.def.tasks {
 		return time.Minute, fmt.Errorf("the connector now wants %d tasks in place of %d: restart its workers", c.Tasks, r.def.tasks)
 	}
-	// hard lasts beyond a stop, for the last commit.
+	// hard outlives a stop request, so that the last commit can finish.
 	hard, cancel := context.WithCancel(context.WithoutCancel(r.ctx))
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -116,7 +116,8 @@ func (r *runner) attempt() (longest time.Duration, err error) {
 	return c.settings.MaxRetryDelay, options.Hide(err, c.secrets)
 }
 
-// watch notes that an attempt has lasted, and cuts it off if it takes too long to stop.
+// watch marks the task as recovered once the attempt has run long enough, and calls cutOff if the attempt takes too
+// long to stop.
 func (r *runner) watch(hard context.Context, cutOff func()) {
 	lasted := time.NewTimer(recovery)
 	defer lasted.Stop()
@@ -126,7 +127,7 @@ func (r *runner) watch(hard context.Context, cutOff func()) {
 			r.recovered()
 		case <-r.ctx.Done():
 			if !r.dropped() {
-				_ = backoff.Sleep(hard, farewell) // either way it is over
+				_ = backoff.Sleep(hard, shutdownTimeout) // cut off in either case
 			}
 			cutOff()
 			return
@@ -136,13 +137,14 @@ func (r *runner) watch(hard context.Context, cutOff func()) {
 	}
 }
 
-// dropped reports whether the task was stopped because another worker may be running it, or because this one has failed.
+// dropped reports whether the task was stopped because another worker may be running it, or because this worker has
+// failed.
 func (r *runner) dropped() bool {
 	cause := context.Cause(r.ctx)
 	return cause != nil && (errors.Is(cause, errDropped) || !errors.Is(cause, context.Canceled))
 }
 
-// guarded turns the panic of a connector into an error.
+// guarded turns a connector's panic into an error.
 func guarded(fn func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -152,7 +154,7 @@ func guarded(fn func() error) (err error) {
 	return fn()
 }
 
-// newTask returns what the connector knows of its task.
+// newTask returns the Task that is passed to the connector.
 func (r *runner) newTask(reject func(Record, error) error) *Task {
 	return &Task{Connector: r.task.Connector, Index: r.task.Index, Count: r.def.tasks, Log: r.log, Reject: reject, TopicID: r.w.topicID}
 }
@@ -165,9 +167,9 @@ func (w *Worker) topicID(ctx context.Context, name string) (string, error) {
 	return "", err
 }
 
-// failed notes a failure, and returns the pause before the next attempt.
+// failed records a failure, and returns the backoff before the next attempt.
 func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Duration) {
-	r.tell(func(s *connectstatus.Task) {
+	r.updateStatus(func(s *connectstatus.Task) {
 		if lasted > longest {
 			r.failures = 0
 		}
@@ -182,11 +184,11 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 	return pause
 }
 
-// committed notes a commit of n records, from or to topics.
+// committed records a commit of n records that were read from or written to topics.
 func (r *runner) committed(n int64, topics map[string]bool) {
 	r.records.Add(n)
 	r.commits.Add(1)
-	if n == 0 { // a task that fails at the same record each time may commit before
+	if n == 0 { // a task that keeps failing on one record may make an empty commit first
 		return
 	}
 	r.recovered()
@@ -205,19 +207,19 @@ func (r *runner) committed(n int64, topics map[string]bool) {
 func (r *runner) recovered() {
 	if r.current().State == connectstatus.Failed {
 		r.log.Info("the task has recovered")
-		r.tell(func(s *connectstatus.Task) { s.State, s.Trace, s.RetryAt = connectstatus.Running, "", 0 })
+		r.updateStatus(func(s *connectstatus.Task) { s.State, s.Trace, s.RetryAt = connectstatus.Running, "", 0 })
 	}
 }
 
-// ended tells that the task has stopped here, unless its status is another worker's to tell.
+// ended publishes that the task has stopped on this worker, unless another worker may own its status.
 func (r *runner) ended() {
 	r.log.Info("task stopped")
 	switch d := r.w.catalog.all()[r.task.Connector]; {
 	case r.dropped():
 	case d == nil || r.task.Index >= d.tasks:
-		r.w.statuses.Post(table.Entry{Key: connectstatus.Key(r.task.Connector, r.task.Index)}, r.untold)
+		r.w.statuses.Post(table.Entry{Key: connectstatus.Key(r.task.Connector, r.task.Index)}, r.logPostError)
 	default:
-		r.tell(func(s *connectstatus.Task) {
+		r.updateStatus(func(s *connectstatus.Task) {
 			if s.State, s.Trace, s.RetryAt = connectstatus.State(d.target), "", 0; d.target == Running {
 				s.State = connectstatus.Unassigned
 			}
@@ -225,8 +227,8 @@ func (r *runner) ended() {
 	}
 }
 
-// tell changes the task's status and posts it.
-func (r *runner) tell(change func(*connectstatus.Task)) {
+// updateStatus changes the task's status and publishes it.
+func (r *runner) updateStatus(change func(*connectstatus.Task)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.status)
@@ -235,10 +237,10 @@ func (r *runner) tell(change func(*connectstatus.Task)) {
 }
 
 func (r *runner) post(key string, value any) {
-	r.w.statuses.Post(table.Entry{Key: key, Value: encode(value)}, r.untold)
+	r.w.statuses.Post(table.Entry{Key: key, Value: encode(value)}, r.logPostError)
 }
 
-func (r *runner) untold(err error) {
+func (r *runner) logPostError(err error) {
 	r.log.Warn("cannot publish the task's status to the other workers", "err", err)
 }
 
@@ -250,7 +252,7 @@ func (r *runner) current() connectstatus.Task {
 	return s
 }
 
-// encode returns the JSON of strings, numbers, and maps and structs of them.
+// encode returns v as JSON. v must consist of strings, numbers, maps and structs.
 func encode(v any) []byte {
 	text, _ := json.Marshal(v) // these always encode
 	return text

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/dsl/topicdef"
 )
 
-// mostTasks bounds "tasks.max".
-const mostTasks = 1000
+// maxTasks is the upper limit of "tasks.max".
+const maxTasks = 1000
 
 // settings are the options that all connectors have.
 type settings struct {
@@ -41,8 +41,8 @@ type settings struct {
 }
 
 func (s settings) check(problems *options.Problems) {
-	if s.MaxTasks < 1 || s.MaxTasks > mostTasks {
-		problems.Add("tasks.max", fmt.Errorf("%d is not from 1 to %d", s.MaxTasks, mostTasks))
+	if s.MaxTasks < 1 || s.MaxTasks > maxTasks {
+		problems.Add("tasks.max", fmt.Errorf("%d is not from 1 to %d", s.MaxTasks, maxTasks))
 	}
 	if s.DeadLetters != "" {
 		problems.Add("errors.deadletterqueue.topic.name", topicdef.CheckName(s.DeadLetters))
@@ -67,7 +67,7 @@ type sourceSettings struct {
 	keepsHistory bool // see [Plugin]
 }
 
-// Check implements what [Plugin] describes.
+// Check validates the options; see [Plugin].
 func (s sourceSettings) Check() error {
 	if s.Topic == "" {
 		return nil
@@ -118,11 +118,12 @@ func (s sinkSettings) reads(name string) bool {
 	if s.Regex == "" {
 		return slices.Contains(s.Topics, name)
 	}
-	matches, _ := regexp.MatchString(s.pattern(), name) // check has compiled it
+	matches, _ := regexp.MatchString(s.pattern(), name) // check has validated the pattern
 	return matches
 }
 
-// consumer returns the options of a client that reads the sink's topics, except those of its workers.
+// consumer returns the options of a client that reads the sink's topics. A pattern never matches the worker's own
+// topics.
 func (s sinkSettings) consumer(own []string) []kgo.Opt {
 	opts := []kgo.Opt{kgo.ConsumeTopics(s.Topics...)}
 	if s.Regex != "" {

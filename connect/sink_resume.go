@@ -19,18 +19,18 @@ import (
 	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
-// inTarget is the metadata of a group's offset if the sink's target has an offset for the partition too. A target that
-// then has none has lost it. Without the mark it may never have had one: all records were filtered, or the group's
-// offsets are an operator's or Kafka Connect's.
+// inTarget is the metadata of a committed offset if the sink's target also stores an offset for the partition. If the
+// target later has no offset, it has lost data. Without this mark the target may never have had one: all records were
+// filtered, or a user or Kafka Connect committed the group's offsets.
 const inTarget = "millrace:in-target"
 
-// stamped begins the metadata of a group's offset that has the stamp of a [Stamper].
+// stamped is the prefix of offset metadata that holds the stamp of a [Stamper].
 const stamped = "millrace:stamp:"
 
-// listTimeout bounds the listing of offsets, which would wait for a topic that has just been deleted.
+// listTimeout bounds the listing of offsets, which would otherwise keep waiting for a topic that was just deleted.
 const listTimeout = time.Minute
 
-// resume begins the partitions that the task gains where the target has them, unless that leaves a gap.
+// resume starts newly assigned partitions at the offsets stored in the target, and checks that this leaves no gap.
 func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	var gained []Partition
 	for _, name := range slices.Sorted(maps.Keys(offsets)) {
@@ -62,21 +62,22 @@ func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Of
 			if !moved {
 				next = committed[p]
 			}
-			// The group is ahead of the target by markers and filtered records, which nobody misses.
+			// The group's offset may be ahead of the target's by transaction markers and filtered records. Losing these
+			// is not a gap.
 			if err := s.guardFrom(p, max(next, committed[p]), starts[p]); err != nil {
 				return err
 			}
 			if next >= 0 && (moved || next < starts[p]) {
 				next = max(next, starts[p])
 				offsets[p.Topic][p.Number] = kgo.NewOffset().At(next).WithEpoch(-1)
-				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // the group may be elsewhere
+				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // the group's offset may differ
 			}
 		}
 		return nil
 	})
 }
 
-// resumeTarget returns the offsets that the target has.
+// resumeTarget returns the offsets stored in the target.
 func (s *sinkTask) resumeTarget(gained []Partition, committed map[Partition]int64) (map[Partition]int64, error) {
 	target, ok := s.writer.(Resumer)
 	if !ok {
@@ -112,7 +113,7 @@ func (s *sinkTask) resumeTarget(gained []Partition, committed map[Partition]int6
 	return known, s.targetLost(lost, committed)
 }
 
-// stamp renews the stamps of partitions, which have reached these offsets.
+// stamp refreshes the stamps of the partitions in reached, which holds their current offsets.
 func (s *sinkTask) stamp(reached map[Partition]int64) error {
 	target, ok := s.writer.(Stamper)
 	if !ok {
@@ -130,7 +131,7 @@ func (s *sinkTask) stamp(reached map[Partition]int64) error {
 	return s.targetLost(lost, reached)
 }
 
-// targetLost reports the gap of partitions whose records the target has lost. If the task goes on, it commits their
+// targetLost reports a gap for partitions whose records the target has lost. If the task continues, it commits their
 // offsets even without new records, so that the next run finds no gap.
 func (s *sinkTask) targetLost(lost []Partition, reached map[Partition]int64) error {
 	if len(lost) == 0 {
@@ -160,7 +161,7 @@ func (s *sinkTask) logStarts(of []Partition) (map[Partition]int64, error) {
 	return starts, err
 }
 
-// guardFrom has the guard watch a partition from next on, which is negative if the sink has no offset for it.
+// guardFrom makes the gap guard watch a partition from offset next, which is negative if the sink has no offset.
 func (s *sinkTask) guardFrom(p Partition, next, start int64) error {
 	if next < 0 && s.c.sink.Reset == "latest" {
 		s.guard.Forget(p.Topic, p.Number)
@@ -169,7 +170,8 @@ func (s *sinkTask) guardFrom(p Partition, next, start int64) error {
 	return s.guard.Resume(s.ctx, p.Topic, p.Number, max(next, gaps.New), start)
 }
 
-// readMarks notes the stamps of the group's offsets, and which are marked with inTarget. The client calls it before resume.
+// readMarks reads the stamps and inTarget marks from the metadata of the group's offsets. The client calls it before
+// resume.
 func (s *sinkTask) readMarks(_ context.Context, _ *kgo.Client, resp *kmsg.OffsetFetchResponse) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +191,7 @@ func (s *sinkTask) readMarks(_ context.Context, _ *kgo.Client, resp *kmsg.Offset
 	return nil
 }
 
-// writeMarks marks the offsets of a commit with inTarget, or with their stamps.
+// writeMarks sets the metadata of the offsets in a commit to inTarget or to their stamps.
 func (s *sinkTask) writeMarks(req *kmsg.OffsetCommitRequest) error {
 	_, resumes := s.writer.(Resumer)
 	for _, t := range req.Topics {
@@ -205,7 +207,7 @@ func (s *sinkTask) writeMarks(req *kmsg.OffsetCommitRequest) error {
 	return nil
 }
 
-// gaps returns the guard against gaps for one reader of a sink's topics, as long as ctx lasts.
+// gaps returns a gap guard for one reader of a sink's topics. The guard is valid until ctx ends.
 func (c *Connector) gaps(ctx context.Context, task *Task, client *kgo.Client) (*gaps.Guard, error) {
 	decoder := Connector{stages: slices.DeleteFunc(slices.Clone(c.stages), func(s stage) bool { return s.at != atValue })}
 	decode, err := decoder.Steps(ctx)
@@ -214,6 +216,6 @@ func (c *Connector) gaps(ctx context.Context, task *Task, client *kgo.Client) (*
 		if _, err := decode(&r); errors.Is(err, ErrUnavailable) {
 			return nil, err
 		}
-		return r.Value, nil // after another error the record is rejected later
+		return r.Value, nil // other errors reject the record later
 	}}, err
 }

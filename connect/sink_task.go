@@ -24,47 +24,47 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// idleTime is how long a sink that is being drained must have got nothing before it flushes early.
+// idleTime is how long a draining sink must receive no records before it flushes early.
 const idleTime = 200 * time.Millisecond
 
-// gatherTime is the least time between the writes of a sink that has caught up, or a tenth of its flush interval if that
-// is less. Else a steady flow takes a fetch and a write for every few records.
+// gatherTime is the minimum time between writes of a sink that has caught up, capped at a tenth of its flush interval.
+// Without it, a steady flow would cost a fetch and a write for every few records.
 const gatherTime = 10 * time.Millisecond
 
-// firstWrite is the most records in the first write of an attempt.
+// firstWrite is the maximum number of records in the first write of an attempt.
 const firstWrite = 250
 
-// sinkTask is one attempt of a sink's task: a static member of the sink's consumer group, and a [Writer].
+// sinkTask is one attempt of a sink task: a static member of the sink's consumer group, and a [Writer].
 type sinkTask struct {
-	r      *runner
-	c      *Connector
-	ctx    context.Context // lasts beyond a stop
-	poll   context.Context // ends with a stop or a failure
-	fail   context.CancelCauseFunc
-	client *decompress.Consumer
-	most   int // records in the next write
+	r          *runner
+	c          *Connector
+	ctx        context.Context // outlives a stop request
+	poll       context.Context // ends on a stop request or a failure
+	fail       context.CancelCauseFunc
+	client     *decompress.Consumer
+	writeLimit int // maximum number of records in the next write
 
-	// mu gives the task's loop and the client's callbacks their turns. It is held while the writer works.
+	// mu serializes the task's loop and the client's callbacks. It is held during calls to the writer.
 	mu      sync.Mutex
 	broken  bool // nothing more may be written or committed
-	placed  bool // the group has given the task its partitions, if any
+	placed  bool // the task has received its assignment, which may be empty
 	writer  Writer
 	step    Step
 	dead    deadLetters
 	seen    witnesses
 	guard   *gaps.Guard
-	held    map[Partition]int64   // above 0 if the target has taken a record of the partition
-	stamps  map[Partition]string  // of a Stamper
-	fetched []*kgo.Record         // of the write in progress
-	byPlace map[place]*kgo.Record // fetched, indexed at its first rejection; nil before
+	held    map[Partition]int64   // above 0 if the target has accepted a record of the partition
+	stamps  map[Partition]string  // set only for a Stamper
+	fetched []*kgo.Record         // the records of the write in progress
+	byPlace map[place]*kgo.Record // index of fetched, built at the first rejection
 	batch   []Record
-	next    map[Partition]kgo.EpochOffset // behind what was written since the last flush
+	next    map[Partition]kgo.EpochOffset // offsets to commit at the next flush
 	written int64
-	due     time.Time // of the next flush, if next has any
+	due     time.Time // time of the next flush, if next is not empty
 	lag     map[Partition]int64
 }
 
-// A place is where a record is in its topic.
+// A place is a record's partition and offset.
 type place struct {
 	Partition
 	offset int64
@@ -72,14 +72,14 @@ type place struct {
 
 // runSink runs until the task is stopped or fails.
 func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
-	s := &sinkTask{r: r, c: c, ctx: ctx, most: min(c.sink.MaxRecords, firstWrite), next: map[Partition]kgo.EpochOffset{}, lag: map[Partition]int64{}}
+	s := &sinkTask{r: r, c: c, ctx: ctx, writeLimit: min(c.sink.MaxRecords, firstWrite), next: map[Partition]kgo.EpochOffset{}, lag: map[Partition]int64{}}
 	s.poll, s.fail = context.WithCancelCause(r.ctx)
 	defer s.fail(nil)
 	s.seen = witnesses{r.w, c.Name, map[Partition]*witnessed{}}
 	s.held, s.stamps = map[Partition]int64{}, map[Partition]string{}
-	s.dead = deadLetters{r: r, c: c, lane: r.w.cluster.Producer()}
-	defer s.dead.lane.Close()
-	defer context.AfterFunc(ctx, s.dead.lane.Close)()
+	s.dead = deadLetters{r: r, c: c, producer: r.w.cluster.Producer()}
+	defer s.dead.producer.Close()
+	defer context.AfterFunc(ctx, s.dead.producer.Close)()
 	if s.step, err = c.Steps(ctx); err != nil {
 		return err
 	}
@@ -98,14 +98,14 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 		return err
 	}
 	for s.poll.Err() == nil {
-		if began := time.Now(); s.turn() {
-			_ = backoff.Sleep(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began)) // the loop sees a stop
+		if began := time.Now(); s.pollOnce() {
+			_ = backoff.Sleep(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began)) // the loop condition detects a stop
 		}
 	}
 	stopped := r.ctx.Err() != nil && !r.dropped()
 	err = s.end(stopped)
 	member, _ := s.client.GroupMetadata()
-	hangUp() // before Close, which would wait for a broker that is away
+	hangUp() // before Close, which would wait for an unreachable broker
 	s.client.CloseAllowingRebalance()
 	if stopped { // a failed task keeps its partitions for its next attempt
 		group.Leave(ctx, r.w.client, connectstatus.SinkGroup(c.Name), member, s.instance())
@@ -113,7 +113,8 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	return err
 }
 
-// instance is the task's id in the consumer group. A run with the same id takes the partitions of the one before at once.
+// instance returns the task's static member id. A run with the same id immediately takes over the previous run's
+// partitions.
 func (s *sinkTask) instance() string {
 	return fmt.Sprintf("task-%d-%08x", s.r.task.Index, uint32(xxhash.Sum64String(s.r.w.cfg.Group)))
 }
@@ -131,7 +132,7 @@ func (s *sinkTask) options() []kgo.Opt {
 	)
 }
 
-// do gives fn its turn with the writer. Its error, or its panic, ends the attempt.
+// do calls fn with exclusive access to the writer. An error or panic in fn ends the attempt.
 func (s *sinkTask) do(fn func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,14 +147,14 @@ func (s *sinkTask) do(fn func() error) error {
 	return err
 }
 
-// turn waits for records, writes them, and flushes if that is due. It reports whether the sink has caught up.
-func (s *sinkTask) turn() (caughtUp bool) {
+// pollOnce waits for records, writes them, and flushes if a flush is due. It reports whether the sink has caught up.
+func (s *sinkTask) pollOnce() (caughtUp bool) {
 	ctx, cancel := context.WithTimeout(s.poll, idleTime)
 	defer cancel()
-	fetches := s.client.PollRecords(ctx, s.most)
+	fetches := s.client.PollRecords(ctx, s.writeLimit)
 	defer s.client.AllowRebalance()
-	_ = s.do(func() error { // poll has the error
-		most := s.most
+	_ = s.do(func() error { // the error becomes the cause of s.poll
+		most := s.writeLimit
 		if err := s.take(fetches); err != nil {
 			return err
 		}
@@ -164,7 +165,7 @@ func (s *sinkTask) turn() (caughtUp bool) {
 			}
 		}
 		if s.placed && len(s.next) == 0 && !s.r.current().Resumed {
-			s.r.tell(func(t *connectstatus.Task) { t.Resumed = true })
+			s.r.updateStatus(func(t *connectstatus.Task) { t.Resumed = true })
 		}
 		return nil
 	})
@@ -245,14 +246,14 @@ func (s *sinkTask) write() error {
 			if r.Partition, r.Offset = fetched.Partition, fetched.Offset; r.Topic != fetched.Topic {
 				r.OriginalTopic = fetched.Topic
 			}
-			if r.Value != nil { // a target may keep no offset for a tombstone that it leaves out
+			if r.Value != nil { // a target that skips a tombstone may store no offset for it
 				s.held[Partition{fetched.Topic, fetched.Partition}]++
 			}
 			continue
 		}
 		s.batch = s.batch[:len(s.batch)-1]
 	}
-	if rejected { // the target may commit offsets behind them
+	if rejected { // the target may commit offsets past the rejected records
 		if err := s.awaitDeadLetters(); err != nil {
 			return err
 		}
@@ -265,12 +266,13 @@ func (s *sinkTask) write() error {
 	return s.writer.Write(s.ctx, s.batch)
 }
 
-// adapt makes writes as large as a target takes in about a second: a flush, a rebalance and a stop wait for one.
+// adapt sizes writes to take about a second at most, because a flush, a rebalance and a stop all wait for the current
+// write.
 func (s *sinkTask) adapt(began time.Time) {
 	if took := time.Since(began); took > time.Second {
-		s.most = max(s.most/2, 1)
-	} else if took < time.Second/4 && len(s.fetched) == s.most {
-		s.most = min(2*s.most, s.c.sink.MaxRecords)
+		s.writeLimit = max(s.writeLimit/2, 1)
+	} else if took < time.Second/4 && len(s.fetched) == s.writeLimit {
+		s.writeLimit = min(2*s.writeLimit, s.c.sink.MaxRecords)
 	}
 }
 
@@ -282,7 +284,7 @@ func recordOf(r *kgo.Record) Record {
 	return Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Key: r.Key, Value: r.Value, Headers: headers, Timestamp: r.Timestamp.UnixMilli()}
 }
 
-// reject is the task's Reject.
+// reject implements [Task].Reject.
 func (s *sinkTask) reject(r Record, cause error) error {
 	if err := s.sendDeadLetter(r, cause); err != nil {
 		return err
@@ -290,7 +292,7 @@ func (s *sinkTask) reject(r Record, cause error) error {
 	return s.awaitDeadLetters()
 }
 
-// rejectAsync is the task's RejectAsync.
+// rejectAsync implements [Task].RejectAsync.
 func (s *sinkTask) rejectAsync(r Record, cause error) (await func() error, err error) {
 	if err := s.r.ctx.Err(); err != nil {
 		return nil, err
@@ -298,7 +300,8 @@ func (s *sinkTask) rejectAsync(r Record, cause error) (await func() error, err e
 	return s.awaitDeadLetters, s.sendDeadLetter(r, cause)
 }
 
-// sendDeadLetter sends the record as its topic has it, if that is still in hand.
+// sendDeadLetter sends the record as it was fetched, before any transform, if it belongs to the current fetch.
+// Otherwise it sends r.
 func (s *sinkTask) sendDeadLetter(r Record, cause error) error {
 	if s.byPlace == nil {
 		s.byPlace = make(map[place]*kgo.Record, len(s.fetched))
@@ -317,9 +320,9 @@ func (s *sinkTask) sendDeadLetter(r Record, cause error) error {
 	return nil
 }
 
-func (s *sinkTask) awaitDeadLetters() error { return kafkaio.Acknowledged(s.ctx, s.dead.lane) }
+func (s *sinkTask) awaitDeadLetters() error { return kafkaio.Acknowledged(s.ctx, s.dead.producer) }
 
-// flush makes what was written durable, and commits the offsets behind it.
+// flush makes the written records durable, and commits their offsets.
 func (s *sinkTask) flush() error {
 	if len(s.next) == 0 {
 		return nil
@@ -339,7 +342,7 @@ func (s *sinkTask) flush() error {
 	}
 	switch err := s.commit(offsets); {
 	case errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration):
-		s.due = time.Now().Add(idleTime) // the partitions are still this task's, or lost is called
+		s.due = time.Now().Add(idleTime) // retry: the task still owns the partitions, or lost will be called
 		return nil
 	case err != nil:
 		return fmt.Errorf("commit offsets: %w", clientconfig.Needs("READ", err))
@@ -366,7 +369,7 @@ func (s *sinkTask) commit(offsets map[string]map[int32]kgo.EpochOffset) (failed 
 	return failed
 }
 
-// assigned notes an empty assignment, for which resume is not called.
+// assigned handles an empty assignment, for which resume is not called.
 func (s *sinkTask) assigned(_ context.Context, _ *kgo.Client, gained map[string][]int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -377,7 +380,7 @@ func (s *sinkTask) revoked(_ context.Context, _ *kgo.Client, gone map[string][]i
 	if len(gone) == 0 {
 		return
 	}
-	_ = s.do(func() error { // poll has the error
+	_ = s.do(func() error { // the error becomes the cause of s.poll
 		err := s.flush()
 		for name, numbers := range gone {
 			for _, n := range numbers {
@@ -395,7 +398,7 @@ func (s *sinkTask) lost(_ context.Context, _ *kgo.Client, gone map[string][]int3
 	}
 }
 
-// end takes the writer from the client's callbacks, after a last flush if the task was stopped.
+// end flushes one last time if the task was stopped, and then bars the client's callbacks from using the writer.
 func (s *sinkTask) end(stopped bool) error {
 	err := context.Cause(s.poll)
 	if stopped {

@@ -16,23 +16,23 @@ import (
 // commitInterval is the age at which a transaction is committed by the next Mark.
 const commitInterval = 100 * time.Millisecond
 
-// output is the [Output] of one attempt of a source's task.
+// output is the [Output] of one attempt of a source task.
 type output struct {
 	r    *runner
 	c    *Connector
-	ctx  context.Context // lasts beyond a stop
+	ctx  context.Context // outlives a stop request
 	to   *positionWriter
 	step Step
 	dead deadLetters
 
 	committed map[Part][]byte
-	marked    map[Part][]byte // in the open transaction; nil forgets
+	marked    map[Part][]byte // positions in the open transaction; nil deletes one
 	dests     map[string]*destination
 	last      *destination
-	record    Record // in hand; here, so that it does not escape per record
+	record    Record // the current record; a field, to avoid an allocation per record
 
-	began    time.Time // of the open transaction; zero: there is none
-	now      int64     // for records without a timestamp; 0: read the clock
+	began    time.Time // start of the open transaction, or zero if there is none
+	now      int64     // for records without a timestamp; 0 means read the clock
 	sent     int64     // records in the open transaction
 	unmarked bool      // something was sent since the last Mark
 	failed   error
@@ -44,30 +44,30 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 		return errors.New("exactly.once.support is required, and the worker's guarantee is at-least-once")
 	}
 	o := &output{r: r, c: c, ctx: ctx, to: r.w.positionWriter(c.Name, r.task.Index), marked: map[Part][]byte{}, dests: map[string]*destination{}}
-	o.dead = deadLetters{r: r, c: c, lane: o.to.lane}
-	defer o.to.lane.Close()
-	defer context.AfterFunc(ctx, o.to.lane.Close)()
+	o.dead = deadLetters{r: r, c: c, producer: o.to.producer}
+	defer o.to.producer.Close()
+	defer context.AfterFunc(ctx, o.to.producer.Close)()
 	if err := o.open(); err != nil {
 		return err
 	}
 	err := guarded(func() error { return c.Source.Read(r.ctx, r.newTask(o.reject), o) })
 	if exhausted := err == nil && r.ctx.Err() == nil; exhausted || !o.unmarked {
-		_ = o.Commit() // failed has it
+		_ = o.Commit() // the error is stored in o.failed
 	}
 	if !o.began.IsZero() && !r.dropped() {
 		o.to.abort(ctx, o.failed)
 	}
-	if kafkaio.ProducerFenced(o.failed) { // where the source was does not matter
+	if kafkaio.ProducerFenced(o.failed) { // the source's added context is irrelevant
 		return fmt.Errorf("another run of source %s has taken over, or a transaction has timed out: %w", c.Name, o.failed)
 	}
-	if o.failed == nil || errors.Is(err, o.failed) { // the source may have added where it was
+	if o.failed == nil || errors.Is(err, o.failed) { // the source may have wrapped the error with its position
 		return err
 	}
 	return o.failed
 }
 
 func (o *output) open() (err error) {
-	if err := kafkaio.Compress(o.to.lane, o.c.source.codec()); err != nil {
+	if err := kafkaio.Compress(o.to.producer, o.c.source.codec()); err != nil {
 		return err
 	}
 	if o.step, err = o.c.Steps(o.ctx); err != nil {
@@ -76,7 +76,7 @@ func (o *output) open() (err error) {
 	if o.committed, err = o.to.takeOver(o.r.ctx, o.r.def); err != nil {
 		return err
 	}
-	if o.c.Topic != "" && len(o.c.settings.Transforms) == 0 { // so that readers find it before the first record
+	if o.c.Topic != "" && len(o.c.settings.Transforms) == 0 { // so that consumers find the topic before its first record
 		_, err = o.destination(o.c.Topic)
 	}
 	return err
@@ -124,13 +124,13 @@ func (o *output) Send(r Record) error {
 	return o.write(&o.record, &r)
 }
 
-// write appends a record. If its topic can't take it, the original that the source has sent is rejected.
+// write appends r. If its topic cannot accept it, write rejects the original record that the source sent.
 func (o *output) write(r, original *Record) error {
 	err := o.append(r)
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, errUnfit) {
+	if errors.Is(err, errUnwritable) {
 		err = o.dead.reject(o.ctx, *original, atBroker, err)
 	}
 	return o.fail(err)
@@ -175,11 +175,11 @@ func (o *output) append(r *Record) (err error) {
 	d.used = true
 	o.sent++
 	if r.Partition != Everywhere {
-		return d.append(o.to.lane, r)
+		return d.append(o.to.producer, r)
 	}
 	partitions, err := ensure(o.ctx, o.r.w.cluster, o.c.source.newTopic(d.name), o.r.log)
 	for p := int32(0); p < partitions && err == nil; p++ {
-		err = o.to.lane.Append(kafkaio.NewDest(d.name, p), r.Key, r.Value, r.Timestamp, r.Headers)
+		err = o.to.producer.Append(kafkaio.NewDest(d.name, p), r.Key, r.Value, r.Timestamp, r.Headers)
 	}
 	return err
 }

@@ -70,7 +70,7 @@ var ErrNotFound = errors.New("not found")
 
 func notFound(connector string) error { return fmt.Errorf("connector %s %w", connector, ErrNotFound) }
 
-// find returns a connector as the config topic has it now.
+// find returns a connector's current definition from the config topic.
 func (w *Worker) find(ctx context.Context, name string) (*definition, error) {
 	if err := w.refresh(ctx); err != nil {
 		return nil, err
@@ -107,17 +107,17 @@ func (w *Worker) statusesOf(ctx context.Context, defs map[string]*definition, pr
 	if err != nil {
 		return nil, err
 	}
-	told := w.tasksOf(values)
+	reported := w.tasksOf(values)
 	for _, name := range slices.Sorted(maps.Keys(defs)) {
 		d := defs[name]
 		s := Status{Name: name, Kind: d.plugin.Kind(), Config: d.config, State: d.target}
 		for i := range d.tasks {
-			t, ok := told[group.Task{Connector: name, Index: i}]
+			t, ok := reported[group.Task{Connector: name, Index: i}]
 			if !ok {
 				t = TaskStatus{Connector: name, ID: i}
 			}
 			switch {
-			case t.State == Running || t.State == Failed: // it has not followed yet, if it was told to pause or stop
+			case t.State == Running || t.State == Failed: // it may not have seen a pause or stop request yet
 			case d.target == Stopped:
 				continue
 			case d.target == Paused:
@@ -132,7 +132,7 @@ func (w *Worker) statusesOf(ctx context.Context, defs map[string]*definition, pr
 	return all, nil
 }
 
-// tasksOf returns what the other workers have told of their tasks, and how this worker's own are.
+// tasksOf merges the task statuses that other workers have published with those of this worker's own tasks.
 func (w *Worker) tasksOf(values map[string][]byte) map[group.Task]TaskStatus {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -147,10 +147,10 @@ func (w *Worker) tasksOf(values map[string][]byte) map[group.Task]TaskStatus {
 	return tasks
 }
 
-// topicsInterval is how often a task tells again of a topic that it still uses, in case the list was reset.
+// topicsInterval is how often a task republishes a topic that it still uses, in case the list was reset.
 const topicsInterval = time.Minute
 
-// topicKey begins the keys in the status topic that name a connector's topics.
+// topicKey returns the prefix of the keys in the status topic that list a connector's topics.
 func topicKey(connector string) string { return "status-topic-" + string(encode(connector)) + ":" }
 
 // Topics returns the topics that a connector has used since it was created, or since [Worker.ResetTopics].

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// Where a record can be rejected, as the headers of Kafka Connect's dead letters name it.
+// The stages at which a record can be rejected, named as in Kafka Connect's dead-letter headers.
 const (
 	atKey       = "KEY_CONVERTER"
 	atValue     = "VALUE_CONVERTER"
@@ -22,15 +22,15 @@ const (
 
 // A stage is a converter or a transform of a connector.
 type stage struct {
-	option string // "transforms.mask"
+	option string // such as "transforms.mask"
 	at     string
 	class  string
 	open   func(ctx context.Context) (Step, error)
 
-	conceals func() (key, value []string) // of a Concealer, or nil
+	conceals func() (key, value []string) // nil unless the stage is a Concealer
 }
 
-// stageError is the error of a stage's step.
+// stageError wraps an error with the stage that caused it.
 type stageError struct {
 	stage *stage
 	err   error
@@ -68,7 +68,7 @@ func (c *Connector) Steps(ctx context.Context) (Step, error) {
 	}, nil
 }
 
-// stages finds the connector's stages. Converters stand next to the topic.
+// stages builds the connector's stages. Converters come first in a sink and last in a source.
 func (b *builder) stages() {
 	s, before := b.c.settings, len(b.problems)
 	if n := len(s.Transforms) + len(s.Predicates); n > maxSteps {
@@ -100,7 +100,7 @@ func (b *builder) stages() {
 	}
 }
 
-// typed returns the plugin that <option>.type names, filled from the options below, or nil.
+// typed returns the plugin that <option>.type names, filled from the options under that prefix, or nil.
 func (b *builder) typed(option string, kind Kind) (value any, class string) {
 	b.known = append(b.known, Option{Name: option + ".type"})
 	return b.plugin(option, option+".type", b.config[option+".type"], kind)
@@ -113,7 +113,7 @@ func (b *builder) plugin(option, named, name string, kind Kind) (value any, clas
 	}
 	if err != nil {
 		b.problems.Add(named, err)
-		b.known = append(b.known, Option{Name: option, Type: "MAP"}) // its options are no further mistakes
+		b.known = append(b.known, Option{Name: option, Type: "MAP"}) // do not also report its options as unknown
 		return nil, ""
 	}
 	return b.decode(option+".", p.Value), p.Class()
@@ -133,7 +133,7 @@ func (b *builder) converter(option, name, at string) []stage {
 	}, nil}}
 }
 
-// condition are the options of each transform.
+// condition holds the options that every transform has.
 type condition struct {
 	Predicate string `connect:"predicate"`
 	Negate    bool   `connect:"negate"`

@@ -11,16 +11,17 @@ import (
 	"github.com/millrace/millrace/connect/internal/group"
 )
 
-// told takes the result of a round.
-func (w *Worker) told(share group.Share) {
+// setShare stores the result of a rebalance.
+func (w *Worker) setShare(share group.Share) {
 	w.mu.Lock()
 	w.share = share
 	w.mu.Unlock()
 	signal(w.changed)
 }
 
-// claim returns what the worker says to its group. Tasks that it no longer offers leave its share at once: the coming
-// round takes them away, and would stop one that was resumed in between.
+// claim returns the tasks that the worker offers and holds, for the next rebalance. Tasks that it no longer offers are
+// removed from its share immediately: the coming rebalance revokes them, and would stop a task that was resumed in
+// between.
 func (w *Worker) claim() (c group.Claim) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -37,7 +38,8 @@ func (w *Worker) claim() (c group.Claim) {
 	return c
 }
 
-// supervise keeps a runner for each task of the worker's share, until ctx ends and all have stopped.
+// supervise keeps a runner for each task in the worker's share. It returns when ctx has ended and all runners have
+// stopped.
 func (w *Worker) supervise(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -60,7 +62,8 @@ func (w *Worker) supervise(ctx context.Context) {
 	}
 }
 
-// reconcile stops the runners that are outdated, and returns new ones. A task's new runner waits until its old one has ended.
+// reconcile stops outdated runners, and returns new ones to start. A task gets a new runner only after its old one has
+// ended.
 func (w *Worker) reconcile(ctx context.Context) (fresh []*runner) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

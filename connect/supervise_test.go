@@ -12,7 +12,7 @@ import (
 func TestAResumedTaskWaitsForTheRoundThatDealsItAgain(t *testing.T) {
 	w := &Worker{log: slog.New(slog.DiscardHandler), runners: map[group.Task]*runner{}}
 	set := func(target State) { w.catalog.open([]*definition{{name: "in", tasks: 1, target: target}}) }
-	deal := func(c group.Claim) { w.told(group.Share{Tasks: c.Offers, Workers: []string{"w"}}) }
+	deal := func(c group.Claim) { w.setShare(group.Share{Tasks: c.Offers, Workers: []string{"w"}}) }
 	set(Running)
 	deal(w.claim())
 

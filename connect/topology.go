@@ -87,7 +87,7 @@ func attach(t *processor.Topology, kind Kind, connector any, wrong error, settin
 	}
 }
 
-// attached are the connectors of a topology. Package processor runs them beside the application.
+// attached holds the connectors of a topology. Package processor runs them alongside the application.
 type attached struct {
 	*metrics
 	group string
@@ -128,7 +128,7 @@ func (a *attached) Run(ctx context.Context, cluster kafkaio.Config, instance str
 // serdes is the [Converter] of a typed topic.
 type serdes struct {
 	topic        string
-	keys, values serdecore.Text // zero: connectors take the bytes as they are
+	keys, values serdecore.Text // zero: the bytes pass through unchanged
 }
 
 func textOf[T any](s serde.Serde[T]) serdecore.Text {

@@ -18,8 +18,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
-// A [Resumer] tells a topic from an earlier one of its name by [Task.TopicID]. For topics without an id the worker does
-// that: the offsets topic has a witness of each partition, which is stored before the target gets a record of it.
+// A [Resumer] detects a recreated topic by its [Task.TopicID]. For topics without an id, the worker detects this with
+// witnesses. A witness identifies one record of a partition; if the log contradicts it, the topic was recreated. The
+// witness is stored in the offsets topic before the target receives any record of the partition.
 
 const (
 	// witnessInterval is how often the witness of a partition with new records is checked and replaced.
@@ -34,21 +35,21 @@ func witnessKey(connector string, p Partition) string {
 	return fmt.Sprint(witnessPrefix(connector), p.Topic, ":", p.Number)
 }
 
-// witnesses are those of one attempt of a sink's task.
+// witnesses tracks the witnesses for one attempt of a sink task.
 type witnesses struct {
 	w         *Worker
 	connector string
-	of        map[Partition]*witnessed // partitions without a topic id, of a Resumer
+	of        map[Partition]*witnessed // only for a Resumer, and only partitions without a topic id
 }
 
 type witnessed struct {
 	stored  topicidentity.Record
-	next    int64 // behind the last record that was fetched
+	next    int64 // the offset after the last fetched record
 	renewed time.Time
 }
 
-// resume loads the witnesses of partitions that the task gains, and moves the target to the start of those that are of
-// a new topic. It returns these.
+// resume loads the witnesses of newly assigned partitions. For partitions whose topic was recreated, it resets the
+// target's offsets to the start. It returns those partitions.
 func (ws *witnesses) resume(ctx context.Context, target Resumer, gained []Partition) (replaced []Partition, _ error) {
 	var names []string
 	for _, p := range gained {
@@ -68,8 +69,8 @@ func (ws *witnesses) resume(ctx context.Context, target Resumer, gained []Partit
 	if replaced, err = ws.refuted(ctx, gained); err != nil || len(replaced) == 0 {
 		return nil, err
 	}
-	// The target first forgets all it knows of them. The group can't be asked where they begin: a task that was
-	// running when the topic was replaced may have committed old offsets.
+	// First delete the target's offsets, then set them to 0. The group's offsets cannot be trusted: a task that was
+	// running when the topic was recreated may have committed old offsets.
 	for _, offset := range []int64{-1, 0} {
 		offsets := map[Partition]int64{}
 		for _, p := range replaced {
@@ -98,7 +99,7 @@ func (ws *witnesses) load(ctx context.Context, parts []Partition) error {
 	return nil
 }
 
-// refuted returns the partitions whose logs are not those of their witnesses.
+// refuted returns the partitions whose logs contradict their witnesses.
 func (ws *witnesses) refuted(ctx context.Context, parts []Partition) (refuted []Partition, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -120,8 +121,8 @@ func (ws *witnesses) refuted(ctx context.Context, parts []Partition) (refuted []
 	return refuted, err
 }
 
-// renew is called before fetched records are written. It fails if a topic was replaced while the task ran: the next
-// attempt resumes it.
+// renew updates the witnesses before fetched records are written. It fails if a topic was recreated while the task ran;
+// the next attempt handles that in resume.
 func (ws *witnesses) renew(ctx context.Context, fetches kgo.Fetches) error {
 	if len(ws.of) == 0 {
 		return nil
@@ -152,7 +153,7 @@ func (ws *witnesses) renew(ctx context.Context, fetches kgo.Fetches) error {
 	return ws.w.offsets.Write(ctx, entries...)
 }
 
-// forgetWitnesses deletes the witnesses that a sink has of partitions.
+// forgetWitnesses deletes a sink's witnesses for the given partitions.
 func (w *Worker) forgetWitnesses(ctx context.Context, connector string, parts []Partition) error {
 	stored, err := w.offsets.Read(ctx, witnessPrefix(connector))
 	if err != nil {

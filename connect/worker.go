@@ -68,10 +68,10 @@ type Worker struct {
 
 	configs, offsets, statuses *table.Table // configs is nil with fixed connectors
 
-	group    string // that the worker joins
+	group    string // the group that the worker joins
 	catalog  catalog
 	metrics  *metrics     // nil: none are registered
-	draining atomic.Int32 // calls of Drain
+	draining atomic.Int32 // number of Drain calls in progress
 
 	changed chan struct{} // capacity 1: wakes the supervisor
 	claimed chan struct{} // capacity 1: wakes the member
@@ -88,7 +88,7 @@ type Worker struct {
 // Start creates the group's topics if they are missing, and joins the group. It waits for the brokers until ctx ends;
 // ctx bounds only the start. If a config in cfg.Connectors is invalid, the error is a [*ConfigError].
 func Start(ctx context.Context, cfg Config) (*Worker, error) {
-	access, err := cfg.link()
+	access, err := cfg.kafkaConfig()
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
@@ -99,8 +99,9 @@ func Start(ctx context.Context, cfg Config) (*Worker, error) {
 	return start(ctx, cfg, access, fixed)
 }
 
-// link returns the way to the brokers. The link dials by itself, so TLS becomes a part of its dialer.
-func (cfg Config) link() (kafkaio.Config, error) {
+// kafkaConfig returns the connection settings for the brokers. Package kafkaio opens its own connections, so TLS is
+// folded into the dialer.
+func (cfg Config) kafkaConfig() (kafkaio.Config, error) {
 	probe, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cfg.Brokers...)}, cfg.ClientOptions...)...)
 	if err != nil {
 		return kafkaio.Config{}, err
@@ -113,7 +114,7 @@ func (cfg Config) link() (kafkaio.Config, error) {
 	}, nil
 }
 
-// start runs the fixed connectors if there are any, else those of the config topic.
+// start runs the fixed connectors if there are any, and otherwise the connectors in the config topic.
 func start(ctx context.Context, cfg Config, access kafkaio.Config, fixed []*definition) (*Worker, error) {
 	w := &Worker{
 		cfg: cfg, access: access, runners: map[group.Task]*runner{},
@@ -143,10 +144,10 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 	if w.log, w.group = w.cfg.Logger, w.cfg.Group; len(w.cfg.Connectors) > 0 {
 		w.group = connectstatus.FixedGroup(w.cfg.Group, names[0])
 	}
-	w.access.Group, w.access.Log, w.access.OnUnreachable = w.cfg.Group, w.log, w.onAway
+	w.access.Group, w.access.Log, w.access.OnUnreachable = w.cfg.Group, w.log, w.onUnreachable
 	w.access.Transactions, w.access.TransactionTimeout = !w.cfg.AtLeastOnce, time.Minute
-	w.access.NoAutoCreate = true // a broker would create a deleted topic of the worker without compaction
-	// The client remembers for so long that a topic is missing, which the worker then creates.
+	w.access.NoAutoCreate = true // a broker would recreate a deleted worker topic without compaction
+	// The client caches a missing topic for this long, and the worker creates such topics right away.
 	w.access.Extra = append([]kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}, w.access.Extra...)
 	if w.cluster, err = kafkaio.Open(w.access); err != nil {
 		return err
@@ -195,14 +196,14 @@ func (w *Worker) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return w.cluster.NewClient(append([]kgo.Opt{kgo.DisableClientMetrics()}, opts...)...)
 }
 
-func (w *Worker) onAway(cause error) {
+func (w *Worker) onUnreachable(cause error) {
 	if cause != nil {
 		w.log.Warn("connectors wait for a broker", "err", cause)
 	}
 }
 
-// watchTopics returns an error that names the worker's topics that are deleted, as by the restart of a broker in memory.
-// A broker that has just started may lack them for a moment.
+// watchTopics returns an error if any of the worker's topics is deleted, for example by the restart of an in-memory
+// broker. It waits for several misses in a row, because a broker that has just started may briefly not know the topics.
 func (w *Worker) watchTopics(ctx context.Context) error {
 	const interval, patience = time.Second, 5
 	names := []string{w.offsets.Topic, w.statuses.Topic}
@@ -234,20 +235,20 @@ func (w *Worker) watchTopics(ctx context.Context) error {
 
 var errStateLost = errors.New("it was deleted, or this is another cluster: a new worker would begin without its records")
 
-// ownTopics are those that no sink's pattern matches.
+// ownTopics returns the worker's internal topics, which are excluded from sink patterns.
 func (w *Worker) ownTopics() []string {
 	return []string{w.cfg.Group + "-configs", w.offsets.Topic, w.statuses.Topic}
 }
 
-// farewell bounds each step of a stop: a task's last commit, and leaving a group.
-const farewell = 10 * time.Second
+// shutdownTimeout bounds each phase of a shutdown: a task's last commit, and leaving a group.
+const shutdownTimeout = 10 * time.Second
 
-// run is the worker's life. It stays in the group until its tasks have stopped.
+// run is the worker's main goroutine. It stays in the group until its tasks have stopped.
 func (w *Worker) run(ctx context.Context) {
 	defer close(w.done)
 	member := &group.Member{
 		Client: w.client, Group: w.group, Worker: w.cfg.ID, Session: w.cfg.Session, Log: w.log,
-		Claim: w.claim, Joining: w.refreshInTime, Told: w.told, Wake: w.claimed,
+		Claim: w.claim, Joining: w.refreshWithTimeout, Told: w.setShare, Wake: w.claimed,
 	}
 	inGroup, leave := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
@@ -261,9 +262,9 @@ func (w *Worker) run(ctx context.Context) {
 		w.err = cause
 		w.log.Error("the connect worker has failed", "err", w.err)
 	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell/2)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout/2)
 	defer cancel()
-	if w.err == nil && w.client.Flush(last) == nil { // the last statuses
+	if w.err == nil && w.client.Flush(last) == nil { // flushes the final statuses
 		member.Leave(last)
 	}
 	w.release()
