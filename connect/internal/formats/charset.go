@@ -28,7 +28,7 @@ func decoderOf(t *text, label string) recordDecoder {
 	if t.decoded || t.mark > 0 || name == "utf-8" || name == "" {
 		return recordDecoder{}
 	}
-	e, _ := htmlindex.Get(name) // it has a name
+	e, _ := htmlindex.Get(name) // charsetName has found it
 	return recordDecoder{name: name, decoder: e.NewDecoder()}
 }
 
@@ -41,7 +41,7 @@ func (c *recordDecoder) decode(raw []byte) (_ []byte, err error) {
 		return raw, nil
 	}
 	c.buf, _, err = transform.Append(c.decoder, c.buf[:0], raw)
-	if err != nil || bytes.Contains(c.buf, []byte("\ufffd")) { // a decoder's stand-in for invalid bytes
+	if err != nil || bytes.Contains(c.buf, []byte("\ufffd")) { // the decoder's replacement for invalid bytes
 		return nil, fmt.Errorf("it is not %s: set encoding to the file's character set", c.name)
 	}
 	return c.buf, nil

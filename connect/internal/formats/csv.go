@@ -13,12 +13,12 @@ import (
 	"github.com/millrace/millrace/connect/fileopt"
 )
 
-// A Table is what the start of a CSV file has told about all its rows.
+// A Table describes the rows of a CSV file, as inferred from the start of the file.
 type Table struct {
 	Separator string   `json:"separator"`
 	Columns   []string `json:"columns"`
-	Kinds     string   `json:"types"` // a letter for each column
-	// Version is 1 if quotes make a cell text. Columns of version 0 may have become numbers in spite of quotes.
+	Kinds     string   `json:"types"` // one kind character per column
+	// Version is 1 if quoted cells count as text. In version 0, columns may be numeric despite quotes.
 	Version int `json:"version,omitempty"`
 }
 
@@ -27,16 +27,16 @@ type rows struct {
 	row       row
 	separator byte
 	columns   []string
-	names     [][]byte // of the columns, as JSON and with a colon
+	names     [][]byte // column names, JSON-quoted and followed by a colon
 	kinds     []byte
 	spelling  spelling
 	short     bool   // rows may lack cells
 	repeats   string // the option csv.header.repeats
-	version   int    // of the table
+	version   int    // Table.Version
 	scratch   []byte
 }
 
-// Remember has later files with the same header get the column types of the file that p is a position of.
+// Remember makes later files with the same header use the column types stored in p.
 func (r *Reader) Remember(p Position) { r.remember(p.Table) }
 
 func (r *Reader) remember(t Table) {
@@ -49,7 +49,7 @@ func (t Table) header() string { return strings.Join(t.Columns, "\n") }
 
 func (r *Reader) useTable(t Table) error {
 	if len(t.Separator) != 1 || len(t.Columns) == 0 || len(t.Kinds) != len(t.Columns) {
-		return ErrChanged // an operator has edited the position
+		return ErrChanged // a user has edited the position
 	}
 	for _, name := range r.options.Key {
 		if !slices.Contains(t.Columns, name) {
@@ -62,7 +62,7 @@ func (r *Reader) useTable(t Table) error {
 	}
 	r.rows.spelling.quotedText = r.rows.spelling.quotedText && t.Version > 0
 	for i, column := range t.Columns {
-		name, _ := jsontext.AppendQuote(nil, column) // what is not UTF-8 is replaced
+		name, _ := jsontext.AppendQuote(nil, column) // invalid UTF-8 is replaced
 		r.rows.names = append(r.rows.names, append(name, ':'))
 		if keepsText(r.options, column) {
 			r.rows.kinds[i] = byte(kindText)
@@ -80,10 +80,10 @@ func (r *rows) table() Table {
 	return Table{string(r.separator), r.columns, string(r.kinds), r.version}
 }
 
-// errHeaderAgain marks a row that repeats the header, as where files were joined.
+// errHeaderAgain marks a row that repeats the header, as happens in concatenated files.
 var errHeaderAgain = errors.New("the header again")
 
-// appendObject appends the row that was split last.
+// appendObject appends the most recently split row as a JSON object.
 func (r *rows) appendObject(dst []byte) (_ []byte, err error) {
 	cells := r.row.cells
 	switch {
@@ -111,7 +111,8 @@ func (r *rows) appendObject(dst []byte) (_ []byte, err error) {
 	return dst, nil
 }
 
-// repeated returns [errHeaderAgain] if a row that equals the header can't be data, or the user has said so.
+// repeated handles a row that equals the header. It returns [errHeaderAgain] if the row cannot be data or the options
+// say to skip it.
 func (r *rows) repeated() error {
 	typed := slices.ContainsFunc(r.kinds, func(k byte) bool { return kind(k) != kindText && kind(k) != kindUnknown })
 	if typed || r.repeats == "skip" || bytes.HasPrefix(r.row.cells[0].text, []byte(utf8Mark)) {
@@ -120,7 +121,7 @@ func (r *rows) repeated() error {
 	return errors.New("it equals the header: set csv.header.repeats to skip if files were joined, or to keep if it is data")
 }
 
-// repeats reports whether the row is a header of several columns once more.
+// repeats reports whether the row repeats the header. It is always false for a single column.
 func (r *row) repeats(columns []string) bool {
 	if len(columns) < 2 || len(r.cells) < len(columns) {
 		return false
@@ -149,7 +150,7 @@ func (r *rows) appendCell(dst []byte, column int, c cell) ([]byte, error) {
 			r.kinds[column] = byte(both)
 			return out, nil
 		case has != kindUnknown:
-			return dst, r.misfit(column, c)
+			return dst, r.typeMismatch(column, c)
 		}
 		r.kinds[column] = byte(kindText)
 	}
@@ -157,7 +158,7 @@ func (r *rows) appendCell(dst []byte, column int, c cell) ([]byte, error) {
 	return jsontext.AppendQuote(dst, r.scratch)
 }
 
-func (r *rows) misfit(column int, c cell) error {
+func (r *rows) typeMismatch(column int, c cell) error {
 	had := "numbers"
 	if kind(r.kinds[column]) == kindBool {
 		had = "true and false"

@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	sampleBytes = 32 << 20 // from which the types of columns are told
-	sampleRows  = 100      // from which the separator and the header are told
+	sampleBytes = 32 << 20 // sample size for inferring column types
+	sampleRows  = 100      // sample size for detecting the separator and the header
 )
 
-// A sample is the start of a CSV file, from some line on.
+// A sample is the first part of a CSV file, starting at some line.
 type sample struct {
 	data      []byte
-	final     bool  // a last row without a line end is whole
-	line      int64 // of data[0]
+	final     bool  // an unterminated last row is complete
+	line      int64 // line number of data[0]
 	separator byte
 }
 
-// A sampled row knows its place.
+// A sampled is a row with its position in a sample.
 type sampled struct {
 	row
 	line       int64
-	end        int  // in the sample's data
+	end        int  // end offset in the sample's data
 	afterBlank bool // the row before it is blank
 }
 
-// rows yields the whole rows that are not blank. Each is valid until the next.
+// rows yields the complete, non-blank rows. Each is valid until the next is yielded.
 func (s sample) rows() iter.Seq[*sampled] {
 	return func(yield func(*sampled) bool) {
 		r := sampled{line: s.line}
@@ -46,7 +46,7 @@ func (s sample) rows() iter.Seq[*sampled] {
 	}
 }
 
-// after returns the sample from the line after one that ends at end.
+// after returns the rest of the sample after the line that ends at offset end.
 func (s sample) after(end int, line int64) sample {
 	s.data, s.line = s.data[end+lineEnd(s.data[end:]):], line+1
 	return s
@@ -76,8 +76,8 @@ func usualWidth(rows []sampled) (width, count int) {
 	return width, count
 }
 
-// bestSeparator returns the separator that splits most rows into the same number of cells. One that splits the first
-// row is ahead. On a tie the comma comes last, since cells hold it most often.
+// bestSeparator returns the separator that splits the most rows into the same number of cells. Splitting the first row
+// earns an extra point. The comma loses ties, because it is the most common inside cells.
 func (s sample) bestSeparator() byte {
 	best, most := byte(','), 0
 	for _, s.separator = range []byte("\t;|,") {
@@ -118,7 +118,7 @@ func titleRows(rows []sampled) (n int) {
 	return n
 }
 
-// findTable reads the start of a CSV file and goes to the end of its header. It reports whether a row follows.
+// findTable reads the start of a CSV file and advances to the end of its header. It reports whether a row follows.
 func (r *Reader) findTable() (bool, error) {
 	for !r.ended && len(r.buf) < sampleBytes && !(r.paused && r.hasRows()) {
 		if err := r.more(); err != nil {
@@ -140,7 +140,7 @@ func (r *Reader) findTable() (bool, error) {
 	case len(rows) > 0 && hasHeader && rows[0].err != nil:
 		return false, &FileError{r.file.Name, rows[0].line, rows[0].err}
 	case len(rows) == 1 && len(titles) > 0 && r.final && !plainTitle(titles, rows):
-		return false, &FileError{r.file.Name, rows[0].line, doubtHeader(titles, rows)}
+		return false, &FileError{r.file.Name, rows[0].line, checkHeader(titles, rows)}
 	case len(rows) == 0 || hasHeader && len(rows) == 1 && r.ended:
 		return false, nil
 	}
@@ -150,12 +150,12 @@ func (r *Reader) findTable() (bool, error) {
 		r.at = cursor{pos: start + header.end, line: header.line + header.lineEnds}
 		s = s.after(header.end, r.at.line)
 	} else if start > 0 {
-		r.at = cursor{pos: lineLength(r.buf), line: 1} // of "sep="
+		r.at = cursor{pos: lineLength(r.buf), line: 1} // the end of the "sep=" line
 	}
 	if len(columns) == 0 {
 		var err error
 		if columns, err = r.headerNames(rows); err == nil && r.options.HeaderLine == 0 {
-			err = doubtHeader(titles, rows)
+			err = checkHeader(titles, rows)
 		}
 		if err != nil {
 			return false, &FileError{r.file.Name, rows[0].line, err}
@@ -175,17 +175,17 @@ func (r *Reader) hasRows() bool {
 	return len(rows) > 0 && (len(rows)-titleRows(rows) > 1 || len(r.options.Columns) > 0 && r.options.HeaderLine == 0)
 }
 
-// skipPreamble leaves out Excel's line "sep=;" and the lines above "csv.header.line", and sets the separator.
+// skipPreamble skips Excel's "sep=;" line and the lines above "csv.header.line", and sets the separator.
 func (r *Reader) skipPreamble(s sample) sample {
 	first := s.data[:lineLength(s.data)]
 	if hint := bytes.Trim(first, `"`); len(hint) >= 5 && bytes.EqualFold(hint[:4], []byte("sep=")) && len(bytes.Trim(hint[4:], string(hint[4:5]))) == 0 {
 		s = s.after(len(first), 1)
-		s.separator, _ = ParseSeparator(string(hint[4:5])) // 0 if it can't be one
+		s.separator, _ = ParseSeparator(string(hint[4:5])) // 0 if it is not a valid separator
 	}
 	for s.line < int64(r.options.HeaderLine) && len(s.data) > 0 {
 		s = s.after(lineLength(s.data), s.line)
 	}
-	if given, _ := ParseSeparator(r.options.Separator); given != 0 { // Check has seen it
+	if given, _ := ParseSeparator(r.options.Separator); given != 0 { // Check has validated it
 		s.separator = given
 	}
 	if s.separator == 0 {
@@ -194,7 +194,7 @@ func (r *Reader) skipPreamble(s sample) sample {
 	return s
 }
 
-// headerNames returns the cells of rows[0], but for those at its end that have neither a name nor values.
+// headerNames returns the cells of rows[0], except for trailing columns that have neither a name nor values.
 func (r *Reader) headerNames(rows []sampled) (names []string, _ error) {
 	width := 1
 	for _, row := range rows {
@@ -213,7 +213,8 @@ func (r *Reader) headerNames(rows []sampled) (names []string, _ error) {
 	return names, nil
 }
 
-// hasAbove reports whether the row has a cell of some sort in a column where a lower row has a number or a date.
+// hasAbove reports whether the row has a cell that satisfies sort in a column where the lower row has a number or a
+// date.
 func (r sampled) hasAbove(lower sampled, sort func(cell) bool) bool {
 	for i, c := range r.cells[:min(len(r.cells), len(lower.cells))] {
 		if lower.cells[i].numeric() && sort(c) {
@@ -230,8 +231,7 @@ func (c cell) numeric() bool {
 	return len(bytes.Trim(c.text, "0123456789+-.,:/ ")) == 0 && bytes.ContainsAny(c.text, "0123456789")
 }
 
-// distinct gives a name to columns without one, and a number to those whose name an earlier one has. Case does not
-// count, as in SQL.
+// distinct names the unnamed columns, and appends a number to duplicate names. It ignores case, as SQL does.
 func distinct(names []string) []string {
 	given, taken := map[string]bool{}, map[string]bool{}
 	for _, name := range names {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/connect/fileopt"
 )
 
-// A kind is the JSON type of a column, or of a cell. Positions keep it as its letter.
+// A kind is the JSON type of a column or cell. Positions store it as its character.
 type kind byte
 
 const (
@@ -34,12 +34,12 @@ func (k kind) with(other kind) kind {
 	return kindText
 }
 
-// A spelling is the way in which a file writes what is not text.
+// A spelling describes how a file writes nulls and numbers.
 type spelling struct {
 	nulls   []string
-	decimal byte // the decimal mark that the user has named, or 0
-	either  bool // the file is separated by semicolons, as in the countries of the decimal comma
-	// quotedText is set if quotes make a cell text, unless it needs them for the separator.
+	decimal byte // the configured decimal mark, or 0
+	either  bool // accept both marks: semicolon-separated files often use a decimal comma
+	// quotedText is set if a quoted cell counts as text, unless it needs the quotes because it contains the separator.
 	quotedText bool
 	separator  byte
 }
@@ -62,7 +62,7 @@ func (s spelling) null(text []byte) bool {
 }
 
 // appendCell appends a cell as a JSON number or boolean, if it is one, and returns its kind. sure is false for numbers
-// such as 1.234 and 1,234, whose mark may as well stand between thousands.
+// such as 1.234 and 1,234, whose mark could also be a thousands separator.
 func (s spelling) appendCell(dst []byte, c cell) (_ []byte, _ kind, sure bool) {
 	text := c.text
 	switch {
@@ -82,8 +82,8 @@ func (s spelling) appendCell(dst []byte, c cell) (_ []byte, _ kind, sure bool) {
 	return out, k, sure
 }
 
-// pair reports whether a number with a decimal comma also reads as a list of two ascending numbers of about one size,
-// such as 3,4 and 10,12, and whether it has the two decimals of an amount of money.
+// pair reports whether a number with a decimal comma could also be a list of two ascending numbers of similar size,
+// such as 3,4 or 10,12. cents reports whether it has two decimals, like an amount of money.
 func (s spelling) pair(text []byte) (pair, cents bool) {
 	if !s.either {
 		return false, false
@@ -95,10 +95,11 @@ func (s spelling) pair(text []byte) (pair, cents bool) {
 	return len(b) == len(a)+1 || len(b) == len(a) && bytes.Compare(a, b) < 0, len(b) == 2
 }
 
-// wholeDigits is the most that always fits 64 bits. Longer runs of digits are identifiers.
+// wholeDigits is the largest number of digits that always fits in 64 bits. Longer runs of digits are identifiers.
 const wholeDigits = 18
 
-// appendNumber takes what JSON takes, but for codes: 007, +49301234, 12E3 and long runs of digits are text.
+// appendNumber appends text as a JSON number. It treats likely codes as text: 007, +49301234, 12E3 and long runs of
+// digits.
 func (s spelling) appendNumber(dst, text []byte) (_ []byte, k kind, sure bool) {
 	if text[0] == '-' {
 		dst, text = append(dst, '-'), text[1:]
@@ -135,7 +136,7 @@ func (s spelling) decimalMark(c byte) bool {
 	return c == '.' || c == ',' && s.either
 }
 
-// groupMark returns the length of the mark between thousands that text begins with, or 0.
+// groupMark returns the length of the thousands separator at the start of text, or 0.
 func (s spelling) groupMark(text []byte) int {
 	for _, mark := range [...]string{".", ",", " ", "'", "\u00a0", "\u202f", "\u2019"} {
 		if mark[0] != s.decimal && bytes.HasPrefix(text, []byte(mark)) {
@@ -145,7 +146,7 @@ func (s spelling) groupMark(text []byte) int {
 	return 0
 }
 
-// exponent reports whether text is one. It needs a sign unless the number has a fraction.
+// exponent reports whether text is an exponent. A sign is required unless the number has a fraction.
 func exponent(text []byte, fraction bool) bool {
 	if len(text) < 2 || text[0]|0x20 != 'e' {
 		return false

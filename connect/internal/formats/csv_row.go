@@ -7,17 +7,17 @@ import (
 	"errors"
 )
 
-// A row is one record of CSV, as RFC 4180 has it, with any line end. Spaces around a cell do not count, and a quote in
-// a cell that does not begin with one is a character like any other.
+// A row is one CSV record as in RFC 4180, with any line ending. Spaces around a cell are ignored. A quote is an
+// ordinary character in a cell that does not begin with one.
 type row struct {
 	cells    []cell
 	size     int   // bytes, without the line end
-	lineEnds int64 // inside of quotes
+	lineEnds int64 // line endings inside quotes
 	err      error
 }
 
 type cell struct {
-	text   []byte // a part of the row; if quoted, a quote in it is doubled
+	text   []byte // aliases the row; if quoted, embedded quotes are still doubled
 	quoted bool
 }
 
@@ -26,7 +26,7 @@ var (
 	errAfterQuote = errors.New(`text follows a closing quote: a quote inside of quotes must be doubled ("")`)
 )
 
-// split reads the row that data begins with. If it is cut short, its size is len(data).
+// split parses the row at the start of data. If the row is incomplete, its size is len(data).
 func (r *row) split(data []byte, separator byte) {
 	*r = row{cells: r.cells[:0]}
 	for i := 0; ; i++ {
@@ -58,7 +58,7 @@ func (r *row) split(data []byte, separator byte) {
 	}
 }
 
-// quoted returns data up to its first single quote.
+// quoted returns data up to its first quote that is not doubled.
 func (r *row) quoted(data []byte) []byte {
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
@@ -74,7 +74,7 @@ func (r *row) quoted(data []byte) []byte {
 	return data
 }
 
-// width returns the number of cells up to the last that has text.
+// width returns the number of cells, not counting trailing blank ones.
 func (r *row) width() int {
 	n := len(r.cells)
 	for n > 0 && blank(r.cells[n-1].text) {
@@ -83,12 +83,12 @@ func (r *row) width() int {
 	return n
 }
 
-// blank reports whether the row has nothing. A quoted empty cell alone is a value: that of a table with one column.
+// blank reports whether the row is empty. A single quoted empty cell is not blank: it is a value in a one-column table.
 func (r *row) blank() bool {
 	return r.err == nil && r.width() == 0 && !(len(r.cells) == 1 && r.cells[0].quoted)
 }
 
-// appendText appends the cell as it was meant.
+// appendText appends the cell's text, with doubled quotes unescaped.
 func (c cell) appendText(dst []byte) []byte {
 	text := c.text
 	for c.quoted {

@@ -7,24 +7,24 @@ import (
 	"slices"
 )
 
-// evidence is what the cells of one column say about its type.
+// evidence accumulates what the cells of one column reveal about its type.
 type evidence struct {
 	kind     kind
-	sure     bool // of the decimal mark
-	numerals int  // cells that a reader would take for a number
-	words    int  // the other cells that are not null
+	sure     bool // the decimal mark is unambiguous
+	numerals int  // cells that a person would read as numbers
+	words    int  // all other non-null cells
 	line     int64
-	cell     string // the first that kept the column from being numbers, in line
-	code     bool   // that cell is a code such as 01234, for which text is right
+	cell     string // the first cell that kept the column from being numeric, found in line
+	code     bool   // that cell is a code such as 01234, which should be text
 	quoted   bool   // that cell is a number in quotes
 
-	list, noList bool // a cell such as 3,4 reads as a list; one such as 12,5 does not
-	decimals     int  // of the last cell that had any
+	list, noList bool // saw a cell that may be a list (3,4); saw one that cannot be (12,5)
+	decimals     int  // number of decimals in the last cell that had any
 	uneven       bool // cells differ in their number of decimals
 	trailingZero bool
 }
 
-// result returns the kind of the column. In a key, 1.1 and 1.10 must stay apart.
+// result returns the kind of the column. In a key column, 1.1 and 1.10 must remain distinct.
 func (e evidence) result(key bool) kind {
 	if (e.kind == kindPoint || e.kind == kindComma) && (!e.sure || e.list && !e.noList || key && e.uneven && e.trailingZero) {
 		return kindText
@@ -32,7 +32,7 @@ func (e evidence) result(key bool) kind {
 	return e.kind
 }
 
-// findKinds returns the kinds of a table's columns, by the rows of a sample and by earlier files with the same header.
+// findKinds infers the kinds of a table's columns from a sample and from earlier files with the same header.
 func (r *Reader) findKinds(s sample, t Table) string {
 	columns, allQuoted := r.gather(s, t)
 	earlier := r.kinds[t.header()]
@@ -53,7 +53,7 @@ func (r *Reader) findKinds(s sample, t Table) string {
 	return string(kinds)
 }
 
-// explainText says why a column that looks like numbers is text, unless the file plainly means it so.
+// explainText logs why a column that looks numeric is treated as text, unless that is clearly intended.
 func (r *Reader) explainText(column string, e evidence, allQuoted bool) {
 	log := r.task.Log.With("file", r.file.Name, "column", column, "line", e.line, "cell", e.cell)
 	switch {
@@ -84,10 +84,10 @@ func (r *Reader) gather(s sample, t Table) (columns []evidence, allQuoted bool) 
 		}
 		short := len(row.cells) < len(columns) && !r.options.ShortRows
 		if err != nil || row.err != nil || short || row.width() > len(columns) || r.options.Repeats != "keep" && row.repeats(t.Columns) {
-			continue // it is not sent
+			continue // the row will not be sent
 		}
 		if row.totals() && columns[0].kind.number() {
-			continue // it is rejected, and does not turn a column into text
+			continue // the row will be rejected, and must not turn a column into text
 		}
 		for i, c := range row.cells[:min(len(row.cells), len(columns))] {
 			allQuoted = allQuoted && (c.quoted || c.empty())
@@ -118,7 +118,7 @@ func (e *evidence) addFraction(s spelling, mark kind, line int64, text []byte) {
 	e.trailingZero = e.trailingZero || text[len(text)-1] == '0'
 }
 
-// add counts a cell. quoted says that only its quotes make it text.
+// add counts a cell. quoted means that the cell is text only because of its quotes.
 func (e *evidence) add(k kind, sure, quoted bool, line int64, text []byte) {
 	switch {
 	case k == kindUnknown:
@@ -141,7 +141,7 @@ func amount(text []byte) bool {
 	return bytes.IndexByte(text, ',') > 0 && len(bytes.Trim(text, "-0123456789., \u00a0\u202f")) == 0
 }
 
-// totals reports whether a row begins like the sums that people put below a table.
+// totals reports whether a row looks like a totals row at the bottom of a table.
 func (r *row) totals() bool {
 	first := bytes.TrimSuffix(r.cells[0].text, []byte(":"))
 	for _, word := range [...]string{"total", "totals", "grand total", "sum", "summe", "gesamt", "totale", "totaal"} {

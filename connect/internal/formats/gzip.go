@@ -8,12 +8,12 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// Gzip returns the pieces of a text as one member of gzip.
+// Gzip compresses the concatenated pieces into one gzip member.
 func Gzip(pieces ...[]byte) []byte {
 	var out bytes.Buffer
 	zip := gzip.NewWriter(&out)
 	for _, piece := range pieces {
-		_, _ = zip.Write(piece) // a buffer takes all
+		_, _ = zip.Write(piece) // writes to a buffer never fail
 	}
 	_ = zip.Close() // likewise
 	return out.Bytes()

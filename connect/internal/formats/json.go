@@ -12,7 +12,8 @@ import (
 
 const jsonSpace = " \t\r\n"
 
-// jsonFormat tells [JSON] from [JSONL] by the start of a file, since either is saved under the other's ending.
+// jsonFormat distinguishes [JSON] from [JSONL] by the start of a file, because each is often saved with the other's
+// extension.
 func jsonFormat(named string, head []byte) string {
 	head = bytes.TrimLeft(head, jsonSpace)
 	first := bytes.TrimRight(head[:lineLength(head)], jsonSpace)
@@ -60,7 +61,8 @@ func (r *Reader) nextValue() (raw []byte, line int64, ok bool) {
 	return nil, 0, false
 }
 
-// valueLength finds the end of the value that data begins with, by its brackets and quotes alone. It is at least 1.
+// valueLength returns the length of the value at the start of data, judging only by brackets and quotes. It is at least
+// 1.
 func valueLength(data []byte) (size int, whole bool) {
 	depth, quoted := 0, false
 	for i := 0; i < len(data); i++ {
@@ -85,10 +87,10 @@ func valueLength(data []byte) (size int, whole bool) {
 	return len(data), false
 }
 
-// appendValue appends a JSON value without the space between its parts.
+// appendValue appends a JSON value in compact form.
 func appendValue(dst, text []byte, format string) ([]byte, error) {
 	if format == JSONL {
-		text = bytes.TrimPrefix(text, []byte(utf8Mark)) // files that were joined have several
+		text = bytes.TrimPrefix(text, []byte(utf8Mark)) // concatenated files have several byte-order marks
 		text = bytes.TrimSuffix(bytes.TrimRight(text, jsonSpace), []byte(","))
 	}
 	out, err := jsontext.AppendFormat(dst, text, jsontext.PreserveRawStrings(true))
@@ -98,17 +100,17 @@ func appendValue(dst, text []byte, format string) ([]byte, error) {
 	return out, err
 }
 
-// Members walks through JSON objects. The zero value is ready.
+// Members iterates over the members of JSON objects. The zero value is ready to use.
 type Members struct {
 	in      bytes.Buffer
 	decoder jsontext.Decoder
 	name    []byte
 }
 
-// ErrNoObject says that a value is not a JSON object.
+// ErrNoObject means that a value is not a JSON object.
 var ErrNoObject = errors.New("it is not a JSON object")
 
-// Each calls visit with each member of an object. The name is valid during the call, and the value is a part of object.
+// Each calls visit with each member of an object. The name is valid only during the call, and the value aliases object.
 func (m *Members) Each(object []byte, visit func(name []byte, value jsontext.Value) error) error {
 	m.in = *bytes.NewBuffer(object)
 	d := &m.decoder
@@ -136,7 +138,7 @@ func (m *Members) Each(object []byte, visit func(name []byte, value jsontext.Val
 	return nil
 }
 
-// Keys makes the keys of records from fields of their values.
+// Keys builds record keys from fields of record values.
 type Keys struct {
 	names   []string
 	values  [][]byte
@@ -144,10 +146,11 @@ type Keys struct {
 	key     []byte
 }
 
-// NewKeys returns the maker of keys that have these fields.
+// NewKeys returns a Keys that uses the named fields.
 func NewKeys(names []string) *Keys { return &Keys{names: names, values: make([][]byte, len(names))} }
 
-// Of returns the key of a value, a JSON object that is valid until the next call. Without fields it is nil.
+// Of returns the key for a value, as a JSON object that is valid until the next call. It returns nil if there are no
+// key fields.
 func (k *Keys) Of(value []byte) ([]byte, error) {
 	if len(k.names) == 0 {
 		return nil, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/connect/fileopt"
 )
 
-// lineLength returns the index of the first CR or LF, or len(data). It searches piece by piece, so that a file without
-// any LF is not searched to its end for each line.
+// lineLength returns the index of the first CR or LF, or len(data). It searches in chunks, so that a file without any
+// LF is not scanned to its end for each line.
 func lineLength(data []byte) int {
 	const piece = 1024
 	for from := 0; from < len(data); from += piece {
@@ -88,7 +88,7 @@ func Beginning(f File, format string, o fileopt.Reading) (hash uint64, ok bool, 
 			break
 		}
 		if data = data[lineEnd(data):]; !blank(line) {
-			_, _ = sum.Write(line) // a hash does not fail
+			_, _ = sum.Write(line) // hash writes never fail
 			lines--
 		}
 	}

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package formats reads and writes files of records: lines, CSV and JSON, as people and programs save them. The
-// connectors for files and for S3 share it.
+// Package formats reads and writes files of records in the formats lines, CSV and JSON, including the variants that
+// people and programs commonly produce. The file and S3 connectors share it.
 //
-// A [Reader] sends a file's records from a [Position], and notices if the text before that position has changed. It
-// guesses only where a wrong guess loses nothing: a cell that may or may not be a number stays text.
+// A [Reader] sends a file's records from a [Position], and detects changes to the text before that position. It guesses
+// only where a wrong guess loses no data: a cell that may or may not be a number stays text.
 package formats
 
 import (
@@ -26,7 +26,7 @@ const (
 	Lines = "lines"
 	CSV   = "csv"
 	JSONL = "jsonl" // one value per line
-	JSON  = "json"  // the elements of an array, or values of any number of lines
+	JSON  = "json"  // the elements of an array, or values that may span lines
 )
 
 // The values of the option "replaced.files".
@@ -36,7 +36,7 @@ const (
 	Restart = "restart"
 )
 
-// Check returns what is wrong with the options for a format.
+// Check validates the options for a format.
 func Check(format string, o fileopt.Reading) error {
 	var errs []error
 	if _, err := htmlindex.Get(cmp.Or(o.Encoding, "utf-8")); err != nil {
@@ -67,7 +67,7 @@ func ParseSeparator(text string) (byte, error) {
 	return 0, fmt.Errorf("csv.separator: %q is neither tab nor one ASCII character other than a quote or a line end", text)
 }
 
-// Of returns format, or for [Auto] the format that a file's name tells. The last known ending counts, so that
+// Of returns format, or for [Auto] the format implied by the file name. The last known extension wins, so
 // orders.csv.1.gz is CSV.
 func Of(format, name string) string {
 	if format != Auto {

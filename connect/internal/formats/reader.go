@@ -13,21 +13,21 @@ import (
 	"github.com/millrace/millrace/connect/fileopt"
 )
 
-// A Reader sends the records of one file after another. It allocates nothing per record.
+// A Reader sends the records of files, one file at a time. It allocates nothing per record.
 type Reader struct {
 	options fileopt.Reading
-	option  string // the format that was asked for
+	option  string // the configured format, which may be Auto
 	task    *connect.Task
 	keys    *Keys
-	kinds   map[string]string // of the columns of the files so far, by their header
+	kinds   map[string]string // column kinds of earlier files, by header
 
-	// Of the open file:
+	// State of the open file:
 	window
 	format  string
 	charset recordDecoder
-	rows    *rows // nil unless it is CSV whose header is known
-	grown   bool  // the record in hand is the rest of a line that was sent
-	stray   bool  // a line was sent that could not be decoded
+	rows    *rows // nil unless the file is CSV and its header is known
+	grown   bool  // the current record is the rest of a line that was already sent
+	stray   bool  // an undecodable line was sent as raw bytes
 
 	value []byte
 }
@@ -37,8 +37,8 @@ func NewReader(task *connect.Task, format string, o fileopt.Reading) *Reader {
 	return &Reader{options: o, option: format, task: task, keys: NewKeys(o.Key), kinds: map[string]string{}}
 }
 
-// Open turns to a file, at a position or with the zero one at its start. If the file has another text before the
-// position, the error is [ErrChanged]. Unless thorough is set, Open compares only the end of that text.
+// Open switches to a file at a position. The zero Position is the start. If the text before the position has changed,
+// Open returns [ErrChanged]. Unless thorough is set, it compares only the end of that text.
 func (r *Reader) Open(f File, from Position, thorough bool) error {
 	t, err := openText(f, r.options.Encoding)
 	if err != nil {
@@ -58,7 +58,7 @@ func (r *Reader) Open(f File, from Position, thorough bool) error {
 	return nil
 }
 
-// Close forgets the open file, and gives up a buffer that has grown large. The reader can open another.
+// Close forgets the open file, and releases the buffer if it has grown large. The reader can then open another file.
 func (r *Reader) Close() {
 	if cap(r.buf) > 4*readBytes {
 		r.buf, r.value = nil, nil
@@ -66,7 +66,7 @@ func (r *Reader) Close() {
 	r.window, r.rows = window{buf: r.buf[:0]}, nil
 }
 
-// Position returns where the open file goes on.
+// Position returns the position at which reading of the open file would resume.
 func (r *Reader) Position() Position {
 	p := r.position()
 	if p.Format = r.format; r.rows != nil {
@@ -75,15 +75,15 @@ func (r *Reader) Position() Position {
 	return p
 }
 
-// Ahead returns a copy of the next n bytes of text in a file that was just opened, or of all that can be read.
+// Ahead returns a copy of the next n bytes of text in a file that was just opened, or fewer if no more can be read.
 func (r *Reader) Ahead(n int) ([]byte, error) {
-	if err := r.read(max(n-len(r.rest()), 0)); err != nil && r.ioErr != nil { // Send reports damage
+	if err := r.read(max(n-len(r.rest()), 0)); err != nil && r.ioErr != nil { // Send reports corrupt content
 		return nil, err
 	}
 	return bytes.Clone(r.rest()[:min(n, len(r.rest()))]), nil
 }
 
-// Waiting reports whether the file ends with a part of a record that [Reader.Send] has left.
+// Waiting reports whether the file ends with a partial record that [Reader.Send] has not sent.
 func (r *Reader) Waiting() bool {
 	rest := r.rest()
 	return !blank(rest[lineEnd(rest):])
@@ -94,8 +94,8 @@ func (r *Reader) Unterminated() bool {
 	return (r.format == Lines || r.format == CSV) && !r.zipped && r.ended && r.done.line > 0 && r.done.pos == len(r.buf)
 }
 
-// Send sends the rest of the open file to out, and rejects the records that can't be read. It calls mark between
-// reads, and leaves the last mark to its caller. A fault of the file as a whole is a [*FileError].
+// Send sends the rest of the open file to out, and rejects unreadable records. It calls mark between reads; the caller
+// makes the final mark. An error that affects the whole file is a [*FileError].
 func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error) error {
 	if ready, err := r.prepare(); err != nil || !ready {
 		return err
@@ -120,8 +120,8 @@ func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error
 	}
 }
 
-// sendPlainLines sends the whole lines of the window if all are UTF-8 and end with "\n" alone, which it checks once for
-// the window and not per line. Otherwise it leaves them to next.
+// sendPlainLines is a fast path that sends all complete lines in the window, if they are all UTF-8 and end with a bare
+// "\n". It checks this once per window instead of per line. Otherwise it leaves the lines to next.
 func (r *Reader) sendPlainLines(out connect.Output) error {
 	rest := r.rest()
 	if r.format != Lines || r.charset.decoder != nil || r.at.line == 0 || !bytes.HasPrefix(rest, []byte("\n")) {
@@ -145,7 +145,8 @@ func (r *Reader) sendPlainLines(out connect.Output) error {
 	return nil
 }
 
-// prepare finds out what a file's name leaves open, and reports whether the file has enough for that.
+// prepare detects the JSON variant or CSV header from the file's content. It reports whether the file has enough
+// content for that.
 func (r *Reader) prepare() (ready bool, _ error) {
 	switch {
 	case r.format == Lines && len(r.options.Key) > 0:
@@ -181,7 +182,7 @@ func (r *Reader) next() (raw []byte, line int64, ok bool) {
 		}
 		if r.grown = skip == 0 && r.at.line > 0; r.grown {
 			line--
-			r.grown = r.format != JSONL || r.buf[max(r.at.pos, 1)-1] != '}' // a whole object was sent
+			r.grown = r.format != JSONL || r.buf[max(r.at.pos, 1)-1] != '}' // a complete object was sent
 		}
 		r.at.pos, r.at.line = r.at.pos+skip+size, line+inner
 		if !empty {
@@ -191,7 +192,8 @@ func (r *Reader) next() (raw []byte, line int64, ok bool) {
 	}
 }
 
-// measure returns the size of the line or row that text begins with, the line ends in it, and whether it is left out.
+// measure returns the size of the line or row at the start of text, the number of line endings in it, and whether it is
+// skipped as blank.
 func (r *Reader) measure(text []byte) (size int, lineEnds int64, empty bool) {
 	if r.rows != nil {
 		row := &r.rows.row
@@ -202,7 +204,8 @@ func (r *Reader) measure(text []byte) (size int, lineEnds int64, empty bool) {
 	return size, 0, blank(text[:size]) && !(r.format == Lines && r.options.BlankLines)
 }
 
-// wholeWithoutEnd reports whether the last text of the window is a record, though no line end follows it.
+// wholeWithoutEnd reports whether the text at the end of the window is a complete record, although no line ending
+// follows it.
 func (r *Reader) wholeWithoutEnd(text []byte) bool {
 	return len(text) > 0 && (r.final || r.ended && r.format == JSONL && wholeObject(text))
 }
@@ -224,7 +227,7 @@ func (r *Reader) send(out connect.Output, raw []byte, line int64) error {
 	return r.task.Reject(connect.Record{Value: raw}, r.inLine(line, err))
 }
 
-// inLine adds to the error of a record where that is.
+// inLine adds the file name and line number to a record's error.
 func (r *Reader) inLine(line int64, err error) error {
 	if err == nil {
 		return nil
@@ -240,7 +243,7 @@ func (r *Reader) record(raw []byte, line int64) (record connect.Record, _ error)
 			r.task.Log.Warn("a line is sent as bytes, since "+err.Error(), "file", r.file.Name, "line", line)
 		}
 		r.stray = true
-		return connect.Record{Value: raw}, nil // a log with stray bytes loses none of them
+		return connect.Record{Value: raw}, nil // keep invalid bytes in logs intact
 	case r.format == Lines:
 		return connect.Record{Value: decoded}, nil
 	case err != nil:

@@ -16,16 +16,17 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// A File is what a [Reader] reads.
+// A File is the input of a [Reader].
 type File struct {
-	Name    string        // for messages, and for the format
-	Content io.ReadSeeker // at its start
-	Growing bool          // more may be written, so a last line without an end waits
-	// Paused is set for a pipe whose records should not wait for more input. It reports that none is coming just now.
+	Name    string        // used in messages and to detect the format
+	Content io.ReadSeeker // positioned at its start
+	Growing bool          // more may be written, so an unterminated last line is held back
+	// Paused is set for a pipe whose records should not wait for more input. It reports whether the pipe is currently
+	// idle.
 	Paused func() bool
 }
 
-// A FileError says why the rest of a file can't be read. Trying again does not help.
+// A FileError reports why the rest of a file cannot be read. Retrying does not help.
 type FileError struct {
 	Name string
 	Line int64 // from 1; 0 is the whole file
@@ -43,21 +44,22 @@ func (e *FileError) Error() string {
 // Unwrap returns the cause.
 func (e *FileError) Unwrap() error { return e.Err }
 
-// text is the content of a file without gzip, UTF-16 and the byte-order mark. Offsets count its bytes.
+// text is the content of a file after decompression, UTF-16 decoding and removal of the byte-order mark. Offsets count
+// its bytes.
 type text struct {
 	io.Reader
 	file    File
 	raw     *bufio.Reader
-	mark    int64 // bytes of a UTF-8 mark that were skipped
+	mark    int64 // length of the skipped UTF-8 byte-order mark
 	zipped  bool
-	decoded bool  // from UTF-16
-	ioErr   error // of file.Content, as opposed to an error in what it holds
-	paused  bool  // the last fill has ended at a pause
+	decoded bool  // decoded from UTF-16
+	ioErr   error // a read error of file.Content, as opposed to corrupt content
+	paused  bool  // the last fill stopped because the pipe was idle
 	ended   bool
-	final   bool // it has ended, and its last line is whole
+	final   bool // the text has ended, and its last line is complete
 }
 
-// foreign are the beginnings of files that users take for tables or text.
+// foreign lists the magic numbers of unsupported file types that users mistake for tables or text.
 var foreign = [...]struct{ magic, what string }{
 	{"PK\x03\x04", "a ZIP archive or an Excel workbook: unpack it, or save it as CSV"},
 	{"\xd0\xcf\x11\xe0", "an Excel workbook: save it as CSV"},
@@ -103,7 +105,7 @@ func openText(f File, encoding string) (*text, error) {
 		skipped, _ := in.Discard(len(utf8Mark)) // they are buffered
 		t.mark = int64(skipped)
 	} else if name := charsetName(encoding); strings.HasPrefix(name, "utf-16") {
-		named, _ := htmlindex.Get(name) // it has a name
+		named, _ := htmlindex.Get(name) // charsetName has found it
 		t.Reader, t.decoded = charset.NewReaderFor(in, named), true
 	} else if charset.Marked(head) {
 		t.Reader, t.decoded = charset.NewReader(in), true
@@ -123,7 +125,7 @@ func charsetName(label string) string {
 	if err != nil {
 		return ""
 	}
-	name, _ := htmlindex.Name(e) // Get returns only what has a name
+	name, _ := htmlindex.Name(e) // every encoding from Get has a name
 	return strings.ToLower(name)
 }
 
@@ -135,7 +137,7 @@ func (t *text) readContent(p []byte) (int, error) {
 	return n, err
 }
 
-// fill reads until p is full, or the text has ended or pauses.
+// fill reads until p is full, the text ends, or the pipe is idle.
 func (t *text) fill(p []byte) (n int, _ error) {
 	for t.paused = false; n < len(p) && !t.ended; {
 		if t.paused = n > 0 && t.file.Paused != nil && t.file.Paused(); t.paused {
@@ -149,7 +151,7 @@ func (t *text) fill(p []byte) (n int, _ error) {
 	return n, nil
 }
 
-// end notes why there is no more text, and returns an error unless that is in order.
+// end records that the text has ended, and returns an error unless it ended normally.
 func (t *text) end(cause error) error {
 	t.ended = true
 	switch {

@@ -10,31 +10,32 @@ import (
 )
 
 const (
-	readBytes     = 256 << 10 // of one read, and between two marks
-	recordBytes   = 64 << 20  // the longest record
-	tailBytes     = 1 << 10   // before a position, which are compared whenever a file is resumed
-	thoroughBytes = 64 << 20  // before a position, which are all compared unless the file is known to have only grown
+	readBytes     = 256 << 10 // size of one read, and distance between marks
+	recordBytes   = 64 << 20  // maximum record size
+	tailBytes     = 1 << 10   // bytes before a position that are compared on every resume
+	thoroughBytes = 64 << 20  // up to this offset, all earlier text is compared, unless the file has only grown
 )
 
-// A Position is the end of the last record that was read, before its line end, with all that is needed to go on there.
+// A Position is the end of the last record that was read, before its line ending, plus the state needed to resume
+// there.
 type Position struct {
-	Offset  int64  `json:"position"` // in the text: without gzip and the byte-order mark, and UTF-16 as UTF-8
-	Line    int64  `json:"line"`     // of Offset, from 1; 0 before the first record
-	Sum     uint32 `json:"crc"`      // of the text before Offset
-	Tail    uint32 `json:"tail.crc"` // of its last tailBytes
+	Offset  int64  `json:"position"` // in the decoded text: gunzipped, without byte-order mark, UTF-16 as UTF-8
+	Line    int64  `json:"line"`     // line of Offset, from 1; 0 before the first record
+	Sum     uint32 `json:"crc"`      // CRC of the text before Offset
+	Tail    uint32 `json:"tail.crc"` // CRC of the last tailBytes of that text
 	Format  string `json:"format,omitempty"`
 	InArray bool   `json:"array,omitempty"`
 	Table   Table  `json:"csv,omitzero"`
 }
 
 var (
-	// ErrChanged says that a file does not have the text that was read up to a position.
+	// ErrChanged means that a file's text before a position differs from the text that was read.
 	ErrChanged = errors.New("it has changed since it was read")
-	// ErrUnfinished says that a growing file of gzip ends before a position.
+	// ErrUnfinished means that a gzip file that is still being written ends before a position.
 	ErrUnfinished = errors.New("it is still being compressed")
 )
 
-// A cursor is a place in a window.
+// A cursor is a position in a window.
 type cursor struct {
 	pos     int
 	line    int64
@@ -46,17 +47,17 @@ type window struct {
 	*text
 	buf  []byte
 	base int64  // the offset of buf[0]
-	at   cursor // all before it is parsed
-	// done is the end of the last record. Blank lines and a closing bracket behind it are no part of the position,
-	// since people replace them when they add records.
+	at   cursor // everything before it is parsed
+	// done is the end of the last record. Blank lines and a closing bracket after it are not part of the position,
+	// because people replace them when they add records.
 	done   cursor
-	sum    uint32 // of the text before summed
+	sum    uint32 // CRC of the text before buf[summed]
 	summed int
 }
 
 func (w *window) rest() []byte { return w.buf[w.at.pos:] }
 
-// more reads on, and drops what is no longer needed.
+// more reads more text, and drops the text that is no longer needed.
 func (w *window) more() error {
 	if len(w.rest()) > recordBytes {
 		return &FileError{w.file.Name, w.at.line + 1, fmt.Errorf("a record is longer than %d MiB: check the format, and look for an unclosed quote", recordBytes>>20)}
@@ -91,7 +92,7 @@ func (w *window) position() Position {
 	}
 }
 
-// resume moves a new window to a position, and compares the text before it.
+// resume moves a new window to a position, and verifies the checksums of the text before it.
 func (w *window) resume(to Position, thorough bool) error {
 	if to.Offset < 0 {
 		return ErrChanged

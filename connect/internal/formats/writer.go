@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// AppendLine appends a value as it is, and a line end. A null is the word null, as with Kafka Connect.
+// AppendLine appends a value unchanged, and a newline. A null is written as the word null, as in Kafka Connect.
 func AppendLine(dst, value []byte) []byte {
 	if value == nil {
 		dst = append(dst, "null"...)
@@ -18,8 +18,8 @@ func AppendLine(dst, value []byte) []byte {
 	return append(append(dst, value...), '\n')
 }
 
-// AppendJSON appends a value as JSON without a line end in it. Text that is not JSON becomes a string. After an error
-// it returns dst.
+// AppendJSON appends a value as single-line JSON. Text that is not JSON becomes a string. On error it returns dst
+// unchanged.
 func AppendJSON(dst, value []byte) ([]byte, error) {
 	if value == nil {
 		return append(dst, "null"...), nil
@@ -37,8 +37,8 @@ func AppendJSON(dst, value []byte) ([]byte, error) {
 // A CSVWriter turns JSON objects into rows. Objects and arrays in them are written as JSON.
 type CSVWriter struct {
 	Separator byte
-	Formulas  bool // text that a spreadsheet would run is written as it is
-	Choose    bool // fields without a column are left out, and are no error
+	Formulas  bool // do not escape text that a spreadsheet would run as a formula
+	Choose    bool // omit fields that have no column, instead of failing
 
 	columns []string
 	index   map[string]int
@@ -50,7 +50,7 @@ type CSVWriter struct {
 // Columns returns the columns so far.
 func (w *CSVWriter) Columns() []string { return w.columns }
 
-// AddColumn adds a column, unless it is there.
+// AddColumn adds a column, unless it already exists.
 func (w *CSVWriter) AddColumn(name string) {
 	if _, ok := w.index[name]; ok {
 		return
@@ -63,7 +63,7 @@ func (w *CSVWriter) AddColumn(name string) {
 
 // AddFields adds a column for each field of a value, if it is an object.
 func (w *CSVWriter) AddFields(value []byte) {
-	_ = w.members.Each(value, func(name []byte, _ jsontext.Value) error { // AppendRow reports what is no object
+	_ = w.members.Each(value, func(name []byte, _ jsontext.Value) error { // AppendRow reports non-objects
 		if _, ok := w.index[string(name)]; !ok {
 			w.AddColumn(string(name))
 		}
@@ -71,7 +71,7 @@ func (w *CSVWriter) AddFields(value []byte) {
 	})
 }
 
-// AddHeader adds the columns of the header that a file begins with, and takes its separator if there is none yet.
+// AddHeader adds the columns of the header at the start of a file. If Separator is 0, it adopts the file's separator.
 func (w *CSVWriter) AddHeader(head []byte) error {
 	s := sample{data: bytes.TrimPrefix(head, []byte(utf8Mark)), final: true, separator: w.Separator}
 	if s.separator == 0 {
@@ -101,7 +101,7 @@ func (w *CSVWriter) AppendHeader(dst []byte) []byte {
 	return endRow(dst)
 }
 
-// AppendRow appends the row of an object. After an error it returns dst.
+// AppendRow appends an object as a row. On error it returns dst unchanged.
 func (w *CSVWriter) AppendRow(dst, object []byte) ([]byte, error) {
 	clear(w.values)
 	err := w.members.Each(object, func(name []byte, value jsontext.Value) error {
@@ -122,7 +122,7 @@ func (w *CSVWriter) AppendRow(dst, object []byte) ([]byte, error) {
 		switch kind := value.Kind(); {
 		case len(value) == 0 || kind == 'n':
 			if len(w.columns) == 1 {
-				dst = append(dst, `""`...) // a blank line would be no row
+				dst = append(dst, `""`...) // a blank line would not count as a row
 			}
 		case kind == '"':
 			w.text, _ = jsontext.AppendUnquote(w.text[:0], value) // the decoder has checked it
@@ -154,7 +154,8 @@ func (w *CSVWriter) appendText(dst, text []byte) []byte {
 	return append(dst, text...)
 }
 
-// formula reports whether a spreadsheet would run text. A sign before digits alone, as of -1.5 or +4930123, is harmless.
+// formula reports whether a spreadsheet would run text as a formula. A sign followed only by digits, as in -1.5 or
+// +4930123, is harmless.
 func formula(text []byte) bool {
 	if text = bytes.TrimLeft(text, " "); len(text) == 0 {
 		return false

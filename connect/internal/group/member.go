@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package group spreads tasks over workers, by Kafka's classic group protocol. Each worker claims the tasks that it
-// could run and those that it holds, and the group's leader deals them. A rebalance stops only the tasks that move.
+// Package group distributes tasks over workers with Kafka's classic group protocol. Each worker reports the tasks that
+// it could run and the tasks that it holds, and the group leader assigns them. A rebalance stops only the tasks that
+// move.
 //
-// Workers are static members (KIP-345): one that starts again after a crash has its tasks back at once.
+// Workers are static members (KIP-345), so a worker that restarts after a crash gets its tasks back immediately.
 package group
 
 import (
@@ -31,21 +32,21 @@ const (
 	heartbeat = 500 * time.Millisecond
 )
 
-// ErrReplaced says that another process has joined under the worker's id.
+// ErrReplaced means that another process has joined with the worker's id.
 var ErrReplaced = errors.New("another process with the same id has replaced this worker")
 
-// A Share is a worker's result of a round.
+// A Share is a worker's assignment from one rebalance.
 type Share struct {
 	Tasks   []Task   `json:"tasks"`
 	Workers []string `json:"workers"` // all members
-	Answers string   `json:"answers"` // the Nonce of the join that it was dealt for
+	Answers string   `json:"answers"` // the Nonce of the join request that it was computed for
 }
 
-// joining is a member's metadata.
+// joining is the metadata in a member's join request.
 type joining struct {
 	Claim
 	Worker string `json:"worker"`
-	Nonce  string `json:"nonce"` // a coordinator begins a round only for metadata that has changed
+	Nonce  string `json:"nonce"` // the coordinator rebalances only if the metadata has changed
 }
 
 // A Member is a worker in its group.
@@ -54,25 +55,26 @@ type Member struct {
 	Group, Worker string
 	Session       time.Duration
 	Log           *slog.Logger
-	// Claim returns what the worker would say now. It is asked at each heartbeat.
+	// Claim returns the worker's current claim. It is called at each heartbeat.
 	Claim func() Claim
 	// Joining is called before each join, so that the worker can bring its claim up to date.
 	Joining func(ctx context.Context)
-	// Told is called with each share, and with the zero Share if the group may have dropped the worker. It must not block.
+	// Told is called with each new share, and with the zero Share if the group may have removed the worker. It must not
+	// block.
 	Told func(Share)
-	// Wake has the claim looked at before the next heartbeat is due.
+	// Wake triggers a check of the claim before the next heartbeat is due.
 	Wake <-chan struct{}
 
 	id         string
 	generation int32
-	confirmed  time.Time // when the last request began that the group has answered as to a member
+	confirmed  time.Time // start time of the last request that confirmed membership
 }
 
-// Run takes part in the group until ctx ends, or until an error that no retry mends.
+// Run participates in the group until ctx ends or a non-retriable error occurs.
 func (m *Member) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := m.round(ctx)
-		_, refused := errors.AsType[*kerr.Error](err)
+		_, rejected := errors.AsType[*kerr.Error](err)
 		switch {
 		case err == nil, errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.MemberIDRequired):
 		case errors.Is(err, kerr.FencedInstanceID):
@@ -80,13 +82,13 @@ func (m *Member) Run(ctx context.Context) error {
 		case errors.Is(err, kerr.UnknownMemberID):
 			m.id = ""
 			m.lose(err)
-		case refused && !kerr.IsRetriable(err):
+		case rejected && !kerr.IsRetriable(err):
 			return fmt.Errorf("join group %s: %w", m.Group, clientconfig.Needs("READ", err))
 		case ctx.Err() == nil:
 			if time.Since(m.confirmed) > m.Session {
 				m.lose(err)
 			}
-			_ = backoff.Sleep(ctx, heartbeat) // the loop looks at ctx
+			_ = backoff.Sleep(ctx, heartbeat) // the loop checks ctx
 		}
 	}
 	return nil
@@ -100,20 +102,20 @@ func (m *Member) lose(cause error) {
 	m.Told(Share{})
 }
 
-// round joins, and sends heartbeats until the next round is needed.
+// round joins the group, and sends heartbeats until a rebalance is needed.
 func (m *Member) round(ctx context.Context) error {
-	said, share, err := m.join(ctx)
+	metadata, share, err := m.join(ctx)
 	if err != nil {
 		return err
 	}
 	m.confirmed = time.Now()
 	m.Told(share)
-	if share.Answers != said.Nonce { // a restarted member has got the share of its predecessor
+	if share.Answers != metadata.Nonce { // a restarted member received its predecessor's share
 		return nil
 	}
 	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
-	for !outdates(m.Claim(), said.Claim) {
+	for !outdates(m.Claim(), metadata.Claim) {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -127,9 +129,9 @@ func (m *Member) round(ctx context.Context) error {
 	return nil
 }
 
-// outdates reports whether a new round could deal otherwise than the one for which a worker said something.
-func outdates(now, said Claim) bool {
-	return !slices.Equal(now.Offers, said.Offers) || slices.ContainsFunc(said.Holds, func(t Task) bool {
+// outdates reports whether the claim has changed since the join in a way that could change the assignment.
+func outdates(now, joined Claim) bool {
+	return !slices.Equal(now.Offers, joined.Offers) || slices.ContainsFunc(joined.Holds, func(t Task) bool {
 		_, still := slices.BinarySearchFunc(now.Holds, t, Task.Compare)
 		return !still
 	})
@@ -151,18 +153,18 @@ func (m *Member) beat(ctx context.Context) error {
 	return err
 }
 
-func (m *Member) join(ctx context.Context) (said joining, share Share, err error) {
+func (m *Member) join(ctx context.Context) (metadata joining, share Share, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*m.Session)
 	defer cancel()
 	m.Joining(ctx)
-	said = joining{m.Claim(), m.Worker, rand.Text()}
+	metadata = joining{m.Claim(), m.Worker, rand.Text()}
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.MemberID, req.InstanceID, req.ProtocolType = m.Group, m.id, &m.Worker, connectstatus.ProtocolType
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = int32(m.Session.Milliseconds()), int32(2*m.Session.Milliseconds())
-	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocol, Metadata: encode(said)}}
+	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocol, Metadata: encode(metadata)}}
 	joined, err := req.RequestWith(ctx, m.Client)
 	if err != nil {
-		return said, share, err
+		return metadata, share, err
 	}
 	if err = kerr.ErrorForCode(joined.ErrorCode); err == nil || errors.Is(err, kerr.MemberIDRequired) {
 		m.id, m.generation = joined.MemberID, joined.Generation
@@ -170,7 +172,7 @@ func (m *Member) join(ctx context.Context) (said joining, share Share, err error
 	if err == nil {
 		share, err = m.sync(ctx, joined)
 	}
-	return said, share, err
+	return metadata, share, err
 }
 
 func (m *Member) sync(ctx context.Context, joined *kmsg.JoinGroupResponse) (share Share, err error) {
@@ -190,17 +192,17 @@ func (m *Member) sync(ctx context.Context, joined *kmsg.JoinGroupResponse) (shar
 	return share, err
 }
 
-// assignments is the leader's part.
+// assignments computes the shares of all members. Only the leader calls it.
 func assignments(members []kmsg.JoinGroupResponseMember) (all []kmsg.SyncGroupRequestGroupAssignment) {
-	said, claims := make([]joining, len(members)), map[string]Claim{}
+	metadata, claims := make([]joining, len(members)), map[string]Claim{}
 	for i, member := range members {
-		if json.Unmarshal(member.ProtocolMetadata, &said[i]) == nil && said[i].Worker != "" {
-			claims[said[i].Worker] = said[i].Claim
+		if json.Unmarshal(member.ProtocolMetadata, &metadata[i]) == nil && metadata[i].Worker != "" {
+			claims[metadata[i].Worker] = metadata[i].Claim
 		}
 	}
-	dealt, workers := deal(claims), slices.Sorted(maps.Keys(claims))
+	assigned, workers := assign(claims), slices.Sorted(maps.Keys(claims))
 	for i, member := range members {
-		share := Share{dealt[said[i].Worker], workers, said[i].Nonce}
+		share := Share{assigned[metadata[i].Worker], workers, metadata[i].Nonce}
 		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: encode(share)})
 	}
 	return all
@@ -211,13 +213,13 @@ func encode(v any) []byte {
 	return text
 }
 
-// Leave lets the others take the tasks at once. It is called after Run.
+// Leave leaves the group, so that other workers can take the tasks immediately. Call it after Run returns.
 func (m *Member) Leave(ctx context.Context) {
 	Leave(ctx, m.Client, m.Group, m.id, m.Worker)
 }
 
-// Leave takes a static member out of a group, unless another has replaced it. member is "" if its join was not
-// answered yet. If the request fails, its session ends later.
+// Leave removes a static member from a group, unless another member has replaced it. member is "" if the join has had
+// no response yet. If the request fails, the member's session expires later.
 func Leave(ctx context.Context, cl *kgo.Client, group, member, instance string) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.MemberID = group, member

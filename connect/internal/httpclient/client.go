@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package httpclient sends the requests of connectors: with credentials, TLS, bounded answers and retries. Its errors
-// name a server by scheme and host alone, because paths and queries often hold secrets.
+// Package httpclient sends the HTTP requests of connectors, with credentials, TLS, response size limits and retries.
+// Its errors name a server only by scheme and host, because paths and queries often hold secrets.
 package httpclient
 
 import (
@@ -22,11 +22,11 @@ import (
 	"github.com/millrace/millrace/connect/httpopt"
 )
 
-// maxAnswerBytes bounds the body of an answer, after decompression.
-const maxAnswerBytes = 256 << 20
+// maxResponseBytes limits the size of a response body, after decompression.
+const maxResponseBytes = 256 << 20
 
-// A Client may be used by several goroutines. It follows no redirect: that would turn a POST into a GET, or take
-// credentials elsewhere. It must be closed.
+// A Client is safe for concurrent use, and must be closed. It does not follow redirects, which could turn a POST into a
+// GET or send credentials to another server.
 type Client struct {
 	options   httpopt.Client
 	header    http.Header
@@ -34,7 +34,7 @@ type Client struct {
 	log       *slog.Logger
 }
 
-// Open reads the files of TLS. The client keeps up to that many connections to a server.
+// Open loads the TLS files and returns a client that keeps up to the given number of idle connections per server.
 func Open(o httpopt.Client, connections int, log *slog.Logger) (*Client, error) {
 	secure, err := TLS(o.CA, o.Cert, o.Key)
 	if err != nil {
@@ -43,28 +43,28 @@ func Open(o httpopt.Client, connections int, log *slog.Logger) (*Client, error) 
 	return &Client{options: o, header: headerOf(o), log: log, transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: connections, IdleConnTimeout: time.Minute,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // else retries share a dead connection
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // otherwise retries reuse a dead connection
 	}}, nil
 }
 
-// Close ends the connections.
+// Close closes the idle connections.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
-// A Request is what a client sends. The headers of the client's options replace those of Header.
+// A Request is an HTTP request. Headers from the client's options override those in Header.
 type Request struct {
 	Method, URL string
 	Header      http.Header
 	Body        []byte // the transport may still read it after Do has returned: never change it
-	Discard     bool   // the body of an answer of 2xx is not wanted
+	Discard     bool   // discard the body of a 2xx response
 }
 
-// An Answer has a status of 2xx.
+// An Answer is a 2xx response.
 type Answer struct {
 	Header http.Header
 	Body   []byte
 }
 
-// Do sends a request once. An answer other than 2xx is a [*StatusError].
+// Do sends a request once. For a response other than 2xx it returns a [*StatusError].
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.options.Timeout, fmt.Errorf("no response within request.timeout.ms (%v)", c.options.Timeout))
 	defer cancel()
@@ -92,23 +92,23 @@ func (c *Client) exchange(req *http.Request, discard bool) (Answer, error) {
 	}
 	defer resp.Body.Close()
 	if ok := resp.StatusCode/100 == 2; !ok || discard {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides; reading keeps the connection
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // only the status matters; reading lets the connection be reused
 		if ok {
 			return Answer{Header: resp.Header}, nil
 		}
 		return Answer{}, &StatusError{Code: resp.StatusCode, Header: resp.Header, text: c.excerpt(req.URL, text)}
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch {
 	case err != nil:
 		return Answer{}, Temporary(fmt.Errorf("read the response: %w", err))
-	case len(body) > maxAnswerBytes:
-		return Answer{}, fmt.Errorf("the response is longer than %d MiB", maxAnswerBytes>>20)
+	case len(body) > maxResponseBytes:
+		return Answer{}, fmt.Errorf("the response is longer than %d MiB", maxResponseBytes>>20)
 	}
 	return Answer{resp.Header, body}, nil
 }
 
-// excerpt returns the beginning of a refusal as one line, without the secrets that a server may have repeated.
+// excerpt returns the start of an error response as one line, with any secrets that the server echoed hidden.
 func (c *Client) excerpt(asked *url.URL, body []byte) string {
 	inURL, _ := asked.User.Password()
 	secrets := []string{asked.RequestURI(), asked.RawQuery, asked.Path, inURL, c.options.Password}
@@ -128,7 +128,7 @@ func (c *Client) excerpt(asked *url.URL, body []byte) string {
 	return strings.ToValidUTF8(text[:min(len(text), 500)], "")
 }
 
-// A StatusError is an answer other than 2xx.
+// A StatusError is a response other than 2xx.
 type StatusError struct {
 	Code   int
 	Header http.Header
@@ -148,7 +148,7 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("%s: %q", message, e.text)
 }
 
-// Status returns the status of the answer that err stands for, or 0.
+// Status returns the status code of the [StatusError] in err, or 0.
 func Status(err error) int {
 	if e, ok := errors.AsType[*StatusError](err); ok {
 		return e.Code

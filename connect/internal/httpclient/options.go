@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// headerOf returns the headers of every request.
+// headerOf returns the headers that are sent with every request.
 func headerOf(o httpopt.Client) http.Header {
 	h := http.Header{"User-Agent": {"millrace-connect"}}
 	if o.User != "" {
@@ -28,10 +28,10 @@ func headerOf(o httpopt.Client) http.Header {
 	return h
 }
 
-// TLS reads the files of the options tls.ca, tls.cert and tls.key. Without any it returns nil.
+// TLS loads the files named by the options tls.ca, tls.cert and tls.key. It returns nil if none is set.
 func TLS(ca, cert, key string) (*tls.Config, error) {
 	config, err := clientconfig.TLS{CA: ca, Cert: cert, Key: key, Of: "tls."}.Config()
-	if err != nil { // it names flags
+	if err != nil { // the message names flags instead of options
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--tls.", "tls."))
 	}
 	return config, nil

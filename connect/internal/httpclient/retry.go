@@ -23,15 +23,15 @@ type temporary struct{ error }
 
 func (t temporary) Unwrap() error { return t.error }
 
-// Temporary marks an error that [Client.Retry] waits out.
+// Temporary marks an error as retriable for [Client.Retry].
 func Temporary(err error) error { return temporary{err} }
 
-// Busy reports whether a status says that the same request may succeed later.
+// Busy reports whether a status code means that the same request may succeed later.
 func Busy(status int) bool {
 	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500
 }
 
-// Send sends a request, and repeats it as Retry does.
+// Send sends a request, with retries as in [Client.Retry].
 func (c *Client) Send(ctx context.Context, r Request) (answer Answer, err error) {
 	err = c.Retry(ctx, func() error {
 		answer, err = c.Do(ctx, r)
@@ -40,8 +40,8 @@ func (c *Client) Send(ctx context.Context, r Request) (answer Answer, err error)
 	return answer, err
 }
 
-// Retry calls try again while it fails by the network, by a [Busy] status or with a [Temporary] error, as often as the
-// options allow.
+// Retry calls try, and retries after a network error, a [Busy] status or a [Temporary] error, as often as the options
+// allow.
 func (c *Client) Retry(ctx context.Context, try func() error) error {
 	delays := backoff.Exponential{First: c.options.Backoff, Max: max(c.options.Backoff, maxBackoff)}
 	for tries := 1; ; tries++ {
@@ -66,13 +66,13 @@ func (c *Client) Retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// retryAfter returns the pause that a server has asked for, in seconds or by a date (RFC 9110, 10.2.3).
+// retryAfter returns the delay that the server requested, in seconds or as a date (RFC 9110, 10.2.3).
 func retryAfter(err error) time.Duration {
-	refusal, ok := errors.AsType[*StatusError](err)
+	statusErr, ok := errors.AsType[*StatusError](err)
 	if !ok {
 		return 0
 	}
-	text := refusal.Header.Get("Retry-After")
+	text := statusErr.Header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 	}

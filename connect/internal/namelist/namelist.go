@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package namelist has the include and exclude lists of the sources that read databases. As in Debezium, an entry is a
-// regular expression that matches a whole name in any case.
+// Package namelist implements the include and exclude lists of database sources. As in Debezium, an entry is a regular
+// expression that must match a whole name, ignoring case.
 package namelist
 
 import (
@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// A Filter chooses names by the two lists of one kind. The zero value chooses all.
+// A Filter selects names with an include list and an exclude list. The zero value selects all names.
 type Filter struct {
 	kind             string
 	include, exclude []entry
@@ -27,7 +27,7 @@ func New(kind string, include, exclude []string) (Filter, error) {
 	var errs []error
 	compile := func(list string, texts []string) (entries []entry) {
 		for _, text := range texts {
-			whole, err := regexp.Compile(text) // alone, so that it can't close the group around it
+			whole, err := regexp.Compile(text) // on its own first, so that it cannot close the enclosing group
 			if err == nil {
 				whole, err = regexp.Compile(`(?is)^(?:` + text + `)$`)
 			}
@@ -46,13 +46,14 @@ func New(kind string, include, exclude []string) (Filter, error) {
 // All reports whether both lists are empty.
 func (f Filter) All() bool { return len(f.include)+len(f.exclude) == 0 }
 
-// Has reports whether a name is chosen.
+// Has reports whether a name is selected.
 func (f Filter) Has(name string) bool {
 	matches := func(e entry) bool { return e.MatchString(name) }
 	return (len(f.include) == 0 || slices.ContainsFunc(f.include, matches)) && !slices.ContainsFunc(f.exclude, matches)
 }
 
-// Check returns an error for each entry that matches none of the names, which have a form such as "schema.table.column".
+// Check returns an error for each entry that matches none of the names. form describes the names, as in
+// "schema.table.column".
 func (f Filter) Check(names []string, form string) error {
 	var errs []error
 	check := func(list string, entries []entry) {

@@ -7,17 +7,18 @@ import (
 	"encoding/json/jsontext"
 )
 
-// periods are the labels of the folders below a topic's, as in year=2024, with the layouts of their values.
+// periods lists the labels of the time directories under a topic, as in year=2024, with their time layouts.
 var periods = [...]struct{ label, layout string }{{"year", "2006"}, {"month", "01"}, {"day", "02"}, {"hour", "15"}}
 
-// depth is the number of periods for the option folders. With 0, the one label is "partition".
+// depth maps [fileopt.Layout].Folders to the number of periods in a path. With depth 0, the only label is "partition".
 var depth = map[string]int{"month": 2, "day": 3, "hour": 4}
 
-// labelPrefix comes before the labels of a topic whose rows have a field that is named like one of them. Query engines
-// make a column of each label, which would hide the field.
+// labelPrefix is prepended to a topic's labels if its rows have a field with the same name as a label. Query engines
+// turn each label into a column, which would hide the field.
 const labelPrefix = "record_"
 
-// avoidFields lengthens the prefix of a topic's labels until none hides a field of the row. It never gets shorter again.
+// avoidFields lengthens the prefix of a topic's labels until no label hides a field of the row. The prefix never
+// shrinks.
 func (w *writer) avoidFields(topic string, row []byte) {
 	for w.hidesField(w.prefixes[topic], row) {
 		w.prefixes[topic] += labelPrefix
@@ -27,7 +28,7 @@ func (w *writer) avoidFields(topic string, row []byte) {
 
 func (w *writer) hidesField(prefix string, row []byte) (hides bool) {
 	used := periods[:depth[w.Folders]]
-	_ = w.members.Each(row, func(name []byte, _ jsontext.Value) error { // what is no object has no fields
+	_ = w.members.Each(row, func(name []byte, _ jsontext.Value) error { // a non-object has no fields
 		if len(name) <= len(prefix) || !bytes.EqualFold(name[:len(prefix)], []byte(prefix)) {
 			return nil
 		}

@@ -13,24 +13,25 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// stateFolder is below the prefix. Spark, Trino, Athena and pyarrow skip names that begin with an underscore.
+// stateFolder is the directory for ledgers and staged objects, under the sink's prefix. Spark, Trino, Athena and
+// pyarrow skip names that begin with an underscore.
 const stateFolder = "_millrace"
 
-// A ledger is the object that says how far one partition is written. A commit has three steps:
+// A ledger is a stored object that records how far one partition has been written. A commit has three steps:
 //
-//	stage     the objects are written below stateFolder, under names that only this epoch uses
-//	commit    the ledger gets the next offset and the objects' final names, if nobody else has written it meanwhile
-//	publish   each object is moved to its final name
+//	stage     write the objects under stateFolder, with names that only this epoch uses
+//	commit    store the next offset and the objects' final names in the ledger, by compare-and-swap
+//	publish   move each object to its final name
 //
-// A task that gains the partition raises the epoch, which makes the next commit of the task before it fail. Then it
-// publishes what that task has committed, and deletes what it has only staged. So readers see only committed objects, and
-// nothing depends on a record being written the same way twice.
+// A task that is assigned the partition increments the epoch, which makes the previous owner's next commit fail. It
+// then publishes the objects that the previous owner committed, and deletes those that were only staged. Readers
+// therefore see only committed objects, and writing a record does not have to be deterministic.
 type ledger struct {
 	state
 	w       *writer
 	id      connect.Partition
 	topicID string
-	version string // "" while there is none
+	version string // "" until the ledger exists in the store
 }
 
 // A state is the content of a ledger.
@@ -38,12 +39,12 @@ type state struct {
 	Connector string `json:"connector"`
 	TopicID   string `json:"topic.id,omitempty"`
 	Epoch     int64  `json:"epoch"`
-	Next      int64  `json:"offset"` // -1: the group's counts
-	// Generation rises when offsets come a second time. It is a part of names, so that no object is overwritten.
+	Next      int64  `json:"offset"` // -1: use the group's offset
+	// Generation increases when offsets are rewound. It is part of object names, so that no object is overwritten.
 	Generation int                        `json:"generation,omitempty"`
 	Committed  []move                     `json:"committed,omitempty"`
-	Schemas    map[string]json.RawMessage `json:"schemas,omitempty"`  // as inferred, by topic
-	Prefixes   map[string]string          `json:"prefixes,omitempty"` // of the labels of folders, by topic
+	Schemas    map[string]json.RawMessage `json:"schemas,omitempty"`  // inferred schemas, by topic
+	Prefixes   map[string]string          `json:"prefixes,omitempty"` // prefixes of directory labels, by topic
 }
 
 // A move is a staged object with its final name.
@@ -61,7 +62,7 @@ func (s *state) moveTo(offset int64) {
 	}
 }
 
-// newLedgers returns the ledgers of partitions, which are yet to be taken.
+// newLedgers returns ledgers for the partitions. The caller must still call take on them.
 func (w *writer) newLedgers(ctx context.Context, partitions []connect.Partition) (ledgers []*ledger, err error) {
 	topicIDs := map[string]string{}
 	for _, id := range partitions {
@@ -82,7 +83,7 @@ func (l *ledger) name() string {
 func (l *ledger) key() string     { return l.name() + ".json" }
 func (l *ledger) staging() string { return l.name() + ".staged/" }
 
-// take makes this task the partition's writer, and lets change alter the state in the same step.
+// take makes this task the partition's only writer, and applies change to the state in the same atomic update.
 func (l *ledger) take(ctx context.Context, change func(*state)) error {
 	if err := l.load(ctx); err != nil {
 		return err
@@ -133,8 +134,8 @@ func (l *ledger) stage(ctx context.Context, first int64, content []byte, content
 	return m, l.w.store.Put(ctx, m.From, content, contentType)
 }
 
-// note keeps what the rows of a topic have shown. So a task which starts with whole numbers does not make a column
-// whole again, and one that starts without a field does not name the folders like it.
+// note persists the inferred schema and label prefix of an object's topic. Otherwise a later task that first sees only
+// integers would narrow a column again, and one that does not see a field would use its name as a directory label.
 func (l *ledger) note(o *object) {
 	if prefix := l.w.prefixes[o.topic]; prefix != "" {
 		l.Prefixes = with(l.Prefixes, o.topic, prefix)
@@ -147,9 +148,9 @@ func (l *ledger) note(o *object) {
 	}
 }
 
-// with adds to a map by topic, which it keeps small.
+// with sets an entry in a map keyed by topic. It starts a new map when the old one is full.
 func with[V any](m map[string]V, topic string, v V) map[string]V {
-	if m == nil || len(m) >= mostObjects {
+	if m == nil || len(m) >= maxObjects {
 		m = map[string]V{}
 	}
 	m[topic] = v
@@ -164,7 +165,8 @@ func (l *ledger) commit(ctx context.Context, next int64, staged []move) error {
 	return l.publish(ctx)
 }
 
-// publish can be repeated, also by two tasks at once: a staged object is missing only after it was moved.
+// publish moves the committed objects to their final names. It is idempotent, even if two tasks run it concurrently: a
+// staged object is missing only after it was moved.
 func (l *ledger) publish(ctx context.Context) error {
 	for _, m := range l.Committed {
 		if err := l.w.store.Move(ctx, m.From, m.To); err != nil {
@@ -175,7 +177,8 @@ func (l *ledger) publish(ctx context.Context) error {
 	return nil
 }
 
-// sweep deletes what earlier epochs have staged. A later epoch may have begun already, whose objects must stay.
+// sweep deletes the objects that earlier epochs staged. A later epoch may already have begun, and its objects must
+// stay.
 func (l *ledger) sweep(ctx context.Context) error {
 	return l.w.store.Sweep(ctx, l.staging(), func(name string) bool {
 		number, _, _ := strings.Cut(name, "+")

@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// A folder is where a record goes.
+// A folder identifies the directory that a record is written to.
 type folder struct {
 	topic string
-	start int64 // of its month, day or hour, in seconds since the Unix epoch
+	start int64 // start of the month, day or hour, in seconds since the Unix epoch
 }
 
 func folderOf(r *connect.Record, by string) folder {
@@ -33,17 +33,17 @@ func folderOf(r *connect.Record, by string) folder {
 	return folder{topic: r.Topic}
 }
 
-// An object is the records of one partition and one folder that are not committed yet, as JSON lines.
+// An object buffers the uncommitted records of one partition and one directory, as JSON lines.
 type object struct {
 	folder
-	first  int64          // offset
-	schema fileopt.Schema // nil unless it becomes Parquet
-	chunks [][]byte       // of whole lines; they never move, so memory is what add has counted
+	first  int64          // offset of the first record
+	schema fileopt.Schema // nil unless the format is Parquet
+	chunks [][]byte       // whole lines; never reallocated, so add counts their memory exactly
 	size   int
 	count  int
 }
 
-// add appends a row, and returns the bytes of memory that this has taken.
+// add appends a row, and returns the number of bytes that it allocated.
 func (o *object) add(row []byte) (grown int) {
 	const smallest, largest = 4 << 10, 1 << 20
 	last := len(o.chunks) - 1
@@ -78,7 +78,8 @@ func (o *object) encode(compression string) ([]byte, error) {
 	return bytes.Join(o.chunks, nil), nil
 }
 
-// path returns the name below the prefix, without an ending. Within a folder, a partition's names sort by offset.
+// path returns the object's key relative to the sink's prefix, without an extension. Within a directory, a partition's
+// keys sort by offset.
 func (o *object) path(by, prefix string, from connect.Partition, generation int) string {
 	below := ""
 	for _, p := range periods[:depth[by]] {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package objects writes topics to a tree of files that never change, each record once: JSON lines or Parquet, in a
-// folder for each partition or period. The sinks s3 and file give it their [Store].
+// Package objects writes topics to a tree of immutable files, each record exactly once. The files are JSON lines or
+// Parquet, in one directory per partition or time period. The s3 and file sinks each provide a [Store].
 package objects
 
 import (
@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/connect/fileopt"
 )
 
-const largestObject = 1 << 30 // well below the 5 GiB of one request to S3
+const largestObject = 1 << 30 // well below S3's limit of 5 GiB per request
 
-// Check returns what is wrong with the options of a format, jsonl or parquet.
+// Check validates the options for a format, which is jsonl or parquet.
 func Check(format string, o fileopt.Layout) error {
 	var errs []error
 	if format != "parquet" && (o.Compression == "snappy" || o.Compression == "zstd") {
@@ -29,24 +29,25 @@ func Check(format string, o fileopt.Layout) error {
 	return errors.Join(errs...)
 }
 
-// A Store keeps objects by their keys, which are paths with slashes. It is safe for concurrent use, and what a method
-// has written is durable when it returns.
+// A Store stores objects by key. Keys are slash-separated paths. A Store is safe for concurrent use, and each write is
+// durable when its method returns.
 type Store interface {
 	// Load returns a small object and its version, which is "" if there is no such object.
 	Load(ctx context.Context, key string) (content []byte, version string, err error)
-	// Swap replaces a small object if it still has a version, and returns the new one. Otherwise the error is [ErrChanged].
+	// Swap replaces a small object if it still has the given version, and returns the new version. Otherwise it returns
+	// [ErrChanged].
 	Swap(ctx context.Context, key string, content []byte, version string) (string, error)
-	// Put writes an object that no reader looks at.
+	// Put writes a staged object, which readers ignore.
 	Put(ctx context.Context, key string, content []byte, contentType string) error
-	// Move gives an object another key, under which it appears whole. If the object is missing, it has been moved before.
+	// Move renames an object. It appears atomically under the new key. A missing object counts as already moved.
 	Move(ctx context.Context, from, to string) error
-	// Sweep deletes those objects of a folder whose names are stale.
+	// Sweep deletes the objects in a directory for whose names stale returns true.
 	Sweep(ctx context.Context, folder string, stale func(name string) bool) error
-	// URL returns a key as users write it.
+	// URL returns a key in the form that users write.
 	URL(key string) string
-	// Close ends the store's connections.
+	// Close closes the store's connections.
 	Close()
 }
 
-// ErrChanged says that somebody else has written an object.
+// ErrChanged means that another writer has modified an object.
 var ErrChanged = errors.New("it has changed")

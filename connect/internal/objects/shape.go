@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A shaper makes the row of a record: JSON without a line end.
+// A shaper converts a record to a row: JSON without a line break.
 type shaper struct {
-	table    bool // rows must be objects, and a change event becomes the row that it is about
+	table    bool // rows must be objects, and a change event is flattened to its row
 	metadata bool
 
 	value, row []byte
@@ -26,7 +26,7 @@ type shaper struct {
 	names      []string
 }
 
-// shape returns the row, or nil for a record that is left out, and the columns if a change event declares them. Both are
+// shape returns the row, or nil if the record is skipped, and the columns if a change event declares them. Both are
 // valid until the next call.
 func (s *shaper) shape(r *connect.Record) (row, declared []byte, err error) {
 	if r.Value == nil && !s.metadata {
@@ -91,7 +91,7 @@ func (s *shaper) addNumber(name string, n int64) {
 	s.row = strconv.AppendInt(s.row, n, 10)
 }
 
-// addEvent adds the row after the change, or the one that was deleted, and all that a reader needs to apply the change.
+// addEvent adds the new row, or the deleted row, plus the metadata that a reader needs to apply the change.
 func (s *shaper) addEvent(e rows.Event) error {
 	row := e.After
 	if e.Op == change.Delete {
@@ -119,7 +119,7 @@ func (s *shaper) addEvent(e rows.Event) error {
 	return s.addUnchanged(e)
 }
 
-// addUnchanged lists the columns that an update leaves out, since a table can't tell them from nulls.
+// addUnchanged lists the columns that an update omits, because a table cannot distinguish them from nulls.
 func (s *shaper) addUnchanged(e rows.Event) error {
 	if !bytes.Equal(s.declared, e.Columns) {
 		var columns []change.Column
@@ -145,7 +145,7 @@ func (s *shaper) addUnchanged(e rows.Event) error {
 	return nil
 }
 
-// appendItem returns the row with a name as item i of an array or object.
+// appendItem returns the row with name appended as item i of an array or object.
 func (s *shaper) appendItem(i int, name string) []byte {
 	row := s.row
 	if i > 0 {

@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	atOnce      = 4   // partitions that a task encodes and uploads side by side
-	mostObjects = 256 // that one partition holds before it commits them
+	maxConcurrent = 4   // partitions that a task encodes and uploads concurrently
+	maxObjects    = 256 // objects that a partition buffers before it commits
 )
 
-// A writer is one run of a sink's task.
+// A writer is the [connect.Writer] for one run of a sink task.
 type writer struct {
 	fileopt.Layout
 	task       *connect.Task
 	store      Store
-	prefix     string // of all keys
+	prefix     string // prefix of all keys
 	partitions map[connect.Partition]*partition
 	shaper     shaper
 	schemas    fileopt.Schemas   // nil for JSON lines
-	prefixes   map[string]string // of the labels of each topic's folders
+	prefixes   map[string]string // prefixes of directory labels, by topic
 	members    formats.Members
-	held       int // bytes of memory, in all objects
+	held       int // bytes of memory in all buffered objects
 }
 
-// A partition is the objects that its next commit will have.
+// A partition holds the objects for its next commit.
 type partition struct {
 	*ledger
 	objects []*object
@@ -44,8 +44,8 @@ type partition struct {
 	held    int
 }
 
-// NewWriter returns a writer that is a [connect.Resumer], and closes the store. All its keys begin with prefix. It writes
-// JSON lines if parquet is nil.
+// NewWriter returns a writer that implements [connect.Resumer]. Closing it closes the store. All its keys begin with
+// prefix. It writes JSON lines if parquet is nil.
 func NewWriter(task *connect.Task, store Store, prefix string, o fileopt.Layout, parquet fileopt.Parquet) connect.Writer {
 	w := &writer{
 		Layout: o, task: task, store: store, prefix: prefix, partitions: map[connect.Partition]*partition{},
@@ -82,7 +82,7 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 	return offsets, nil
 }
 
-// restore takes over what the tasks before have learned about a ledger's topics.
+// restore adopts the label prefixes and schemas that earlier tasks stored in a ledger.
 func (w *writer) restore(l *ledger) error {
 	for topic, prefix := range l.Prefixes {
 		w.prefixes[topic] = max(w.prefixes[topic], prefix)
@@ -158,7 +158,7 @@ func (w *writer) add(p *partition, r *connect.Record) (full bool, _ error) {
 	w.avoidFields(r.Topic, row)
 	grown := o.add(row)
 	p.held, w.held = p.held+grown, w.held+grown
-	return o.size >= w.Bytes || o.count == w.Records || len(p.objects) >= mostObjects, nil
+	return o.size >= w.Bytes || o.count == w.Records || len(p.objects) >= maxObjects, nil
 }
 
 func (w *writer) largest() *partition {
@@ -217,13 +217,13 @@ func (w *writer) Close() error {
 	return nil
 }
 
-// each calls do for all items, atOnce at a time, and begins no more after an error.
+// each calls do for all items, with at most maxConcurrent calls in flight. It starts no new call after an error.
 func each[T any](items []T, do func(T) error) error {
 	var wg sync.WaitGroup
-	results := make(chan error, atOnce) // a place for each call that runs
+	results := make(chan error, maxConcurrent) // one slot per call in flight
 	var errs []error
 	for i, item := range items {
-		if i >= atOnce {
+		if i >= maxConcurrent {
 			if err := <-results; err != nil {
 				errs = append(errs, err)
 				break

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package options fills the tagged fields of a struct from the texts of a connector's config, and resolves references
-// to secrets in those texts. connect.Plugin describes the tags.
+// Package options fills the tagged fields of a struct from a connector's config, and resolves references to secrets in
+// the config's values. connect.Plugin describes the tags.
 package options
 
 import (
@@ -22,9 +22,9 @@ type Option struct {
 	Type     string // STRING, PASSWORD, BOOLEAN, LONG, DOUBLE or LIST, as in Kafka; DURATION; MAP
 	Default  string
 	Doc      string
-	OneOf    []string // none: any value
+	OneOf    []string // empty allows any value
 	Required bool
-	Secret   bool // errors hide it
+	Secret   bool // the value is hidden in error messages
 }
 
 // A field is an option and its position in the struct.
@@ -95,7 +95,7 @@ func typeOf(t reflect.Type) string {
 	return t.String()
 }
 
-// List splits a text at its commas. Blank items are left out.
+// List splits a text at commas and omits blank items.
 func List(text string) (items []string) {
 	for item := range strings.SplitSeq(text, ",") {
 		if item = strings.TrimSpace(item); item != "" {
@@ -105,16 +105,16 @@ func List(text string) (items []string) {
 	return items
 }
 
-// A Problem is what is wrong with an option, or with several if Option is "".
+// A Problem is a mistake in one option, or in several if Option is "".
 type Problem struct {
 	Option string
 	Err    error
 }
 
-// Problems are all that is wrong with a config.
+// Problems lists the mistakes in a config.
 type Problems []Problem
 
-// Add notes err, if there is one.
+// Add appends a problem unless err is nil.
 func (p *Problems) Add(option string, err error) {
 	if err != nil {
 		*p = append(*p, Problem{option, err})
@@ -132,8 +132,8 @@ func (p Problems) Err() error {
 	return errors.Join(errs...)
 }
 
-// Decode returns a copy of a struct with the options that config has, and with the defaults of the other fields that
-// are zero. It ignores unknown keys.
+// Decode returns a copy of a struct with its options set from config. Fields that remain zero get their defaults. It
+// ignores unknown keys.
 func Decode(value any, config map[string]string) (_ any, problems Problems) {
 	if all := fieldsOf(value); len(all) > 0 {
 		given := reflect.ValueOf(value)
@@ -159,7 +159,7 @@ func (o Option) fill(field reflect.Value, config map[string]string) error {
 		}
 	} else if text, given := o.In(config); given {
 		if err := o.set(field, text); err != nil {
-			_ = o.set(field, o.Default) // so that later checks find no second problem
+			_ = o.set(field, o.Default) // so that later checks do not report a second problem
 			return err
 		}
 	}
@@ -182,7 +182,7 @@ func (o Option) fill(field reflect.Value, config map[string]string) error {
 	return nil
 }
 
-// In returns the option's text in a config, by its name or an alias. An empty text counts as none.
+// In returns the option's value in a config, by its name or an alias. An empty value counts as unset.
 func (o Option) In(config map[string]string) (string, bool) {
 	for _, name := range append([]string{o.Name}, o.Aliases...) {
 		if text := config[name]; text != "" {
@@ -192,7 +192,7 @@ func (o Option) In(config map[string]string) (string, bool) {
 	return "", false
 }
 
-// Below returns the entries whose keys begin with a prefix, without it.
+// Below returns the entries whose keys begin with prefix, with the prefix removed.
 func Below(config map[string]string, prefix string) map[string]string {
 	below := map[string]string{}
 	for key, text := range config {

@@ -13,10 +13,10 @@ import (
 
 var reference = regexp.MustCompile(`\$\{(env|file):([^}]+)\}`)
 
-// maxSecretBytes bounds a file of secrets.
+// maxSecretBytes limits the size of a secrets file.
 const maxSecretBytes = 1 << 20
 
-// Resolve returns config with its references replaced, and the texts that they stood for. The forms are those of
+// Resolve returns config with its references replaced, and the secrets that they resolved to. The syntax is that of
 // Kafka's config providers: ${env:NAME}, ${file:path:key} for a line key=value, and ${file:path} for a whole file.
 func Resolve(config map[string]string) (resolved map[string]string, secrets []string, problems Problems) {
 	resolved = make(map[string]string, len(config))
@@ -59,7 +59,8 @@ func lookUp(provider, name string) (string, error) {
 	return "", fmt.Errorf("%s has no line %s=", path, key)
 }
 
-// Hide returns err with a text in which the secrets don't occur. Very short ones would match by chance, and stay.
+// Hide returns err with the secrets masked in its message. Secrets under 4 bytes stay, because they would match by
+// chance.
 func Hide(err error, secrets []string) error {
 	if err == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// HasAllDigits reports whether a float of 32 or 64 bits gives back the digits of the number that it was parsed from.
+// HasAllDigits reports whether f, a float of 32 or 64 bits, preserves all digits of the number that it was parsed from.
 func HasAllDigits(f float64, bits int, number []byte) bool {
 	const most = 17
 	var a, b, text [32]byte
@@ -23,7 +23,7 @@ func HasAllDigits(f float64, bits int, number []byte) bool {
 		bytes.Equal(want, significant(b[:0], strconv.AppendFloat(text[:0], f, 'e', len(want)-1, bits)))
 }
 
-// significant appends the digits of a number, without the zeros around them.
+// significant appends the digits of a number, without leading and trailing zeros.
 func significant(dst, number []byte) []byte {
 	for _, c := range number {
 		if c == 'e' || c == 'E' {

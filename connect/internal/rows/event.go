@@ -11,33 +11,34 @@ import (
 	"github.com/millrace/millrace/internal/encoding/changeop"
 )
 
-// An Event is a [change.Event] whose rows are taken apart.
+// An Event is a [change.Event] whose rows are parsed into fields.
 type Event struct {
 	Op            change.Op
 	Before, After Row   // nil for null
 	Time          int64 // ms since the Unix epoch; 0 if it has none
 	Source        Row
 	Columns       Value // nil if it has none
-	Withheld      bool  // Debezium's mark for a value that has not changed was taken out of a row
-	Debezium      bool  // has written the event. It sends a truncation to one partition only
+	Withheld      bool  // Debezium's placeholder for an unchanged value was removed from a row
+	Debezium      bool  // Debezium wrote the event; it sends a truncation to only one partition
 }
 
-// BeginsSnapshot reports whether the event is a truncation that all rows and a [change.SnapshotEnd] will follow.
+// BeginsSnapshot reports whether the event is the truncation that precedes a snapshot's rows and its
+// [change.SnapshotEnd].
 func (e *Event) BeginsSnapshot() bool {
 	return e.Op == change.Truncate && e.Source.Get("snapshot").Text() == change.SnapshotFirst && !e.Debezium
 }
 
-// CompletesSnapshot reports whether the event is the end of a snapshot of which the source has rejected no row.
+// CompletesSnapshot reports whether the event ends a snapshot in which the source rejected no row.
 func (e *Event) CompletesSnapshot() bool {
 	return e.Op == change.SnapshotEnd && e.Source.Get("snapshot").Text() == change.SnapshotLast
 }
 
-// Event returns the change event that a value's fields are, or false if they are a plain row.
+// Event parses a value's fields as a change event. ok is false if they are a plain row.
 func (p *Parser) Event(value Row) (e Event, ok bool, err error) {
 	if e.Op = change.Op(changeop.Of(value.Get)); e.Op == "" {
 		return e, false, nil
 	}
-	e.Time, _ = strconv.ParseInt(string(value.Get("ts_ms")), 10, 64) // 0 if it is no number
+	e.Time, _ = strconv.ParseInt(string(value.Get("ts_ms")), 10, 64) // 0 if it is not a number
 	if columns := value.Get("columns"); !columns.Null() {
 		e.Columns = columns
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rows takes the keys and values that sinks get apart: JSON objects into fields, and change events into their
-// rows. Values stay as they are written, so that numbers keep their digits.
+// Package rows parses the keys and values that sinks receive: JSON objects into fields, and change events into rows.
+// Values keep their original text, so that numbers lose no digits.
 package rows
 
 import (
@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// A Value is valid JSON without space around it.
+// A Value is valid JSON without surrounding whitespace.
 type Value []byte
 
 // Null reports whether the value is null or missing.
@@ -23,7 +23,7 @@ func (v Value) Null() bool { return len(v) == 0 || v[0] == 'n' }
 // Kind returns the kind of the value's first token.
 func (v Value) Kind() jsontext.Kind { return jsontext.Value(v).Kind() }
 
-// Text returns the content of a string, and any other value as it is written.
+// Text returns the unquoted content of a string, or the JSON text of any other value.
 func (v Value) Text() string {
 	switch {
 	case len(v) == 0 || v[0] != '"':
@@ -35,7 +35,7 @@ func (v Value) Text() string {
 	return string(text)
 }
 
-// Scalar returns a key or value that is not an object as JSON: itself if it is JSON, else a string.
+// Scalar converts a non-object key or value to JSON. Valid JSON is kept, and other text becomes a string.
 func Scalar(src []byte) (Value, error) {
 	if jsontext.Value(src).IsValid() {
 		return bytes.TrimSpace(src), nil
@@ -86,17 +86,17 @@ func (r Row) Append(dst []byte) []byte {
 // IsObject reports whether src begins like a JSON object.
 func IsObject(src []byte) bool { return jsontext.Value(src).Kind() == '{' }
 
-// A Parser reads objects. The zero value is ready. It belongs to one goroutine.
+// A Parser parses JSON objects. The zero value is ready to use. It is not safe for concurrent use.
 type Parser struct {
 	in     bytes.Buffer
 	tokens jsontext.Decoder
-	names  map[string]string // by their quoted form: rows share the strings
+	names  map[string]string // interned field names, by their quoted form
 	fields Row
 }
 
 const maxNames = 4096
 
-// Row returns the fields of an object, which is never nil. Its values are parts of src.
+// Row returns the fields of an object. On success the row is never nil. Its values alias src.
 func (p *Parser) Row(src []byte) (Row, error) {
 	if !IsObject(src) {
 		return nil, errors.New("it is not a JSON object")

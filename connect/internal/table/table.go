@@ -22,21 +22,21 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A Table is the newest committed value of each key of a topic. Its methods may be called concurrently.
+// A Table holds the latest committed value of each key in a topic. It is safe for concurrent use.
 type Table struct {
 	Topic string
 
-	turn   chan struct{} // capacity 1: holds one while the fields below are used
+	lock   chan struct{} // capacity 1; guards the fields below
 	reader topicreader.Reader
 	values map[string][]byte
 }
 
 // New returns the table of a topic. It reads nothing yet.
 func New(client *kgo.Client, topic string) *Table {
-	return &Table{Topic: topic, turn: make(chan struct{}, 1), reader: topicreader.Reader{Client: client, Topic: topic}, values: map[string][]byte{}}
+	return &Table{Topic: topic, lock: make(chan struct{}, 1), reader: topicreader.Reader{Client: client, Topic: topic}, values: map[string][]byte{}}
 }
 
-// Create makes the topics of tables where they are missing, and refuses those whose records would expire.
+// Create creates the tables' topics if they are missing. It fails if an existing topic would let records expire.
 func Create(ctx context.Context, cluster *kafkaio.Kafka, replicas int16, tables ...*Table) error {
 	for _, t := range tables {
 		found, err := cluster.Topics(ctx, t.Topic)
@@ -60,12 +60,12 @@ func Create(ctx context.Context, cluster *kafkaio.Kafka, replicas int16, tables 
 	return nil
 }
 
-// Read returns the entries whose keys have one of the prefixes, with all that was committed before the call. It waits for
-// a leader, and for open transactions, as long as ctx allows. The values must not be changed.
+// Read returns the entries whose keys have one of the prefixes, including everything committed before the call. It
+// waits for a leader and for open transactions until ctx ends. The values must not be modified.
 func (t *Table) Read(ctx context.Context, prefixes ...string) (map[string][]byte, error) {
 	select {
-	case t.turn <- struct{}{}:
-		defer func() { <-t.turn }()
+	case t.lock <- struct{}{}:
+		defer func() { <-t.lock }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("read topic %s: %w", t.Topic, context.Cause(ctx))
 	}
@@ -98,14 +98,14 @@ func (t *Table) catchUp(ctx context.Context) error {
 	})
 }
 
-// retry calls read again while it fails with an error that passes.
+// retry calls read until it succeeds or fails with a non-retriable error.
 func retry(ctx context.Context, read func() error) error {
 	delays := backoff.Exponential{First: 2 * time.Millisecond, Max: 100 * time.Millisecond}
 	for try := 1; ; try++ {
 		err := read()
-		_, refused := errors.AsType[*kerr.Error](err)
+		_, rejected := errors.AsType[*kerr.Error](err)
 		_, broken := errors.AsType[*net.OpError](err)
-		if !kerr.IsRetriable(err) && (refused || !broken && !kafkaio.Unreached(err)) {
+		if !kerr.IsRetriable(err) && (rejected || !broken && !kafkaio.Unreached(err)) {
 			return clientconfig.Needs("READ", err)
 		}
 		if cause := delays.Wait(ctx, try); cause != nil {
@@ -122,7 +122,7 @@ func (t *Table) apply(news topicreader.News) {
 		if r.Value == nil {
 			delete(t.values, string(r.Key))
 		} else {
-			t.values[string(r.Key)] = append([]byte{}, r.Value...) // not the whole fetch
+			t.values[string(r.Key)] = append([]byte{}, r.Value...) // copy, to avoid retaining the whole fetch
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (t *Table) Write(ctx context.Context, entries ...Entry) error {
 		var err error
 		select {
 		case err = <-results:
-		case <-ctx.Done(): // the client keeps a record that it has sent once
+		case <-ctx.Done(): // the client does not abandon a record once it has sent it
 			err = context.Cause(ctx)
 		}
 		if err != nil {
@@ -157,7 +157,7 @@ func (t *Table) Write(ctx context.Context, entries ...Entry) error {
 	return nil
 }
 
-// Post appends an entry without waiting. failed is called if it is refused.
+// Post appends an entry without waiting. It calls failed if the write fails.
 func (t *Table) Post(e Entry, failed func(error)) {
 	t.reader.Client.TryProduce(context.Background(), t.record(e), func(_ *kgo.Record, err error) {
 		if err != nil && !errors.Is(err, kgo.ErrClientClosed) {

@@ -10,8 +10,8 @@ import (
 	"strconv"
 )
 
-// doubtHeader returns an error if rows[0] looks like data, or if a row above or below it may hold the column names.
-func doubtHeader(titles, rows []sampled) error {
+// checkHeader returns an error if rows[0] looks like data, or if a row above or below it may hold the column names.
+func checkHeader(titles, rows []sampled) error {
 	header := rows[0]
 	if len(titles) > 0 && !evidentHeader(rows) && !plainTitle(titles, rows) {
 		return fmt.Errorf("the column names may be here or in line %d: set csv.header.line", titles[len(titles)-1].line)
@@ -35,8 +35,8 @@ func doubtHeader(titles, rows []sampled) error {
 	return nil
 }
 
-// reportHeader names the header that was chosen. It warns if lines are skipped, and once for each header that only its
-// place in the file tells from data.
+// reportHeader logs the chosen header. It warns if lines are skipped, and once per header that differs from data only
+// by its position in the file.
 func (r *Reader) reportHeader(t Table, titles, rows []sampled) {
 	log := r.task.Log.With("file", r.file.Name, "line", rows[0].line, "columns", t.Columns)
 	_, known := r.kinds[t.header()]
@@ -51,21 +51,22 @@ func (r *Reader) reportHeader(t Table, titles, rows []sampled) {
 	}
 }
 
-// evidentHeader reports whether rows[0] can't be a row like those below it.
+// evidentHeader reports whether rows[0] is clearly different from the data rows below it.
 func evidentHeader(rows []sampled) bool {
 	header := rows[0]
 	return seriesHeader(rows) || slices.ContainsFunc(rows[1:], func(r sampled) bool { return header.hasAbove(r, cell.word) }) &&
 		!slices.ContainsFunc(rows[1:], func(r sampled) bool { return header.hasAbove(r, cell.numeric) && !header.hasAbove(r, cell.word) })
 }
 
-// plainTitle reports whether no title has as many cells as rows[0], so that none can name its columns.
+// plainTitle reports whether every title row has fewer cells than rows[0], so that none can be the header.
 func plainTitle(titles, rows []sampled) bool {
 	return !slices.ContainsFunc(titles, func(r sampled) bool { return len(r.cells) >= rows[0].width() })
 }
 
 var period = regexp.MustCompile(`^(18|19|20)\d\d([-/]\d\d){0,2}$`)
 
-// seriesHeader reports whether the numbers of rows[0] name columns: most rows below have no such series.
+// seriesHeader reports whether rows[0] is a series of numbers that name columns, such as years, while most rows below
+// are not.
 func seriesHeader(rows []sampled) bool {
 	if !rows[0].series() {
 		return false
@@ -79,7 +80,7 @@ func seriesHeader(rows []sampled) bool {
 	return 2*alike < len(rows)-1
 }
 
-// series reports whether the numbers of a row are years, months or days in order, or count up by one for ten cells.
+// series reports whether the numbers of a row are years, months or days in order, or at least ten consecutive integers.
 func (r sampled) series() bool {
 	var texts []string
 	counts, last := true, 0
@@ -97,18 +98,19 @@ func (r sampled) series() bool {
 	return counts && len(texts) >= 10 || ordered && !r.hasOtherNumbers()
 }
 
-// hasOtherNumbers reports whether a row has a number that is no year, month or day.
+// hasOtherNumbers reports whether a row has a number that is not a year, month or day.
 func (r sampled) hasOtherNumbers() bool {
 	return slices.ContainsFunc(r.cells, func(c cell) bool { return c.numeric() && !period.Match(c.text) })
 }
 
-// likeItsColumns reports whether a cell of rows[0] occurs again in its column, or is an address above another.
+// likeItsColumns reports whether rows[0] resembles data: one of its cells recurs in its column, or is an email address
+// or URL above another one.
 func likeItsColumns(rows []sampled) bool {
 	address := func(c cell) bool { return bytes.IndexByte(c.text, '@') > 0 || bytes.Contains(c.text, []byte("://")) }
 	header := rows[0].cells
 	for _, r := range rows[1:] {
 		if slices.EqualFunc(header, r.cells, func(a, b cell) bool { return bytes.Equal(a.text, bytes.TrimPrefix(b.text, []byte(utf8Mark))) }) {
-			continue // files were joined
+			continue // a repeated header in concatenated files
 		}
 		for i, c := range r.cells[:min(len(r.cells), len(header))] {
 			if !c.empty() && bytes.Equal(c.text, header[i].text) || address(c) && address(header[i]) {

@@ -58,7 +58,7 @@ func settle(t *testing.T, holds map[string][]Task, tasks []Task) (moved int) {
 		for w, has := range holds {
 			claims[w] = Claim{tasks, has}
 		}
-		dealt := deal(claims)
+		dealt := assign(claims)
 		for w, claim := range claims {
 			for _, task := range claim.Holds {
 				if slices.Contains(tasks, task) && !slices.Contains(dealt[w], task) {
@@ -78,7 +78,7 @@ func settle(t *testing.T, holds map[string][]Task, tasks []Task) (moved int) {
 
 func TestATaskGoesOnlyToAWorkerThatOffersIt(t *testing.T) {
 	a, b := []Task{{"a", 0}, {"a", 1}, {"a", 2}}, []Task{{"b", 0}}
-	if dealt := deal(map[string]Claim{"old": {Offers: a}, "new": {Offers: b}, "idle": {}}); !slices.Equal(dealt["old"], a) || !slices.Equal(dealt["new"], b) {
+	if dealt := assign(map[string]Claim{"old": {Offers: a}, "new": {Offers: b}, "idle": {}}); !slices.Equal(dealt["old"], a) || !slices.Equal(dealt["new"], b) {
 		t.Errorf("deal = %v", dealt)
 	}
 }

@@ -19,15 +19,16 @@ func (t Task) Compare(other Task) int {
 	return cmp.Or(cmp.Compare(t.Connector, other.Connector), cmp.Compare(t.Index, other.Index))
 }
 
-// A Claim is what a worker says when it joins.
+// A Claim lists the tasks that a worker reports when it joins the group.
 type Claim struct {
-	Offers []Task `json:"offers"` // it knows them and could run them; sorted
-	Holds  []Task `json:"holds"`  // it was given them or has not stopped them yet; sorted
+	Offers []Task `json:"offers"` // tasks that the worker knows and could run; sorted
+	Holds  []Task `json:"holds"`  // tasks that are assigned to it or have not stopped yet; sorted
 }
 
-// deal gives each task to a worker that offers it. Tasks stay where they are as far as loads then differ by at most
-// one. A task that moves is left out: it is dealt in the round that begins when its holder has stopped it.
-func deal(claims map[string]Claim) map[string][]Task {
+// assign assigns each task to a worker that offers it. Tasks stay on their workers as long as the loads differ by at
+// most one. A task that must move is left unassigned until the next rebalance, which begins when its holder has stopped
+// it.
+func assign(claims map[string]Claim) map[string][]Task {
 	workers := slices.Sorted(maps.Keys(claims))
 	able, holder := map[Task][]string{}, map[Task]string{}
 	for _, w := range workers {
@@ -59,22 +60,22 @@ func deal(claims map[string]Claim) map[string][]Task {
 			}
 		}
 	}
-	dealt := map[string][]Task{}
+	assigned := map[string][]Task{}
 	for _, t := range tasks {
 		if w := l.owner[t]; holder[t] == "" || holder[t] == w {
-			dealt[w] = append(dealt[w], t)
+			assigned[w] = append(assigned[w], t)
 		}
 	}
-	return dealt
+	return assigned
 }
 
-// interleaved orders tasks so that the first ones are of different connectors, which spreads each connector when
-// tasks move.
+// interleaved orders tasks so that neighbors belong to different connectors. This spreads each connector over the
+// workers when tasks move.
 func interleaved(tasks []Task) []Task {
 	return slices.SortedStableFunc(slices.Values(tasks), func(a, b Task) int { return cmp.Compare(b.Index, a.Index) })
 }
 
-// loads count the tasks of workers.
+// loads counts the tasks of each worker.
 type loads struct {
 	owner map[Task]string
 	all   map[string]int
@@ -91,7 +92,7 @@ func (l loads) give(t Task, to string) {
 	l.of[[2]string{to, t.Connector}]++
 }
 
-// least returns the worker with the fewest tasks, and of those the one with the fewest of t's connector.
+// least returns the worker with the fewest tasks. Ties go to the worker with the fewest tasks of t's connector.
 func (l loads) least(t Task, workers []string) string {
 	return slices.MinFunc(workers, func(a, b string) int {
 		return cmp.Or(cmp.Compare(l.all[a], l.all[b]), cmp.Compare(l.of[[2]string{a, t.Connector}], l.of[[2]string{b, t.Connector}]))
