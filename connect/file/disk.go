@@ -38,7 +38,7 @@ func readFile(disk vfs.FS, name string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
 }
 
-// replaceFile writes a file in one durable step, for a caller that has its lock.
+// replaceFile replaces a file atomically and durably. The caller must hold its lock.
 func replaceFile(disk vfs.FS, name string, content []byte) error {
 	if err := vfs.WriteFile(disk, name+".tmp", content); err != nil {
 		return err

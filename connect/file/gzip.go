@@ -11,17 +11,17 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// member returns the text of an append as a member of gzip. A file of several members reads as their texts in a row, and
-// stays whole if it is cut back to the end of one.
-func (t *turn) member(text []byte) ([]byte, error) {
+// member compresses the text of an append into a gzip member. A file of several members reads as their concatenation,
+// and stays valid if it is truncated at the end of a member.
+func (t *lockedFile) member(text []byte) ([]byte, error) {
 	if _, err := t.head(0); err != nil || len(text) == 0 {
 		return nil, err
 	}
 	return formats.Gzip(text), nil
 }
 
-// head returns up to n bytes of the text that the file begins with.
-func (t *turn) head(n int64) ([]byte, error) {
+// head returns up to the first n bytes of the file's uncompressed text.
+func (t *lockedFile) head(n int64) ([]byte, error) {
 	if !t.gzipped() || t.size == 0 {
 		return t.read(0, min(t.size, n))
 	}

@@ -13,21 +13,21 @@ import (
 	"strings"
 )
 
-// An entry is a file that was found.
+// An entry is a file in a listing.
 type entry struct {
 	path string
 	stamp
-	// aside marks a file that the path does not name, but that a named one may have been rotated to: app.log.1 beside
-	// app.log. It is read only from a position that it has taken over, or if it is missed.
-	aside  bool
-	missed bool // a named file was rotated to it since the last look
+	// sibling marks a file that does not match the path, but that a matching file may have been rotated to, such as
+	// app.log.1 next to app.log. It is read only if it inherits a checkpoint, or if missed is set.
+	sibling bool
+	missed  bool // a matching file was rotated to it since the last observation
 }
 
-// A stamp changes when a file does.
+// A stamp is file metadata that changes when the file changes.
 type stamp struct {
 	Size     int64  `json:"size"`
 	Modified int64  `json:"modified,string"` // ns since the Unix epoch
-	Inode    uint64 `json:"inode,string"`    // 0 where the system has none
+	Inode    uint64 `json:"inode,string"`    // 0 on systems without inodes
 }
 
 func stampOf(info fs.FileInfo) stamp {
@@ -36,7 +36,7 @@ func stampOf(info fs.FileInfo) stamp {
 
 var errNoFile = errors.New("no file found")
 
-// list returns the files of an absolute path, the oldest first. If none is named, the error is errNoFile.
+// list returns the files for an absolute path, oldest first. If no file matches the path, the error is errNoFile.
 func list(path string) (files []entry, _ error) {
 	folders, matches, err := interpret(path)
 	if err != nil {
@@ -50,19 +50,19 @@ func list(path string) (files []entry, _ error) {
 	slices.SortFunc(files, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.Modified, b.Modified), cmp.Compare(a.path, b.path))
 	})
-	if !slices.ContainsFunc(files, func(e entry) bool { return !e.aside }) {
+	if !slices.ContainsFunc(files, func(e entry) bool { return !e.sibling }) {
 		return files, fmt.Errorf("%s: %w", path, errNoFile)
 	}
 	return files, nil
 }
 
-// A selection says which files of a folder are meant.
+// A selection selects files in a directory, by name or by pattern.
 type selection struct {
-	name    string // of one file
+	name    string // a single file
 	pattern string
 }
 
-// interpret takes a path literally if it exists, since names may have brackets, and otherwise as a pattern.
+// interpret treats a path literally if it exists, because names may contain brackets, and otherwise as a pattern.
 func interpret(path string) (folders []string, _ selection, _ error) {
 	folder, name := filepath.Dir(path), filepath.Base(path)
 	info, err := os.Stat(path)
@@ -101,7 +101,7 @@ func (s selection) has(name string) bool {
 	return match && (!temporary(name) || temporary(s.pattern))
 }
 
-// temporary reports whether a name is that of a hidden file, or of one that an editor or a download keeps for a while.
+// temporary reports whether a name belongs to a hidden file, or to a temporary file of an editor or a download.
 func temporary(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$") || strings.HasSuffix(name, "~") ||
 		slices.Contains([]string{".tmp", ".part", ".partial", ".filepart", ".crdownload", ".swp"}, filepath.Ext(name)) ||
@@ -115,7 +115,7 @@ func appendFolder(files []entry, folder string, chosen selection) ([]entry, erro
 	}
 	stems := map[string]bool{}
 	if chosen.name != "" {
-		// The file may be in a folder that can't be listed, or have another case there.
+		// The directory may not be listable, or may list the file in a different case.
 		names = append(slices.DeleteFunc(names, func(name string) bool { return name == chosen.name }), chosen.name)
 	}
 	for _, name := range names {
@@ -131,7 +131,7 @@ func appendFolder(files []entry, folder string, chosen selection) ([]entry, erro
 		path := filepath.Join(folder, name)
 		switch info, err := os.Stat(path); {
 		case err == nil && info.Mode().IsRegular():
-			files = append(files, entry{path: path, stamp: stampOf(info), aside: !named})
+			files = append(files, entry{path: path, stamp: stampOf(info), sibling: !named})
 		case err != nil && named && !errors.Is(err, fs.ErrNotExist):
 			return nil, err
 		}
@@ -148,7 +148,7 @@ func namesIn(folder string) ([]string, error) {
 	return f.Readdirnames(0)
 }
 
-// hasStem reports whether a name is one of the stems with more behind it: app.log.1 or app-2024-05-01.log.gz for app.
+// hasStem reports whether a name is one of the stems plus a suffix, such as app.log.1 or app-2024-05-01.log.gz for app.
 func hasStem(name string, stems map[string]bool) bool {
 	for i, c := range name {
 		if (c == '.' || c == '-' || c == '_') && stems[name[:i]] {

@@ -16,17 +16,18 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// A look is what a task last saw under a name that the path has, even if that was an empty file. It tells which rotated
-// files have come since.
-type look struct {
+// An observation is the state in which a task last saw a file that matches the path, even an empty file. It shows which
+// rotated files have appeared since.
+type observation struct {
 	Stamp  stamp  `json:"file"`
 	Born   int64  `json:"born,string,omitempty"`
 	Tail   uint32 `json:"tail.crc"`
 	Begins uint64 `json:"begins,string,omitempty"` // 0 if the file had no record yet
 }
 
-// lookPart is a task's own, since any task may be the one that reads a rotated file.
-func (w *watch) lookPart(path string) connect.Part {
+// observationPart returns the part that stores an observation. Each task has its own, because any task may be the one
+// that reads a rotated file.
+func (w *watch) observationPart(path string) connect.Part {
 	text, _ := json.Marshal(map[string]string{"seen": path, "task": strconv.Itoa(w.task.Index)}) // strings always encode
 	return connect.Part(text)
 }
@@ -36,8 +37,8 @@ var (
 	date   = regexp.MustCompile(`\d{4}[._-]?\d\d[._-]?\d\d`)
 )
 
-// rotatedName reports whether path is one that live is rotated to: app.log.1, app.log-20240501.gz, app-2024-05-01.log or
-// app.1.log. A table with a plain number in its name, such as orders_2.csv, is a file of its own.
+// rotatedName reports whether path is a rotated name of live: app.log.1, app.log-20240501.gz, app-2024-05-01.log or
+// app.1.log. A data file with a plain number in its name, such as orders_2.csv, is a separate file.
 func rotatedName(live, path string) bool {
 	path = strings.TrimSuffix(path, ".gz")
 	if rest, ok := strings.CutPrefix(path, live); ok {
@@ -49,15 +50,16 @@ func rotatedName(live, path string) bool {
 	return hasStem && hasExt && serial.MatchString(rest) && (date.MatchString(rest) || formats.Of(formats.Auto, live) == formats.Lines)
 }
 
-// lookAt returns what is under a path now, and whether that is the file of an earlier look with only more at its end.
-func (w *watch) lookAt(e entry, last look) (now look, grown bool, _ error) {
+// observe returns the current state of a path, and whether it is still the file of the last observation, at most
+// appended to.
+func (w *watch) observe(e entry, last observation) (now observation, grown bool, _ error) {
 	f, err := w.open(e)
 	if err != nil {
 		return now, false, err
 	}
 	defer f.file.Close()
-	f.growing = !e.aside // a header alone is no beginning
-	now = look{Stamp: f.stamp, Born: f.born, Tail: f.tailSum(f.Size)}
+	f.growing = !e.sibling // a header alone does not count as a beginning
+	now = observation{Stamp: f.stamp, Born: f.born, Tail: f.tailSum(f.Size)}
 	begins, ok, err := formats.Beginning(f.fromStart(), w.Format, w.Reading)
 	if ok {
 		now.Begins = begins
@@ -66,7 +68,7 @@ func (w *watch) lookAt(e entry, last look) (now look, grown bool, _ error) {
 	return now, grown, err
 }
 
-func (l look) sameFile(other look) bool {
+func (l observation) sameFile(other observation) bool {
 	return l.Stamp.Inode == other.Stamp.Inode && !differ(l.Born, other.Born)
 }
 
@@ -77,27 +79,28 @@ func (o *opened) tailSum(end int64) uint32 {
 	return crc32.ChecksumIEEE(tail[:n])
 }
 
-// findMissed marks the files that live was rotated to since the last look, so that they are read even without a position.
-// It returns the new look, which counts once they are read. The error says that a rotated file is gone.
-func (w *watch) findMissed(live entry, aside []*entry) (_ *look, gap error) {
-	var last look
-	known, err := w.out.Position(w.lookPart(live.path), &last)
+// findMissed marks the files that live was rotated to since the last observation, so that they are read even without a
+// checkpoint. It returns the new observation, which the caller stores after reading them. The error reports that a
+// rotated file is gone.
+func (w *watch) findMissed(live entry, siblings []*entry) (_ *observation, gap error) {
+	var last observation
+	known, err := w.out.Position(w.observationPart(live.path), &last)
 	if err != nil {
 		return nil, err
 	}
-	now, grown, unreadable := w.lookAt(live, last)
+	now, grown, unreadable := w.observe(live, last)
 	switch {
-	case unreadable != nil || now.Stamp.Inode != live.Inode: // the visit reports the one, and the next listing has the other
+	case unreadable != nil || now.Stamp.Inode != live.Inode: // visit reports an unreadable file; the next listing has a new inode
 		return nil, nil
 	case !known || grown:
 		return &now, nil
 	}
 	missed, found := 0, last.Begins == 0
-	for _, e := range aside {
+	for _, e := range siblings {
 		if e.Modified < last.Stamp.Modified || !rotatedName(live.path, e.path) {
 			continue
 		}
-		there, _, err := w.lookAt(*e, last)
+		there, _, err := w.observe(*e, last)
 		if err != nil {
 			continue // it may be another program's file, or be gone
 		}
@@ -114,7 +117,7 @@ func (w *watch) findMissed(live entry, aside []*entry) (_ *look, gap error) {
 	return &now, gap
 }
 
-// copies reports whether e has the text that live begins with, as a copy does before live is truncated.
+// copies reports whether live begins with the same text as e, as it does after a copy and before its truncation.
 func (w *watch) copies(e, live entry) bool {
 	var heads [2][]byte
 	for i, e := range [...]entry{e, live} {
@@ -132,5 +135,5 @@ func (w *watch) copies(e, live entry) bool {
 	return strings.HasPrefix(string(heads[1]), string(heads[0]))
 }
 
-// differ reports whether two times of creation are known and not the same.
+// differ reports whether two creation times are both known and different.
 func differ(a, b int64) bool { return a != 0 && b != 0 && a != b }

@@ -40,7 +40,7 @@ type Sink struct {
 	// Parquet is required for the format "parquet".
 	Parquet Parquet
 
-	disk vfs.FS // nil is the real one
+	disk vfs.FS // nil means the real file system
 }
 
 func (s Sink) toFolder() bool {
@@ -54,7 +54,7 @@ func (s Sink) Check() error {
 	if s.toFolder() {
 		return s.checkFolder()
 	}
-	defaults, _ := connect.Complete(Layout{}) // they are valid
+	defaults, _ := connect.Complete(Layout{}) // the defaults are valid
 	layout, ending := s.Layout, strings.ToLower(filepath.Ext(s.Path))
 	layout.Compression = ""
 	switch {
@@ -96,7 +96,7 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 		return nil, fmt.Errorf("path: %w", err)
 	}
 	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target // one file has one lock
+		path = target // so that all paths to a file share one lock
 	}
 	if s.disk == nil {
 		s.disk = vfs.OS{}
@@ -118,14 +118,14 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 		return nil, err
 	}
 	w := &writer{Sink: s, task: task, path: path, format: formats.Of(s.Format, path), topicIDs: map[string]string{}}
-	return w, w.inTurn(ctx, func(*turn) error { return nil })
+	return w, w.withLock(ctx, func(*lockedFile) error { return nil })
 }
 
-// heldBytes is how much a task gathers before it appends without waiting for a flush.
+// heldBytes is how much a task buffers before it appends without waiting for a flush.
 const heldBytes = 16 << 20
 
-// A writer holds records until its turn. Then it leaves out those that the file has: so a task that has lost a partition
-// can't add one twice.
+// A writer buffers records until it holds the file's lock. It then skips the records that the file already has, so a
+// task that has lost a partition cannot write duplicates.
 type writer struct {
 	Sink
 	task     *connect.Task
@@ -139,7 +139,7 @@ type writer struct {
 
 // Write implements [connect.Writer].
 func (w *writer) Write(ctx context.Context, records []connect.Record) error {
-	const overhead = 128 // of a record in memory
+	const overhead = 128 // memory per record, besides its key and value
 	w.held = append(w.held, records...)
 	for i := range records {
 		w.size += len(records[i].Key) + len(records[i].Value) + overhead
@@ -155,7 +155,7 @@ func (w *writer) Flush(ctx context.Context) error {
 	if len(w.held) == 0 {
 		return nil
 	}
-	err := w.inTurn(ctx, func(t *turn) error {
+	err := w.withLock(ctx, func(t *lockedFile) error {
 		records, next := w.unwritten(t)
 		if len(records) == 0 {
 			return nil
@@ -174,8 +174,8 @@ func (w *writer) Flush(ctx context.Context) error {
 	return err
 }
 
-// unwritten returns the held records that the file lacks, and the offsets that follow them.
-func (w *writer) unwritten(t *turn) (records []connect.Record, next map[connect.Partition]int64) {
+// unwritten returns the buffered records that are not in the file yet, and the next offset of each partition.
+func (w *writer) unwritten(t *lockedFile) (records []connect.Record, next map[connect.Partition]int64) {
 	records, next = w.held[:0], map[connect.Partition]int64{}
 	for rest := w.held; len(rest) > 0; {
 		p := rest[0].Origin()
@@ -191,7 +191,7 @@ func (w *writer) unwritten(t *turn) (records []connect.Record, next map[connect.
 	return records, next
 }
 
-func (w *writer) encode(t *turn, records []connect.Record) (err error) {
+func (w *writer) encode(t *lockedFile, records []connect.Record) (err error) {
 	var csv *formats.CSVWriter
 	if w.text = w.text[:0]; w.format == formats.CSV {
 		if csv, err = w.beginCSV(t, records); err != nil {
@@ -218,10 +218,10 @@ func (w *writer) encode(t *turn, records []connect.Record) (err error) {
 	return nil
 }
 
-// beginCSV takes the columns from the file's header. If the file is empty, it begins the text with one.
-func (w *writer) beginCSV(t *turn, records []connect.Record) (*formats.CSVWriter, error) {
+// beginCSV reads the columns from the file's header. If the file is empty, it starts the text with a header.
+func (w *writer) beginCSV(t *lockedFile, records []connect.Record) (*formats.CSVWriter, error) {
 	csv := &formats.CSVWriter{Formulas: w.Formulas, Choose: len(w.Columns) > 0}
-	csv.Separator, _ = formats.ParseSeparator(w.Separator) // Check has seen it
+	csv.Separator, _ = formats.ParseSeparator(w.Separator) // Check has validated it
 	if t.size > 0 {
 		head, err := t.head(headerBytes)
 		if err := errors.Join(err, csv.AddHeader(head)); err != nil {
@@ -256,7 +256,7 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 		return nil, err
 	}
 	offsets := map[connect.Partition]int64{}
-	return offsets, w.inTurn(ctx, func(t *turn) error {
+	return offsets, w.withLock(ctx, func(t *lockedFile) error {
 		for _, p := range gained {
 			if offset, ok := t.ledger.get(w.task.Connector, p, w.topicIDs[p.Topic]); ok {
 				offsets[p] = offset
@@ -265,7 +265,7 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 		if len(offsets) > 0 && t.size == 0 {
 			w.task.Log.Info("the file is empty, and gets only the records that follow those written before", "file", w.path)
 		}
-		return w.disk.SyncDir(filepath.Dir(w.path)) // a killed process may not have synced the ledger's name
+		return w.disk.SyncDir(filepath.Dir(w.path)) // a killed process may not have synced the ledger's rename
 	})
 }
 
@@ -274,7 +274,7 @@ func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) 
 	if err := w.noteIDs(ctx, slices.Collect(maps.Keys(offsets))); err != nil {
 		return err
 	}
-	return w.inTurn(ctx, func(t *turn) error {
+	return w.withLock(ctx, func(t *lockedFile) error {
 		for p, offset := range offsets {
 			t.ledger.set(w.task.Connector, p, w.topicIDs[p.Topic], offset)
 		}

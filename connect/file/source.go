@@ -36,8 +36,8 @@ type Source struct {
 	Poll     time.Duration `connect:"poll.interval.ms" default:"250ms" doc:"How often to check the files, when following."`
 	LastLine time.Duration `connect:"last.line.wait.ms" doc:"Send a last line that lacks a newline once its file has been unchanged this long. Default: 2 s, or never when following."`
 
-	stdin *pipe                             // nil is the process's
-	birth func(*os.File, fs.FileInfo) int64 // nil is the file system's
+	stdin *pipe                             // nil means the process's standard input
+	birth func(*os.File, fs.FileInfo) int64 // nil means ask the file system
 }
 
 // Check validates the options.
@@ -74,7 +74,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		info, err := os.Stat(path)
 		w.rotates = err != nil || !info.IsDir()
 		pause := max(s.Poll, listShare*time.Since(began))
-		if err := w.round(ctx, files); err != nil || !s.Follow {
+		if err := w.scan(ctx, files); err != nil || !s.Follow {
 			return err
 		}
 		if backoff.Sleep(ctx, min(pause, max(s.Poll, longestPause))) != nil {
@@ -83,7 +83,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	}
 }
 
-// With many files the pause grows, so that listing them takes one part in listShare of the time.
+// With many files the poll interval grows, up to longestPause, so that listing takes only 1/listShare of the time.
 const (
 	listShare    = 50
 	longestPause = 10 * time.Second

@@ -23,12 +23,12 @@ type pipe struct {
 	in io.Reader
 
 	mu     sync.Mutex
-	failed error // of a run that has taken input which it may not have committed
+	failed error // the error of a run that consumed input and may not have committed it
 }
 
 var stdin = &pipe{in: os.Stdin}
 
-// read sends the records of the pipe. There are no positions, so a run that follows a failed one fails too.
+// read sends the records of the pipe. A pipe has no positions, so every run after a failed one fails too.
 func (p *pipe) read(ctx context.Context, s Source, task *connect.Task, out connect.Output) error {
 	if task.Index > 0 {
 		return nil
@@ -48,7 +48,7 @@ func (p *pipe) send(ctx context.Context, s Source, task *connect.Task, out conne
 	in := &chunks{ctx: ctx, next: make(chan chunk), commit: out.Commit, pause: s.Poll}
 	ended := make(chan struct{})
 	defer close(ended)
-	go in.fill(p.in, ended) // not awaited, since nothing interrupts a read of standard input
+	go in.fill(p.in, ended) // not awaited, because a read of standard input cannot be interrupted
 	f := formats.File{Name: "standard input", Content: in}
 	if s.Follow {
 		f.Paused = in.paused
@@ -63,7 +63,8 @@ func (p *pipe) send(ctx context.Context, s Source, task *connect.Task, out conne
 	return out.Commit()
 }
 
-// chunks reads what a goroutine gets from a pipe, so that waiting for input can be cancelled and commits the records so far.
+// chunks is an [io.Reader] over the data that a goroutine reads from a pipe. This makes waiting for input cancelable,
+// and lets it commit the records so far when the pipe is idle.
 type chunks struct {
 	ctx    context.Context
 	next   chan chunk
@@ -92,7 +93,7 @@ func (c *chunks) fill(in io.Reader, ended <-chan struct{}) {
 	}
 }
 
-// paused waits for input, and reports whether none has come for a while.
+// paused waits for input, and reports whether none arrived within c.pause.
 func (c *chunks) paused() bool {
 	if len(c.have.data) > 0 || c.have.err != nil {
 		return false

@@ -13,13 +13,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A store is a folder as an [objects.Store]. The version of a file is its content.
+// A store implements [objects.Store] on a directory. The version of a file is its content.
 type store struct {
 	disk vfs.FS
 	root string
 }
 
-// newStore makes the folder if it is missing.
+// newStore creates the directory if it is missing.
 func newStore(disk vfs.FS, root string) (store, error) {
 	existing := root
 	info, err := disk.Stat(existing)
@@ -35,12 +35,13 @@ func newStore(disk vfs.FS, root string) (store, error) {
 	if err != nil {
 		return store{}, fmt.Errorf("path: %w", err)
 	}
-	// A killed process may have made it and not synced its name. A parent that can't be opened is not the sink's work.
+	// A killed process may have created the directory without syncing its parent. Ignore errors: the sink cannot have
+	// created it in a parent that it cannot open.
 	_ = disk.SyncDir(filepath.Dir(root))
 	return store{disk, root}, nil
 }
 
-// makeFolder makes a folder below the root, durably.
+// makeFolder durably creates a directory under the root.
 func (s store) makeFolder(dir string) error {
 	err := s.disk.MkdirAll(dir, 0o755)
 	for err == nil && len(dir) > len(s.root) {
@@ -97,7 +98,7 @@ func (s store) Move(_ context.Context, from, to string) error {
 			return err
 		}
 	}
-	return s.disk.SyncDir(filepath.Dir(to)) // also for a process that was killed before its sync
+	return s.disk.SyncDir(filepath.Dir(to)) // also covers a process that was killed before its sync
 }
 
 func (s store) Sweep(_ context.Context, folder string, stale func(name string) bool) error {

@@ -17,23 +17,23 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A watch is one run of a source's task. It holds no file open between two visits, and visits only files that have changed.
+// A watch is one run of a source task. It visits only files that have changed, and keeps no file open between visits.
 type watch struct {
 	Source
-	task    *connect.Task
-	out     connect.Output
-	reader  *formats.Reader
-	places  *places
-	seen    map[string]visit // by path
-	rotates bool             // the path is no folder, so it may leave rotated files out
-	before  map[string]stamp // without follow: the files as they were when the run began
+	task        *connect.Task
+	out         connect.Output
+	reader      *formats.Reader
+	checkpoints *checkpoints
+	seen        map[string]visit // by path
+	rotates     bool             // the path is not a directory, so rotated files may not match it
+	before      map[string]stamp // without follow: the files' stamps when the run began
 }
 
-// A visit is what a task knows of a file since it last opened it.
+// A visit is the state of a file when the task last opened it.
 type visit struct {
 	stamp
-	original string // the file that this one is a copy of: when that changes, this one may take its place
-	waiting  bool   // its last line has no end
+	original string // the file that this one is a copy of; if that changes, this one may inherit its checkpoint
+	waiting  bool   // its last line is unterminated
 }
 
 func newWatch(s Source, task *connect.Task, out connect.Output) *watch {
@@ -42,17 +42,17 @@ func newWatch(s Source, task *connect.Task, out connect.Output) *watch {
 	}
 	return &watch{
 		Source: s, task: task, out: out, reader: formats.NewReader(task, s.Format, s.Reading),
-		places: &places{out: out, marked: map[connect.Part]place{}}, seen: map[string]visit{},
+		checkpoints: &checkpoints{out: out, marked: map[connect.Part]checkpoint{}}, seen: map[string]visit{},
 	}
 }
 
-// round sends what is new in the files, and commits.
-func (w *watch) round(ctx context.Context, files []entry) error {
+// scan sends the new records in the files, and commits.
+func (w *watch) scan(ctx context.Context, files []entry) error {
 	now := make(map[string]stamp, len(files))
 	for _, e := range files {
 		now[e.path] = e.stamp
 	}
-	looks, err := w.findRotations(files)
+	observations, err := w.findRotations(files)
 	if err != nil {
 		return err
 	}
@@ -63,11 +63,11 @@ func (w *watch) round(ctx context.Context, files []entry) error {
 		if !known || last.stamp != e.stamp || e.missed || replaces || last.waiting && w.settled(e) {
 			due = append(due, e)
 		} else if last.waiting {
-			w.tellOfWait(e)
+			w.warnHeldLine(e)
 		}
 	}
 	maps.DeleteFunc(w.seen, func(path string, _ visit) bool { _, there := now[path]; return !there })
-	// A file that seems to be replaced is tried again last: its place may move to a rotated file first.
+	// A file that appears to be replaced is retried last, because a rotated file may first inherit its checkpoint.
 	for i, first := 0, len(due); i < len(due); i++ {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -80,15 +80,15 @@ func (w *watch) round(ctx context.Context, files []entry) error {
 		}
 	}
 	w.reader.Close()
-	for path, seen := range looks {
-		if err := w.out.Mark(w.lookPart(path), seen); err != nil {
+	for path, seen := range observations {
+		if err := w.out.Mark(w.observationPart(path), seen); err != nil {
 			return err
 		}
 	}
-	return w.places.commit()
+	return w.checkpoints.commit()
 }
 
-// reject returns err, unless it is the fault of a file and is tolerated.
+// reject returns err, unless it is a [formats.FileError] and the connector tolerates errors.
 func (w *watch) reject(path string, err error) error {
 	if _, ok := errors.AsType[*formats.FileError](err); ok {
 		return w.task.Reject(connect.Record{Key: []byte(path)}, err)
@@ -96,45 +96,45 @@ func (w *watch) reject(path string, err error) error {
 	return err
 }
 
-// findRotations looks at the named files that have changed, and marks the rotated files that were missed.
-func (w *watch) findRotations(files []entry) (map[string]*look, error) {
+// findRotations observes the matching files that have changed, and marks the rotated files that were missed.
+func (w *watch) findRotations(files []entry) (map[string]*observation, error) {
 	if !w.rotates {
 		return nil, nil
 	}
-	looks, aside := map[string]*look{}, []*entry(nil)
+	observations, siblings := map[string]*observation{}, []*entry(nil)
 	for i := range files {
-		if files[i].aside {
-			aside = append(aside, &files[i])
+		if files[i].sibling {
+			siblings = append(siblings, &files[i])
 		}
 	}
 	for _, e := range files {
-		if last, known := w.seen[e.path]; e.aside || known && last.stamp == e.stamp {
+		if last, known := w.seen[e.path]; e.sibling || known && last.stamp == e.stamp {
 			continue
 		}
-		now, err := w.findMissed(e, aside)
+		now, err := w.findMissed(e, siblings)
 		if err := w.reject(e.path, err); err != nil {
 			return nil, err
 		}
 		if now != nil {
-			looks[e.path] = now
+			observations[e.path] = now
 		}
 	}
-	return looks, nil
+	return observations, nil
 }
 
 // quietTime is how long a run without follow gives a writer to finish its last line.
 const quietTime = 2 * time.Second
 
-// awaitWriters notes the files as they are, and waits if one was just written and has no line end. A file that changes
-// from now on is still being written.
+// awaitWriters records the files' stamps, and waits if a recently written file ends with an unterminated line. A file
+// that changes after this point counts as still being written.
 func (w *watch) awaitWriters(ctx context.Context, path string) error {
-	files, _ := list(path) // the listing of the round reports an error
+	files, _ := list(path) // the scan's own listing reports errors
 	w.before = make(map[string]stamp, len(files))
 	quiet, wait := cmp.Or(w.LastLine, quietTime), time.Duration(0)
 	for _, e := range files {
 		w.before[e.path] = e.stamp
 		left := min(quiet, quiet-e.age())
-		if e.aside || left <= wait {
+		if e.sibling || left <= wait {
 			continue
 		}
 		if f, err := w.open(e); err == nil {
@@ -152,7 +152,7 @@ func (w *watch) awaitWriters(ctx context.Context, path string) error {
 
 func (s stamp) age() time.Duration { return time.Since(time.Unix(0, s.Modified)) }
 
-// settled reports whether a file's last line is whole even without a line end.
+// settled reports whether a file's last line counts as complete even without a line ending.
 func (w *watch) settled(e entry) bool {
 	if !w.Follow {
 		return w.before[e.path] == e.stamp
@@ -160,8 +160,8 @@ func (w *watch) settled(e entry) bool {
 	return w.LastLine > 0 && e.age() >= w.LastLine
 }
 
-// tellOfLastLine says what a run without follow has done with a last line that may not be whole.
-func (w *watch) tellOfLastLine(f *opened, left, sent bool) {
+// warnLastLine logs how a run without follow handled a last line that may be incomplete.
+func (w *watch) warnLastLine(f *opened, left, sent bool) {
 	switch {
 	case w.Follow:
 	case left:
@@ -171,15 +171,15 @@ func (w *watch) tellOfLastLine(f *opened, left, sent bool) {
 	}
 }
 
-// tellOfWait logs once that a line has waited for long, if nothing will end the wait.
-func (w *watch) tellOfWait(e entry) {
+// warnHeldLine logs once that an unterminated line has been held back for long, if no timeout will release it.
+func (w *watch) warnHeldLine(e entry) {
 	if w.LastLine == 0 && e.age() > 10*time.Second {
 		w.task.Log.Warn("a file's last line has no newline yet and is held back: set last.line.wait.ms to send it anyway", "file", e.path)
 		w.seen[e.path] = visit{stamp: e.stamp}
 	}
 }
 
-// An opened file is read up to the size that it had then, so that a busy one can't keep the others waiting.
+// An opened is an open file. It is read only up to its size at opening, so that a busy file cannot starve the others.
 type opened struct {
 	entry
 	file    *os.File
@@ -222,7 +222,7 @@ func (w *watch) visit(ctx context.Context, e entry, again bool) error {
 	}
 	defer f.file.Close()
 	if f.Inode != e.Inode {
-		delete(w.seen, e.path) // it was rotated since the listing: the next has both files, in their order
+		delete(w.seen, e.path) // rotated since the listing; the next listing has both files, in order
 		if w.Follow {
 			return nil
 		}
@@ -233,9 +233,9 @@ func (w *watch) visit(ctx context.Context, e entry, again bool) error {
 	}
 	id := identify(f.entry, beginning)
 	if !ok || !w.task.Owns(id.byBeginning) {
-		waiting := !ok && f.growing && !e.aside && !f.endsLine()
+		waiting := !ok && f.growing && !e.sibling && !f.endsLine()
 		w.seen[e.path] = visit{stamp: f.stamp, waiting: waiting}
-		w.tellOfLastLine(f, waiting, false)
+		w.warnLastLine(f, waiting, false)
 		return nil
 	}
 	grown := known && last.Inode == f.Inode && last.Size < f.Size
@@ -246,13 +246,13 @@ func (w *watch) visit(ctx context.Context, e entry, again bool) error {
 	return w.send(ctx, f, id, found.moved)
 }
 
-// send sends the rest of a file from where the reader is.
-func (w *watch) send(ctx context.Context, f *opened, id identity, moved *place) error {
+// send sends the rest of a file from the reader's position.
+func (w *watch) send(ctx context.Context, f *opened, id identity, moved *checkpoint) error {
 	mark := func(whole bool) error {
-		return w.places.mark(id, place{Position: w.reader.Position(), Path: f.path, Stamp: f.stamp, Born: f.born, Whole: whole})
+		return w.checkpoints.mark(id, checkpoint{Position: w.reader.Position(), Path: f.path, Stamp: f.stamp, Born: f.born, Whole: whole})
 	}
 	if moved != nil {
-		if err := cmp.Or(mark(false), w.places.forget(id, *moved)); err != nil {
+		if err := cmp.Or(mark(false), w.checkpoints.forget(id, *moved)); err != nil {
 			return err
 		}
 	}
@@ -262,16 +262,17 @@ func (w *watch) send(ctx context.Context, f *opened, id identity, moved *place) 
 	}
 	waiting := f.growing && w.reader.Waiting()
 	w.seen[f.path] = visit{stamp: f.stamp, waiting: waiting && err == nil}
-	w.tellOfLastLine(f, waiting && err == nil, w.reader.Unterminated())
+	w.warnLastLine(f, waiting && err == nil, w.reader.Unterminated())
 	if markErr := mark(err == nil && !waiting); markErr != nil {
 		return markErr
 	}
 	return err
 }
 
-// unreadable returns the error of a file whose beginning is unknown, in one task, and only if the path names the file.
+// unreadable handles the error of a file whose beginning cannot be read. Only one task reports it, and only if the file
+// matches the path.
 func (w *watch) unreadable(e entry, err error) error {
-	if e.aside || !w.task.Owns(connect.PartOf("filename", e.path)) {
+	if e.sibling || !w.task.Owns(connect.PartOf("filename", e.path)) {
 		return nil
 	}
 	return err

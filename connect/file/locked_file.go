@@ -17,15 +17,15 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A ledger is the file .NAME.offsets beside a sink's file.
+// A ledger is the content of the file .NAME.offsets next to a sink's file.
 type ledger struct {
 	Offsets []written `json:"offsets"`
-	// Appending is set while a task appends. Whoever finds it cuts the file back. Otherwise the file is never cut, so
-	// that what people have added to it stays.
+	// Appending is set while a task appends. A task that finds it set truncates the file to undo the append. The file
+	// is never truncated otherwise, so text that people have added to it is kept.
 	Appending *end `json:"appending,omitempty"`
 }
 
-// written says how far a connector has written a partition.
+// written records how far a connector has written a partition.
 type written struct {
 	Connector string `json:"connector"`
 	Topic     string `json:"topic"`
@@ -34,10 +34,10 @@ type written struct {
 	Next      int64  `json:"offset"`
 }
 
-// An end is that of a file before an append.
+// An end describes the end of a file before an append.
 type end struct {
 	Length int64  `json:"length"`
-	Tail   uint32 `json:"crc"` // of the last tailBytes, to know the file again
+	Tail   uint32 `json:"crc"` // CRC of the last tailBytes, to recognize the file
 }
 
 const tailBytes = 1024
@@ -48,7 +48,7 @@ func (l *ledger) index(connector string, p connect.Partition) int {
 	})
 }
 
-// get returns the next offset of a partition, unless it was that of a deleted topic of the same name.
+// get returns the next offset of a partition, unless it belongs to a deleted topic with the same name.
 func (l *ledger) get(connector string, p connect.Partition, topicID string) (int64, bool) {
 	i := l.index(connector, p)
 	if i < 0 || topicID != "" && l.Offsets[i].TopicID != "" && l.Offsets[i].TopicID != topicID {
@@ -57,7 +57,7 @@ func (l *ledger) get(connector string, p connect.Partition, topicID string) (int
 	return l.Offsets[i].Next, true
 }
 
-// set notes the next offset of a partition, or forgets it if that is negative.
+// set stores the next offset of a partition. A negative offset deletes it.
 func (l *ledger) set(connector string, p connect.Partition, topicID string, next int64) {
 	if i := l.index(connector, p); i >= 0 {
 		l.Offsets = slices.Delete(l.Offsets, i, i+1)
@@ -67,8 +67,8 @@ func (l *ledger) set(connector string, p connect.Partition, topicID string, next
 	}
 }
 
-// A turn is the time in which one task has the file and its ledger to itself.
-type turn struct {
+// A lockedFile is a sink's file and its ledger, while one task holds their lock.
+type lockedFile struct {
 	*writer
 	file   vfs.File
 	size   int64
@@ -79,14 +79,14 @@ func (w *writer) beside(ending string) string {
 	return filepath.Join(filepath.Dir(w.path), "."+filepath.Base(w.path)+ending)
 }
 
-// inTurn locks the file, undoes an append that did not finish, and calls do.
-func (w *writer) inTurn(ctx context.Context, do func(*turn) error) error {
+// withLock locks the file, undoes any unfinished append, and calls do.
+func (w *writer) withLock(ctx context.Context, do func(*lockedFile) error) error {
 	held, err := lock(ctx, w.disk, w.beside(".lock"))
 	if err != nil {
 		return err
 	}
 	defer held.Close()
-	t := &turn{writer: w}
+	t := &lockedFile{writer: w}
 	if t.file, err = w.disk.OpenFile(w.path, os.O_RDWR|os.O_CREATE, 0o644); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (w *writer) inTurn(ctx context.Context, do func(*turn) error) error {
 	return errors.Join(err, t.file.Close())
 }
 
-func (t *turn) load() error {
+func (t *lockedFile) load() error {
 	name := t.beside(".offsets")
 	text, err := readFile(t.disk, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,12 +116,12 @@ func (t *turn) load() error {
 	return nil
 }
 
-func (t *turn) save() error {
+func (t *lockedFile) save() error {
 	text, _ := json.Marshal(t.ledger) // numbers and strings always encode
 	return replaceFile(t.disk, t.beside(".offsets"), append(text, '\n'))
 }
 
-func (t *turn) read(from, to int64) ([]byte, error) {
+func (t *lockedFile) read(from, to int64) ([]byte, error) {
 	text := make([]byte, to-from)
 	if from == to {
 		return text, nil
@@ -130,9 +130,11 @@ func (t *turn) read(from, to int64) ([]byte, error) {
 	return text, err
 }
 
-func (t *turn) tail(length int64) ([]byte, error) { return t.read(max(0, length-tailBytes), length) }
+func (t *lockedFile) tail(length int64) ([]byte, error) {
+	return t.read(max(0, length-tailBytes), length)
+}
 
-func (t *turn) cutBack(to end) error {
+func (t *lockedFile) cutBack(to end) error {
 	if to.Length >= 0 && to.Length < t.size {
 		tail, err := t.tail(to.Length)
 		if err != nil {
@@ -146,15 +148,15 @@ func (t *turn) cutBack(to end) error {
 			t.size = to.Length
 		}
 	}
-	if err := t.file.Sync(); err != nil { // also of a cut by a process that was killed before its sync
+	if err := t.file.Sync(); err != nil { // also covers a truncation by a process that was killed before its sync
 		return err
 	}
 	t.ledger.Appending = nil
 	return t.save()
 }
 
-// append adds text to the file, and has advance change the ledger's offsets, as one step.
-func (t *turn) append(text []byte, advance func()) error {
+// append atomically appends text to the file and updates the ledger's offsets through advance.
+func (t *lockedFile) append(text []byte, advance func()) error {
 	tail, err := t.tail(t.size)
 	if err != nil {
 		return err
@@ -174,7 +176,7 @@ func (t *turn) append(text []byte, advance func()) error {
 		err = t.file.Sync()
 	}
 	if err != nil {
-		return errors.Join(err, t.file.Truncate(t.size)) // on a full disk, the next turn needs room for the ledger
+		return errors.Join(err, t.file.Truncate(t.size)) // on a full disk, free space for the next ledger write
 	}
 	advance()
 	t.ledger.Appending = nil
