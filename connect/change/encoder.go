@@ -15,11 +15,11 @@ import (
 type Encoder struct {
 	out        connect.Output
 	origin     Origin
-	place      []byte // the end of "source"
+	place      []byte // the end of the "source" object's JSON
 	key, value []byte
-	now        int64            // the time of the last event, which never goes back
+	now        int64            // the time of the last event; never decreases
 	truncated  map[string]int64 // the time of each topic's last truncation
-	rejected   int64            // the output's count when the snapshot began
+	rejected   int64            // the output's rejection count when the snapshot began
 }
 
 // NewEncoder returns an encoder that sends to out.
@@ -82,7 +82,7 @@ func (e *Encoder) EndSnapshot(t *Table) error {
 	return e.out.Send(connect.Record{Topic: t.Topic, Partition: connect.Everywhere, Value: e.encode(t, SnapshotEnd, nil, nil)})
 }
 
-// markSnapshot changes the Snapshot of the following events, and returns the origin as it was.
+// markSnapshot sets the Snapshot of the following events, and returns the previous origin.
 func (e *Encoder) markSnapshot(mark string) Origin {
 	was, marked := e.origin, e.origin
 	marked.Snapshot = mark

@@ -61,7 +61,7 @@ func (r *Row) Value(i int) []byte {
 func (r *Row) end(text []byte) { r.text, r.ends = text, append(r.ends, len(text)) }
 
 func appendQuote[T string | []byte](dst []byte, text T) []byte {
-	dst, _ = jsontext.AppendQuote(dst, text) // its only error says that it has replaced invalid UTF-8
+	dst, _ = jsontext.AppendQuote(dst, text) // the only error reports that invalid UTF-8 was replaced
 	return dst
 }
 

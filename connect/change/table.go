@@ -17,8 +17,8 @@ type Table struct {
 	names   [][]byte // `"id":` for each column
 	all     []int    // the indexes of all columns
 	key     []int    // the indexes of the key's columns
-	source  []byte   // an event from "source" to the table's name
-	columns []byte   // the end of an event
+	source  []byte   // an event's JSON from "source" through the table's name
+	columns []byte   // the end of an event's JSON
 }
 
 // NewTable returns a Table. From the origin it uses Connector, Name, Database, Schema and Table. The topic is

@@ -42,7 +42,7 @@ func Plugins() connect.Plugins {
 	}
 }
 
-// step returns a step that converts the key or the value, unless it is null.
+// step returns a Step that converts the key or the value, unless it is null.
 func step(key bool, convert func(r *connect.Record, data []byte) ([]byte, error)) connect.Step {
 	return func(r *connect.Record) (bool, error) {
 		data := &r.Value
@@ -60,12 +60,12 @@ func step(key bool, convert func(r *connect.Record, data []byte) ([]byte, error)
 	}
 }
 
-// plainStep is step for a conversion that needs nothing else of the record.
+// plainStep is like step, for a conversion that needs only the key or value.
 func plainStep(key bool, convert func(data []byte) ([]byte, error)) connect.Step {
 	return step(key, func(_ *connect.Record, data []byte) ([]byte, error) { return convert(data) })
 }
 
-// schemaless has the option that configs often give to every converter.
+// schemaless accepts "schemas.enable", which configs often set on every converter.
 type schemaless struct {
 	Schemas bool `connect:"schemas.enable" doc:"Has no effect: it is an option of JSON."`
 }
@@ -85,7 +85,7 @@ func (c text) charset() (encoding.Encoding, error) {
 	if strings.EqualFold(strings.ReplaceAll(c.Encoding, "-", ""), "UTF8") {
 		return nil, nil
 	}
-	e, _ := ianaindex.IANA.Encoding(c.Encoding) // nil if it is unknown, or known without a table
+	e, _ := ianaindex.IANA.Encoding(c.Encoding) // nil if unknown or unsupported
 	if e == nil {
 		return nil, fmt.Errorf("converter.encoding: %q is not the IANA name of a known encoding", c.Encoding)
 	}

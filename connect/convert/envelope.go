@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A schema is that of an envelope, as far as it says how to read the payload.
+// A schema holds the parts of an envelope's schema that are needed to read the payload.
 type schema struct {
 	Type, Name, Field   string
 	Fields              []*schema
@@ -40,7 +40,7 @@ const (
 	day         = 24 * time.Hour
 )
 
-// clocks are written in the forms of package change.
+// clocks lists the logical time types. They are converted to the formats of package change.
 var clocks = map[string]clock{
 	"org.apache.kafka.connect.data.Date":      {day, time.DateOnly},
 	"org.apache.kafka.connect.data.Time":      {time.Millisecond, timeLayout},
@@ -54,7 +54,8 @@ var clocks = map[string]clock{
 	"io.debezium.time.NanoTimestamp":          {time.Nanosecond, localLayout},
 }
 
-// convert returns v with its logical types as numbers and strings. A value that does not fit its type stays as it is.
+// convert returns v with its logical types converted to numbers and strings. A value that does not match its type is
+// left unchanged.
 func (s *schema) convert(v jsondoc.Value, defaults bool) (_ jsondoc.Value, err error) {
 	if s == nil {
 		return v, nil
@@ -83,7 +84,7 @@ func (s *schema) convert(v jsondoc.Value, defaults bool) (_ jsondoc.Value, err e
 	return v, nil
 }
 
-// element returns the schema of an element of an array. A map whose keys are no strings is an array of pairs.
+// element returns the schema of an array element. A map with non-string keys is an array of pairs.
 func (s *schema) element(i int) *schema {
 	switch {
 	case s.Type == "map":
@@ -120,7 +121,7 @@ func (c clock) format(v jsondoc.Value) (jsondoc.Value, error) {
 	if perSecond := int64(time.Second / c.unit); perSecond > 0 {
 		t = time.Unix(n/perSecond, n%perSecond*int64(c.unit))
 	}
-	if c.layout == timeLayout && (n < 0 || n >= int64(day/c.unit)) { // a span, which MySQL's TIME can be
+	if c.layout == timeLayout && (n < 0 || n >= int64(day/c.unit)) { // a duration, which MySQL's TIME can hold
 		return jsondoc.String(span(t.Sub(time.Unix(0, 0)))), nil
 	}
 	return jsondoc.String(t.UTC().Format(c.layout)), nil
@@ -134,10 +135,10 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%s%02d%s", sign, int64(d/time.Hour), time.Time{}.Add(d%time.Hour).Format(":04:05.999999999"))
 }
 
-// maxScale is PostgreSQL's.
+// maxScale is PostgreSQL's maximum scale.
 const maxScale = 16383
 
-// decimal reads the base64 of an unscaled integer in two's complement.
+// decimal decodes a base64-encoded, unscaled two's-complement integer.
 func decimal(v jsondoc.Value, scaleText string) (jsondoc.Value, error) {
 	data, err := base64.StdEncoding.AppendDecode(nil, v.Text())
 	if err != nil || len(data) == 0 {

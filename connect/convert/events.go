@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
 )
 
-// envelopeOf returns the fields of a record's value as its source has sent it. A transform may have taken the row out.
+// envelopeOf returns the fields of a record's value as the source sent it, before any transform unwrapped the row.
 func envelopeOf(r *connect.Record) jsondoc.Object {
 	if r.OriginalValue != nil {
 		return jsondoc.Of(r.OriginalValue).Fields(nil)
@@ -27,7 +27,7 @@ func envelopeOf(r *connect.Record) jsondoc.Object {
 
 func isEvent(value jsondoc.Object) bool { return changeop.Of(value.Get) != "" }
 
-// withoutPlaceholders removes the unchanged columns from a row, or from an event that names its columns.
+// withoutPlaceholders removes the unchanged columns from a row, or from an event that has "columns".
 func withoutPlaceholders(value jsondoc.Value) jsondoc.Value {
 	if !bytes.Contains(value, []byte(change.UnavailableText)) && !bytes.Contains(value, []byte(change.UnavailableBytes)) || value.Kind() != jsondoc.KindObject {
 		return value
@@ -39,21 +39,21 @@ func withoutPlaceholders(value jsondoc.Value) jsondoc.Value {
 	return slices.DeleteFunc(fields, func(f jsondoc.Field) bool { return change.IsUnavailable(f.Value) }).Value()
 }
 
-// A table is what the columns of the last event say.
+// A table caches the columns of the last event, and the type hints derived from them.
 type table struct {
 	text       string
 	columns    []change.Column
 	event, row *derived.Hints
 }
 
-// of returns t, changed to the columns of an event.
+// of updates t to the columns of an event, and returns t.
 func (t *table) of(event jsondoc.Object) *table {
 	text := event.Get("columns")
 	if t.event != nil && t.text == string(text) {
 		return t
 	}
 	*t = table{text: string(text), event: &derived.Hints{Declared: true}, row: &derived.Hints{}}
-	_ = json.Unmarshal(text, &t.columns) // without columns, the values give the types
+	_ = json.Unmarshal(text, &t.columns) // without columns, types are inferred from values
 	before, after := &derived.Hints{Declared: true}, &derived.Hints{Declared: true}
 	for _, c := range t.columns {
 		hint := hintOf(c)
@@ -61,7 +61,7 @@ func (t *table) of(event jsondoc.Object) *table {
 		after.Add(c.Name, hint)
 		t.row.Add(c.Name, hint)
 	}
-	// With all that an event may have, the schema changes only when the table does.
+	// Declare every field that an event may have, so that the schema changes only when the table does.
 	origin := declare(declare(nil, derived.Text, "connector", "name", "db", "schema", "table", "snapshot", "file", "gtid"), derived.Long, "ts_ms", "lsn", "txId", "pos")
 	column := declare(declare(nil, derived.Text, "name", "type", "native"), derived.Bool, "key")
 	t.event.Add("before", derived.Hint{Kind: derived.Object, Fields: before})

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 )
 
-// A givenSchema is one that a user has registered.
+// A givenSchema is a schema that a user has registered, as opposed to a derived one.
 type givenSchema struct {
 	schemaclient.Registered
 	encode schemaclient.Encoder[[]byte]
@@ -36,8 +36,8 @@ func (g *givenSchema) write(data []byte) ([]byte, error) {
 	return g.encode(slices.Grow(slices.Clip(g.Prefix), len(data)), data)
 }
 
-// writeEvent writes a change event or its row, and checks that a sink reads the same row. A schema fills in what is
-// absent, so unchanged columns get a placeholder. event is the one that the source has sent.
+// writeEvent encodes a change event or its row, and checks that a sink would read back the same row. A schema fills in
+// defaults for absent fields, so unchanged columns get a placeholder. event is the original event from the source.
 func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([]byte, error) {
 	value := jsondoc.Of(data).Fields(nil)
 	wrapped := isEvent(value)
@@ -58,7 +58,7 @@ func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([
 	out, read, err := roundTrip()
 	marked := false
 	for _, name := range unchanged {
-		// Without a default, the field was missed.
+		// An error may mean that the absent field has no default.
 		if mark := t.row.Of(name).Placeholder; mark != nil && row.Get(name) == nil && (err != nil || read.Get(name) != nil) {
 			row, marked = row.Set(name, mark), true
 		}
@@ -78,7 +78,7 @@ func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([
 	return out, checkValues(row, read, t, change.Op(event.Get("op").Text()))
 }
 
-// unchangedColumns returns those that the new row of an event lacks.
+// unchangedColumns returns the columns that are missing from the event's new row.
 func unchangedColumns(event jsondoc.Object, t *table) (names []string) {
 	after := event.Get("after").Fields(nil)
 	if len(after) == 0 || len(after) >= len(t.columns) {
@@ -104,7 +104,7 @@ func checkUnchanged(row, read jsondoc.Object, unchanged []string) error {
 	return nil
 }
 
-// checkValues fails if a NULL or an exact number is read as something else.
+// checkValues fails if a NULL or an exact number would be read back as a different value.
 func checkValues(row, read jsondoc.Object, t *table, op change.Op) error {
 	for _, f := range row {
 		switch got := read.Get(string(f.Name)); {
@@ -118,7 +118,7 @@ func checkValues(row, read jsondoc.Object, t *table, op change.Op) error {
 	return nil
 }
 
-// roundedTo reports whether got is another number than sent.
+// roundedTo reports whether got is a number that differs from sent.
 func roundedTo(sent, got jsondoc.Value) bool {
 	if got.Kind() != jsondoc.KindNumber || string(sent) == string(got) {
 		return false

@@ -62,7 +62,7 @@ func orNil(v jsondoc.Value) []byte {
 	return v
 }
 
-// Encoder writes the envelope with a null schema, as Kafka does for data that has none.
+// Encoder writes the envelope with a null schema, as Kafka Connect does for schemaless data.
 func (c jsonText) Encoder(_ context.Context, key bool) (connect.Step, error) {
 	return plainStep(key, func(data []byte) ([]byte, error) {
 		if !utf8.Valid(data) {

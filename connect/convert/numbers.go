@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A number is a value in a fixed count of bytes, big endian.
+// A number is the converter for a fixed-size, big-endian value.
 type number struct {
 	what   string
 	size   int

@@ -20,7 +20,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// registered is a format whose schemas are in a registry. It reads all three formats, and writes its own.
+// registered is the converter for a format whose schemas are in a registry. It decodes all three formats, and encodes
+// its own.
 type registered struct {
 	format sr.SchemaType
 
@@ -46,7 +47,7 @@ type registered struct {
 	schemaless
 }
 
-// client returns one whose requests end with ctx.
+// client returns a registry client whose requests are canceled when ctx ends.
 func (c registered) client(ctx context.Context) (_ *schemaclient.Client, err error) {
 	cfg := schemaclient.Config{URL: c.URL, Headers: map[string]string{"target-sr-cluster": c.Cluster, "Confluent-Identity-Pool-Id": c.Pool}}
 	maps.Copy(cfg.Headers, c.Headers)
@@ -59,7 +60,7 @@ func (c registered) client(ctx context.Context) (_ *schemaclient.Client, err err
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--", "schema.registry.tls."))
 	}
 	client := schemaclient.NewClient(cfg)
-	// The client is dropped with its step, so it needs no detaching. The worker logs an outage.
+	// The client is garbage-collected with its Step, so it needs no detaching. The worker logs outages.
 	_, err = client.Attach(&schemabinding.User{Context: ctx, Log: slog.New(slog.DiscardHandler), Failures: new(atomic.Int64)})
 	return client, err
 }
@@ -86,7 +87,7 @@ func (c registered) Decoder(ctx context.Context, key bool) (connect.Step, error)
 	}), nil
 }
 
-// unavailable is an error that stops the task, whatever errors.tolerance says.
+// unavailable is an error that fails the task regardless of errors.tolerance.
 type unavailable struct{ error }
 
 func (e unavailable) Unwrap() []error { return []error{connect.ErrUnavailable, e.error} }

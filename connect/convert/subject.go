@@ -36,14 +36,14 @@ func (c registered) Encoder(ctx context.Context, key bool) (connect.Step, error)
 			subjects[r.Topic] = s
 		}
 		out, err := s.encode(ctx, r, data)
-		if err != nil && isEvent(envelopeOf(r)) { // as a dead letter, it would be missing in each copy
+		if err != nil && isEvent(envelopeOf(r)) { // as a dead letter, the change would be missing from every copy of the table
 			err = unavailable{err}
 		}
 		return out, err
 	}), err
 }
 
-// A subject writes the keys or values of a topic, for one run of a task.
+// A subject encodes the keys or values of a topic, for one run of a task.
 type subject struct {
 	options registered
 	client  *schemaclient.Client
@@ -51,8 +51,8 @@ type subject struct {
 	key     bool
 
 	given *givenSchema // the latest version, if it is not derived
-	// derived has the latest version, or for keys all derived ones. A key is written with the oldest that it fits: the
-	// id is part of its bytes, which choose its partition.
+	// derived holds the latest version, or for keys all derived versions. A key is encoded with the oldest version that
+	// fits, because the schema id is part of its bytes, which determine its partition.
 	derived []derivedVersion
 	table   table
 }
@@ -113,7 +113,7 @@ func (s *subject) encode(ctx context.Context, r *connect.Record, data []byte) ([
 	return s.write(r, data)
 }
 
-// write returns [derived.ErrUnfit] if a schema must be derived first.
+// write encodes data. It returns [derived.ErrUnfit] if a schema must be derived first.
 func (s *subject) write(r *connect.Record, data []byte) (out []byte, err error) {
 	if s.given != nil {
 		return s.writeGiven(r, data)
@@ -143,7 +143,8 @@ func (s *subject) writeGiven(r *connect.Record, data []byte) (out []byte, err er
 	return out, err
 }
 
-// hints returns none for a key, which must have the same bytes in an event and in its tombstone.
+// hints returns the column types of a change event. A key gets no hints, because it must have the same bytes in an
+// event and in its tombstone.
 func (s *subject) hints(r *connect.Record) *derived.Hints {
 	if s.key {
 		return nil
@@ -162,7 +163,7 @@ func (s *subject) hints(r *connect.Record) *derived.Hints {
 	}
 }
 
-// extend registers a version that data fits.
+// extend derives and registers a schema version that fits data.
 func (s *subject) extend(ctx context.Context, r *connect.Record, data []byte) error {
 	next := derived.New(s.options.format, "Value")
 	if n := len(s.derived); n > 0 {

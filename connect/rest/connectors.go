@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// options are a config in a request. Numbers and booleans count as their texts, and null as nil.
+// options is a config in a request. Numbers and booleans are converted to strings, and null to nil.
 type options map[string]*string
 
 // UnmarshalJSON implements [json.Unmarshaler].
@@ -54,10 +54,10 @@ func (o options) config() map[string]string {
 	return config
 }
 
-// checkName refuses a config that names another connector.
+// checkName rejects a config that names another connector.
 func (o options) checkName(name string) error {
 	if given := o["name"]; given != nil && *given != name {
-		return refusal(http.StatusBadRequest, "The config's name %q differs from the connector's, %q", *given, name)
+		return httpError(http.StatusBadRequest, "The config's name %q differs from the connector's, %q", *given, name)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ type connectorState struct {
 	Type      connect.Kind `json:"type"`
 }
 
-// stateOf names this worker as the connector's: only tasks run somewhere.
+// stateOf reports this worker as the connector's worker, because only tasks are assigned to workers.
 func (a *api) stateOf(s connect.Status) connectorState {
 	c := connectorState{s.Name, state{s.State, a.w.ID(), apiVersion}, []taskState{}, infoOf(s).Type}
 	for _, t := range s.Tasks {
@@ -146,7 +146,7 @@ func (a *api) list(r *http.Request) (int, any, error) {
 	return http.StatusOK, expanded, err
 }
 
-// get answers with a view of the connector in the path.
+// get responds with a view of the connector named in the path.
 func (a *api) get(view func(connect.Status) any) handler {
 	return func(r *http.Request) (int, any, error) {
 		s, err := a.w.Status(r.Context(), r.PathValue("name"))
@@ -154,7 +154,7 @@ func (a *api) get(view func(connect.Status) any) handler {
 	}
 }
 
-// changed answers with a connector, unless its change has failed.
+// changed responds with the connector's info, or with err if the change failed.
 func (a *api) changed(r *http.Request, status int, name string, err error) (int, any, error) {
 	if err != nil {
 		return 0, nil, err
@@ -173,7 +173,7 @@ func (a *api) create(r *http.Request) (int, any, error) {
 		return 0, nil, err
 	}
 	if body.Config == nil {
-		return 0, nil, refusal(http.StatusBadRequest, `The request needs "name" and "config"; a config alone goes to PUT /connectors/NAME/config`)
+		return 0, nil, httpError(http.StatusBadRequest, `The request needs "name" and "config"; a config alone goes to PUT /connectors/NAME/config`)
 	}
 	name := strings.TrimSpace(body.Name)
 	if err := body.Config.checkName(name); err != nil {
@@ -183,7 +183,7 @@ func (a *api) create(r *http.Request) (int, any, error) {
 	return a.changed(r, http.StatusCreated, name, a.w.Create(r.Context(), name, body.Config.config(), initial))
 }
 
-// optionsOf reads the body of a request about the connector in the path.
+// optionsOf reads the config in the request body, and the connector's name in the path.
 func optionsOf(r *http.Request) (o options, name string, err error) {
 	if name, err = r.PathValue("name"), decode(r, &o); err == nil {
 		err = o.checkName(name)
@@ -221,29 +221,29 @@ func (a *api) setState(to connect.State, status int) handler {
 	}
 }
 
-// flag reads a boolean of the query.
+// flag reads a boolean query parameter.
 func flag(r *http.Request, name string) bool {
 	return strings.EqualFold(r.URL.Query().Get(name), "true")
 }
 
-// restart follows KIP-745. A connector has nothing to restart but its tasks.
+// restart follows KIP-745. Only a connector's tasks can be restarted.
 func (a *api) restart(r *http.Request) (int, any, error) {
 	s, err := a.w.Status(r.Context(), r.PathValue("name"))
 	withTasks, onlyFailed := flag(r, "includeTasks"), flag(r, "onlyFailed")
 	if err != nil || !withTasks && !onlyFailed {
 		return http.StatusNoContent, nil, err
 	}
-	answer := a.stateOf(s)
+	resp := a.stateOf(s)
 	var tasks []int
 	for i, t := range s.Tasks {
 		if withTasks && (!onlyFailed || t.State == connect.Failed) {
-			tasks, answer.Tasks[i].State = append(tasks, t.ID), "RESTARTING"
+			tasks, resp.Tasks[i].State = append(tasks, t.ID), "RESTARTING"
 		}
 	}
 	if len(tasks) > 0 {
 		err = a.w.Restart(r.Context(), s.Name, tasks...)
 	}
-	return http.StatusAccepted, answer, err
+	return http.StatusAccepted, resp, err
 }
 
 // task returns the task in the path.
@@ -257,7 +257,7 @@ func (a *api) task(r *http.Request) (taskState, error) {
 			return t, nil
 		}
 	}
-	return taskState{}, refusal(http.StatusNotFound, "Task %s-%s not found", s.Name, r.PathValue("task"))
+	return taskState{}, httpError(http.StatusNotFound, "Task %s-%s not found", s.Name, r.PathValue("task"))
 }
 
 func (a *api) taskStatus(r *http.Request) (int, any, error) {

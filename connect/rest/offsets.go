@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/dsl/topicdef"
 )
 
-// offsets are those of a connector, as KIP-875 has them.
+// offsets holds a connector's offsets in the format of KIP-875.
 type offsets[P, O any] struct {
 	Offsets []offset[P, O] `json:"offsets"`
 }
@@ -67,7 +67,7 @@ func (a *api) alterOffsets(r *http.Request) (int, any, error) {
 		o.Source, err = sourceChanges(r)
 	}
 	if err == nil && len(o.Sink)+len(o.Source) == 0 {
-		err = refusal(http.StatusBadRequest, `The request needs "offsets", each with "partition" and "offset"`)
+		err = httpError(http.StatusBadRequest, `The request needs "offsets", each with "partition" and "offset"`)
 	}
 	if err == nil {
 		err = a.w.AlterOffsets(r.Context(), s.Name, o)
@@ -85,9 +85,9 @@ func sinkChanges(r *http.Request) (map[connect.Partition]int64, error) {
 		next := int64(-1)
 		switch p := o.Partition; {
 		case topicdef.CheckName(p.Topic) != nil || p.Number == nil || *p.Number < 0:
-			return nil, refusal(http.StatusBadRequest, `A sink's partition needs "kafka_topic" and "kafka_partition"`)
+			return nil, httpError(http.StatusBadRequest, `A sink's partition needs "kafka_topic" and "kafka_partition"`)
 		case o.Offset != nil && (o.Offset.Next == nil || *o.Offset.Next < 0):
-			return nil, refusal(http.StatusBadRequest, `A sink's offset is null, or has a "kafka_offset" of 0 or more`)
+			return nil, httpError(http.StatusBadRequest, `A sink's offset is null, or has a "kafka_offset" of 0 or more`)
 		case o.Offset != nil:
 			next = *o.Offset.Next
 		}
@@ -106,7 +106,7 @@ func sourceChanges(r *http.Request) (map[connect.Part][]byte, error) {
 		part, badPart := canonical(o.Partition)
 		position, badPosition := canonical(o.Offset)
 		if part == nil || errors.Join(badPart, badPosition) != nil {
-			return nil, refusal(http.StatusBadRequest, `A source's "partition" is an object, and its "offset" an object or null`)
+			return nil, httpError(http.StatusBadRequest, `A source's "partition" is an object, and its "offset" an object or null`)
 		}
 		changes[connect.Part(part)] = position
 	}

@@ -44,7 +44,7 @@ type definition struct {
 	Order         int      `json:"order_in_group"`
 }
 
-// define describes an option with Kafka's types, from which consoles make their forms.
+// define describes an option with Kafka's config types, from which consoles build their forms.
 func define(o connect.Option, group string, order int) definition {
 	d := definition{o.Name, o.Type, o.Required, nil, "MEDIUM", o.Doc, group, "MEDIUM", o.Name, []string{}, order}
 	if o.Required {
@@ -68,7 +68,7 @@ func define(o connect.Option, group string, order int) definition {
 func (a *api) pluginOptions(r *http.Request) (int, any, error) {
 	p, err := a.w.Plugins().Find(r.PathValue("plugin"), connect.KindSource, connect.KindSink, connect.KindTransform, connect.KindPredicate, connect.KindConverter)
 	if err != nil {
-		return 0, nil, refusal(http.StatusNotFound, "Plugin: %v", err)
+		return 0, nil, httpError(http.StatusNotFound, "Plugin: %v", err)
 	}
 	all := []definition{}
 	for i, o := range p.Options() {
@@ -108,8 +108,8 @@ func (v *validation) add(o connect.Option, group string, config map[string]strin
 	v.Configs = append(v.Configs, c)
 }
 
-// blame notes a problem at its option, which it adds if that is unknown or of a transform.
-func (v *validation) blame(p connect.Problem, config map[string]string) {
+// addProblem attaches a problem to its option. It first adds the option if it is unknown or belongs to a transform.
+func (v *validation) addProblem(p connect.Problem, config map[string]string) {
 	find := func(name string) int {
 		return slices.IndexFunc(v.Configs, func(c checked) bool { return c.Value.Name == name })
 	}
@@ -135,11 +135,11 @@ func (a *api) validate(r *http.Request) (int, any, error) {
 	config["connector.class"] = r.PathValue("plugin")
 	named, err := plugins.Of(config)
 	if err != nil {
-		return 0, nil, refusal(http.StatusBadRequest, "Plugin: %v", err)
+		return 0, nil, httpError(http.StatusBadRequest, "Plugin: %v", err)
 	}
 	config["connector.class"] = class
 	if p, err := plugins.Of(config); err != nil || p.Class() != named.Class() {
-		return 0, nil, refusal(http.StatusBadRequest, "The config's connector.class %q is not %s", class, named.Class())
+		return 0, nil, httpError(http.StatusBadRequest, "The config's connector.class %q is not %s", class, named.Class())
 	}
 	v := validation{Name: class, Groups: []string{"Common", named.Class()}}
 	for i, group := range [][]connect.Option{connect.CommonOptions(named.Kind()), named.Options()} {
@@ -150,7 +150,7 @@ func (a *api) validate(r *http.Request) (int, any, error) {
 	_, err = plugins.Build(config["name"], config)
 	if invalid, ok := errors.AsType[*connect.ConfigError](err); ok {
 		for _, p := range invalid.Problems {
-			v.blame(p, config)
+			v.addProblem(p, config)
 		}
 	}
 	return http.StatusOK, v, nil

@@ -62,9 +62,9 @@ func Handler(w *connect.Worker, cfg Config) http.Handler {
 		paths[path] = true
 	}
 	for path := range paths {
-		a.mux.Handle(path, a.refuse(http.StatusMethodNotAllowed))
+		a.mux.Handle(path, a.reject(http.StatusMethodNotAllowed))
 	}
-	a.mux.Handle("/", a.refuse(http.StatusNotFound))
+	a.mux.Handle("/", a.reject(http.StatusNotFound))
 	return a
 }
 
@@ -110,14 +110,14 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), a.Timeout)
 	defer cancel()
 	r = r.Clone(ctx)
-	if path := r.URL.EscapedPath(); len(path) > 1 && strings.HasSuffix(path, "/") { // as Kafka Connect's examples have it
+	if path := r.URL.EscapedPath(); len(path) > 1 && strings.HasSuffix(path, "/") { // Kafka Connect's examples have a trailing slash
 		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(r.URL.RawPath, "/")
 	}
 	if r.Body != nil {
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	}
 	if err := a.admit(w, r); err != nil {
-		a.answer(w, r, 0, nil, err)
+		a.respond(w, r, 0, nil, err)
 		return
 	}
 	a.mux.ServeHTTP(w, r)
@@ -129,11 +129,11 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request) error {
 	case r.URL.Path == "/health":
 	case a.User != "" && !clientconfig.SameSecret(user+":"+password, a.User+":"+a.Password):
 		w.Header().Set("WWW-Authenticate", `Basic realm="connect", charset="UTF-8"`)
-		return refusal(http.StatusUnauthorized, "The user or password is missing or wrong")
+		return httpError(http.StatusUnauthorized, "The user or password is missing or wrong")
 	case a.User == "" && !a.AnyHost && foreign != nil:
-		return refusal(http.StatusForbidden, "%v, or set a password", foreign)
+		return httpError(http.StatusForbidden, "%v, or set a password", foreign)
 	case new(http.CrossOriginProtection).Check(r) != nil:
-		return refusal(http.StatusForbidden, "Pages of other sites can't change connectors")
+		return httpError(http.StatusForbidden, "Pages of other sites can't change connectors")
 	}
 	return nil
 }
@@ -141,20 +141,20 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request) error {
 func (a *api) serve(h handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		status, body, err := h(r)
-		a.answer(w, r, status, body, err)
+		a.respond(w, r, status, body, err)
 	}
 }
 
-func (a *api) refuse(status int) http.HandlerFunc {
+func (a *api) reject(status int) http.HandlerFunc {
 	return a.serve(func(*http.Request) (int, any, error) {
-		return 0, nil, refusal(status, "HTTP %d %s", status, http.StatusText(status))
+		return 0, nil, httpError(status, "HTTP %d %s", status, http.StatusText(status))
 	})
 }
 
-func (a *api) answer(w http.ResponseWriter, r *http.Request, status int, body any, err error) {
+func (a *api) respond(w http.ResponseWriter, r *http.Request, status int, body any, err error) {
 	if err != nil {
-		refused := refusalOf(err)
-		if status, body = refused.Code, refused; status >= http.StatusInternalServerError {
+		apiErr := apiErrorOf(err)
+		if status, body = apiErr.Code, apiErr; status >= http.StatusInternalServerError {
 			a.Logger.Warn("a request to the connect worker has failed", "method", r.Method, "path", r.URL.Path, "err", err)
 		}
 	}
@@ -168,10 +168,10 @@ func (a *api) answer(w http.ResponseWriter, r *http.Request, status int, body an
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the client has gone
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client has disconnected
 }
 
-// apiError is the body of an answer that is no success.
+// apiError is the body of an error response.
 type apiError struct {
 	Code    int    `json:"error_code"`
 	Message string `json:"message"`
@@ -179,14 +179,14 @@ type apiError struct {
 
 func (e *apiError) Error() string { return e.Message }
 
-// maxMessage bounds the characters of a message that quotes the request.
+// maxMessage limits the length, in characters, of a message that quotes the request.
 const maxMessage = 2000
 
-func refusal(status int, format string, args ...any) error {
+func httpError(status int, format string, args ...any) error {
 	return &apiError{status, fmt.Sprintf("%.*s", maxMessage, fmt.Sprintf(format, args...))}
 }
 
-func refusalOf(err error) *apiError {
+func apiErrorOf(err error) *apiError {
 	if e, ok := errors.AsType[*apiError](err); ok {
 		return e
 	}
@@ -195,7 +195,7 @@ func refusalOf(err error) *apiError {
 	case invalid, errors.Is(err, connect.ErrNotStopped):
 		status = http.StatusBadRequest
 	case errors.Is(err, connect.ErrNotFound):
-		status, err = http.StatusNotFound, refusal(http.StatusNotFound, "%v", err)
+		status, err = http.StatusNotFound, httpError(http.StatusNotFound, "%v", err)
 	case errors.Is(err, connect.ErrExists), errors.Is(err, connect.ErrFixed):
 		status = http.StatusConflict
 	}
@@ -206,7 +206,7 @@ func refusalOf(err error) *apiError {
 	return &apiError{status, text}
 }
 
-// decode reads the body of a request. It may be a file with a byte order mark.
+// decode parses the JSON body of a request. The body may come from a file with a byte-order mark.
 func decode(r *http.Request, into any) error {
 	var body []byte
 	var err error
@@ -215,19 +215,19 @@ func decode(r *http.Request, into any) error {
 	}
 	switch _, tooLong := errors.AsType[*http.MaxBytesError](err); {
 	case tooLong:
-		return refusal(http.StatusRequestEntityTooLarge, "The request is longer than %d MiB", maxBodyBytes>>20)
+		return httpError(http.StatusRequestEntityTooLarge, "The request is longer than %d MiB", maxBodyBytes>>20)
 	case err != nil:
-		return refusal(http.StatusBadRequest, "The request's body can't be read: %v", err)
+		return httpError(http.StatusBadRequest, "The request's body can't be read: %v", err)
 	case len(bytes.TrimSpace(body)) == 0:
-		return refusal(http.StatusBadRequest, "The request needs a body of JSON")
+		return httpError(http.StatusBadRequest, "The request needs a body of JSON")
 	case !utf8.Valid(body):
-		return refusal(http.StatusBadRequest, "The request's body is not UTF-8")
+		return httpError(http.StatusBadRequest, "The request's body is not UTF-8")
 	}
 	if err := json.Unmarshal(body, into); err != nil {
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			err = fmt.Errorf("line %d: %w", 1+bytes.Count(body[:min(syntax.Offset, int64(len(body)))], []byte("\n")), err)
 		}
-		return refusal(http.StatusBadRequest, "The request's body is not the JSON that is expected: %v", err)
+		return httpError(http.StatusBadRequest, "The request's body is not the JSON that is expected: %v", err)
 	}
 	return nil
 }

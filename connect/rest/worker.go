@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/app/version"
 )
 
-// apiVersion is the release of Kafka Connect whose API this is. Consoles choose their requests by it.
+// apiVersion is the Kafka Connect release whose API this package implements. Consoles use it to choose their requests.
 const apiVersion = "4.4.0"
 
 func (a *api) root(r *http.Request) (int, any, error) {
@@ -44,7 +44,7 @@ func (a *api) loggers(*http.Request) (int, any, error) {
 
 func (a *api) logger(r *http.Request) (int, any, error) {
 	if name := r.PathValue("logger"); a.Level == nil || !strings.EqualFold(name, rootLogger) {
-		return 0, nil, refusal(http.StatusNotFound, "Logger %s not found", name)
+		return 0, nil, httpError(http.StatusNotFound, "Logger %s not found", name)
 	}
 	return http.StatusOK, level{a.Level.Level().String(), a.levelSet.Load()}, nil
 }
@@ -58,13 +58,13 @@ func (a *api) setLevel(r *http.Request) (int, any, error) {
 		return 0, nil, err
 	}
 	if strings.EqualFold(r.URL.Query().Get("scope"), "cluster") {
-		return 0, nil, refusal(http.StatusBadRequest, "A level is set for one worker at a time: leave scope=cluster out")
+		return 0, nil, httpError(http.StatusBadRequest, "A level is set for one worker at a time: leave scope=cluster out")
 	}
 	to, ok := map[string]slog.Level{
 		"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERROR": slog.LevelError, "FATAL": slog.LevelError,
 	}[strings.ToUpper(body.Level)]
 	if !ok {
-		return 0, nil, refusal(http.StatusBadRequest, "The level %q is not DEBUG, INFO, WARN or ERROR", body.Level)
+		return 0, nil, httpError(http.StatusBadRequest, "The level %q is not DEBUG, INFO, WARN or ERROR", body.Level)
 	}
 	a.Level.Set(to)
 	a.levelSet.Store(new(time.Now().UnixMilli()))

@@ -89,7 +89,7 @@ func toInt(bits int) func(jsondoc.Value) jsondoc.Value {
 	}
 }
 
-// truncate cuts the fraction off a number, and returns "" if the rest needs more than 64 bits.
+// truncate removes the fraction of a number. It returns "" if the integer part needs more than 64 bits.
 func truncate(number string) string {
 	f, _, err := big.ParseFloat(number, 10, uint(4*len(number)+64), big.ToNearestEven)
 	if err != nil || f.IsInf() || f.MantExp(nil) > 64 {
@@ -109,7 +109,7 @@ func toFloat(bits int) func(jsondoc.Value) jsondoc.Value {
 	}
 }
 
-// toBool goes by Java: a number is true unless its whole part is 0, and no string but "true" is true.
+// toBool follows Java: a number is true unless its integer part is 0, and a string is true only if it is "true".
 func toBool(v jsondoc.Value) jsondoc.Value {
 	switch v.Kind() {
 	case jsondoc.KindNumber:
@@ -160,13 +160,14 @@ func (t maskField) Step() (connect.Step, error) {
 	}, edits.plan), err
 }
 
-// isColumn reports whether a record is the row of a change event whose table has a column, which may be unchanged.
+// isColumn reports whether a record is the row of a change event whose table has the named column. The row may omit the
+// column if it is unchanged.
 func isColumn(r *connect.Record, name string) bool {
 	e := envelope.Parse(r.Event)
 	if e == nil {
 		return false
 	}
-	table, _ := e.Table(r) // a malformed one has no columns
+	table, _ := e.Table(r) // a malformed event has no columns
 	return slices.ContainsFunc(table.Columns, func(c change.Column) bool { return c.Name == name })
 }
 
@@ -180,7 +181,8 @@ func (t maskField) Conceals() (key, value []string) {
 	return t.split(names)
 }
 
-// maskColumn gives a column a type that holds its masked values: an empty string is neither a date nor a uuid.
+// maskColumn changes a column's type, if needed, to one that can hold its masked values. An empty string, for example,
+// is neither a date nor a UUID.
 func (t maskField) maskColumn(c *change.Column, mask edit) (edit, error) {
 	if c.Key {
 		return nil, keyError(c.Name)
@@ -202,7 +204,7 @@ func (t maskField) maskColumn(c *change.Column, mask edit) (edit, error) {
 	return constant(jsondoc.String(masked)), nil
 }
 
-// constant replaces all values but null.
+// constant returns an edit that replaces every value except null.
 func constant(with jsondoc.Value) edit {
 	return func(v jsondoc.Value) (jsondoc.Value, error) {
 		if v.Kind() == jsondoc.KindNull {
@@ -212,7 +214,7 @@ func constant(with jsondoc.Value) edit {
 	}
 }
 
-// columnBlanks has the empty values of the types that are strings of a certain form.
+// columnBlanks holds the empty values of the column types that are formatted strings.
 var columnBlanks = map[change.Type]string{
 	change.Bytes: "", change.JSON: "{}", change.Date: "1970-01-01", change.Time: "00:00:00",
 	change.Timestamp: "1970-01-01T00:00:00", change.Instant: "1970-01-01T00:00:00Z",

@@ -105,7 +105,7 @@ func (t replaceField) Step() (connect.Step, error) {
 // Conceals implements [connect.Concealer].
 func (t replaceField) Conceals() (key, value []string) { return t.split(t.Exclude) }
 
-// A replacement is the options of replaceField.
+// A replacement holds the parsed options of replaceField.
 type replacement struct {
 	include, exclude []string
 	renames          map[string][]byte
@@ -130,7 +130,7 @@ func (r replacement) apply(o jsondoc.Object) (jsondoc.Object, error) {
 	return o, nil
 }
 
-// plan divides the names into those of columns and those of the envelope.
+// plan splits the field names into columns and envelope fields.
 func (r replacement) plan(e *envelope.Event, t envelope.Table) (plan eventPlan, err error) {
 	row, outside := replacement{renames: map[string][]byte{}}, replacement{renames: map[string][]byte{}}
 	place := func(name string) (*replacement, string) {
@@ -216,7 +216,7 @@ func (t insertField) Step() (connect.Step, error) {
 		return nil, errors.New("static.field and static.value need each other")
 	}
 	for i, in := range all {
-		if strings.ContainsAny(in.name[len(in.name)-1:], "!?") { // required or optional, in a schema
+		if strings.ContainsAny(in.name[len(in.name)-1:], "!?") { // these suffixes mean required or optional in a schema
 			all[i].name = in.name[:len(in.name)-1]
 		}
 	}
@@ -228,7 +228,7 @@ func (t insertField) Step() (connect.Step, error) {
 	}), nil
 }
 
-// timestampOf gives a source's record without a time the present one.
+// timestampOf returns a record's timestamp. If a source's record has none, it sets it to the current time.
 func timestampOf(r *connect.Record) int64 {
 	if r.Timestamp == 0 {
 		r.Timestamp = time.Now().UnixMilli()
@@ -241,7 +241,7 @@ type flatten struct {
 	side
 }
 
-// maxDepth is Jackson's limit. Each level scans its text again.
+// maxDepth is the nesting limit of Java's Jackson parser. Each level rescans its text.
 const maxDepth = 1000
 
 func (t flatten) Step() (connect.Step, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// syntax is the option of transforms that can reach nested fields (KIP-821).
+// syntax holds the option of transforms that can address nested fields (KIP-821).
 type syntax struct {
 	Version string `connect:"field.syntax.version" default:"V1" oneof:"V1,V2" doc:"With V2, a.b is the field b within a; backticks enclose a name with dots."`
 }
@@ -31,8 +31,8 @@ func (s syntax) paths(option string, texts ...string) ([]path, error) {
 	return all, nil
 }
 
-// parsePath returns nil if a backtick is not closed. Within backticks, a backslash protects a backtick that stands
-// beside a dot.
+// parsePath parses a V2 path. It returns nil if a backtick is not closed. Within backticks, a backslash escapes a
+// backtick next to a dot.
 func parsePath(text string) (p path) {
 	for more := true; more; {
 		var name string
@@ -60,7 +60,7 @@ func closingBacktick(text string) int {
 	return -1
 }
 
-// get returns the field, or nil if it or an object on the way is absent or null.
+// get returns the field, or nil if it is absent or an enclosing object is absent or null.
 func (p path) get(o jsondoc.Object) (jsondoc.Value, error) {
 	v := o.Get(p[0])
 	for i := 1; i < len(p) && v.Kind() != jsondoc.KindNull; i++ {
@@ -102,7 +102,7 @@ func (p path) within(v jsondoc.Value, change edit) (jsondoc.Value, error) {
 	return o.Value(), err
 }
 
-// isIn reports whether an object has the field, or a value of another type on the way to it.
+// isIn reports whether an object has the field, or has a non-object value along its path.
 func (p path) isIn(o jsondoc.Object) bool {
 	v, err := p.get(o)
 	return v != nil || err != nil

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// A pattern is one of Java's SimpleDateFormat, in UTC and with the names and weeks of the United States.
+// A pattern is a parsed pattern of Java's SimpleDateFormat, in UTC and with US names and week numbering.
 //
-// It differs in one letter: more than three S are digits of a fraction. In Java they count milliseconds, so that
+// It differs from Java in one letter: more than three S mean digits of a fraction. In Java they count milliseconds, so
 // ".123456" adds two minutes.
 type pattern []element
 
@@ -140,7 +140,7 @@ func (e element) number(t time.Time) int {
 	return t.Nanosecond() / unitOf(max(e.count, 3))
 }
 
-// unitOf returns the nanoseconds of the last of so many digits of a fraction.
+// unitOf returns the value, in nanoseconds, of the last digit of a fraction with the given number of digits.
 func unitOf(digits int) int {
 	unit := 1
 	for range 9 - digits {

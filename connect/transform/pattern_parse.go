@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A reading is the parts of a time that were read so far, and the rest of its text.
+// A reading holds the parts of a time parsed so far, and the remaining text.
 type reading struct {
 	rest                       string
 	year, month, day, yearDay  int
@@ -19,7 +19,7 @@ type reading struct {
 	zone                       int // seconds east of UTC
 }
 
-// parseTime is strict where Java is lenient: it refuses the 30th of February, and text behind the time.
+// parseTime is strict where Java is lenient: it rejects February 30, and trailing text.
 func (p pattern) parseTime(text string) (time.Time, error) {
 	r := reading{rest: text, year: 1970, month: 1, day: 1}
 	for i, e := range p {

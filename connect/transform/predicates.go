@@ -4,7 +4,7 @@ package transform
 
 import "github.com/millrace/millrace/connect"
 
-// filter drops all that it gets: the worker applies the predicate.
+// filter drops every record that it receives. The worker applies the predicate.
 type filter struct{}
 
 func (filter) Step() (connect.Step, error) {

@@ -17,7 +17,7 @@ type regexRouter struct {
 	Replacement string `connect:"replacement,required" doc:"The new topic, with $1 or ${name} for a group."`
 }
 
-// maxTopics bounds the memory of a router's results.
+// maxTopics limits the size of a router's cache.
 const maxTopics = 10_000
 
 func (t regexRouter) Step() (connect.Step, error) {
@@ -45,7 +45,7 @@ func (t regexRouter) Step() (connect.Step, error) {
 }
 
 func compileWhole(option, pattern string) (*regexp.Regexp, error) {
-	_, err := regexp.Compile(pattern) // alone, so that ")(" is refused and the error quotes the user's text
+	_, err := regexp.Compile(pattern) // on its own first, so that ")(" is rejected and the error quotes the user's text
 	var whole *regexp.Regexp
 	if err == nil {
 		whole, err = regexp.Compile(`^(?:` + pattern + `)$`)
@@ -81,7 +81,8 @@ func javaReplacement(re *regexp.Regexp, text string) (string, error) {
 	return out.String(), nil
 }
 
-// javaGroup reads what follows a dollar: a name in braces, or as many digits as still name a group. It returns -1 for neither.
+// javaGroup parses the text after a dollar sign: a name in braces, or the longest run of digits that is a valid group
+// number. It returns -1 if there is neither.
 func javaGroup(re *regexp.Regexp, text string) (group int, rest string) {
 	if inner, ok := strings.CutPrefix(text, "{"); ok {
 		if name, rest, closed := strings.Cut(inner, "}"); closed {

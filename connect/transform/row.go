@@ -16,19 +16,19 @@ import (
 // An objectEdit changes an object in place.
 type objectEdit = func(jsondoc.Object) (jsondoc.Object, error)
 
-// An eventPlan is what a transform does to the change events of one table.
+// An eventPlan describes how a transform edits the change events of one table.
 type eventPlan struct {
 	row, envelope objectEdit
 	columns       jsondoc.Value
 	key           []string // fields that the record's key must have
 }
 
-// editStep is the rowStep that makes the same edits in rows and in other objects.
+// editStep returns a rowStep that applies the same edits to the rows of change events and to plain objects.
 func (s side) editStep(edits fieldEdits) connect.Step {
 	return s.rowStep(func(_ *connect.Record, o jsondoc.Object) (jsondoc.Object, error) { return edits.apply(o) }, edits.plan)
 }
 
-// rowStep returns a step that follows a plan for a value that is a change event, and gives any other object to plain.
+// rowStep returns a Step that applies a plan to values that are change events, and passes any other object to plain.
 func (s side) rowStep(plain func(*connect.Record, jsondoc.Object) (jsondoc.Object, error), plan func(*envelope.Event, envelope.Table) (eventPlan, error)) connect.Step {
 	other := s.objectStep(plain)
 	if s.key {
@@ -78,8 +78,8 @@ func (p eventPlan) apply(r *connect.Record, e *envelope.Event) (err error) {
 	return nil
 }
 
-// locate returns a path as one within the row, or nil if it means the envelope. A column goes before a field of the
-// envelope. after.x and before.x both mean the column x.
+// locate returns p relative to the row, or nil if p refers to the envelope. A column takes precedence over an envelope
+// field. after.x and before.x both mean the column x.
 func locate(p path, e *envelope.Event, t envelope.Table) (inRow path, _ error) {
 	if t.Index(p[0]) >= 0 {
 		return p, nil
@@ -109,11 +109,11 @@ func keyError(column string) error {
 type fieldEdit struct {
 	path   path
 	change edit
-	// column changes the description of a column, and returns the edit of its values.
+	// column updates a column's description, and returns the edit for its values.
 	column func(*change.Column) (edit, error)
 }
 
-// retype returns a fieldEdit whose results have a type.
+// retype returns a fieldEdit that also changes the column's type to t.
 func retype(p path, to edit, t change.Type) fieldEdit {
 	return fieldEdit{p, to, func(c *change.Column) (edit, error) {
 		c.Type, c.Native = t, ""
@@ -160,11 +160,11 @@ func (all fieldEdits) plan(e *envelope.Event, t envelope.Table) (plan eventPlan,
 	return plan, nil
 }
 
-// checkMisses rejects an object that lacks a field to hide, but has it in another spelling or further down. A field that
-// is nowhere may be optional.
+// checkMisses rejects an object that lacks a field to hide, but has it in a different case or nested deeper. A field
+// that is absent altogether is accepted, because it may be optional.
 func checkMisses(o jsondoc.Object, hidden []path) error {
 	for _, p := range hidden {
-		if v, _ := p.get(o); v != nil { // the edit reports a path through another type
+		if v, _ := p.get(o); v != nil { // the edit itself reports a path through a non-object
 			continue
 		}
 		name := p[len(p)-1]
@@ -175,7 +175,7 @@ func checkMisses(o jsondoc.Object, hidden []path) error {
 	return nil
 }
 
-// maxSearch is the depth to which checkMisses looks. Each level scans its text again.
+// maxSearch is the depth to which checkMisses searches. Each level rescans its text.
 const maxSearch = 8
 
 func search(o jsondoc.Object, name string, depth int) path {

@@ -23,7 +23,7 @@ type timestampConverter struct {
 	side
 }
 
-// isoLayouts are the forms of package change, by target type.
+// isoLayouts holds the time formats of package change, by target type.
 var isoLayouts = map[string]string{"Date": time.DateOnly, "Time": "15:04:05.999999999", "Timestamp": time.RFC3339Nano}
 
 var perSecond = map[string]int64{"seconds": 1, "milliseconds": 1e3, "microseconds": 1e6, "nanoseconds": 1e9}

@@ -46,7 +46,7 @@ func Plugins() connect.Plugins {
 	})
 }
 
-// sided returns the transforms that come in a form for keys and one for values.
+// sided returns the transforms that have a $Key and a $Value variant, for one side.
 func sided(s side) connect.Plugins {
 	all := connect.Plugins{
 		{Name: "Cast", Doc: "Changes the type of the %s, or of fields of it.", Value: cast{side: s}},
@@ -69,7 +69,7 @@ func sided(s side) connect.Plugins {
 	return all
 }
 
-// A side is the key or the value of records.
+// A side selects the key or the value of records.
 type side struct {
 	key bool
 
@@ -90,7 +90,7 @@ func (s side) of(r *connect.Record) *[]byte {
 	return &r.Value
 }
 
-// split returns names as those of the key or those of the value.
+// split returns names as either the key's fields or the value's fields.
 func (s side) split(names []string) (key, value []string) {
 	if s.key {
 		return names, nil
@@ -98,7 +98,7 @@ func (s side) split(names []string) (key, value []string) {
 	return nil, names
 }
 
-// step returns a step that replaces the side with the result of change. A null stays as it is.
+// step returns a Step that replaces the key or value with the result of change. A null is left unchanged.
 func (s side) step(change func(*connect.Record, jsondoc.Value) (jsondoc.Value, error)) connect.Step {
 	return func(r *connect.Record) (bool, error) {
 		data := s.of(r)
@@ -115,7 +115,7 @@ func (s side) step(change func(*connect.Record, jsondoc.Value) (jsondoc.Value, e
 	}
 }
 
-// objectStep is step for a side that must be an object.
+// objectStep is like step, for a key or value that must be an object.
 func (s side) objectStep(change func(*connect.Record, jsondoc.Object) (jsondoc.Object, error)) connect.Step {
 	var o jsondoc.Object
 	return s.step(func(r *connect.Record, v jsondoc.Value) (_ jsondoc.Value, err error) {
@@ -129,7 +129,7 @@ func (s side) objectStep(change func(*connect.Record, jsondoc.Object) (jsondoc.O
 	})
 }
 
-// needObject does not quote v, which may be what a transform is to mask.
+// needObject fails unless v is an object. The error does not quote v, which may hold data that a transform should mask.
 func needObject(v jsondoc.Value) error {
 	if v.Kind() != jsondoc.KindObject {
 		return fmt.Errorf("it is %s, not a JSON object", v.Kind())

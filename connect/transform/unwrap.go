@@ -28,9 +28,9 @@ type unwrap struct {
 	side
 }
 
-// A deletion says what becomes of the two records of a deleted row.
+// A deletion says how to handle the two records of a deleted row: the event and the tombstone.
 type deletion struct {
-	event         string // "drop", "rewrite", or "none" for a tombstone in its place
+	event         string // "drop", "rewrite", or "none" to replace it with a tombstone
 	keepTombstone bool
 }
 
@@ -42,7 +42,7 @@ var deletions = map[string]deletion{
 // An addition is a field of the event that is added under a name.
 type addition struct {
 	name  string
-	paths []path // the first that the event has counts
+	paths []path // the first path that exists in the event is used
 }
 
 func additions(items []string, prefix string) []addition {
@@ -60,14 +60,14 @@ func additions(items []string, prefix string) []addition {
 
 func (a addition) of(event jsondoc.Object) jsondoc.Value {
 	for _, p := range a.paths {
-		if v, _ := p.get(event); v != nil { // a path through another type leads to nothing
+		if v, _ := p.get(event); v != nil { // a path through a non-object counts as absent
 			return v
 		}
 	}
 	return nil
 }
 
-// An unwrapper is the step of unwrap.
+// An unwrapper holds the state of unwrap's Step.
 type unwrapper struct {
 	deletion
 	fields, headers []addition
@@ -89,7 +89,7 @@ func (t unwrap) Step() (connect.Step, error) {
 	return u.step, nil
 }
 
-// step leaves a record that is no change event as it is.
+// step unwraps a change event. Other records with a value pass through unchanged.
 func (u *unwrapper) step(r *connect.Record) (bool, error) {
 	if r.Value == nil {
 		return u.keepTombstone, nil
