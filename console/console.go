@@ -79,7 +79,8 @@ func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 	if err := c.serveCluster(mux, open, none); err != nil {
 		return nil, err
 	}
-	mux.HandleFunc("GET /api/topology", func(w http.ResponseWriter, _ *http.Request) { // by which the pages know
+	// An empty topology tells the pages that there is no application.
+	mux.HandleFunc("GET /api/topology", func(w http.ResponseWriter, _ *http.Request) {
 		reply.JSON(w, processor.Description{SubTopologies: []processor.SubDescription{}, InternalTopics: []processor.InternalTopic{}})
 	})
 	c.handler = c.requests.count(guard(token, mux))
@@ -148,7 +149,7 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 	mux.HandleFunc("GET /api/stores/{store}/watch", stores.Watch)
 }
 
-// encodings finds how the records of a topic are written: as a step reads or writes them.
+// encodings returns a function that finds a topic's key and value encodings, from a source or sink of that topic.
 func encodings(p *plan.Plan) func(topic string) (keys, values serdecore.Text) {
 	return func(topic string) (keys, values serdecore.Text) {
 		for _, sub := range slices.Concat(p.Subs, p.Globals) {
@@ -164,7 +165,8 @@ func encodings(p *plan.Plan) func(topic string) (keys, values serdecore.Text) {
 
 // ServeHTTP implements [http.Handler].
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == "" { // the prefix without its slash, from which the pages' relative addresses would miss it
+	// An empty path is the mount prefix without its trailing slash, where the pages' relative URLs would break.
+	if r.URL.Path == "" {
 		prefix, _, _ := strings.Cut(r.RequestURI, "?")
 		redirect(w, "./"+path.Base(prefix)+"/")
 		return

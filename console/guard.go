@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// guard answers only who has the token: as a bearer, or, in a browser, as the cookie that the log-in gives. Without a
-// token it keeps pages of other sites away from an address of the loopback interface: the name of such a site can be
-// made to mean this machine.
+// guard rejects requests without the token. A client sends it as a bearer token; a browser sends the cookie that the
+// login page sets. If there is no token, guard checks the Host header of requests to a loopback address instead,
+// because another site can make its name resolve to this machine (DNS rebinding).
 func guard(token string, next http.Handler) http.Handler {
 	if token == "" {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -30,7 +30,7 @@ func guard(token string, next http.Handler) http.Handler {
 	g := &gate{token: "Bearer " + token, next: next}
 	sum := sha256.Sum256([]byte("millrace console " + token))
 	g.value = hex.EncodeToString(sum[:])
-	g.cookie = "millrace-" + g.value[:8] // consoles at other ports of a host have cookies of their own
+	g.cookie = "millrace-" + g.value[:8] // cookies ignore ports, so consoles on one host need different names
 	return http.NewCrossOriginProtection().Handler(g)
 }
 
@@ -53,10 +53,10 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		http.SetCookie(w, &http.Cookie{Name: g.cookie, Value: g.value, HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode})
-		redirect(w, "./") // the cookie, which names no path, is for that directory too
+		redirect(w, "./") // the cookie sets no path, so it applies to this directory
 	case r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html"):
 		pages.Login(w, r, http.StatusUnauthorized)
-	case strings.HasPrefix(r.URL.Path, pages.Style): // of the log-in
+	case strings.HasPrefix(r.URL.Path, pages.Style): // the login page's styles
 		g.next.ServeHTTP(w, r)
 	default:
 		w.Header().Set("WWW-Authenticate", "Bearer")
@@ -64,8 +64,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// redirect sends a relative address as it is. [http.Redirect] would resolve it without the prefix that the console is
-// served under.
+// redirect sends a relative URL unchanged. [http.Redirect] would resolve it without the console's mount prefix.
 func redirect(w http.ResponseWriter, to string) {
 	w.Header().Set("Location", to)
 	w.WriteHeader(http.StatusSeeOther)

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// requests counts what was asked, by route.
+// requests holds the HTTP request metrics, by route.
 type requests struct {
 	answered *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
@@ -38,7 +38,7 @@ func (q *requests) count(next http.Handler) http.Handler {
 	})
 }
 
-// A statusWriter notes the status of an answer.
+// A statusWriter records the status code of a response.
 type statusWriter struct {
 	http.ResponseWriter
 	status int

@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A Sample is how an instance was at one moment.
+// A Sample holds the metrics of an instance at one moment.
 type Sample struct {
 	Time    int64 `json:"time"` // ms since the Unix epoch
 	Records int64 `json:"records"`
 	Lag     int64 `json:"lag"`
 	Dropped int64 `json:"dropped"`
 	State   int64 `json:"stateBytes"` // on disk
-	Memory  int64 `json:"memory"`     // of state and records in hand
+	Memory  int64 `json:"memory"`     // bytes of state and queued records
 }
 
 const (
@@ -35,7 +35,7 @@ type History struct {
 	samples []Sample // the oldest first
 }
 
-// NewHistory is empty.
+// NewHistory returns an empty history of app.
 func NewHistory(app *processor.App) *History { return &History{app: app} }
 
 // Run takes samples until ctx ends.
@@ -77,7 +77,7 @@ type Past struct {
 	Samples     []Sample `json:"samples"`
 }
 
-// Past is that of this instance.
+// Past returns the history of this instance.
 func (h *History) Past() Past {
 	self := instance.Of(h.app)
 	h.mu.Lock()
@@ -85,10 +85,10 @@ func (h *History) Past() Past {
 	return Past{self.Engine.Plan().App, self.Address, slices.Clone(h.samples)}
 }
 
-// All is the past of each instance that can be asked.
+// All returns the history of every reachable instance.
 func (h *History) All(ctx context.Context) []Past {
 	all := []Past{h.Past()}
-	others, _ := each[Past](ctx, h.app, HistoryPath)
+	others, _ := queryPeers[Past](ctx, h.app, HistoryPath)
 	for _, other := range others {
 		if other.Application == all[0].Application && !slices.ContainsFunc(all, func(p Past) bool { return p.Address == other.Address }) {
 			all = append(all, other)

@@ -19,33 +19,34 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Where an instance answers for itself.
+// The paths at which an instance reports on itself only.
 const (
 	StatusPath  = "/api/instance"
 	HistoryPath = "/api/instance/history"
 )
 
-// An Overview is how all instances are that can be asked.
+// An Overview holds the status of every reachable instance.
 type Overview struct {
 	Instances []Status `json:"instances"`
-	// Silent are those that could not be asked, and why.
+	// Silent lists the instances that could not be queried, with the reasons.
 	Silent []Silent `json:"silent"`
 }
 
-// A Silent is an instance that does not answer.
+// A Silent is an instance that does not respond.
 type Silent struct {
 	Instance string `json:"instance,omitzero"`
 	Address  string `json:"address,omitzero"`
 	Error    string `json:"error"`
 }
 
-// askTime bounds how long another instance is waited for.
-const askTime = 2 * time.Second
+// peerTimeout bounds the wait for another instance.
+const peerTimeout = 2 * time.Second
 
-// each asks every other instance of the application at a path, and gives the answers of those that are of it.
-func each[T any](ctx context.Context, app *processor.App, path string) (answers []T, silent []Silent) {
+// queryPeers sends a GET for path to all other instances in parallel. It returns their responses, and the instances
+// that failed to respond.
+func queryPeers[T any](ctx context.Context, app *processor.App, path string) (answers []T, silent []Silent) {
 	self := instance.Of(app)
-	ctx, stop := context.WithTimeout(ctx, askTime)
+	ctx, stop := context.WithTimeout(ctx, peerTimeout)
 	defer stop()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -58,7 +59,7 @@ func each[T any](ctx context.Context, app *processor.App, path string) (answers 
 			var answer T
 			err := errors.New("it has no query address")
 			if h.QueryAddress != "" {
-				err = ask(ctx, self.Peers, h.QueryAddress+path, &answer)
+				err = getJSON(ctx, self.Peers, h.QueryAddress+path, &answer)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -76,7 +77,7 @@ func each[T any](ctx context.Context, app *processor.App, path string) (answers 
 	return answers, silent
 }
 
-// request makes one to another instance.
+// request builds a request to another instance, with the token.
 func request(ctx context.Context, client peer.Client, method, where string, body io.Reader) (*http.Request, error) {
 	scheme := "http://"
 	if client.TLS {
@@ -92,7 +93,7 @@ func request(ctx context.Context, client peer.Client, method, where string, body
 	return req, nil
 }
 
-func ask(ctx context.Context, client peer.Client, where string, answer any) (err error) {
+func getJSON(ctx context.Context, client peer.Client, where string, answer any) (err error) {
 	req, err := request(ctx, client, http.MethodGet, where, nil)
 	if err != nil {
 		return err
@@ -111,13 +112,13 @@ func ask(ctx context.Context, client peer.Client, where string, answer any) (err
 	return json.UnmarshalRead(io.LimitReader(resp.Body, 64<<20), answer)
 }
 
-// All is how the instances are.
+// All returns the status of all instances.
 func All(ctx context.Context, app *processor.App) Overview {
 	own := StatusOf(app)
-	others, silent := each[Status](ctx, app, StatusPath)
+	others, silent := queryPeers[Status](ctx, app, StatusPath)
 	o := Overview{[]Status{own}, silent}
 	for _, other := range others {
-		if other.Application != own.Application { // a loopback address that was told from another machine
+		if other.Application != own.Application { // an instance on another machine advertises a loopback address
 			o.Silent = append(o.Silent, Silent{Address: other.Address, Error: "another application serves that address"})
 			continue
 		}

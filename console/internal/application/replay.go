@@ -21,17 +21,18 @@ import (
 // ReplayPath is where dead letters are replayed.
 const ReplayPath = "/api/replay"
 
-// A Place is that of a record.
+// A Place is the position of a record.
 type Place struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 }
 
-// asked marks a request of another instance, which is not passed on again.
-const asked = "Millrace-Passed-On"
+// forwardedHeader marks a request that another instance has forwarded. It is not forwarded again.
+const forwardedHeader = "Millrace-Passed-On"
 
-// Replay answers who wants a dead letter replayed. An instance that does not have its task asks the one that does.
+// Replay returns the handler that replays a dead letter. If another instance owns the record's task, the handler
+// forwards the request to it.
 func Replay(app *processor.App) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var at Place
@@ -40,9 +41,9 @@ func Replay(app *processor.App) http.Handler {
 			return
 		}
 		err := instance.Of(app).Engine.Replay(r.Context(), kafkaio.Partition{Topic: at.Topic, Num: at.Partition}, at.Offset)
-		if e, ok := errors.AsType[*engine.ElsewhereError](err); ok && !e.Starting && !e.Restoring && !e.Unsure && r.Header.Get(asked) == "" {
+		if e, ok := errors.AsType[*engine.ElsewhereError](err); ok && !e.Starting && !e.Restoring && !e.Unsure && r.Header.Get(forwardedHeader) == "" {
 			var problem *reply.Problem
-			if problem, err = passOn(r.Context(), app, e.Task, at); problem != nil {
+			if problem, err = forward(r.Context(), app, e.Task, at); problem != nil {
 				reply.Fail(w, *problem)
 				return
 			}
@@ -71,8 +72,8 @@ func replayProblem(err error) reply.Problem {
 	return reply.NewProblem(status, name, err)
 }
 
-// passOn asks the instance that has a task. The problem is that of its answer.
-func passOn(ctx context.Context, app *processor.App, id processor.TaskID, at Place) (*reply.Problem, error) {
+// forward sends a replay request to the instance that owns a task. It returns the problem in the response, if any.
+func forward(ctx context.Context, app *processor.App, id processor.TaskID, at Place) (*reply.Problem, error) {
 	hosts := app.Hosts()
 	i := slices.IndexFunc(hosts, func(h processor.Host) bool { return h.QueryAddress != "" && slices.Contains(h.Tasks, id) })
 	if i < 0 {
@@ -87,7 +88,7 @@ func passOn(ctx context.Context, app *processor.App, id processor.TaskID, at Pla
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set(asked, "1")
+	req.Header.Set(forwardedHeader, "1")
 	resp, err := client.HTTP.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("contact the instance that owns task %s: %w", id, err)

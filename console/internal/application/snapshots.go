@@ -16,11 +16,11 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// SnapshotPath is where the files of this instance's stores are copied from. A snapshot lasts as long as the answer
-// there: when the reader ends it or is gone, its files are removed.
+// SnapshotPath is the endpoint for copying the files of this instance's stores. A snapshot lasts as long as the
+// response at this path: when the client closes it or disconnects, the snapshot's files are removed.
 const SnapshotPath = "/api/instance/snapshot"
 
-// Snapshots answers those who copy the files of this instance's stores. It must be closed.
+// Snapshots serves the files of this instance's stores to clients that copy them. It must be closed.
 type Snapshots struct {
 	app *processor.App
 
@@ -28,10 +28,10 @@ type Snapshots struct {
 	open   map[string]*engine.Snapshot // by id
 	ending chan struct{}
 	closed bool
-	using  sync.WaitGroup // for the ends of those in open
+	using  sync.WaitGroup // counts the snapshots in open
 }
 
-// NewSnapshots answers for an application.
+// NewSnapshots returns the snapshot handlers of app.
 func NewSnapshots(app *processor.App) *Snapshots {
 	return &Snapshots{app: app, open: map[string]*engine.Snapshot{}, ending: make(chan struct{})}
 }
@@ -40,12 +40,12 @@ func NewSnapshots(app *processor.App) *Snapshots {
 type SnapshotBegin struct {
 	Snapshot    string `json:"snapshot"` // its id in the other paths
 	Application string `json:"application"`
-	// Tasks are all of the application that have stores, Here those that can be copied from this instance now.
+	// Tasks lists all stateful tasks of the application. Here lists the tasks that can be copied from this instance.
 	Tasks []string `json:"tasks"`
 	Here  []string `json:"here"`
 }
 
-// Begin begins a snapshot, which the end of the answer ends.
+// Begin opens a snapshot and keeps it until the response ends.
 func (s *Snapshots) Begin(w http.ResponseWriter, r *http.Request) {
 	snapshot, err := instance.Of(s.app).Engine.Snapshot()
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Snapshots) Begin(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// maxSnapshots may be open at a time: each keeps files that the stores have replaced.
+// maxSnapshots limits the open snapshots, because each one retains files that the stores have replaced.
 const maxSnapshots = 8
 
 func (s *Snapshots) add(id string, snapshot *engine.Snapshot) error {
@@ -95,7 +95,8 @@ func (s *Snapshots) remove(id string, snapshot *engine.Snapshot) {
 	snapshot.Close()
 }
 
-// find gives the snapshot that a request is about; nil if it has ended, which is answered.
+// find returns the snapshot that a request names. If the snapshot has ended, find writes an error response and returns
+// nil.
 func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *engine.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +107,7 @@ func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *engine.Snapsho
 	return snapshot
 }
 
-// Task lists the files of a task, in place of those of the task before.
+// Task lists the files of a task. They replace the files of the previously listed task.
 func (s *Snapshots) Task(w http.ResponseWriter, r *http.Request) {
 	snapshot := s.find(w, r)
 	if snapshot == nil {
@@ -120,7 +121,7 @@ func (s *Snapshots) Task(w http.ResponseWriter, r *http.Request) {
 	reply.JSON(w, files)
 }
 
-// File answers with a file of the task that was listed last.
+// File sends a file of the task that was listed last.
 func (s *Snapshots) File(w http.ResponseWriter, r *http.Request) {
 	snapshot := s.find(w, r)
 	if snapshot == nil {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package application answers for a running application: how its instances are, and what is in its stores.
+// Package application serves the API of a running application: the status of its instances and the contents of its
+// stores.
 package application
 
 import (
@@ -15,13 +16,13 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A Status is how one instance is, at one moment. Records and drops are those of the tasks that it has now, since it
-// has them; times are ms since the Unix epoch.
+// A Status describes one instance at one moment. Counts of records and drops cover the instance's current tasks, since
+// they were assigned to it. Times are ms since the Unix epoch.
 type Status struct {
 	Application string `json:"application"`
 	Instance    string `json:"instance,omitzero"` // its id in the group, if it is known
-	Address     string `json:"address,omitzero"`  // where it answers
-	// Topology differs between instances whose topologies do.
+	Address     string `json:"address,omitzero"`  // its query address
+	// Topology is a fingerprint of the instance's topology.
 	Topology  string `json:"topology"`
 	State     string `json:"state"`
 	Guarantee string `json:"guarantee"`
@@ -36,22 +37,21 @@ type Status struct {
 	Commits  int64  `json:"commits"`
 	Restarts int64  `json:"restarts"`
 	Memory   Memory `json:"memory"`
-	Scans    int    `json:"scans"`   // of queries, that are open
-	Workers  int    `json:"workers"` // that have tasks
-	// Misplaced is the number of source topics whose keys were found in other partitions than those of the topics that
-	// their records are to meet.
+	Scans    int    `json:"scans"`   // open query scans
+	Workers  int    `json:"workers"` // workers that have tasks
+	// Misplaced is the number of source topics in which a record was not in the partition of its key.
 	Misplaced int64     `json:"misplaced,omitzero"`
 	Tasks     []Task    `json:"tasks"`
 	Standbys  []Standby `json:"standbys,omitzero"`
-	// Watermarks are those that records of the instance wait for.
+	// Watermarks lists the watermarks that records on this instance wait for.
 	Watermarks []Watermark `json:"watermarks,omitzero"`
 	Steps      []Step      `json:"steps"`
 	Globals    []Input     `json:"globals,omitzero"`
 	Dead       []string    `json:"deadLetters,omitzero"` // topics
-	Replays    bool        `json:"replays,omitzero"`     // they can be replayed here
+	Replays    bool        `json:"replays,omitzero"`     // this instance allows the replay of dead letters
 }
 
-// Memory is what an instance takes of its limit, in bytes.
+// Memory is the memory limit of an instance and its use, in bytes.
 type Memory struct {
 	Limit       int64 `json:"limit"`
 	Uncommitted int64 `json:"uncommitted"`
@@ -67,16 +67,16 @@ type Task struct {
 	Records   int64   `json:"records"`
 	Lag       int64   `json:"lag"`
 	Inputs    []Input `json:"inputs"`
-	// StreamTime is the highest time of its records; none: it has seen no record.
+	// StreamTime is the highest timestamp of the task's records, or nil before the first record.
 	StreamTime *int64 `json:"streamTime,omitzero"`
-	// Restored of ToRestore records of changelogs are read, and about RestoreLeft seconds are left.
+	// Restored is the number of changelog records read, out of ToRestore. RestoreLeft estimates the remaining seconds.
 	Restored    int64   `json:"restored"`
 	ToRestore   int64   `json:"toRestore"`
 	RestoreLeft float64 `json:"restoreLeft,omitzero"`
 	StateBytes  int64   `json:"stateBytes"` // on disk
-	// Spilled is the number of buffers of Suppress and EmitEvery whose order has outgrown its memory.
+	// Spilled is the number of Suppress and EmitEvery buffers whose ordering index no longer fits in memory.
 	Spilled int64 `json:"spilledBuffers,omitzero"`
-	// Portions is above 0 while the task's records wait for many rows that are due at once.
+	// Portions is above 0 while the task's input waits because many rows that fell due at once are emitted in chunks.
 	Portions int64 `json:"portions,omitzero"`
 	// ColdReads is the number of lookups for which the stores read their backend.
 	ColdReads int64 `json:"coldReads,omitzero"`
@@ -93,12 +93,12 @@ type Standby struct {
 // A Watermark is the event time that the writers of a repartition topic have reached.
 type Watermark struct {
 	Topic  string `json:"topic"`
-	Time   *int64 `json:"time,omitzero"` // none: a writer has not begun
+	Time   *int64 `json:"time,omitzero"` // nil if a writer has not started
 	HeldBy string `json:"heldBy"`        // the partition that is furthest behind
-	Since  int64  `json:"since"`         // when it has moved last
+	Since  int64  `json:"since"`         // when it last advanced
 }
 
-// An Input is how far a partition is processed. -1: it is not known yet.
+// An Input is the progress in one input partition. An offset of -1 is not known yet.
 type Input struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -107,27 +107,27 @@ type Input struct {
 	End       int64  `json:"end"`
 }
 
-// A Step is a step of the topology, by its name there.
+// A Step is an operator, with its name in the topology.
 type Step struct {
 	Name    string         `json:"name"`
-	Place   string         `json:"place"`   // in the program
-	Records int64          `json:"records"` // estimated from a sample, as Seconds
-	Seconds float64        `json:"seconds"` // without the steps behind it
+	Place   string         `json:"place"`   // location in the source code
+	Records int64          `json:"records"` // estimated from a sample, like Seconds
+	Seconds float64        `json:"seconds"` // excluding downstream operators
 	Dropped []DroppedCount `json:"dropped,omitzero"`
-	Waiting int64          `json:"waiting,omitzero"` // records, for RetryLater
-	// Watermark is the highest event time that the step has reached in a task of the instance.
+	Waiting int64          `json:"waiting,omitzero"` // records that wait for RetryLater
+	// Watermark is the highest event time that the operator has reached in any task of the instance.
 	Watermark int64 `json:"watermark,omitzero"`
 }
 
-// A DroppedCount says how many records a step has dropped for a reason.
+// A DroppedCount is the number of records that an operator has dropped for one reason.
 type DroppedCount struct {
 	Reason string `json:"reason"`
-	// Failed says that a policy went on without the records: they are logged, and may be dead letters.
+	// Failed means that an error policy skipped the records. They are logged, and may be dead letters.
 	Failed bool  `json:"failed,omitzero"`
 	Count  int64 `json:"count"`
 }
 
-// StatusOf is how an instance is.
+// StatusOf returns the status of this instance.
 func StatusOf(app *processor.App) Status {
 	self, p := instance.Of(app), app.Progress()
 	engine := self.Engine
@@ -198,7 +198,7 @@ func inputsOf(all []processor.InputProgress) []Input {
 	return inputs
 }
 
-// stepsOf gives all steps. Of those that are described alike the first has what was dropped.
+// stepsOf returns all operators. If several have the same description, the first one gets their drop counts.
 func stepsOf(engine *engine.App, dropped map[processor.Drop]int64, waiting, watermarks map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {

@@ -24,41 +24,41 @@ import (
 	"github.com/millrace/millrace/query"
 )
 
-// Stores answers for what is in the stores of an application.
+// Stores serves the contents of an application's stores.
 type Stores struct {
 	app            *processor.App
-	scans, watches places
+	scans, watches semaphore
 
 	mu    sync.Mutex
 	known map[string]query.JSONRows
 }
 
-// So many may be open at once. A scan holds on to a commit of each partition; a watch does so only at its start.
+// The limits on open requests. A scan pins one commit of each partition; a watch does so only at its start.
 const (
 	maxScans   = 100
 	maxWatches = 1000
 )
 
-// NewStores asks app.
+// NewStores returns the store handlers of app.
 func NewStores(app *processor.App) *Stores {
-	return &Stores{app: app, scans: make(places, maxScans), watches: make(places, maxWatches), known: map[string]query.JSONRows{}}
+	return &Stores{app: app, scans: make(semaphore, maxScans), watches: make(semaphore, maxWatches), known: map[string]query.JSONRows{}}
 }
 
 // A Store is a store of the topology.
 type Store struct {
 	Name   string `json:"name"`
 	Kind   string `json:"kind"`            // "keyvalue", "window", "session" or "list"
-	Sub    string `json:"subTopology"`     // whose tasks have it
-	Global bool   `json:"global,omitzero"` // each instance has it whole
+	Sub    string `json:"subTopology"`     // the sub-topology whose tasks own it
+	Global bool   `json:"global,omitzero"` // every instance has a full copy
 	Serdes string `json:"encodings"`       // of keys and values
-	// Retention is for how long windows and sessions stay, in ms of the records' time.
+	// Retention is how long windows and sessions are kept, in ms of stream time.
 	Retention int64 `json:"retention,omitzero"`
 	Asked     bool  `json:"queryable"`
-	// Topology is the name of its topology in an application of several.
+	// Topology is the name of the store's topology, if the application has several.
 	Topology string `json:"topology,omitzero"`
 }
 
-// List gives all stores.
+// List lists all stores.
 func (s *Stores) List(w http.ResponseWriter, _ *http.Request) {
 	p, all := instance.Of(s.app).Engine.Plan(), []Store{}
 	for i, sub := range slices.Concat(p.Subs, p.Globals) {
@@ -97,7 +97,7 @@ type Row struct {
 	Timestamp int64          `json:"timestamp"`
 }
 
-// A Window is the time of a window or session.
+// A Window is the time range of a window or session.
 type Window struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
@@ -111,8 +111,8 @@ func rowOf(kind string, r query.Row[query.JSONKey, jsontext.Value]) Row {
 	return row
 }
 
-// A question is what a request asks a store.
-type question struct {
+// A storeQuery holds the parsed parameters of a request to a store.
+type storeQuery struct {
 	which   query.Selection
 	options []query.Option
 	limit   int
@@ -124,7 +124,7 @@ const (
 	defaultLimit   = 1000
 )
 
-// Get answers with the row of a key.
+// Get responds with the row of a key.
 func (s *Stores) Get(w http.ResponseWriter, r *http.Request) {
 	rows, q, ok := s.read(w, r)
 	if !ok {
@@ -146,7 +146,7 @@ func (s *Stores) Get(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Rows answers with rows, a line each.
+// Rows responds with the selected rows, one per line.
 func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 	rows, q, ok := s.read(w, r)
 	if !ok {
@@ -154,13 +154,14 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	late := time.AfterFunc(q.timeout, func() { cancel(context.DeadlineExceeded) }) // for the first row, or none
+	// The timeout bounds the wait for the first row, or for an empty result.
+	late := time.AfterFunc(q.timeout, func() { cancel(context.DeadlineExceeded) })
 	defer late.Stop()
-	if !s.scans.await(ctx) {
+	if !s.scans.acquire(ctx) {
 		reply.Fail(w, tooMany(maxScans, "scans"))
 		return
 	}
-	defer s.scans.leave()
+	defer s.scans.release()
 	var lines *reply.Lines
 	for row, err := range rows.Rows(ctx, q.which, q.options...) {
 		late.Stop()
@@ -178,7 +179,7 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if lines.Add(rowOf(rows.Kind(), row)) != nil {
-			return // the reader has gone
+			return // the client has disconnected
 		}
 	}
 	if lines == nil {
@@ -187,17 +188,17 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 	lines.End(reply.End{End: true, Rows: lines.Rows()})
 }
 
-// Watch answers with rows, and then with each change, as events.
+// Watch sends the selected rows, and then every change, as server-sent events.
 func (s *Stores) Watch(w http.ResponseWriter, r *http.Request) {
 	rows, q, ok := s.read(w, r)
 	if !ok {
 		return
 	}
-	if !s.watches.take() {
+	if !s.watches.tryAcquire() {
 		reply.Fail(w, tooMany(maxWatches, "watches"))
 		return
 	}
-	defer s.watches.leave()
+	defer s.watches.release()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	events := reply.NewEvents(w)
@@ -221,7 +222,7 @@ func (s *Stores) Watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Count answers with about how many rows there are.
+// Count responds with the approximate number of rows.
 func (s *Stores) Count(w http.ResponseWriter, r *http.Request) {
 	rows, q, ok := s.read(w, r)
 	if !ok {
@@ -242,12 +243,13 @@ type Count struct {
 	Rows int64 `json:"rows"`
 }
 
-// read finds the store of a request, and what it asks. If that fails it answers.
-func (s *Stores) read(w http.ResponseWriter, r *http.Request) (query.JSONRows, question, bool) {
+// read finds the store of a request and parses its parameters. On failure it writes an error response and returns
+// false.
+func (s *Stores) read(w http.ResponseWriter, r *http.Request) (query.JSONRows, storeQuery, bool) {
 	rows, err := s.store(r.PathValue("store"))
 	if err != nil {
 		reply.Fail(w, problemOf(err))
-		return rows, question{}, false
+		return rows, storeQuery{}, false
 	}
 	q, err := parse(r.URL.Query())
 	if err != nil {
@@ -256,7 +258,7 @@ func (s *Stores) read(w http.ResponseWriter, r *http.Request) (query.JSONRows, q
 	return rows, q, err == nil
 }
 
-func parse(values url.Values) (q question, err error) {
+func parse(values url.Values) (q storeQuery, err error) {
 	q.timeout, q.limit = defaultTimeout, defaultLimit
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -272,7 +274,7 @@ func parse(values url.Values) (q question, err error) {
 	return q, errors.Join(errs...)
 }
 
-func (q *question) set(name string, all []string) (err error) {
+func (q *storeQuery) set(name string, all []string) (err error) {
 	v := all[0]
 	switch name {
 	case "key":

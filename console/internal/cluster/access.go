@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/quotas"
 )
 
-// A Listing is a page of things that the cluster may refuse to list.
+// A Listing is a page of items, or the error with which the cluster rejected the request for them.
 type Listing[T any] struct {
 	Page[T]
 	Error string `json:"error,omitzero"`
@@ -39,9 +39,9 @@ type ACL struct {
 	Host       string `json:"host"`
 }
 
-// Access lists users, ACLs and quotas. Each list needs its own right, and fails alone.
+// Access lists users, ACLs and quotas. Each list needs its own permission, and fails independently.
 func (c *Cluster) Access(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	search := strings.ToLower(r.URL.Query().Get("search"))
 	reply.JSON(w, map[string]any{
@@ -58,7 +58,7 @@ func listing[T any](items []T, err error) (l Listing[T]) {
 	return l
 }
 
-// matching returns the first items that have search, which is in lower case, in any field.
+// matching returns the first page of the items that contain search in any field. search must be in lower case.
 func (l Listing[T]) matching(search string) Listing[T] {
 	found := slices.DeleteFunc(l.Items, func(item T) bool { return !strings.Contains(strings.ToLower(fmt.Sprint(item)), search) })
 	l.Page = Page[T]{len(found), append([]T{}, found[:min(len(found), maxItems)]...)}

@@ -34,7 +34,7 @@ type Record struct {
 	Value     jsontext.Value `json:"value"`
 	Headers   []Header       `json:"headers,omitzero"`
 	Bytes     int            `json:"bytes"` // of key and value
-	// Error says why key or value are not what the application reads. They are shown as a guess, then.
+	// Error says why the key or value could not be decoded with the application's serde. Its format is then guessed.
 	Error string `json:"error,omitzero"`
 }
 
@@ -44,15 +44,16 @@ type Header struct {
 	Value jsontext.Value `json:"value"`
 }
 
-// Found is what a search has found.
+// Found is the result of a search.
 type Found struct {
 	Records  []Record `json:"records"`
-	Searched int64    `json:"searched"` // records that were looked at
-	// More is where the search goes on, as the parameter before or after; "": it has come to the end.
+	Searched int64    `json:"searched"` // number of records examined
+	// More is the value of the parameter "before" or "after" that continues the search. It is "" at the end.
 	More string `json:"more"`
 }
 
-// A search is what a request wants of a topic: the newest records, or those from a place on.
+// A search holds the parameters of a request for records: the newest records of a topic, or the records from a position
+// on.
 type search struct {
 	topic        string
 	partition    int32 // -1: all
@@ -61,8 +62,8 @@ type search struct {
 	contains     []byte
 	limit        int
 	forward      bool
-	offset       int64           // where to begin, of one partition
-	since        time.Time       // likewise, of all
+	offset       int64           // start offset, for a single partition
+	since        time.Time       // start time, for all partitions
 	at           map[int32]int64 // where an earlier search ended
 	keys, values serdecore.Text
 }
@@ -70,7 +71,7 @@ type search struct {
 const (
 	defaultRecords = 50
 	maxRecords     = 1000
-	maxBytes       = 8 << 20 // of an answer's records
+	maxBytes       = 8 << 20 // of the records in one response
 	// maxKept bounds the bytes of the records that a search holds. A single larger record is shown without its content.
 	maxKept = 32 << 20
 )
@@ -112,7 +113,7 @@ func (s *search) set(name, v string) (err error) {
 		s.since, err = reply.ParseTime(v, time.Now())
 	case "before", "after":
 		s.forward = name == "after"
-		s.at, err = parsePlaces(v)
+		s.at, err = parseOffsets(v)
 	case "key":
 		s.byKey = true
 		s.key, err = s.keys.FromText(v)
@@ -128,8 +129,8 @@ func (s *search) set(name, v string) (err error) {
 	return err
 }
 
-// parsePlaces reads offsets by partition, as places writes them.
-func parsePlaces(text string) (map[int32]int64, error) {
+// parseOffsets parses offsets by partition, as formatOffsets writes them.
+func parseOffsets(text string) (map[int32]int64, error) {
 	at := map[int32]int64{}
 	for part := range strings.SplitSeq(text, ",") {
 		p, o, _ := strings.Cut(part, ":")
@@ -143,7 +144,7 @@ func parsePlaces(text string) (map[int32]int64, error) {
 	return at, nil
 }
 
-func places(at map[int32]int64) string {
+func formatOffsets(at map[int32]int64) string {
 	var parts []string
 	for _, p := range slices.Sorted(maps.Keys(at)) {
 		parts = append(parts, fmt.Sprintf("%d:%d", p, at[p]))
@@ -151,14 +152,14 @@ func places(at map[int32]int64) string {
 	return strings.Join(parts, ",")
 }
 
-// Records answers with records of a topic.
+// Records searches a topic and responds with the records found.
 func (c *Cluster) Records(w http.ResponseWriter, r *http.Request) {
 	s, err := c.parse(r.PathValue("topic"), r.URL.Query())
 	if err != nil {
 		reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "bad-request", err))
 		return
 	}
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	found, err := c.search(ctx, s)
 	if err != nil {
@@ -170,10 +171,10 @@ func (c *Cluster) Records(w http.ResponseWriter, r *http.Request) {
 
 var errNoPartition = errors.New("no such partition")
 
-// A span is a part of a partition: from is in it, to is not.
+// A span is a range of offsets, including from and excluding to.
 type span struct{ from, to int64 }
 
-// spans is what of each partition is to be searched.
+// spans returns the range to search in each partition.
 func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) {
 	d, err := c.describe(ctx, s.topic)
 	if err != nil {
@@ -215,7 +216,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 	return all, nil
 }
 
-// search looks through ever more of the topic until it has found enough, comes to the end, or its time is over.
+// search reads the topic in growing rounds until it has enough records, reaches the end, or times out.
 func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 	left, err := c.spans(ctx, &s)
 	if err != nil {
@@ -226,7 +227,7 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 	if s.byKey || s.contains != nil {
 		step = 10_000
 	}
-	searching, stop := context.WithTimeout(ctx, answerTime/2)
+	searching, stop := context.WithTimeout(ctx, brokerTimeout/2)
 	defer stop()
 	for f.count() < s.limit && len(f.cut) == 0 && searching.Err() == nil {
 		round := map[int32]span{}
@@ -249,7 +250,7 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 			if ctx.Err() != nil || searching.Err() == nil {
 				return nil, err
 			}
-			for p, in := range round { // the round is not whole: it is searched again
+			for p, in := range round { // the round is incomplete, so the next search repeats it
 				f.forget(p, in)
 				if s.forward {
 					left[p] = span{in.from, left[p].to}
@@ -263,11 +264,11 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 	return f.found(left), nil
 }
 
-// A finder keeps what a search has found.
+// A finder collects the matches of a search.
 type finder struct {
 	search
 	kept     map[int32][]*kgo.Record // in the order of their offsets
-	cut      map[int32]int64         // of what was found and not kept: the offset that is nearest to the kept
+	cut      map[int32]int64         // by partition: the offset of the dropped match that is nearest to the kept ones
 	bytes    int                     // of kept
 	searched int64
 }
@@ -284,7 +285,7 @@ func (f *finder) forget(p int32, in span) {
 	f.kept[p] = slices.DeleteFunc(f.kept[p], func(r *kgo.Record) bool { return r.Offset >= in.from && r.Offset < in.to })
 }
 
-// look keeps a record that is searched, of each partition no more than are wanted in all.
+// look keeps r if it matches. It keeps at most limit records per partition, and at most maxKept bytes in all.
 func (f *finder) look(r *kgo.Record) {
 	f.searched++
 	if at, ok := f.cut[r.Partition]; ok && f.forward && r.Offset > at || !f.matches(r) {
@@ -307,7 +308,7 @@ func (f *finder) look(r *kgo.Record) {
 	}
 }
 
-// farthest returns the index of the record of a partition that the search comes to last.
+// farthest returns the index of a partition's last kept record in search order.
 func (f *finder) farthest(kept []*kgo.Record) int {
 	if f.forward {
 		return len(kept) - 1
@@ -368,7 +369,8 @@ func (s *search) matches(r *kgo.Record) bool {
 	return bytes.Contains(shown.Key, s.contains) || bytes.Contains(shown.Value, s.contains)
 }
 
-// found orders what was found by time, and says where more is: left was not searched.
+// found builds the result: it sorts the matches by time and sets the position of the next search. left holds the ranges
+// that were not searched.
 func (f *finder) found(left map[int32]span) *Found {
 	var all []*kgo.Record
 	for _, kept := range f.kept {
@@ -397,13 +399,13 @@ func (f *finder) found(left map[int32]span) *Found {
 	}
 	for p, in := range left {
 		if f.forward && next[p] < in.to || !f.forward && next[p] > in.from {
-			out.More = places(next)
+			out.More = formatOffsets(next)
 		}
 	}
 	return out
 }
 
-// leave has the next search find the record at an offset.
+// leave adjusts next so that the next search includes the record at an offset.
 func (f *finder) leave(next map[int32]int64, partition int32, offset int64) {
 	if f.forward {
 		next[partition] = min(next[partition], offset)
@@ -412,7 +414,7 @@ func (f *finder) leave(next map[int32]int64, partition int32, offset int64) {
 	}
 }
 
-// show gives a record as JSON.
+// show converts a record to its JSON form.
 func (s *search) show(r *kgo.Record) Record {
 	out := Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Bytes: len(r.Key) + len(r.Value)}
 	if bytesOf(r) > maxKept {
@@ -433,7 +435,7 @@ func (s *search) show(r *kgo.Record) Record {
 	return out
 }
 
-// shownWith is shown for a key or value whose schema may be named in a header.
+// shownWith is like shown, for a key or value whose schema may be named in a header.
 func shownWith(t serdecore.Text, src []byte, headers []kgo.RecordHeader, name string) (jsontext.Value, error) {
 	v, err := shown(t, src)
 	for _, h := range slices.Backward(headers) {
@@ -447,7 +449,7 @@ func shownWith(t serdecore.Text, src []byte, headers []kgo.RecordHeader, name st
 	return v, err
 }
 
-// shown decodes what it can, and guesses at what it can't.
+// shown decodes src with t. If that fails, it returns a guess at the format along with the error.
 func shown(t serdecore.Text, src []byte) (jsontext.Value, error) {
 	v, err := t.ToJSON(src)
 	if err != nil {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster answers for the topics, records and groups of a Kafka cluster.
+// Package cluster serves the API for the topics, records and groups of a Kafka cluster.
 package cluster
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
 
-// A Cluster is asked over HTTP.
+// A Cluster holds the HTTP handlers for one Kafka cluster.
 type Cluster struct {
 	client *kgo.Client
 	adm    *kadm.Client
@@ -36,8 +36,8 @@ type Cluster struct {
 	heartbeats heartbeats
 }
 
-// New asks a cluster by clients that open makes. texts are the encodings of a topic's records; not valid: none are
-// known.
+// New returns a Cluster that creates its clients with open. texts returns the key and value encodings of a topic, or
+// invalid values if they are unknown.
 func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (keys, values serdecore.Text)) (*Cluster, error) {
 	client, err := open()
 	if err != nil {
@@ -46,14 +46,14 @@ func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (k
 	return &Cluster{client: client, adm: kadm.NewClient(client), open: open, texts: texts}, nil
 }
 
-// Close ends the connections.
+// Close closes the connections.
 func (c *Cluster) Close() { c.client.Close() }
 
-// answerTime bounds how long the brokers are waited for.
-const answerTime = 15 * time.Second
+// brokerTimeout bounds the wait for the brokers.
+const brokerTimeout = 15 * time.Second
 
-func within(r *http.Request) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(r.Context(), answerTime)
+func withBrokerTimeout(r *http.Request) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.Context(), brokerTimeout)
 }
 
 func problemOf(err error) reply.Problem {
@@ -68,25 +68,25 @@ func problemOf(err error) reply.Problem {
 	return reply.NewProblem(http.StatusServiceUnavailable, "cluster", fmt.Errorf("the brokers: %w", err))
 }
 
-// A Topic is a topic of a list.
+// A Topic is an entry in the list of topics.
 type Topic struct {
 	Name        string `json:"name"`
 	Partitions  int    `json:"partitions"`
 	Replication int    `json:"replication"`
-	Records     int64  `json:"records"` // offsets, of which compaction may have removed some; -1: not known
+	Records     int64  `json:"records"` // number of offsets, including compacted ones; -1 if unknown
 	Error       string `json:"error,omitzero"`
 }
 
-// A Page is the beginning of a list.
+// A Page holds the first items of a list.
 type Page[T any] struct {
-	Total int `json:"total"` // that match
+	Total int `json:"total"` // all matching items
 	Items []T `json:"items"`
 }
 
-// maxItems is how many items a list has if nobody says otherwise.
+// maxItems is the default size of a page.
 const maxItems = 200
 
-// pageOf gives those of names that contain what a request searches, and how many there are.
+// pageOf returns the first page of the names that contain the request's search text, and the number of matches.
 func pageOf(r *http.Request, names []string) (page []string, total int, err error) {
 	limit := maxItems
 	if text := r.URL.Query().Get("limit"); text != "" {
@@ -102,7 +102,7 @@ func pageOf(r *http.Request, names []string) (page []string, total int, err erro
 
 // Topics lists topics.
 func (c *Cluster) Topics(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	all, err := c.adm.ListTopicsWithInternal(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *Cluster) Topics(w http.ResponseWriter, r *http.Request) {
 	}
 	page := Page[Topic]{total, []Topic{}}
 	var starts, ends kadm.ListedOffsets
-	if len(names) > 0 { // a partition that fails is missing in these, and its topic has no size
+	if len(names) > 0 { // a partition that fails is missing from the results, and its topic's size is unknown
 		starts, _ = c.adm.ListStartOffsets(ctx, names...)
 		ends, _ = c.adm.ListEndOffsets(ctx, names...)
 	}
@@ -131,7 +131,7 @@ func (c *Cluster) Topics(w http.ResponseWriter, r *http.Request) {
 	reply.JSON(w, page)
 }
 
-// sizeOf returns how many offsets a topic has, or -1 if that is not known of all its partitions.
+// sizeOf returns the number of offsets in a topic, or -1 if it is unknown for any partition.
 func sizeOf(t kadm.TopicDetail, starts, ends kadm.ListedOffsets) (size int64) {
 	if t.Err != nil {
 		return -1
@@ -147,27 +147,27 @@ func sizeOf(t kadm.TopicDetail, starts, ends kadm.ListedOffsets) (size int64) {
 	return size
 }
 
-// A Partition is one of a topic.
+// A Partition describes one partition of a topic.
 type Partition struct {
 	Partition int32   `json:"partition"`
 	Leader    int32   `json:"leader"` // -1: none
 	Replicas  []int32 `json:"replicas"`
 	InSync    []int32 `json:"inSync"`
-	Start     int64   `json:"start"` // -1: not known, as of End
+	Start     int64   `json:"start"` // Start and End are -1 if unknown
 	End       int64   `json:"end"`
 }
 
-// A Detail is all of a topic.
+// A Detail is the full description of a topic.
 type Detail struct {
 	Name       string            `json:"name"`
 	Partitions []Partition       `json:"partitions"`
-	Configs    map[string]string `json:"configs"` // that were set for it
+	Configs    map[string]string `json:"configs"` // only the topic's own overrides
 	Decoded    bool              `json:"decoded"` // the application knows the encodings
 }
 
 // Topic describes a topic.
 func (c *Cluster) Topic(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	d, err := c.describe(ctx, r.PathValue("topic"))
 	if err != nil {
@@ -215,7 +215,7 @@ func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 
 func orEmpty(all []int32) []int32 { return append([]int32{}, all...) }
 
-// A Group is a group of a list.
+// A Group is an entry in the list of groups.
 type Group struct {
 	Name    string `json:"name"`
 	Type    string `json:"type"`
@@ -227,7 +227,7 @@ type Group struct {
 
 // Groups lists groups.
 func (c *Cluster) Groups(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	all, err := watchdog.AskAll(ctx, func() (kadm.ListedGroups, error) { return c.adm.ListGroups(ctx) })
 	if err != nil {
@@ -270,7 +270,7 @@ func (c *Cluster) lags(ctx context.Context, described []groups.Group) []Group {
 
 // Group describes a group.
 func (c *Cluster) Group(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	var why error
 	described, err := groups.Describe(ctx, c.client, func(name string, err error, _ string) { why = fmt.Errorf("group %q: %w", name, err) }, r.PathValue("group"))

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/connectstatus"
 )
 
-// A Connector is what the workers of a group tell of its tasks.
+// A Connector is the status of a connector's tasks, as its workers report it.
 type Connector struct {
 	Name          string          `json:"name"`
 	Group         string          `json:"group"` // of its workers
@@ -35,9 +35,9 @@ type ConnectorTask struct {
 	RetryAt  int64               `json:"retry_at,omitzero"` // ms since the Unix epoch
 }
 
-// A ConnectorPage is the beginning of the connectors, with counts of all of them.
+// A ConnectorPage holds the first connectors, with totals over all connectors.
 type ConnectorPage struct {
-	Total      int         `json:"total"` // that match
+	Total      int         `json:"total"` // all matching connectors
 	Items      []Connector `json:"items"`
 	Workers    int         `json:"workers"`
 	Tasks      int         `json:"tasks"`
@@ -47,7 +47,7 @@ type ConnectorPage struct {
 
 // Connectors lists the connectors of all groups of workers.
 func (c *Cluster) Connectors(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	all, err := connectstatus.Groups(ctx, c.client)
 	if err != nil {
@@ -92,7 +92,7 @@ func (p *ConnectorPage) count(s connectstatus.State) {
 	}
 }
 
-// addLag looks at the consumer group of a sink. The page of that group tells why its lag is not known.
+// addLag adds the consumer group and lag of a sink. It ignores errors: the group's own page shows them.
 func (c *Cluster) addLag(ctx context.Context, sink *Connector) {
 	name := connectstatus.SinkGroup(sink.Name)
 	described, err := groups.Describe(ctx, c.client, func(string, error, string) {}, name)

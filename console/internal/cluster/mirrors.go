@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/console/internal/reply"
 )
 
-// A Heartbeat is the newest one of a flow in a topic.
+// A Heartbeat is the newest heartbeat of a mirror flow in a topic.
 type Heartbeat struct {
 	Topic  string `json:"topic"`
 	Source string `json:"source"`
@@ -28,8 +28,8 @@ type Heartbeat struct {
 	Age    int64  `json:"age_ms"` // by the clock of the console
 }
 
-// heartbeats are the topics of heartbeats, as far as requests have read them. A flow that has stopped is soon far behind
-// the end of its topic, so it is remembered.
+// heartbeats caches what earlier requests have read from the heartbeat topics. The last heartbeat of a stopped flow is
+// soon far from the end of its topic, where a new read would miss it.
 type heartbeats struct {
 	mu     sync.Mutex
 	topics map[kadm.TopicID]*beats
@@ -40,12 +40,12 @@ type beats struct {
 	newest map[string]Heartbeat // by key
 }
 
-// heartbeatsBack is how many records of a partition are read at most: those of one flow in a day.
+// heartbeatsBack is the most records read from a partition: about one day of one flow's heartbeats.
 const heartbeatsBack = 100_000
 
 // Mirrors lists the flows that have heartbeats in the cluster.
 func (c *Cluster) Mirrors(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	all, err := c.newestHeartbeats(ctx)
 	if err != nil {
@@ -115,7 +115,7 @@ func (c *Cluster) readHeartbeats(ctx context.Context, topic string, b *beats) er
 	})
 }
 
-// heartbeatOf reads the format of MirrorMaker 2 (Heartbeat.java), and reports whether a record has it.
+// heartbeatOf decodes a record in the format of MirrorMaker 2 (Heartbeat.java), and reports whether it is valid.
 //
 //	key: source string | target string    value: version int16 | timestamp int64
 func heartbeatOf(r *kgo.Record) (Heartbeat, bool) {

@@ -12,16 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// An Overview is the brokers of a cluster, and the partitions that need attention.
+// An Overview lists the brokers of a cluster, and the partitions that need attention.
 type Overview struct {
 	ID              string                    `json:"id"`
 	Brokers         []replicas.Broker         `json:"brokers"`
 	Quorum          *replicas.Quorum          `json:"quorum,omitzero"`
 	Partitions      int                       `json:"partitions"`
 	Offline         Page[*replicas.Partition] `json:"offline"`
-	UnderReplicated Page[*replicas.Partition] `json:"under_replicated"` // without those that are offline
+	UnderReplicated Page[*replicas.Partition] `json:"under_replicated"` // excluding offline partitions
 	Moving          Page[*replicas.Partition] `json:"moving"`
-	Error           string                    `json:"error,omitzero"` // why the quorum or the moves are not known
+	Error           string                    `json:"error,omitzero"` // why the quorum or the reassignments are unknown
 }
 
 // quorumTime bounds the wait for the quorum, which can't be described while there is no controller.
@@ -29,7 +29,7 @@ const quorumTime = 3 * time.Second
 
 // Overview describes the brokers and the health of the partitions.
 func (c *Cluster) Overview(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	state, err := replicas.Look(ctx, c.client)
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
-// quietTime is after how long without a record the rest of a span is taken to be empty: compaction may have removed
-// the last records before its end.
+// quietTime is how long read waits for a record before it treats the rest of a span as empty. Compaction may have
+// removed the span's last records.
 const quietTime = time.Second
 
-// read gives each the records of spans, those of a partition in order.
+// read calls each for every record in spans, in offset order within a partition.
 func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, each func(*kgo.Record)) error {
 	at := map[int32]kgo.Offset{}
 	for p, in := range spans {
@@ -36,7 +36,7 @@ func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, 
 	}
 	defer client.Close()
 	for len(at) > 0 {
-		connected := fetched.answered.Load() // the time that TLS and a login take is not quiet time
+		connected := fetched.answered.Load() // the TLS handshake and the login do not count as quiet time
 		polling, cancel := context.WithTimeout(ctx, quietTime)
 		fetches := client.PollFetches(polling)
 		quiet := polling.Err() != nil && ctx.Err() == nil
@@ -59,12 +59,13 @@ func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, 
 	return nil
 }
 
-// fetchSeen notes that a broker has answered a fetch, and whether the client is still at work on a response.
+// fetchSeen is a client hook that tracks whether any broker has responded to a fetch, and whether the client is still
+// processing a response.
 type fetchSeen struct {
 	answered atomic.Bool
 
 	mu   sync.Mutex
-	busy map[int32]bool // brokers that have answered and were not asked again
+	busy map[int32]bool // brokers that have responded and have not been sent the next fetch
 }
 
 func (f *fetchSeen) idle() bool {
@@ -103,20 +104,20 @@ func fetchErr(fetches kgo.Fetches) error {
 	return fmt.Errorf("read partition %d of topic %q: %w", errs[0].Partition, errs[0].Topic, errs[0].Err)
 }
 
-// A tail shows no more records in a while than a person can follow.
+// A tail sends at most tailMost records per tailEvery, which is about as many as a person can follow.
 const (
 	tailEvery = 250 * time.Millisecond
 	tailMost  = 50
 )
 
-// Tail answers with the records of a topic that come from now on, as events.
+// Tail sends the new records of a topic as server-sent events.
 func (c *Cluster) Tail(w http.ResponseWriter, r *http.Request) {
 	s, err := c.parse(r.PathValue("topic"), r.URL.Query())
 	if err != nil {
 		reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "bad-request", err))
 		return
 	}
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	spans, err := c.spans(ctx, &s)
 	cancel()
 	if err != nil {
@@ -143,7 +144,7 @@ func (c *Cluster) Tail(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// A Skipped says how many records were not shown, as more came than anybody can read.
+// A Skipped is the number of records that a tail left out because of its rate limit.
 type Skipped struct {
 	Count int `json:"count"`
 }
@@ -164,11 +165,11 @@ func (s *search) tail(ctx context.Context, client *decompress.Consumer, events *
 		for _, r := range fetches.Records() {
 			switch {
 			case sent >= tailMost:
-				skipped++ // whether it matches is not looked at
+				skipped++ // counted whether or not it matches
 			case s.matches(r):
 				sent++
 				if events.Send("record", s.show(r)) != nil {
-					return nil // the reader has gone
+					return nil // the client has disconnected
 				}
 			}
 		}

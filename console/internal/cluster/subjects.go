@@ -17,14 +17,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicreader"
 )
 
-// A registry is the content of the schema registry's topic, as far as requests have read it.
+// A registry caches what earlier requests have read from the schema registry's topic.
 type registry struct {
 	mu     sync.Mutex
 	reader *topicreader.Reader // nil: the topic is read from its start
 	state  *subjects.State
 }
 
-// A Version is one of a subject. Only a Subject's Shown has a Schema and References.
+// A Version is a version of a subject. Schema and References are set only in Subject.Shown.
 type Version struct {
 	Subject    string               `json:"subject"`
 	Version    int32                `json:"version"`
@@ -35,7 +35,7 @@ type Version struct {
 	References []subjects.Reference `json:"references,omitzero"`
 }
 
-// A Subject has its versions, the newest first, and one of them in full.
+// A Subject lists the versions of a subject, newest first, and shows one of them in full.
 type Subject struct {
 	Versions []Version `json:"versions"`
 	Shown    Version   `json:"shown"`
@@ -52,7 +52,7 @@ func latest(s *subjects.State, n subjects.Name) *subjects.Version {
 
 // withSubjects reads the registry's topic to its end and calls look. A cluster without the topic has no subjects.
 func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) error {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	known := &c.registry
 	known.mu.Lock()

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/txns"
 )
 
-// Transactions lists the open transactions, and what they hold back.
+// Transactions lists the open transactions, and the partitions that they block.
 func (c *Cluster) Transactions(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := within(r)
+	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	open, err := txns.Find(ctx, c.adm)
 	if err != nil {

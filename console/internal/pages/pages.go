@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pages is what the console shows in a browser: files that need no build and ask no other address.
+// Package pages serves the console's web pages: static files that need no build step and load nothing from other hosts.
 package pages
 
 import (
@@ -14,22 +14,22 @@ import (
 	"strings"
 )
 
-// Style begins the paths of what the log-in needs beside its page.
+// Style is the path prefix of the files that the login page needs.
 const Style = "/files/style"
 
 //go:embed files
 var embedded embed.FS
 
-// files gives the content of an embedded file.
+// read returns the content of an embedded file.
 func read(name string) []byte {
 	b, err := fs.ReadFile(embedded, "files/"+name)
-	if err != nil { // it is in this program, or the program was not built
+	if err != nil { // the file is embedded, so this is a bug
 		panic(err)
 	}
 	return b
 }
 
-// Handler serves the pages. Which of them is shown, the part of the address behind # says.
+// Handler serves the pages. The URL's fragment selects the page in the browser.
 func Handler() http.Handler {
 	index := read("index.html")
 	policy := "default-src 'none'; script-src 'self' 'sha256-" + hashOf(index, "<script type=\"importmap\">", "</script>") + "'; style-src 'self'; connect-src 'self'; " +
@@ -41,7 +41,7 @@ func Handler() http.Handler {
 	sum := fmt.Sprintf("%x", sha256.Sum256(all()))
 	served := http.StripPrefix("/", http.FileServerFS(embedded))
 	mux.HandleFunc("GET /files/", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Etag", `"`+sum[:16]+`"`) // all are of one build
+		w.Header().Set("Etag", `"`+sum[:16]+`"`) // one ETag for all files of a build
 		w.Header().Set("Cache-Control", "no-cache")
 		served.ServeHTTP(w, r)
 	})
@@ -53,14 +53,15 @@ func Handler() http.Handler {
 	})
 }
 
-// Login asks for the token.
+// Login serves the page that asks for the token.
 func Login(w http.ResponseWriter, r *http.Request, status int) {
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	wrong := ""
 	if status == http.StatusForbidden {
 		wrong = "Wrong token."
 	}
-	root := "./" + strings.Repeat("../", max(strings.Count(r.URL.EscapedPath(), "/")-1, 0)) // it is shown at any path
+	// The page is served at any path.
+	root := "./" + strings.Repeat("../", max(strings.Count(r.URL.EscapedPath(), "/")-1, 0))
 	page(w, status, []byte(strings.NewReplacer("{{wrong}}", wrong, "{{root}}", root).Replace(string(read("login.html")))))
 }
 
@@ -68,18 +69,18 @@ func page(w http.ResponseWriter, status int, text []byte) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_, _ = w.Write(text) // the browser may have gone
+	_, _ = w.Write(text) // the client may have disconnected
 }
 
 func text(name, kind string) http.HandlerFunc {
 	b := read(name)
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", kind)
-		_, _ = w.Write(b) // the reader may have gone
+		_, _ = w.Write(b) // the client may have disconnected
 	}
 }
 
-// hashOf is the hash by which a policy allows the script of a page that stands between two texts.
+// hashOf returns the Content-Security-Policy hash of the inline script between two markers in a page.
 func hashOf(page []byte, before, after string) string {
 	_, rest, _ := bytes.Cut(page, []byte(before))
 	script, _, _ := bytes.Cut(rest, []byte(after))
@@ -87,7 +88,7 @@ func hashOf(page []byte, before, after string) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// all is the content of all files.
+// all returns the concatenated content of all files.
 func all() []byte {
 	var b []byte
 	err := fs.WalkDir(embedded, ".", func(name string, d fs.DirEntry, err error) error {

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// Events answers with server-sent events, as they come, until it is closed.
+// Events writes a response of server-sent events, until it is closed.
 type Events struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 
 	mu  sync.Mutex
 	out []byte
-	err error // the reader has gone
+	err error // the first write error: the client has disconnected
 
 	news chan struct{} // receives when out is no longer empty
 	stop chan struct{}
@@ -24,27 +24,26 @@ type Events struct {
 }
 
 const (
-	// flushEvery is the least time between two writes, but for those of a full buffer.
+	// flushEvery is the minimum time between two writes, unless the buffer is full.
 	flushEvery = 50 * time.Millisecond
-	// quietTime is after how long without an event a comment is sent, so that nothing on the way takes the
-	// connection for dead.
+	// quietTime is the idle time after which a comment is sent, so that proxies keep the connection open.
 	quietTime = 15 * time.Second
 )
 
-// NewEvents begins the answer. It must be closed.
+// NewEvents starts the response. The result must be closed.
 func NewEvents(w http.ResponseWriter) *Events {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no")
 	e := &Events{w: w, control: http.NewResponseController(w), news: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
 	w.WriteHeader(http.StatusOK)
-	_ = e.control.SetReadDeadline(time.Time{}) // which would end the answer
+	_ = e.control.SetReadDeadline(time.Time{}) // the server's read timeout would end the response
 	_ = e.control.Flush()
 	go e.run()
 	return e
 }
 
-// Send sends an event. The error is that the reader has gone, or that v is none of JSON's.
+// Send sends an event. It fails if the client has disconnected, or if v cannot be encoded as JSON.
 func (e *Events) Send(event string, v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -65,7 +64,7 @@ func (e *Events) Send(event string, v any) error {
 	return e.err
 }
 
-// run sends what has come, and comments where nothing comes. In between it does not wake up.
+// run flushes buffered events, and sends keep-alive comments while there are none. It does not poll.
 func (e *Events) run() {
 	defer close(e.done)
 	timer := time.NewTimer(quietTime)
@@ -97,10 +96,10 @@ func (e *Events) run() {
 	}
 }
 
-// send writes what there is. A reader that is slow holds up the one who sends, and nobody else.
+// send writes the buffer. A slow client blocks only the sender of its own events.
 func (e *Events) send() {
 	if e.err == nil {
-		_ = e.control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server has one
+		_ = e.control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server supports deadlines
 		if _, e.err = e.w.Write(e.out); e.err == nil {
 			e.err = e.control.Flush()
 		}
@@ -108,7 +107,7 @@ func (e *Events) send() {
 	e.out = e.out[:0]
 }
 
-// Close sends the rest and ends the answer.
+// Close flushes the buffer and ends the response.
 func (e *Events) Close() {
 	close(e.stop)
 	<-e.done

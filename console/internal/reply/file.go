@@ -12,24 +12,24 @@ import (
 // fileBytes is how much of a file is sent at once.
 const fileBytes = 256 << 10
 
-// Bytes answers with size bytes of r as they are, and returns how many were sent. An answer that is shorter than its
-// Content-Length was cut off.
+// Bytes responds with size bytes from r, and returns how many were sent. The client detects a truncated response by its
+// Content-Length.
 func Bytes(w http.ResponseWriter, r io.Reader, size int64) (sent int64) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Time{}) // which would end the answer
+	_ = control.SetReadDeadline(time.Time{}) // the server's read timeout would end the response
 	buf := make([]byte, min(size, fileBytes))
 	for sent < size {
 		n, err := io.ReadFull(r, buf[:min(size-sent, fileBytes)])
 		if err != nil {
-			panic(http.ErrAbortHandler) // the reader sees an answer without its end
+			panic(http.ErrAbortHandler) // the client sees a truncated response
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server has one
+		_ = control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server supports deadlines
 		n, err = w.Write(buf[:n])
 		if sent += int64(n); err != nil {
-			return sent // the reader has gone
+			return sent // the client has disconnected
 		}
 	}
 	return sent

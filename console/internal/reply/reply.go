@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reply writes the answers of the HTTP API: JSON, lines of it, events, and problems.
+// Package reply writes the responses of the HTTP API: JSON, JSON lines, server-sent events and errors.
 package reply
 
 import (
@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A Problem is an error as an answer, as RFC 9457 has it.
+// A Problem is an error response in the format of RFC 9457.
 type Problem struct {
 	Type   string `json:"type"` // urn:millrace:NAME
 	Title  string `json:"title"`
@@ -21,7 +21,7 @@ type Problem struct {
 	Retryable bool `json:"retryable,omitzero"`
 }
 
-// NewProblem makes a problem of an error.
+// NewProblem converts an error to a Problem.
 func NewProblem(status int, name string, err error) Problem {
 	return Problem{
 		Type: "urn:millrace:" + name, Title: http.StatusText(status), Status: status, Detail: err.Error(),
@@ -29,7 +29,7 @@ func NewProblem(status int, name string, err error) Problem {
 	}
 }
 
-// Fail answers with a problem.
+// Fail responds with a problem.
 func Fail(w http.ResponseWriter, p Problem) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	if p.Retryable {
@@ -38,7 +38,7 @@ func Fail(w http.ResponseWriter, p Problem) {
 	write(w, p.Status, p)
 }
 
-// JSON answers with a value.
+// JSON responds with v as JSON.
 func JSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	write(w, http.StatusOK, v)
@@ -46,47 +46,46 @@ func JSON(w http.ResponseWriter, v any) {
 
 func write(w http.ResponseWriter, status int, v any) {
 	text, err := json.Marshal(v)
-	if err != nil { // a value of ours that is none of JSON's
+	if err != nil { // a bug: one of the console's own values cannot be encoded
 		status, text = http.StatusInternalServerError, []byte(strconv.Quote(err.Error()))
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 	w.WriteHeader(status)
-	_, _ = w.Write(text) // the one who asks may have gone
+	_, _ = w.Write(text) // the client may have disconnected
 }
 
-// sendTime is how long a reader may take for what was sent last.
+// sendTime is how long a client may take to receive one write.
 const sendTime = time.Minute
 
-// Lines answers with values one by one, each on a line of its own. The last line is an [End] or a [Problem]: an
-// answer without it was cut off.
+// Lines writes a response with one JSON value per line. The last line is an [End] or a [Problem]; a response without
+// either was truncated.
 type Lines struct {
 	w   http.ResponseWriter
 	out []byte
 	n   int
 }
 
-// An End is the last line of an answer that is whole.
+// An End is the last line of a complete response.
 type End struct {
 	End  bool `json:"end"`
 	Rows int  `json:"rows"`
-	// More says that there were more than was asked for.
+	// More means that there are more rows than the request's limit.
 	More bool `json:"more,omitzero"`
 }
 
 // sendBytes is how much is sent at once.
 const sendBytes = 16 << 10
 
-// NewLines begins an answer. Its status is that of a good one: what fails before the first value is better told by
-// Fail.
+// NewLines starts a response with status 200. Use Fail for errors that occur before the first value.
 func NewLines(w http.ResponseWriter) *Lines {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
-	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // which would end the answer
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // the server's read timeout would end the response
 	return &Lines{w: w}
 }
 
-// Add adds a value. The error is that the reader has gone, or that v is none of JSON's.
+// Add adds a value. It fails if the client has disconnected, or if v cannot be encoded as JSON.
 func (l *Lines) Add(v any) error {
 	l.n++
 	return l.add(v)
@@ -104,23 +103,24 @@ func (l *Lines) add(v any) error {
 }
 
 func (l *Lines) send() error {
-	_ = http.NewResponseController(l.w).SetWriteDeadline(time.Now().Add(sendTime)) // not every server has one
+	// Not every server supports deadlines.
+	_ = http.NewResponseController(l.w).SetWriteDeadline(time.Now().Add(sendTime))
 	_, err := l.w.Write(l.out)
 	l.out = l.out[:0]
 	return err
 }
 
-// End ends the answer. last is written behind the values: an End or a Problem.
+// End writes last, an End or a Problem, as the final line.
 func (l *Lines) End(last any) {
 	if l.add(last) == nil {
-		_ = l.send() // the reader may have gone
+		_ = l.send() // the client may have disconnected
 	}
 }
 
-// Rows is how many values were added.
+// Rows returns the number of values added.
 func (l *Lines) Rows() int { return l.n }
 
-// ParseTime reads a time as ms since the Unix epoch, as RFC 3339 has it, or as a span before now, such as -5m.
+// ParseTime parses ms since the Unix epoch, an RFC 3339 time, or a duration before now, such as -5m.
 func ParseTime(text string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
 		return time.UnixMilli(ms), nil

@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/console/internal/reply"
 )
 
-// places bound the open requests of a kind. Each of them has an element in the channel.
-type places chan struct{}
+// A semaphore limits the number of open requests of one kind. Each request holds one element in the channel.
+type semaphore chan struct{}
 
-// take reports whether a place was free.
-func (p places) take() bool {
+// tryAcquire takes a slot without waiting, and reports whether one was free.
+func (p semaphore) tryAcquire() bool {
 	select {
 	case p <- struct{}{}:
 		return true
@@ -23,9 +23,9 @@ func (p places) take() bool {
 	}
 }
 
-// await reports whether a place was free before ctx ended.
-func (p places) await(ctx context.Context) bool {
-	if p.take() { // also if ctx has ended: then the request fails for that reason
+// acquire waits for a slot. It returns false if ctx ends first.
+func (p semaphore) acquire(ctx context.Context) bool {
+	if p.tryAcquire() { // even if ctx has ended: the request then fails with ctx's error, not with "too many"
 		return true
 	}
 	select {
@@ -36,7 +36,7 @@ func (p places) await(ctx context.Context) bool {
 	}
 }
 
-func (p places) leave() { <-p }
+func (p semaphore) release() { <-p }
 
 func tooMany(open int, what string) reply.Problem {
 	return reply.NewProblem(http.StatusTooManyRequests, "too-many-scans", fmt.Errorf("%d %s are open, which is the limit", open, what))
