@@ -91,11 +91,11 @@ type Flow struct {
 // String returns the name of the flow, as in "west->east".
 func (f Flow) String() string { return f.Source.Alias + "->" + f.Target.Alias }
 
-// settings are a checked Flow with its defaults.
+// settings are a validated Flow with its defaults filled in.
 type settings struct {
 	Flow
 	topics, groups, configs filter
-	opposite                *settings // the flow from the target to the source, if this process has it
+	opposite                *settings // the flow from the target to the source, if this process runs it
 }
 
 // copies reports whether the flow copies a topic of the source.
@@ -105,16 +105,16 @@ func (s *settings) copies(topic string) bool {
 
 // Check validates the config and returns all mistakes. It does not connect to any cluster.
 func (c Config) Check() error {
-	_, err := c.settle()
+	_, err := c.resolve()
 	return err
 }
 
-func (c Config) settle() (all []*settings, err error) {
+func (c Config) resolve() (all []*settings, err error) {
 	if len(c.Flows) == 0 {
 		return nil, errors.New("no flow is configured")
 	}
 	for _, f := range c.Flows {
-		s, wrong := settle(f)
+		s, wrong := resolve(f)
 		for _, other := range all {
 			if other.String() == f.String() {
 				wrong = errors.Join(wrong, errors.New("it is configured twice"))
@@ -143,7 +143,7 @@ func (s *settings) checkPair() error {
 
 var legalName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,100}$`)
 
-func settle(f Flow) (*settings, error) {
+func resolve(f Flow) (*settings, error) {
 	f.Separator = cmp.Or(f.Separator, ".")
 	f.CommitInterval = cmp.Or(f.CommitInterval, 500*time.Millisecond)
 	f.RefreshInterval = cmp.Or(f.RefreshInterval, 10*time.Second)

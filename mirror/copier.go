@@ -20,31 +20,34 @@ import (
 )
 
 const (
-	// flowPages is how many pages of offsets a flow keeps, in equal shares for its partitions but at least leastPages each.
+	// flowPages is how many pages of the offset mapping a flow keeps. Its partitions get equal shares, but at least
+	// leastPages each.
 	flowPages, leastPages = 1 << 16, 16
-	// grace is how long the last commit may take.
+	// grace is how long the final commit may take at shutdown.
 	grace = 10 * time.Second
-	// slowWrite is the time for the batches of one answer from which fewer, larger ones are sent.
+	// slowWrite is how long writing one fetch response may take before the copier merges batches into fewer, larger
+	// ones.
 	slowWrite = 250 * time.Millisecond
-	// afterError is the pause of a partition whose leader has not answered.
+	// afterError is how long a partition pauses after a failed fetch.
 	afterError = 200 * time.Millisecond
 )
 
-// A copier moves the records. While it writes one answer of a broker, it fetches the next.
+// A copier copies the records. While it writes one fetch response, it fetches the next.
 type copier struct {
 	*flow
 	producer *producer
 	follower *follower
 	ledger   *ledger.Ledger
-	// copied has the offsets of the last copies of a commit. Capacity 1: while it is full, they wait for the next commit.
+	// copied carries the offsets of the last records copied by a commit, for offset syncs. Its capacity is 1; while it
+	// is full, new offsets wait for the next commit.
 	copied chan map[ledger.Key]ledger.Point
 
-	known map[ledger.Key]*lane // all of the session
-	lanes []*lane              // those of the newest routes
+	known      map[ledger.Key]*partitionState // all partitions seen in this session
+	partitions []*partitionState              // the partitions of the newest routes
 
-	fetches sync.WaitGroup
-	busy    map[int32]bool // brokers that a fetch is out to
-	answers chan *fetch
+	fetches   sync.WaitGroup
+	busy      map[int32]bool // brokers with a fetch in flight
+	responses chan *fetch
 
 	records, bytes map[string]int64 // written since the last commit, by topic
 	committed      time.Time
@@ -52,8 +55,8 @@ type copier struct {
 
 func newCopier(f *flow, p *producer, follower *follower) *copier {
 	return &copier{
-		flow: f, producer: p, follower: follower, ledger: f.book.state.Clone(), copied: make(chan map[ledger.Key]ledger.Point, 1),
-		known: map[ledger.Key]*lane{}, busy: map[int32]bool{}, answers: make(chan *fetch), records: map[string]int64{}, bytes: map[string]int64{},
+		flow: f, producer: p, follower: follower, ledger: f.positions.state.Clone(), copied: make(chan map[ledger.Key]ledger.Point, 1),
+		known: map[ledger.Key]*partitionState{}, busy: map[int32]bool{}, responses: make(chan *fetch), records: map[string]int64{}, bytes: map[string]int64{},
 	}
 }
 
@@ -72,17 +75,17 @@ func (c *copier) run(ctx context.Context) error {
 	due := time.NewTicker(c.CommitInterval)
 	defer due.Stop()
 	for ctx.Err() == nil {
-		c.ask(reading)
+		c.startFetches(reading)
 		var err error
 		select {
 		case <-ctx.Done():
 		case routes := <-c.follower.routes:
 			err = c.follow(routes)
-		case r := <-c.answers:
+		case r := <-c.responses:
 			fresh := c.take(r)
-			c.ask(reading)
+			c.startFetches(reading)
 			if err = c.write(writing, fresh); err == nil {
-				r.answer.Release()
+				r.response.Release()
 			}
 		case <-due.C:
 			err = c.commit(writing)
@@ -97,31 +100,31 @@ func (c *copier) run(ctx context.Context) error {
 	return c.commit(writing, ledger.Claim(""))
 }
 
-// follow takes new routes.
+// follow applies new routes.
 func (c *copier) follow(routes []route) error {
-	c.lanes = c.lanes[:0]
+	c.partitions = c.partitions[:0]
 	for i := range routes {
 		r := &routes[i]
-		if err := c.producer.know(r.copy, r.to); err != nil {
+		if err := c.producer.setLeaders(r.copy, r.to); err != nil {
 			return err
 		}
 		for partition := range int32(len(r.from.leaders)) {
-			l := c.lane(ledger.Key{Topic: r.topic, Partition: partition})
+			l := c.stateOf(ledger.Key{Topic: r.topic, Partition: partition})
 			l.route = r
 			c.verify(l)
-			c.lanes = append(c.lanes, l)
+			c.partitions = append(c.partitions, l)
 			if r.from.leader(partition).node < 0 || r.to.leader(partition).node < 0 {
-				c.follower.hurry()
+				c.follower.refreshSoon()
 			}
 		}
 	}
 	return nil
 }
 
-// ask starts a fetch from each broker that has none.
-func (c *copier) ask(ctx context.Context) {
+// startFetches starts a fetch from each broker that has none in flight.
+func (c *copier) startFetches(ctx context.Context) {
 	now, fetches := time.Now(), map[int32]*fetch{}
-	for _, l := range c.lanes {
+	for _, l := range c.partitions {
 		node := l.route.from.leader(l.key.Partition).node
 		if node < 0 || c.busy[node] || l.fetching || now.Before(l.notBefore) || l.route.to.leader(l.key.Partition).node < 0 {
 			continue
@@ -130,40 +133,40 @@ func (c *copier) ask(ctx context.Context) {
 			fetches[node] = &fetch{node: node}
 		}
 		l.fetching = true
-		fetches[node].asked = append(fetches[node].asked, &asked{
-			lane: l, turn: l.turn, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.epochToCompare(), hurry: l.hurry,
+		fetches[node].partitions = append(fetches[node].partitions, &fetchPartition{
+			state: l, generation: l.generation, route: l.route, partition: l.key.Partition, offset: l.ahead, lastEpoch: l.epochToCompare(), merge: l.merge,
 			witness: l.Witness, witnessDue: l.witnessDue(now),
 		})
 	}
 	for node, r := range fetches {
-		// A broker fills its answer in the order of the request.
-		slices.SortStableFunc(r.asked, func(a, b *asked) int { return a.lane.served.Compare(b.lane.served) })
+		// A broker fills its response in request order, so the partitions that have waited longest go first.
+		slices.SortStableFunc(r.partitions, func(a, b *fetchPartition) int { return a.state.served.Compare(b.state.served) })
 		c.busy[node] = true
 		c.fetches.Go(func() {
 			c.fetch(ctx, r)
 			select {
-			case c.answers <- r:
+			case c.responses <- r:
 			case <-ctx.Done():
 			}
 		})
 	}
 }
 
-// take moves the lanes of an answer ahead, and returns the parts that are to be written.
-func (c *copier) take(r *fetch) (fresh []*asked) {
+// take advances the fetch positions for a response, handles its errors, and returns the partitions to write.
+func (c *copier) take(r *fetch) (fresh []*fetchPartition) {
 	delete(c.busy, r.node)
-	c.troubles.tell(fmt.Sprintf("fetch from broker %d of %s", r.node, c.source.alias), r.err)
+	c.failures.report(fmt.Sprintf("fetch from broker %d of %s", r.node, c.source.alias), r.err)
 	now := time.Now()
-	for _, a := range r.asked {
-		l := a.lane
+	for _, a := range r.partitions {
+		l := a.state
 		l.fetching = false
 		switch {
-		case a.turn != l.turn:
+		case a.generation != l.generation:
 		case r.err != nil || kerr.IsRetriable(a.err) || a.outside && l.doubt.Rejects(a.route.from.leader(a.partition).epoch, l.aheadEpoch):
 			l.notBefore, l.witnessed = now.Add(afterError), time.Time{}
-			c.follower.hurry()
+			c.follower.refreshSoon()
 		case a.err != nil:
-			c.holdUp(l, fmt.Errorf("read from %s: %w", c.source.alias, a.err))
+			c.block(l, fmt.Errorf("read from %s: %w", c.source.alias, a.err))
 		case a.replaced:
 			c.reset(l, 0, ledger.Point{}, sourceReplaced)
 		case a.outside || a.diverged:
@@ -186,41 +189,41 @@ func (c *copier) take(r *fetch) (fresh []*asked) {
 	return fresh
 }
 
-// write sends the batches of an answer, in rounds of one per partition.
-func (c *copier) write(ctx context.Context, left []*asked) error {
+// write sends the batches of a fetch response, in rounds of one batch per partition.
+func (c *copier) write(ctx context.Context, left []*fetchPartition) error {
 	for round, began := 0, time.Now(); ; round++ {
-		left = slices.DeleteFunc(left, func(a *asked) bool {
-			l := a.lane
-			if a.turn == l.turn && round == len(a.Batches) && (a.Next > a.offset || a.Next >= a.stable) {
+		left = slices.DeleteFunc(left, func(a *fetchPartition) bool {
+			l := a.state
+			if a.generation == l.generation && round == len(a.Batches) && (a.Next > a.offset || a.Next >= a.stable) {
 				c.advance(l, a.Next, l.aheadEpoch)
 			}
-			return a.turn != l.turn || round == len(a.Batches)
+			return a.generation != l.generation || round == len(a.Batches)
 		})
 		if len(left) == 0 {
 			return nil
 		}
-		parcels := make([]*parcel, len(left))
+		batches := make([]*outgoingBatch, len(left))
 		for i, a := range left {
-			parcels[i] = &parcel{to: ledger.Key{Topic: a.route.copy, Partition: a.partition}, bytes: a.Batches[round].Bytes}
+			batches[i] = &outgoingBatch{to: ledger.Key{Topic: a.route.copy, Partition: a.partition}, bytes: a.Batches[round].Bytes}
 		}
-		if err := c.producer.send(ctx, parcels); err != nil {
+		if err := c.producer.send(ctx, batches); err != nil {
 			return err
 		}
 		slow := time.Since(began) > slowWrite
 		for i, a := range left {
-			a.lane.hurry = a.lane.hurry || slow
-			if err := c.note(a.lane, &a.Batches[round], parcels[i]); err != nil {
+			a.state.merge = a.state.merge || slow
+			if err := c.note(a.state, &a.Batches[round], batches[i]); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// note enters a batch that was sent into the ledger.
-func (c *copier) note(l *lane, b *repack.Batch, sent *parcel) error {
+// note records the result of a sent batch in the ledger.
+func (c *copier) note(l *partitionState, b *repack.Batch, sent *outgoingBatch) error {
 	switch {
-	case sent.refused != nil:
-		c.holdUp(l, fmt.Errorf("write to %s on %s: %w", sent.to.Topic, c.target.alias, sent.refused))
+	case sent.rejected != nil:
+		c.block(l, fmt.Errorf("write to %s on %s: %w", sent.to.Topic, c.target.alias, sent.rejected))
 		return nil
 	case sent.base < l.End().Down:
 		// The next session aborts this batch, so that it does not precede the records that are copied again.
@@ -240,8 +243,8 @@ func (c *copier) note(l *lane, b *repack.Batch, sent *parcel) error {
 	return nil
 }
 
-// commit saves what has changed in the ledger and ends the transaction. With no change it still shows from time to time
-// that the process is alive.
+// commit saves the ledger's changes and commits the transaction. Without changes it still commits periodically, to show
+// standby processes that this one is alive.
 func (c *copier) commit(ctx context.Context, last ...ledger.Record) error {
 	var changes []ledger.Record
 	for key, l := range c.known {
@@ -249,7 +252,7 @@ func (c *copier) commit(ctx context.Context, last ...ledger.Record) error {
 		changes = l.AppendChanges(changes, key)
 	}
 	if now := time.Now(); len(changes)+len(last)+len(c.producer.added) > 0 || now.Sub(c.committed) >= c.TakeoverAfter/5 {
-		if err := c.producer.save(ctx, c.book.topic, slices.Concat(changes, []ledger.Record{ledger.Alive(now.UnixMilli())}, last)); err != nil {
+		if err := c.producer.save(ctx, c.positions.topic, slices.Concat(changes, []ledger.Record{ledger.Alive(now.UnixMilli())}, last)); err != nil {
 			return err
 		}
 		if err := c.producer.commit(ctx); err != nil {
@@ -258,7 +261,7 @@ func (c *copier) commit(ctx context.Context, last ...ledger.Record) error {
 		c.committed = now
 		maps.DeleteFunc(c.shortened, func(key ledger.Key, _ int64) bool { return c.known[key] != nil })
 	}
-	c.meter.commit(c.lanes, c.records, c.bytes)
+	c.meter.commit(c.partitions, c.records, c.bytes)
 	clear(c.records)
 	clear(c.bytes)
 	c.offerSyncs()
@@ -270,7 +273,7 @@ func (c *copier) offerSyncs() {
 		return
 	}
 	last := map[ledger.Key]ledger.Point{}
-	for _, l := range c.lanes {
+	for _, l := range c.partitions {
 		if l.unsynced {
 			last[l.key], l.unsynced = ledger.Point{Up: l.End().Up - 1, Down: l.End().Down - 1}, false
 		}

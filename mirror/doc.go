@@ -13,6 +13,6 @@
 //	follower.go  creates topics and partitions, copies configs and ACLs, and gives the copier its routes
 //	copier.go    fetches (fetch.go), produces and commits (producer.go)
 //	groups.go    translates group offsets, writes checkpoints and commits offsets for idle groups
-//	chores.go    writes heartbeats and offset syncs
+//	periodic.go  writes heartbeats and offset syncs
 //	session.go   starts these parts, and stands by while another process owns the flow
 package mirror

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// fetchBytes and partitionBytes bound an answer, unless its first batch is larger. A partition's part leaves room
-	// for headers in a merged batch: what spills over costs a request of its own.
+	// fetchBytes and partitionBytes limit a fetch response, unless its first batch is larger. partitionBytes leaves
+	// space for added headers in a merged batch, because any overflow costs an extra produce request.
 	fetchBytes, partitionBytes = 6 << 20, 960 << 10
-	// worthFetching is what a broker gathers before it answers ahead of time.
+	// worthFetching is the MinBytes of a fetch: with this much data, a broker responds before the wait time is over.
 	worthFetching = 256 << 10
 )
 
@@ -40,42 +40,42 @@ func fetchOf(partition int32, from leader, offset int64) kmsg.FetchRequestTopicP
 
 // A fetch is one request to a broker of the source. Its goroutine owns it until it hands it to the copier.
 type fetch struct {
-	node   int32
-	asked  []*asked
-	answer *zerocopy.Response // their batches may point into it
-	err    error
+	node       int32
+	partitions []*fetchPartition
+	response   *zerocopy.Response // the partitions' batches may point into it
+	err        error
 }
 
-// An asked is a partition in a fetch.
-type asked struct {
-	lane      *lane // only the copier looks into it
-	turn      int   // the lane's
-	route     *route
-	partition int32
-	offset    int64
-	lastEpoch int32 // of the offset before, if the leader is to be asked whether it has the same log; else -1
-	hurry     bool
+// A fetchPartition is one partition of a fetch: its request and its result.
+type fetchPartition struct {
+	state      *partitionState // only the copier's goroutine may dereference it
+	generation int             // state.generation when the fetch started
+	route      *route
+	partition  int32
+	offset     int64
+	lastEpoch  int32 // leader epoch of the previous offset, if compareLogs must check the log; else -1
+	merge      bool
 
-	witness    topicidentity.Record // the lane's
+	witness    topicidentity.Record // state.Witness when the fetch started
 	witnessDue bool
 
-	// The answer.
+	// The result.
 	repack.Fetched
 	logStart, stable int64
 	outside          bool // the offset is not in the source's log, which ends at Next
-	diverged         bool // from Next on the log is another than the one that was read
-	replaced         bool // the topic is not the one of the witness
+	diverged         bool // from Next on, the log differs from the one that was read
+	replaced         bool // the witness has changed, so the topic was recreated
 	newWitness       topicidentity.Record
 	err              error
 }
 
-// compareLogs asks a new leader where the epochs that were read last end in its log (KIP-320). After an unclean election
-// it may have other records at offsets that were copied.
+// compareLogs asks a new leader where the most recently read epochs end in its log (KIP-320). After an unclean
+// election, the leader may have different records at offsets that were already copied.
 func (f *flow) compareLogs(ctx context.Context, r *fetch) error {
-	req, byKey := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[ledger.Key]*asked{}
+	req, byKey := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[ledger.Key]*fetchPartition{}
 	req.ReplicaID = -1
 	byTopic := map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition{}
-	for _, a := range r.asked {
+	for _, a := range r.partitions {
 		if a.lastEpoch >= 0 {
 			byKey[ledger.Key{Topic: a.route.topic, Partition: a.partition}] = a
 			byTopic[a.route.topic] = append(byTopic[a.route.topic], kmsg.OffsetForLeaderEpochRequestTopicPartition{
@@ -114,8 +114,8 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 		id        [16]byte
 		partition int32
 	}
-	byName := map[name]*asked{}
-	for _, a := range r.asked {
+	byName := map[name]*fetchPartition{}
+	for _, a := range r.partitions {
 		if a.diverged || a.err != nil {
 			continue
 		}
@@ -124,7 +124,7 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, fetchOf(a.partition, a.route.from.leader(a.partition), a.offset))
-		// An answer has either the name or the id.
+		// A response has either the topic's name or its id.
 		byName[name{topic: t.Topic, partition: a.partition}], byName[name{id: t.TopicID, partition: a.partition}] = a, a
 		a.err = kerr.UnknownTopicOrPartition
 	}
@@ -132,7 +132,7 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 		return
 	}
 	resp, err := f.source.client.Transport.Fetch(ctx, f.source.client.Broker(int(r.node)), req)
-	if r.answer = resp; err == nil {
+	if r.response = resp; err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if r.err = err; err != nil {
@@ -148,11 +148,12 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 	f.checkWitnesses(ctx, r)
 }
 
-// checkWitnesses looks for the old witnesses of the partitions that have a new one. That comes after the fetch, so an
-// old witness that holds also vouches for the fetched records.
+// checkWitnesses detects recreated topics on a source without topic ids. A witness is the offset and checksum of a
+// known record. For each partition that has a new witness, checkWitnesses verifies the old one. It runs after the
+// fetch, so an intact old witness also proves that the fetched records are from the same topic.
 func (f *flow) checkWitnesses(ctx context.Context, r *fetch) {
 	const atOnce = 16
-	due := slices.DeleteFunc(slices.Clone(r.asked), func(a *asked) bool { return a.witness.IsZero() || a.newWitness.IsZero() })
+	due := slices.DeleteFunc(slices.Clone(r.partitions), func(a *fetchPartition) bool { return a.witness.IsZero() || a.newWitness.IsZero() })
 	parallel.Each(len(due), atOnce, func(i int) {
 		a := due[i]
 		found, err := topicidentity.Find(ctx, f.source.client.Client, a.route.topic, a.partition, a.witness.Offset)
@@ -162,22 +163,22 @@ func (f *flow) checkWitnesses(ctx context.Context, r *fetch) {
 	})
 }
 
-func (f *flow) read(ctx context.Context, a *asked, answer *kmsg.FetchResponseTopicPartition) (err error) {
-	a.logStart, a.stable = answer.LogStartOffset, answer.LastStableOffset
+func (f *flow) read(ctx context.Context, a *fetchPartition, fetched *kmsg.FetchResponseTopicPartition) (err error) {
+	a.logStart, a.stable = fetched.LogStartOffset, fetched.LastStableOffset
 	switch {
-	case answer.ErrorCode == kerr.OffsetOutOfRange.Code:
+	case fetched.ErrorCode == kerr.OffsetOutOfRange.Code:
 		a.outside = true
 		if a.logStart, a.Next, err = f.source.bounds(ctx, a.route.topic, a.partition); err != nil {
 			return fmt.Errorf("%w: fetch the log start offset: %w", kerr.OffsetNotAvailable, err)
 		}
-	case answer.ErrorCode != 0:
-		return clientconfig.Needs("READ", kerr.ErrorForCode(answer.ErrorCode))
+	case fetched.ErrorCode != 0:
+		return clientconfig.Needs("READ", kerr.ErrorForCode(fetched.ErrorCode))
 	default:
 		rules := a.route.rules
-		rules.Hurry = a.hurry
-		a.Fetched, err = repack.Cut(answer, a.offset, rules)
+		rules.Hurry = a.merge
+		a.Fetched, err = repack.Cut(fetched, a.offset, rules)
 		if a.witnessDue && err == nil {
-			a.newWitness, _, err = topicidentity.First(f.source.client.Client, answer, a.offset)
+			a.newWitness, _, err = topicidentity.First(f.source.client.Client, fetched, a.offset)
 		}
 	}
 	return err

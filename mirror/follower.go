@@ -17,25 +17,25 @@ import (
 	"github.com/millrace/millrace/mirror/internal/repack"
 )
 
-// A route is a topic of the source with its copy.
+// A route pairs a source topic with its copy on the target.
 type route struct {
 	topic, copy string
 	from, to    topicLayout
 	rules       repack.Rules
 }
 
-// errCopyDeleted ends a session before the copy is made anew: a batch that is on its way must not get into the new one.
+// errCopyDeleted ends a session before a deleted copy is recreated, so that no batch in flight reaches the new topic.
 var errCopyDeleted = errors.New("a copy was deleted")
 
-// A follower keeps the topics of the target in step with those of the source.
+// A follower keeps the target's topics in sync with the source's topics.
 type follower struct {
 	*flow
-	routes chan []route  // capacity 1: the newest that the copier has not taken
-	stale  chan struct{} // capacity 1: the copier has met a wrong leader
+	routes chan []route  // capacity 1: the newest routes that the copier has not received
+	stale  chan struct{} // capacity 1: signals that the routes are out of date
 
 	began  time.Time
 	limits map[string]int          // max.message.bytes, by the name of a copy
-	seen   map[string]topicConfigs // what the source had at the last look, by topic
+	seen   map[string]topicConfigs // the source's configs at the last refresh, by topic
 	// mutual is set if the target mirrors to the source under identity names. Each side is then source and copy.
 	mutual bool
 }
@@ -47,8 +47,8 @@ func newFollower(f *flow) *follower {
 	}
 }
 
-// hurry asks for new routes before the next refresh.
-func (f *follower) hurry() {
+// refreshSoon requests new routes before the next regular refresh.
+func (f *follower) refreshSoon() {
 	select {
 	case f.stale <- struct{}{}:
 	default:
@@ -60,13 +60,13 @@ func (f *follower) run(ctx context.Context) error {
 	defer refresh.Stop()
 	delays := backoff.Exponential{First: 20 * time.Millisecond, Max: min(time.Second, f.RefreshInterval)}
 	for thorough, pause := true, time.Duration(0); ; {
-		if err := f.attempt(ctx, "follow the topics", func(ctx context.Context) error { return f.survey(ctx, thorough) }); err != nil {
+		if err := f.attempt(ctx, "follow the topics", func(ctx context.Context) error { return f.reconcile(ctx, thorough) }); err != nil {
 			if errors.Is(err, errCopyDeleted) {
 				return err
 			}
-			f.hurry()
+			f.refreshSoon()
 		}
-		// A partition may be without a leader for long.
+		// Back off, because a partition may be without a leader for a long time.
 		pause = delays.After(pause)
 		if backoff.Sleep(ctx, pause) != nil {
 			return nil
@@ -82,9 +82,9 @@ func (f *follower) run(ctx context.Context) error {
 	}
 }
 
-// survey creates what the target lacks and publishes the routes. If it is thorough, it compares the configs and ACLs of
-// all topics. A failure of one topic is logged and holds no other up.
-func (f *follower) survey(ctx context.Context, thorough bool) error {
+// reconcile creates missing topics and partitions on the target, and publishes the routes. If thorough is set, it also
+// compares the configs and ACLs of all topics. A failure of one topic is logged and does not block the others.
+func (f *follower) reconcile(ctx context.Context, thorough bool) error {
 	source, err := f.source.layout(ctx)
 	if err != nil {
 		return err
@@ -96,14 +96,14 @@ func (f *follower) survey(ctx context.Context, thorough bool) error {
 	_, mirrorsBack := source.topics[f.positionsName(f.Target)]
 	f.mutual = f.IdentityNames && (mirrorsBack || f.opposite != nil)
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(source.topics)), func(topic string) bool { return !f.copies(topic) })
-	if _, ok := source.topics[heartbeats]; !ok && f.HeartbeatInterval > 0 && time.Since(f.began) < patience {
-		f.hurry() // it is being created
+	if _, ok := source.topics[heartbeats]; !ok && f.HeartbeatInterval > 0 && time.Since(f.began) < retryTimeout {
+		f.refreshSoon() // it is being created
 	}
 	due := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool {
 		name := f.copyName(topic)
 		return !thorough && f.limits[name] > 0 && len(target.topics[name].leaders) >= len(source.topics[topic].leaders)
 	})
-	if err := f.shapeAll(ctx, due, source, target); err != nil {
+	if err := f.reconcileTopics(ctx, due, source, target); err != nil {
 		return err
 	}
 	var routes []route
@@ -124,14 +124,14 @@ func (f *follower) survey(ctx context.Context, thorough bool) error {
 	f.routes <- routes
 	if thorough && !f.NoACLs && !f.mutual {
 		if err := f.copyACLs(ctx, topics); ctx.Err() == nil {
-			f.troubles.tell("copy ACLs", err)
+			f.failures.report("copy ACLs", err)
 		}
 	}
 	return nil
 }
 
-// shapeAll gives the copies of some topics their partitions and configs.
-func (f *follower) shapeAll(ctx context.Context, topics []string, source, target layout) error {
+// reconcileTopics creates the copies of the given topics, and updates their partitions and configs.
+func (f *follower) reconcileTopics(ctx context.Context, topics []string, source, target layout) error {
 	var copies []string
 	for _, topic := range topics {
 		if _, ok := target.topics[f.copyName(topic)]; ok {
@@ -149,24 +149,24 @@ func (f *follower) shapeAll(ctx context.Context, topics []string, source, target
 		return err
 	}
 	for _, topic := range topics {
-		err := f.shape(ctx, topic, len(source.topics[topic].leaders), target, theirs[topic], ours[f.copyName(topic)])
+		err := f.reconcileTopic(ctx, topic, len(source.topics[topic].leaders), target, theirs[topic], ours[f.copyName(topic)])
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if passes(err) {
-			f.hurry()
+		if isRetriable(err) {
+			f.refreshSoon()
 		}
-		f.troubles.tell("follow topic "+topic, err)
+		f.failures.report("follow topic "+topic, err)
 	}
 	return nil
 }
 
-func (f *follower) shape(ctx context.Context, topic string, partitions int, target layout, theirs, ours description) error {
+func (f *follower) reconcileTopic(ctx context.Context, topic string, partitions int, target layout, theirs, ours description) error {
 	name := f.copyName(topic)
 	has := len(target.topics[name].leaders)
 	if has == 0 {
 		delete(f.seen, topic)
-		if theirs.err != nil { // the copy of a compacted topic must not be one that deletes
+		if theirs.err != nil { // without the configs, the copy of a compacted topic would get cleanup.policy=delete
 			return theirs.err
 		}
 		return f.createCopy(ctx, topic, partitions, f.wanted(theirs))
@@ -175,7 +175,7 @@ func (f *follower) shape(ctx context.Context, topic string, partitions int, targ
 	if has < partitions {
 		added = f.addPartitions(ctx, name, partitions)
 	}
-	if passes(ours.err) {
+	if isRetriable(ours.err) {
 		return errors.Join(added, ours.err)
 	}
 	configured := errors.Join(theirs.err, ours.err)
@@ -193,7 +193,8 @@ func (f *follower) createCopy(ctx context.Context, topic string, partitions int,
 	maps.Copy(t.Configs, wanted)
 	created, err := f.target.create(ctx, f.log, t)
 	if errors.Is(err, newtopic.ErrConfig) {
-		// The next survey sets those that the target takes, before anything is copied. Not every cleanup.policy can be set later.
+		// Create the topic without the configs. The next reconcile sets the ones that the target accepts, before
+		// anything is copied. cleanup.policy is tried now, because not every value can be set later.
 		if policy, ok := wanted["cleanup.policy"]; ok {
 			t.Optional = map[string]string{"cleanup.policy": policy}
 		}
@@ -205,7 +206,7 @@ func (f *follower) createCopy(ctx context.Context, topic string, partitions int,
 		f.log.Info("created a copy", "topic", topic, "copy", name, "partitions", partitions)
 	}
 	if err == nil {
-		f.hurry()
+		f.refreshSoon()
 	}
 	return err
 }
@@ -215,12 +216,13 @@ func (f *follower) addPartitions(ctx context.Context, name string, partitions in
 	if err == nil {
 		err = explain(resp[name].Err, new(resp[name].ErrMessage))
 	}
-	if err != nil && !errors.Is(err, kerr.InvalidPartitions) { // the broker that was asked may not know them yet
+	// InvalidPartitions is no failure: the broker that sent the metadata may not know the new partitions yet.
+	if err != nil && !errors.Is(err, kerr.InvalidPartitions) {
 		return fmt.Errorf("add partitions to %s on %s: %w", name, f.target.alias, err)
 	}
 	if err == nil {
 		f.log.Info("added partitions", "copy", name, "partitions", partitions)
 	}
-	f.hurry()
+	f.refreshSoon()
 	return nil
 }

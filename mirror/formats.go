@@ -26,7 +26,7 @@ func heartbeatRecord(source, target string, now time.Time) *kgo.Record {
 	}
 }
 
-// offsetSyncRecord tells the offsets of a record and of its copy.
+// offsetSyncRecord encodes the offsets of a source record and of its copy.
 func offsetSyncRecord(topic string, of ledger.Key, at ledger.Point) *kgo.Record {
 	return &kgo.Record{
 		Topic: topic,
@@ -35,8 +35,8 @@ func offsetSyncRecord(topic string, of ledger.Key, at ledger.Point) *kgo.Record 
 	}
 }
 
-// A place is a group's place in a partition of the cluster that has the checkpoint.
-type place struct {
+// A groupPartition identifies a group's offset in one partition of the cluster that stores the checkpoint.
+type groupPartition struct {
 	group string
 	ledger.Key
 }
@@ -47,9 +47,9 @@ type checkpoint struct {
 	metadata string
 }
 
-type checkpoints map[place]checkpoint
+type checkpoints map[groupPartition]checkpoint
 
-func checkpointRecord(topic string, of place, c checkpoint) *kgo.Record {
+func checkpointRecord(topic string, of groupPartition, c checkpoint) *kgo.Record {
 	return &kgo.Record{
 		Topic: topic,
 		Key:   kbin.AppendInt32(kbin.AppendString(kbin.AppendString(nil, of.group), of.Topic), of.Partition),
@@ -57,10 +57,10 @@ func checkpointRecord(topic string, of place, c checkpoint) *kgo.Record {
 	}
 }
 
-// apply takes a record of the topic of checkpoints. Like MirrorMaker 2's client, it skips what it can't read.
+// apply applies a record of the checkpoints topic. Like MirrorMaker 2's client, it skips records that it can't decode.
 func (all *checkpoints) apply(key, value []byte) error {
 	k, v := kbin.Reader{Src: key}, kbin.Reader{Src: value}
-	of := place{k.String(), ledger.Key{Topic: k.String(), Partition: k.Int32()}}
+	of := groupPartition{k.String(), ledger.Key{Topic: k.String(), Partition: k.Int32()}}
 	version, c := v.Int16(), checkpoint{ledger.Point{Up: v.Int64(), Down: v.Int64()}, v.String()}
 	switch {
 	case !k.Ok():

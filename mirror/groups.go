@@ -19,25 +19,26 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// A groupSync carries the offsets of the source's groups to the target: forward for a topic that the flow copies, and
-// back for a topic that is itself a copy of one of the target. It reads the ledger of the opposite flow for that.
+// A groupSync translates the offsets of the source's groups for the target. It translates forward for a topic that the
+// flow copies. It translates backward, with the opposite flow's ledger, for a topic that is itself a copy of a target
+// topic.
 type groupSync struct {
 	*flow
 	transactional bool
 
-	back           *tail[ledger.Ledger] // of the opposite flow
-	written, heard *tail[checkpoints]   // by this flow, and by the opposite one
-	out            outlet
-	from, to       layout
+	back              *tail[ledger.Ledger] // of the opposite flow
+	written, received *tail[checkpoints]   // the checkpoints written by this flow, and by the opposite flow
+	out               topicWriter
+	from, to          layout
 }
 
 func newGroups(f *flow, transactional bool) *groupSync {
 	return &groupSync{
 		flow: f, transactional: transactional,
-		back:    ledgerTail(f.source, f.positionsName(f.Target)),
-		written: &tail[checkpoints]{site: f.target, topic: f.checkpointsName(f.Source), apply: (*checkpoints).apply},
-		heard:   &tail[checkpoints]{site: f.source, topic: f.checkpointsName(f.Target), apply: (*checkpoints).apply},
-		out:     outlet{site: f.target, topic: f.checkpointsName(f.Source), replicas: f.ReplicationFactor, log: f.log},
+		back:     ledgerTail(f.source, f.positionsName(f.Target)),
+		written:  &tail[checkpoints]{cluster: f.target, topic: f.checkpointsName(f.Source), apply: (*checkpoints).apply},
+		received: &tail[checkpoints]{cluster: f.source, topic: f.checkpointsName(f.Target), apply: (*checkpoints).apply},
+		out:      topicWriter{cluster: f.target, topic: f.checkpointsName(f.Source), replicas: f.ReplicationFactor, log: f.log},
 	}
 }
 
@@ -55,7 +56,7 @@ func (g *groupSync) sync(ctx context.Context) error {
 		return err
 	}
 	var failures error
-	moves := map[place]move{}
+	moves := map[groupPartition]move{}
 	for group, fetched := range offsets {
 		if fetched.Err != nil && !errors.Is(fetched.Err, kerr.GroupIDNotFound) { // a share group has no offsets
 			failures = fmt.Errorf("group %s of %s: %w", group, g.source.alias, fetched.Err)
@@ -78,12 +79,12 @@ func (g *groupSync) sync(ctx context.Context) error {
 	return errors.Join(failures, g.out.write(ctx, records...))
 }
 
-// look reads the offsets of the source's groups, and what is needed to translate them. The order matters:
+// look reads the offsets of the source's groups, and the data needed to translate them. The order matters:
 //
-//   - The opposite flow moves a group before it writes the checkpoint. Its checkpoints are read before the offsets, or an
-//     offset that it is about to set back would no longer look like an echo.
-//   - The flow's own ledger is read last and past open transactions, so that it lists every copy that the opposite flow
-//     has passed.
+//   - The opposite flow commits a group's offset before it writes the checkpoint. So its checkpoints are read before
+//     the offsets; otherwise an offset that it is about to rewind would not be recognized as an echo.
+//   - This flow's ledger is read last, up to the high watermark, so that it lists every copied record that the opposite
+//     flow has read past.
 func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err error) {
 	if g.from, err = g.source.layout(ctx); err != nil {
 		return nil, err
@@ -92,8 +93,8 @@ func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err
 		return nil, err
 	}
 	_, mirrorsBack := g.from.topics[g.back.topic]
-	if _, ok := g.from.topics[g.heard.topic]; ok {
-		if err := g.heard.catchUp(ctx, topicreader.LastStable); err != nil {
+	if _, ok := g.from.topics[g.received.topic]; ok {
+		if err := g.received.catchUp(ctx, topicreader.LastStable); err != nil {
 			return nil, err
 		}
 	}
@@ -107,31 +108,32 @@ func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err
 			return nil, err
 		}
 	}
-	if err := g.book.catchUp(ctx, topicreader.HighWatermark); err != nil {
+	if err := g.positions.catchUp(ctx, topicreader.HighWatermark); err != nil {
 		return nil, err
 	}
 	return offsets, g.written.catchUp(ctx, topicreader.LastStable)
 }
 
 // addMove translates one offset of a group, if that is possible.
-func (g *groupSync) addMove(moves map[place]move, group string, o kadm.Offset) {
+func (g *groupSync) addMove(moves map[groupPartition]move, group string, o kadm.Offset) {
 	here := ledger.Key{Topic: o.Topic, Partition: o.Partition}
 	there, offset, fit := g.translate(here, o.At)
 	if fit == ledger.Unknown {
 		return
 	}
-	at := place{group, there}
+	at := groupPartition{group, there}
 	if old, ok := g.written.state[at]; ok && fit == ledger.Earlier && old.Up <= o.At {
 		offset = max(offset, old.Down) // it was translated before its page was dropped
 	}
-	heard, ok := g.heard.state[place{group, here}]
-	moves[at] = move{checkpoint{ledger.Point{Up: o.At, Down: offset}, o.Metadata}, ok && heard.Down == o.At}
+	received, ok := g.received.state[groupPartition{group, here}]
+	moves[at] = move{checkpoint{ledger.Point{Up: o.At, Down: offset}, o.Metadata}, ok && received.Down == o.At}
 }
 
-// translate returns the target's offset of the first record that a reader at an offset of the source has not seen.
+// translate returns the target partition and offset of the first record that a consumer at the given source offset has
+// not read.
 func (g *groupSync) translate(here ledger.Key, offset int64) (there ledger.Key, _ int64, _ ledger.Fit) {
 	name := g.copyName(here.Topic)
-	copied := entry(&g.book.state, here, g.from.topics[here.Topic], g.to.topics[name])
+	copied := entry(&g.positions.state, here, g.from.topics[here.Topic], g.to.topics[name])
 	if !g.copies(here.Topic) {
 		copied = nil
 	}
@@ -159,18 +161,20 @@ func (g *groupSync) translate(here ledger.Key, offset int64) (there ledger.Key, 
 	return there, 0, ledger.Unknown
 }
 
-// translateMutual is for a topic that is copied both ways under one name. Each side has the records of both in an order
-// of its own, so a reader goes on at the earlier of two: the source's first unread record, and the target's.
+// translateMutual translates an offset of a topic that is mirrored in both directions under one name. Each cluster has
+// the records of both, in a different order. So a consumer resumes at the first unread record that came from the
+// source, or the first that came from the target, whichever is earlier.
 func (g *groupSync) translateMutual(copied, original *ledger.Partition, offset int64) (int64, ledger.Fit) {
 	forward, forwardFit := copied.Forward(offset)
 	back, backFit := original.Back(offset)
-	if forwardFit == ledger.AtEnd && g.transactional { // the next copy comes after all that the opposite flow has read
+	// At the end, the next copied record will follow everything that the opposite flow has read.
+	if forwardFit == ledger.AtEnd && g.transactional {
 		return back, backFit
 	}
 	return min(forward, back), min(forwardFit, backFit)
 }
 
-// entry returns a partition of a ledger, unless one of its topics is gone or has been made anew since.
+// entry returns a ledger's entry for a partition, or nil if either of its topics has since been deleted or recreated.
 func entry(l *ledger.Ledger, key ledger.Key, source, target topicLayout) *ledger.Partition {
 	p := l.Partitions[key]
 	if p == nil || p.SourceID != source.id || p.TargetID != target.id || int(key.Partition) >= len(target.leaders) {
@@ -179,10 +183,10 @@ func entry(l *ledger.Ledger, key ledger.Key, source, target topicLayout) *ledger
 	return p
 }
 
-// moveIdle commits translated offsets on the target. An offset there is set back only if it is still the one that this
-// flow wrote, and the group has gone back on the source.
-func (g *groupSync) moveIdle(ctx context.Context, moves map[place]move) (failure error) {
-	byGroup := map[string][]place{}
+// moveIdle commits translated offsets on the target. It rewinds an offset only if that offset is still the one that
+// this flow wrote, and the group has rewound on the source.
+func (g *groupSync) moveIdle(ctx context.Context, moves map[groupPartition]move) (failure error) {
+	byGroup := map[string][]groupPartition{}
 	for at, m := range moves {
 		if !m.echo {
 			byGroup[at.group] = append(byGroup[at.group], at)
@@ -204,7 +208,7 @@ func (g *groupSync) moveIdle(ctx context.Context, moves map[place]move) (failure
 				err = committed.Error()
 			}
 		}
-		// The coordinator refuses the commit of a stranger while the group has members.
+		// The coordinator rejects a commit from a non-member while the group has members.
 		if err != nil && !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.RebalanceInProgress) {
 			failure = fmt.Errorf("move group %s on %s: %w", group, g.target.alias, clientconfig.Needs("READ", err))
 		}

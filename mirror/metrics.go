@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// A meter has the figures of a flow at its last commit.
+// A meter holds the metrics of a flow as of its last commit.
 type meter struct {
 	restarts atomic.Int64
 
@@ -31,9 +31,9 @@ type gauged struct {
 	stable int64
 }
 
-func (m *meter) commit(lanes []*lane, records, bytes map[string]int64) {
-	partitions := make([]gauged, len(lanes))
-	for i, l := range lanes {
+func (m *meter) commit(states []*partitionState, records, bytes map[string]int64) {
+	partitions := make([]gauged, len(states))
+	for i, l := range states {
 		partitions[i] = gauged{l.key, l.Position, l.stable}
 	}
 	m.mu.Lock()
@@ -53,14 +53,14 @@ func (m *meter) commit(lanes []*lane, records, bytes map[string]int64) {
 	}
 }
 
-// rest notes that the session has ended. The age of the last heartbeat keeps growing.
-func (m *meter) rest() {
+// deactivate records that the session has ended. The age of the last heartbeat keeps growing.
+func (m *meter) deactivate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.active, m.partitions = false, nil
 }
 
-// standBy notes that another process has the flow, and tells of its heartbeats.
+// standBy records that another process runs the flow. That process reports the heartbeat age.
 func (m *meter) standBy() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 //
 // Several processes may run the same flow. The process that started last is active, and the others stand by.
 func Run(ctx context.Context, cfg Config) error {
-	all, err := cfg.settle()
+	all, err := cfg.resolve()
 	if err != nil {
 		return fmt.Errorf("mirror: %w", err)
 	}
@@ -40,11 +40,11 @@ func Run(ctx context.Context, cfg Config) error {
 	for _, f := range flows {
 		parts = append(parts, f.run)
 	}
-	return together(ctx, parts...)
+	return runAll(ctx, parts...)
 }
 
-// together runs functions until ctx ends or one of them fails, and returns that failure.
-func together(ctx context.Context, parts ...func(context.Context) error) error {
+// runAll runs functions concurrently until ctx ends or one of them fails, and returns the first failure.
+func runAll(ctx context.Context, parts ...func(context.Context) error) error {
 	inner, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var (

@@ -39,8 +39,8 @@ func (f *Flow) internalName(first, second string) string {
 	return first + f.Separator + second + f.Separator + "internal"
 }
 
-// positionsName is the topic of the ledger of a flow from the given cluster. MirrorMaker 2 takes it for one of its own
-// and does not copy it.
+// positionsName returns the name of the ledger topic of a flow from the given cluster. MirrorMaker 2 treats it as one
+// of its own internal topics and does not copy it.
 func (f *Flow) positionsName(from Cluster) string { return f.internalName("mm2-positions", from.Alias) }
 
 func (f *Flow) checkpointsName(from Cluster) string { return f.internalName(from.Alias, "checkpoints") }
@@ -53,7 +53,7 @@ func (f *Flow) isInternal(topic string) bool {
 	return ok && (strings.HasPrefix(rest, "mm2") || strings.HasSuffix(rest, f.Separator+"checkpoints"))
 }
 
-// A filter selects the names that match one of some expressions as a whole, and none of some others.
+// A filter selects the names that fully match an include expression and no exclude expression.
 type filter struct{ include, exclude *regexp.Regexp }
 
 func newFilter(what string, include, exclude []string) (f filter, err error) {

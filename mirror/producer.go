@@ -28,35 +28,35 @@ import (
 // requestBytes bounds a produce request that has more than one batch.
 const requestBytes = 16 << 20
 
-// A producer sends finished batches to the target for one session, idempotently and, if it has an id, in transactions.
-// After an error it is of no further use.
+// A producer sends encoded batches to the target during one session. It is idempotent, and transactional if it has an
+// id. After an error it is unusable.
 type producer struct {
-	*site
-	id        string // transactional; "" without transactions
-	who       batch.Producer
+	*clusterClient
+	id        string // the transactional id; "" without transactions
+	identity  batch.Producer
 	sequences map[ledger.Key]int32
-	added     map[ledger.Key]bool    // to the open transaction
-	topics    map[string]topicLayout // as first seen in the session, with later leaders
+	added     map[ledger.Key]bool    // partitions added to the open transaction
+	topics    map[string]topicLayout // each topic's id as first seen in the session, with its current leaders
 }
 
-// A parcel is a batch for a partition of the target.
-type parcel struct {
+// An outgoingBatch is a batch for a partition of the target.
+type outgoingBatch struct {
 	to    ledger.Key
 	bytes []byte
 
 	// Set by send.
-	records int32
-	base    int64 // the offset of the first record
-	refused error // the target has not taken the batch, and would not take it again
+	records  int32
+	base     int64 // the offset of the first record
+	rejected error // the target rejected the batch, and would reject a retry
 
 	sent      bool
-	uncertain bool // an earlier try may have written it
+	uncertain bool // an earlier attempt may have written it
 	err       error
 }
 
-// openProducer speaks version 1 of the protocol of transactions, which every broker since Kafka 0.11 knows. Its client
-// repeats no request by itself: see [producer.commit].
-func openProducer(target *site) (*producer, error) {
+// openProducer returns a producer that uses version 1 of the transaction protocol, which every broker since Kafka 0.11
+// supports. Its client never retries a request by itself: see [producer.commit].
+func openProducer(target *clusterClient) (*producer, error) {
 	versions := kversion.Stable()
 	for key, most := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.EndTxn: 4} {
 		versions.SetMaxKeyVersion(key.Int16(), most)
@@ -65,20 +65,20 @@ func openProducer(target *site) (*producer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", target.alias, err)
 	}
-	s := &site{alias: target.alias, client: client}
-	return &producer{site: s, sequences: map[ledger.Key]int32{}, added: map[ledger.Key]bool{}, topics: map[string]topicLayout{}}, nil
+	s := &clusterClient{alias: target.alias, client: client}
+	return &producer{clusterClient: s, sequences: map[ledger.Key]int32{}, added: map[ledger.Key]bool{}, topics: map[string]topicLayout{}}, nil
 }
 
-// repeatable makes the failure of a connection one that [retry] repeats. The client turns to another broker then.
-func repeatable(err error) error {
+// asRetriable wraps a connection failure so that [retry] retries it. The client then tries another broker.
+func asRetriable(err error) error {
 	if _, broken := errors.AsType[*net.OpError](err); broken || kafkaio.Unreached(err) {
 		return fmt.Errorf("%w: %w", kerr.NetworkException, err)
 	}
 	return err
 }
 
-// know notes the leaders of a topic. It fails if the topic is not the one that the session has written to.
-func (p *producer) know(topic string, l topicLayout) error {
+// setLeaders updates the leaders of a topic. It fails if the topic was recreated during the session.
+func (p *producer) setLeaders(topic string, l topicLayout) error {
 	if old, ok := p.topics[topic]; ok && old.id != l.id {
 		return fmt.Errorf("%w: %s", errCopyDeleted, topic)
 	}
@@ -86,17 +86,17 @@ func (p *producer) know(topic string, l topicLayout) error {
 	return nil
 }
 
-// send writes parcels, at most one per partition. Each is written or refused unless there is an error.
-func (p *producer) send(ctx context.Context, parcels []*parcel) error {
-	if err := p.announce(ctx, parcels); err != nil {
+// send writes batches, at most one per partition. If it returns nil, each batch was either written or rejected.
+func (p *producer) send(ctx context.Context, batches []*outgoingBatch) error {
+	if err := p.addToTransaction(ctx, batches); err != nil {
 		return err
 	}
-	for _, c := range parcels {
-		c.records = repack.Adopt(c.bytes, p.who, p.sequences[c.to])
+	for _, c := range batches {
+		c.records = repack.Adopt(c.bytes, p.identity, p.sequences[c.to])
 	}
 	again := false
 	return retry(ctx, func() error {
-		left := slices.DeleteFunc(slices.Clone(parcels), func(c *parcel) bool { return c.sent || c.refused != nil })
+		left := slices.DeleteFunc(slices.Clone(batches), func(c *outgoingBatch) bool { return c.sent || c.rejected != nil })
 		if again {
 			if err := p.findLeaders(ctx, left); err != nil {
 				return err
@@ -110,11 +110,11 @@ func (p *producer) send(ctx context.Context, parcels []*parcel) error {
 			case c.err == nil:
 				c.sent = true
 				p.sequences[c.to] = (p.sequences[c.to] + c.records) & math.MaxInt32
-			case isRefusal(c.err) && !c.uncertain:
-				c.refused = c.err
+			case isRejection(c.err) && !c.uncertain:
+				c.rejected = c.err
 			default:
 				later = fmt.Errorf("write to %s-%d on %s: %w", c.to.Topic, c.to.Partition, p.alias, c.err)
-				if c.uncertain = true; !passes(later) {
+				if c.uncertain = true; !isRetriable(later) {
 					return later
 				}
 			}
@@ -123,8 +123,8 @@ func (p *producer) send(ctx context.Context, parcels []*parcel) error {
 	})
 }
 
-// isRefusal reports whether an error concerns one batch or its partition, and leaves the producer usable.
-func isRefusal(err error) bool {
+// isRejection reports whether an error concerns only one batch or its partition, and leaves the producer usable.
+func isRejection(err error) bool {
 	return slices.ContainsFunc([]error{
 		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.CorruptMessage,
 		kerr.TopicAuthorizationFailed, kerr.InvalidTopicException, kerr.UnsupportedCompressionType, kerr.PolicyViolation,
@@ -132,28 +132,28 @@ func isRefusal(err error) bool {
 	}, func(code error) bool { return errors.Is(err, code) })
 }
 
-func (p *producer) findLeaders(ctx context.Context, parcels []*parcel) error {
+func (p *producer) findLeaders(ctx context.Context, batches []*outgoingBatch) error {
 	topics := map[string]bool{}
-	for _, c := range parcels {
+	for _, c := range batches {
 		topics[c.to.Topic] = true
 	}
 	l, err := p.layout(ctx, slices.Collect(maps.Keys(topics))...)
 	if err != nil {
-		return repeatable(err)
+		return asRetriable(err)
 	}
 	for topic, t := range l.topics { // a broker may not know a new topic yet
-		if err := p.know(topic, t); err != nil {
+		if err := p.setLeaders(topic, t); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// produce sends each parcel once, to all leaders at the same time, and sets its err.
-func (p *producer) produce(ctx context.Context, parcels []*parcel) {
-	byNode := map[int32][]*parcel{}
-	for _, c := range parcels {
-		c.err = kerr.LeaderNotAvailable // until an answer says otherwise
+// produce sends each batch once, to all leaders in parallel, and sets its err.
+func (p *producer) produce(ctx context.Context, batches []*outgoingBatch) {
+	byNode := map[int32][]*outgoingBatch{}
+	for _, c := range batches {
+		c.err = kerr.LeaderNotAvailable // until a response overwrites it
 		if node := p.topics[c.to.Topic].leader(c.to.Partition).node; node >= 0 {
 			byNode[node] = append(byNode[node], c)
 		}
@@ -174,14 +174,14 @@ func (p *producer) produce(ctx context.Context, parcels []*parcel) {
 	requests.Wait()
 }
 
-func (p *producer) request(ctx context.Context, node int32, parcels []*parcel) {
+func (p *producer) request(ctx context.Context, node int32, batches []*outgoingBatch) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(10*time.Second/time.Millisecond)
 	if p.id != "" {
 		req.TransactionID = &p.id
 	}
-	byKey, topics := map[ledger.Key]*parcel{}, map[string]int{}
-	for _, c := range parcels {
+	byKey, topics := map[ledger.Key]*outgoingBatch{}, map[string]int{}
+	for _, c := range batches {
 		if _, ok := topics[c.to.Topic]; !ok {
 			topics[c.to.Topic], req.Topics = len(req.Topics), append(req.Topics, kmsg.ProduceRequestTopic{Topic: c.to.Topic})
 		}
@@ -190,15 +190,15 @@ func (p *producer) request(ctx context.Context, node int32, parcels []*parcel) {
 	}
 	resp, err := p.client.Transport.Produce(ctx, p.client.Broker(int(node)), req)
 	if err != nil {
-		for _, c := range parcels {
+		for _, c := range batches {
 			c.err = fmt.Errorf("%w: %w", kerr.NetworkException, err)
 		}
 		return
 	}
 	for _, t := range resp.Topics {
-		for _, answer := range t.Partitions {
-			if c := byKey[ledger.Key{Topic: t.Topic, Partition: answer.Partition}]; c != nil {
-				c.base, c.err = answer.BaseOffset, explain(clientconfig.Needs("WRITE", kerr.ErrorForCode(answer.ErrorCode)), answer.ErrorMessage)
+		for _, result := range t.Partitions {
+			if c := byKey[ledger.Key{Topic: t.Topic, Partition: result.Partition}]; c != nil {
+				c.base, c.err = result.BaseOffset, explain(clientconfig.Needs("WRITE", kerr.ErrorForCode(result.ErrorCode)), result.ErrorMessage)
 			}
 		}
 	}
@@ -213,12 +213,12 @@ func (p *producer) save(ctx context.Context, topic string, records []ledger.Reco
 		if b.Len() < batchBytes && i < len(records)-1 {
 			continue
 		}
-		c := &parcel{to: ledger.Key{Topic: topic}, bytes: b.Finish(p.who, 0, nil, nil)}
-		if err := p.send(ctx, []*parcel{c}); err != nil {
+		c := &outgoingBatch{to: ledger.Key{Topic: topic}, bytes: b.Finish(p.identity, 0, nil, nil)}
+		if err := p.send(ctx, []*outgoingBatch{c}); err != nil {
 			return err
 		}
-		if c.refused != nil {
-			return fmt.Errorf("write to %s on %s: %w", topic, p.alias, c.refused)
+		if c.rejected != nil {
+			return fmt.Errorf("write to %s on %s: %w", topic, p.alias, c.rejected)
 		}
 		b.Reset()
 	}

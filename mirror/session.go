@@ -23,36 +23,37 @@ import (
 // A flow is a [Flow] that runs in this process.
 type flow struct {
 	*settings
-	source, target *site
+	source, target *clusterClient
 	log            *slog.Logger
-	troubles       troubles
+	failures       failureLog
 	meter          meter
 
-	me      string // this process, as the ledger's owner
-	book    *tail[ledger.Ledger]
-	entered bool // the flow has been this process's at some time
-	fenced  bool // the last session ended by losing the flow
-	// shortened has the ends of copies that have lost records, until a commit has set their positions back.
+	me        string // this process, as the ledger's owner
+	positions *tail[ledger.Ledger]
+	entered   bool // this process has owned the flow at some time
+	fenced    bool // the last session ended by losing the flow
+	// shortened holds the end offsets of target partitions that have lost records, until a commit has rewound their
+	// positions.
 	shortened map[ledger.Key]int64
 }
 
 func openFlow(s *settings, log *slog.Logger) (_ *flow, err error) {
 	host, _ := os.Hostname()
 	f := &flow{settings: s, log: log.With("flow", s.String()), me: fmt.Sprintf("%s:%d:%.6s", host, os.Getpid(), rand.Text())}
-	f.troubles.log, f.shortened = f.log, map[ledger.Key]int64{}
-	if f.source, err = openSite(s.Source, f.log); err != nil {
+	f.failures.log, f.shortened = f.log, map[ledger.Key]int64{}
+	if f.source, err = openCluster(s.Source, f.log); err != nil {
 		return nil, err
 	}
-	if f.target, err = openSite(s.Target, f.log); err != nil {
+	if f.target, err = openCluster(s.Target, f.log); err != nil {
 		f.source.client.Close()
 		return nil, err
 	}
-	f.book = ledgerTail(f.target, s.positionsName(s.Source))
+	f.positions = ledgerTail(f.target, s.positionsName(s.Source))
 	return f, nil
 }
 
-func ledgerTail(s *site, topic string) *tail[ledger.Ledger] {
-	return &tail[ledger.Ledger]{site: s, topic: topic, apply: (*ledger.Ledger).Apply}
+func ledgerTail(s *clusterClient, topic string) *tail[ledger.Ledger] {
+	return &tail[ledger.Ledger]{cluster: s, topic: topic, apply: (*ledger.Ledger).Apply}
 }
 
 func (f *flow) close() {
@@ -62,8 +63,8 @@ func (f *flow) close() {
 
 var errOneCluster = errors.New("source and target are the same cluster")
 
-// isMistake reports whether an error at the start is one of the config, which no retry mends.
-func isMistake(err error) bool {
+// isConfigError reports whether an error at startup is caused by the config, so that no retry can fix it.
+func isConfigError(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return untrusted || errors.Is(err, errOneCluster) || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
@@ -80,7 +81,7 @@ func (f *flow) run(ctx context.Context) error {
 				f.log.Warn("stopped without a last commit", "error", err)
 			}
 			return nil
-		case !f.entered && isMistake(err):
+		case !f.entered && isConfigError(err):
 			return fmt.Errorf("mirror %s: %w", f, err)
 		case time.Since(began) > delays.Max:
 			pause = delays.First
@@ -94,12 +95,12 @@ func (f *flow) run(ctx context.Context) error {
 	}
 }
 
-// session takes the flow and works until ctx ends or something fails.
+// session claims the flow and runs it until ctx ends or something fails.
 func (f *flow) session(ctx context.Context) error {
 	if err := f.checkEnds(ctx); err != nil {
 		return err
 	}
-	if err := f.target.ensure(ctx, f.log, f.book.topic, f.ReplicationFactor); err != nil {
+	if err := f.target.ensure(ctx, f.log, f.positions.topic, f.ReplicationFactor); err != nil {
 		return err
 	}
 	if err := f.standBy(ctx); err != nil {
@@ -114,7 +115,7 @@ func (f *flow) session(ctx context.Context) error {
 		return err
 	}
 	f.log.Info("active", "transactions", p.id != "")
-	defer f.meter.rest()
+	defer f.meter.deactivate()
 
 	follower := newFollower(f)
 	copier := newCopier(f, p, follower)
@@ -123,21 +124,22 @@ func (f *flow) session(ctx context.Context) error {
 		parts = append(parts, func(ctx context.Context) error { return f.writeOffsetSyncs(ctx, copier.copied) })
 	}
 	if p.id == "" {
-		parts = append(parts, f.watchOwner(f.book.next))
+		parts = append(parts, f.watchOwner(f.positions.next))
 	}
 	if f.CheckpointInterval > 0 {
 		parts = append(parts, f.every(f.CheckpointInterval, "translate the offsets of groups", newGroups(f, p.id != "").sync))
 	}
 	if f.HeartbeatInterval > 0 {
 		parts = append(parts, f.beat(f.source, f.target))
-		if f.opposite == nil || f.opposite.HeartbeatInterval < 0 { // these are the ones that the flow copies
+		// Also write heartbeats on the source, which this flow then copies.
+		if f.opposite == nil || f.opposite.HeartbeatInterval < 0 {
 			parts = append(parts, f.beat(f.target, f.source))
 		}
 	}
-	return together(ctx, parts...)
+	return runAll(ctx, parts...)
 }
 
-// checkEnds reaches both clusters, so that a process that can't does not replace one that can.
+// checkEnds contacts both clusters, so that a process that can't reach them does not replace one that can.
 func (f *flow) checkEnds(ctx context.Context) error {
 	if f.entered {
 		return nil
@@ -153,19 +155,19 @@ func (f *flow) checkEnds(ctx context.Context) error {
 	return err
 }
 
-// standBy waits while another process commits. A process that has just started does not wait: it is most often the
-// successor of one that was killed.
+// standBy waits while another process keeps committing. A process that has just started does not wait, because it
+// usually replaces one that was killed.
 func (f *flow) standBy(ctx context.Context) error {
 	told := false
 	for seen, since := int64(-1), time.Now(); f.entered; {
-		if err := f.book.catchUp(ctx, topicreader.LastStable); err != nil {
+		if err := f.positions.catchUp(ctx, topicreader.LastStable); err != nil {
 			return err
 		}
-		if f.book.next != seen {
-			seen, since = f.book.next, time.Now()
+		if f.positions.next != seen {
+			seen, since = f.positions.next, time.Now()
 		}
-		// After a fencing the ledger may still name this process: the other one has yet to commit its claim.
-		owner := f.book.state.Owner
+		// After this process was fenced, the ledger may still name it, until the other process commits its claim.
+		owner := f.positions.state.Owner
 		if owner == "" || owner == f.me && !f.fenced || time.Since(since) >= f.TakeoverAfter {
 			break
 		}
@@ -182,14 +184,14 @@ func (f *flow) standBy(ctx context.Context) error {
 	return nil
 }
 
-// claim fences the process before this one, and reads the ledger as that one has left it.
+// claim fences the previous process, and reads the ledger as that process left it.
 func (f *flow) claim(ctx context.Context, p *producer) error {
 	id := "millrace-mirror-" + f.String()
 	if f.Transactions == Never {
 		id = ""
 	}
 	err := p.begin(ctx, id)
-	if f.Transactions == IfAllowed && refusesTransactions(err) {
+	if f.Transactions == IfAllowed && rejectsTransactions(err) {
 		f.log.Warn("writing without transactions: a crash repeats records", "cause", err)
 		err = p.begin(ctx, "")
 	}
@@ -197,18 +199,19 @@ func (f *flow) claim(ctx context.Context, p *producer) error {
 		return err
 	}
 	f.entered = true
-	if err := p.save(ctx, f.book.topic, []ledger.Record{ledger.Claim(f.me)}); err != nil {
+	if err := p.save(ctx, f.positions.topic, []ledger.Record{ledger.Claim(f.me)}); err != nil {
 		return err
 	}
 	if err := p.commit(ctx); err != nil {
 		return err
 	}
-	return f.book.catchUp(ctx, topicreader.HighWatermark)
+	return f.positions.catchUp(ctx, topicreader.HighWatermark)
 }
 
-// watchOwner ends a session without transactions when another process claims the flow after the given offset.
+// watchOwner returns a function that ends the session when another process claims the flow after the given ledger
+// offset. It replaces fencing for sessions without transactions.
 func (f *flow) watchOwner(from int64) func(context.Context) error {
-	claims := &tail[ledger.Ledger]{site: f.target, topic: f.book.topic, next: from, state: ledger.Ledger{Owner: f.me}, apply: (*ledger.Ledger).ApplyOwner}
+	claims := &tail[ledger.Ledger]{cluster: f.target, topic: f.positions.topic, next: from, state: ledger.Ledger{Owner: f.me}, apply: (*ledger.Ledger).ApplyOwner}
 	return func(ctx context.Context) error {
 		for backoff.Sleep(ctx, f.CommitInterval) == nil {
 			if err := claims.catchUp(ctx, topicreader.LastStable); err != nil {

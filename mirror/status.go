@@ -44,7 +44,7 @@ type PartitionStatus struct {
 // that the flow selects, including those not yet started. It fails if the request to the target fails. If the source
 // does not respond before ctx ends, ReadStatus returns the target's data alone.
 func ReadStatus(ctx context.Context, flow Flow) (Status, error) {
-	s, err := settle(flow)
+	s, err := resolve(flow)
 	if err != nil {
 		return Status{}, fmt.Errorf("mirror %s: %w", flow, err)
 	}
@@ -53,17 +53,17 @@ func ReadStatus(ctx context.Context, flow Flow) (Status, error) {
 		return Status{}, fmt.Errorf("mirror %s: %w", flow, err)
 	}
 	defer f.close()
-	if err := f.book.catchUp(ctx, topicreader.LastStable); err != nil {
+	if err := f.positions.catchUp(ctx, topicreader.LastStable); err != nil {
 		return Status{}, fmt.Errorf("mirror %s: %w", flow, err)
 	}
-	book := &f.book.state
-	status := Status{Source: s.Source.Alias, Target: s.Target.Alias, Owner: book.Owner, Committed: timeOf(book.AliveMs)}
-	status.Heartbeat = timeOf(book.Of(ledger.Key{Topic: heartbeats}).Latest)
+	positions := &f.positions.state
+	status := Status{Source: s.Source.Alias, Target: s.Target.Alias, Owner: positions.Owner, Committed: timeOf(positions.AliveMs)}
+	status.Heartbeat = timeOf(positions.Of(ledger.Key{Topic: heartbeats}).Latest)
 	source, starts, ends, err := f.sourceRanges(ctx)
 	var keys []ledger.Key
 	if err != nil {
 		status.SourceError = err.Error()
-		for key, p := range book.Partitions {
+		for key, p := range positions.Partitions {
 			if p.Started && s.copies(key.Topic) {
 				keys = append(keys, key)
 			}
@@ -77,7 +77,7 @@ func ReadStatus(ctx context.Context, flow Flow) (Status, error) {
 	slices.SortFunc(keys, ledger.Key.Compare)
 	status.Partitions = make([]PartitionStatus, len(keys))
 	for i, key := range keys {
-		p := book.Of(key)
+		p := positions.Of(key)
 		if t, ok := source.topics[key.Topic]; ok && t.id != p.SourceID {
 			p.Next = 0
 		}
@@ -99,7 +99,7 @@ func (f *flow) sourceRanges(ctx context.Context) (l layout, starts, ends kadm.Li
 			delete(l.topics, topic)
 		}
 	}
-	if len(topics) > 0 { // a partition that is missing from an answer has an unknown lag
+	if len(topics) > 0 { // a partition that is missing from a response has an unknown lag
 		starts, _ = f.source.admin.ListStartOffsets(ctx, topics...)
 		ends, _ = f.source.admin.ListCommittedOffsets(ctx, topics...)
 	}

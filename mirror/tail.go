@@ -17,11 +17,12 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// A tail keeps the state that the committed records of one of the mirror's own topics make. It is for one goroutine.
+// A tail builds a state from the committed records of one of the mirror's own topics. It is not safe for concurrent
+// use.
 type tail[S any] struct {
-	site  *site
-	topic string
-	apply func(state *S, key, value []byte) error
+	cluster *clusterClient
+	topic   string
+	apply   func(state *S, key, value []byte) error
 
 	state  S
 	exists bool
@@ -29,11 +30,12 @@ type tail[S any] struct {
 	next   int64
 }
 
-// catchUp reads all that is before an end of the topic at the call. The state of a topic that does not exist is empty.
+// catchUp reads the topic up to the end offset that bound selects at the time of the call. The state of a topic that
+// does not exist is empty.
 func (t *tail[S]) catchUp(ctx context.Context, bound topicreader.Bound) error {
 	until := int64(-1)
 	err := retry(ctx, func() error {
-		l, err := t.site.layout(ctx, t.topic)
+		l, err := t.cluster.layout(ctx, t.topic)
 		if err != nil {
 			return err
 		}
@@ -43,25 +45,25 @@ func (t *tail[S]) catchUp(ctx context.Context, bound topicreader.Bound) error {
 		}
 		t.exists, t.id = exists, topic.id
 		if exists && until < 0 {
-			end, err := topicreader.End(ctx, t.site.client.Client, t.topic, bound)
+			end, err := topicreader.End(ctx, t.cluster.client.Client, t.topic, bound)
 			if err != nil {
-				return repeatable(err)
+				return asRetriable(err)
 			}
 			until = end
 		}
 		for wait := int32(0); exists; wait = 250 {
-			answer, err := t.fetch(ctx, topic.leader(0), wait)
+			fetched, err := t.fetch(ctx, topic.leader(0), wait)
 			if err != nil || t.next >= until {
 				return err
 			}
-			if answer.HighWatermark < until {
+			if fetched.HighWatermark < until {
 				return explain(kerr.OffsetNotAvailable, new("the broker is a former leader"))
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("read topic %s of %s: %w", t.topic, t.site.alias, clientconfig.Needs("READ", err))
+		return fmt.Errorf("read topic %s of %s: %w", t.topic, t.cluster.alias, clientconfig.Needs("READ", err))
 	}
 	return nil
 }
@@ -72,26 +74,26 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 	}
 	req := newFetch(waitMs, 1)
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{fetchOf(0, from, t.next)}}}
-	resp, err := zerocopy.FetchBy(ctx, t.site.client.Broker(int(from.node)).Request, req)
+	resp, err := zerocopy.FetchBy(ctx, t.cluster.client.Broker(int(from.node)).Request, req)
 	if err != nil {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, explain(kerr.UnknownTopicOrPartition, new("it is missing from the response"))
 	}
-	answer := &resp.Topics[0].Partitions[0]
-	if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
-		start, _, err := t.site.bounds(ctx, t.topic, 0)
+	fetched := &resp.Topics[0].Partitions[0]
+	if fetched.ErrorCode == kerr.OffsetOutOfRange.Code {
+		start, _, err := t.cluster.bounds(ctx, t.topic, 0)
 		if err != nil {
 			return nil, err
 		}
 		t.state, t.next = *new(S), start
-		return nil, kerr.OffsetNotAvailable // tried again from there
+		return nil, kerr.OffsetNotAvailable // retriable: the next attempt starts there
 	}
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 		return nil, err
 	}
-	got, err := batch.Decode(answer.RecordBatches, t.next, answer.AbortedTransactions, decompress.Of(t.site.client.Client).Fetch())
+	got, err := batch.Decode(fetched.RecordBatches, t.next, fetched.AbortedTransactions, decompress.Of(t.cluster.client.Client).Fetch())
 	if err != nil && !errors.Is(err, decompress.ErrPostponed) {
 		return nil, err
 	}
@@ -101,11 +103,11 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 		}
 	}
 	t.next = got.Next
-	return answer, nil
+	return fetched, nil
 }
 
 // bounds returns the log start offset and the high watermark of a partition.
-func (s *site) bounds(ctx context.Context, topic string, partition int32) (start, end int64, err error) {
+func (s *clusterClient) bounds(ctx context.Context, topic string, partition int32) (start, end int64, err error) {
 	var offsets [2]int64
 	for i, which := range []int64{-2, -1} {
 		p := kmsg.NewListOffsetsRequestTopicPartition()

@@ -26,7 +26,7 @@ const (
 
 type topicConfigs map[string]string
 
-// A description is the configs of a topic.
+// A description holds the configs of a topic.
 type description struct {
 	own       topicConfigs // set for the topic itself
 	inherited topicConfigs // set for its brokers
@@ -41,8 +41,9 @@ func (d description) batchLimit() int {
 	return 1_000_000
 }
 
-// describe asks for the configs of topics. It does not use kadm, which gives all up if one may not be described.
-func (s *site) describe(ctx context.Context, topics []string) (map[string]description, error) {
+// describe fetches the configs of topics. It does not use kadm, which fails the whole request if permission for one
+// topic is missing.
+func (s *clusterClient) describe(ctx context.Context, topics []string) (map[string]description, error) {
 	all := map[string]description{}
 	for some := range slices.Chunk(topics, 500) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -75,7 +76,8 @@ func (s *site) describe(ctx context.Context, topics []string) (map[string]descri
 	return all, nil
 }
 
-// follows reports whether a config is copied. Those that make a topic a mirror topic of Millrace's broker never are.
+// follows reports whether a config is copied. The "mirror." configs, which make a topic a mirror topic on Millrace's
+// broker, are never copied.
 func (f *follower) follows(config string) bool {
 	return f.configs.selects(config) && !strings.HasPrefix(config, "mirror.")
 }
@@ -84,7 +86,7 @@ func (f *follower) follows(config string) bool {
 func (f *follower) wanted(source description) topicConfigs {
 	wanted := maps.Clone(source.own)
 	for key, value := range source.inherited {
-		if f.SourceDefaults || key == maxMessageBytes { // the copy must take every record
+		if f.SourceDefaults || key == maxMessageBytes { // the copy must accept every record
 			wanted[key] = value
 		}
 	}
@@ -92,17 +94,19 @@ func (f *follower) wanted(source description) topicConfigs {
 	return wanted
 }
 
-// configure changes the configs of a copy to the wanted ones, one at a time, so that a refused one holds no other up.
+// configure changes the configs of a copy to the wanted values. It changes one at a time, so that a rejected config
+// does not block the others.
 func (f *follower) configure(ctx context.Context, topic string, wanted topicConfigs, ours *description) (failures error) {
 	before, known := f.seen[topic]
 	f.seen[topic] = wanted
 	switch {
 	case f.NoConfigs && (!known || len(before) > 0 || f.limits[f.copyName(topic)] > 0):
-		return nil // unless createCopy has left them out
+		return nil // NoConfigs applies, except to the configs that createCopy had to leave out
 	case f.mutual && !known:
 		return nil
 	case !f.mutual:
-		// Between mutual copies only changes are passed on. Otherwise each flow would undo what is changed on its target.
+		// A one-way copy is compared with its actual configs. Mutual copies pass on only changes; otherwise each flow
+		// would undo the changes made on its target.
 		before = ours.own
 	}
 	name := f.copyName(topic)
@@ -129,8 +133,8 @@ func (f *follower) configure(ctx context.Context, topic string, wanted topicConf
 	return failures
 }
 
-// copyACLs gives the copies the literal ACLs of their topics, as MirrorMaker 2 does: nobody is allowed to write, and
-// ALL becomes READ. It removes none.
+// copyACLs copies the literal ACLs of topics to their copies, as MirrorMaker 2 does: permission to WRITE is left out,
+// and ALL becomes READ. It never removes an ACL.
 func (f *follower) copyACLs(ctx context.Context, topics []string) error {
 	theirs, err := f.source.topicACLs(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) || err == nil && len(theirs) == 0 {
@@ -174,7 +178,7 @@ func (f *follower) copyACLs(ctx context.Context, topics []string) error {
 	return nil
 }
 
-func (s *site) topicACLs(ctx context.Context) ([]acl.ACL, error) {
+func (s *clusterClient) topicACLs(ctx context.Context) ([]acl.ACL, error) {
 	filter := acl.Any()
 	filter.Type, filter.Pattern = acl.Topic("").Type, acl.Literal
 	resp, err := filter.Request().RequestWith(ctx, s.client)

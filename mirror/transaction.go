@@ -17,10 +17,10 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// transactionTimeout is how long the target keeps the transaction of a dead process open if no other takes over.
+// transactionTimeout is how long the target keeps a dead process's transaction open if no other process takes over.
 const transactionTimeout = time.Minute
 
-// errReplaced ends the session of a process whose flow another one has claimed.
+// errReplaced ends a session when another process has claimed the flow.
 var errReplaced = errors.New("another process has taken the flow over")
 
 // isFenced reports whether the session has lost the flow to another process, or its transaction to the timeout.
@@ -28,8 +28,8 @@ func isFenced(err error) bool {
 	return errors.Is(err, errReplaced) || kafkaio.ProducerFenced(err)
 }
 
-// refusesTransactions reports whether an error of [producer.begin] is one that a producer without an id would not get.
-func refusesTransactions(err error) bool {
+// rejectsTransactions reports whether an error of [producer.begin] applies only to transactional producers.
+func rejectsTransactions(err error) bool {
 	return errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.UnsupportedVersion) ||
 		errors.Is(err, kerr.UnsupportedForMessageFormat)
 }
@@ -43,9 +43,9 @@ func (p *producer) begin(ctx context.Context, id string) error {
 		}
 		resp, err := req.RequestWith(ctx, p.client)
 		if err != nil {
-			return repeatable(err)
+			return asRetriable(err)
 		}
-		p.id, p.who = id, batch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch, Transactional: id != ""}
+		p.id, p.identity = id, batch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch, Transactional: id != ""}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 	if err != nil {
@@ -54,15 +54,16 @@ func (p *producer) begin(ctx context.Context, id string) error {
 	return nil
 }
 
-// announce adds the partitions of parcels to the transaction, and marks the parcels that may not be written as refused.
-func (p *producer) announce(ctx context.Context, parcels []*parcel) error {
+// addToTransaction adds the partitions of batches to the transaction. It marks a batch as rejected if its partition may
+// not be written.
+func (p *producer) addToTransaction(ctx context.Context, batches []*outgoingBatch) error {
 	if p.id == "" {
 		return nil
 	}
 	err := retry(ctx, func() error {
-		fresh, byTopic := map[ledger.Key]*parcel{}, map[string][]int32{}
-		for _, c := range parcels {
-			if !p.added[c.to] && c.refused == nil {
+		fresh, byTopic := map[ledger.Key]*outgoingBatch{}, map[string][]int32{}
+		for _, c := range batches {
+			if !p.added[c.to] && c.rejected == nil {
 				fresh[c.to], byTopic[c.to.Topic] = c, append(byTopic[c.to.Topic], c.to.Partition)
 			}
 		}
@@ -70,13 +71,13 @@ func (p *producer) announce(ctx context.Context, parcels []*parcel) error {
 			return nil
 		}
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.id, p.who.ID, p.who.Epoch
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.id, p.identity.ID, p.identity.Epoch
 		for topic, partitions := range byTopic {
 			req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: topic, Partitions: partitions})
 		}
 		resp, err := req.RequestWith(ctx, p.client)
 		if err != nil {
-			return repeatable(err)
+			return asRetriable(err)
 		}
 		return p.takeAdded(resp, fresh)
 	})
@@ -86,16 +87,16 @@ func (p *producer) announce(ctx context.Context, parcels []*parcel) error {
 	return nil
 }
 
-func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[ledger.Key]*parcel) (failure error) {
+func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[ledger.Key]*outgoingBatch) (failure error) {
 	for _, t := range resp.Topics {
-		for _, answer := range t.Partitions {
-			key := ledger.Key{Topic: t.Topic, Partition: answer.Partition}
-			switch err := kerr.ErrorForCode(answer.ErrorCode); {
+		for _, result := range t.Partitions {
+			key := ledger.Key{Topic: t.Topic, Partition: result.Partition}
+			switch err := kerr.ErrorForCode(result.ErrorCode); {
 			case fresh[key] == nil:
 			case err == nil:
 				p.added[key] = true
-			case isRefusal(err):
-				fresh[key].refused = clientconfig.Needs("WRITE", err)
+			case isRejection(err):
+				fresh[key].rejected = clientconfig.Needs("WRITE", err)
 			case errors.Is(err, kerr.OperationNotAttempted): // because of another partition
 				if failure == nil {
 					failure = kerr.ConcurrentTransactions
@@ -108,8 +109,8 @@ func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[le
 	return failure
 }
 
-// commit ends the open transaction. A request without an answer is not repeated: the first one could arrive late, and
-// commit half of the next transaction (KAFKA-17754). The next session has another epoch.
+// commit commits the open transaction. A request without a response is not retried: the first request could arrive late
+// and commit half of the next transaction (KAFKA-17754). The session ends instead, and the next one has a new epoch.
 func (p *producer) commit(ctx context.Context) error {
 	if len(p.added) == 0 {
 		return nil
@@ -117,7 +118,7 @@ func (p *producer) commit(ctx context.Context) error {
 	clear(p.added)
 	err := retry(ctx, func() error {
 		req := kmsg.NewPtrEndTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = p.id, p.who.ID, p.who.Epoch, true
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = p.id, p.identity.ID, p.identity.Epoch, true
 		resp, err := req.RequestWith(ctx, p.client)
 		if err != nil {
 			return err

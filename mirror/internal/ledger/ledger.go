@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ledger is what a flow of the mirror keeps in a compacted topic of its target: which process runs it, how far
-// each partition has been copied, and which offset each copy got. It does no I/O.
+// Package ledger encodes the state that a mirror flow keeps in a compacted topic on its target: which process runs the
+// flow, how far each partition has been copied, and the target offset of each copied record. It does no I/O.
 //
-// A key begins with its kind. Numbers are uvarints unless noted, and a text has its length before it.
+// A key begins with a one-byte kind. Numbers are uvarints unless noted, and strings are prefixed with their length.
 //
 //	'o'                              the owner's name
 //	'a'                              when the owner last committed, in ms
@@ -11,7 +11,8 @@
 //	'w' topic partition              offset | sum uint64: the witness of a source without a topic id; a sum of 0 is none
 //	'r' topic partition from.Up      from.Down | runs; null for a dropped page
 //
-// Records of other kinds are ignored, so that a later version can add some.
+// A witness is a known source record, which is read again to detect a recreated topic. Records of other kinds are
+// ignored, so that a later version can add kinds.
 package ledger
 
 import (
@@ -43,12 +44,12 @@ func (k Key) Compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Topic, o.Topic), cmp.Compare(k.Partition, o.Partition))
 }
 
-// A Record is one of the ledger's topic. A nil value is a tombstone.
+// A Record is a record of the ledger's topic. A nil value is a tombstone.
 type Record struct{ Key, Value []byte }
 
-// A Ledger is the state that the records of the topic make. The zero value is empty.
+// A Ledger is the state built from the topic's records. The zero value is empty.
 type Ledger struct {
-	Owner      string // "" if the last one has stopped in good order
+	Owner      string // "" if the last owner stopped gracefully
 	AliveMs    int64
 	Partitions map[Key]*Partition
 }
@@ -80,11 +81,11 @@ func (l *Ledger) Clone() *Ledger {
 // Claim returns the record that makes a process the owner.
 func Claim(owner string) Record { return Record{[]byte{kindOwner}, appendText(nil, owner)} }
 
-// Alive returns the record that shows other processes that the owner works.
+// Alive returns the record that shows other processes that the owner is alive.
 func Alive(nowMs int64) Record { return Record{[]byte{kindAlive}, appendCounts(nil, nowMs)} }
 
-// AppendChanges appends the records that save what has changed since the last call. Pages precede the position, so
-// that no prefix of the records claims more than it lists.
+// AppendChanges appends the records that save the changes since the last call. Pages precede the position, so that
+// after a partial write the position is never ahead of the pages.
 func (p *Partition) AppendChanges(dst []Record, k Key) []Record {
 	key := func(kind byte, more ...int64) []byte {
 		return appendCounts(appendCounts(appendText([]byte{kind}, k.Topic), int64(k.Partition)), more...)
@@ -115,7 +116,7 @@ func (p *Partition) AppendChanges(dst []Record, k Key) []Record {
 	return dst
 }
 
-// Apply takes the next record of the topic. It keeps neither slice.
+// Apply applies the next record of the topic. It retains neither slice.
 func (l *Ledger) Apply(key, value []byte) error {
 	if len(key) == 0 {
 		return nil

@@ -14,24 +14,25 @@ import (
 // A Position is how far a partition has been copied.
 type Position struct {
 	SourceID, TargetID [16]byte             // of the topics; zero on clusters without topic ids
-	Witness            topicidentity.Record // of the source, if it has no id
-	Next               int64                // the source's offset at which copying goes on
+	Witness            topicidentity.Record // a known source record that identifies a topic without an id
+	Next               int64                // the next source offset to copy
 	Started            bool                 // the source's log has reached Next, so records before a later log start offset are lost
 	Epoch              int32                // the source's leader epoch before Next, or -1
 	Latest             int64                // the timestamp of the last batch that was copied, in ms
 	Lost               int64                // offsets that the source deleted before they were copied
-	Resets             int64                // how often a topic was made anew or the source was truncated
-	Problem            string               // why copying is held up, if it is
+	Resets             int64                // how often a topic was recreated or the source was truncated
+	Problem            string               // why copying is blocked, or ""
 }
 
-// A Point is an offset of the source and one of the copy.
+// A Point pairs a source offset (Up) with a target offset (Down).
 type Point struct{ Up, Down int64 }
 
 // pageRuns is the number of runs after which a new page begins.
 const pageRuns = 64
 
-// A page lists all copies from one point to another, as runs of records whose offsets are consecutive on both sides.
-// A run is three uvarints: the gaps since the run before it in the source and in the copy, and its length.
+// A page maps the offsets of all records copied between two points. It stores runs of records whose offsets are
+// consecutive on both sides. A run is three uvarints: the gap after the previous run in the source, the same gap in the
+// target, and the run's length.
 type page struct {
 	from, end Point
 	data      []byte
@@ -67,16 +68,16 @@ func (g *page) all() iter.Seq2[Point, int64] {
 	}
 }
 
-// A Partition has the position of a source partition, and the offsets that its records got in the copy.
+// A Partition holds the position of a source partition, and the mapping from its offsets to target offsets.
 type Partition struct {
 	Position
 
 	pages   []page   // by offset; a page begins where the one before ends, unless pages were dropped between them
 	dropped []int64  // keys of pages whose removal is not saved yet
-	saved   Position // as Changes last returned it
+	saved   Position // the position that AppendChanges last saved
 }
 
-// End returns the offsets after the last copy.
+// End returns the offsets after the last copied record.
 func (p *Partition) End() Point {
 	if len(p.pages) == 0 {
 		return Point{}
@@ -93,7 +94,7 @@ func (p *Partition) Add(at Point, n int64) {
 	p.pages[len(p.pages)-1].add(at, n)
 }
 
-// Reset forgets all copies. Offsets before from are not translated any more.
+// Reset discards the mapping. Offsets before from can no longer be translated.
 func (p *Partition) Reset(from Point) {
 	p.drop(0, len(p.pages))
 	p.pages = []page{{from: from, end: from, changed: true}}
@@ -106,8 +107,8 @@ func (p *Partition) drop(from, to int) {
 	p.pages = slices.Delete(p.pages, from, to)
 }
 
-// Trim drops the pages before the source's log start offset, and then as many of the older half as leave at most the
-// given number, which must be at least 4. The gaps that this leaves grow in proportion to their age.
+// Trim drops the pages before the source's log start offset. It then drops pages from the older half until at most the
+// given number remain, which must be at least 4. The resulting gaps grow in proportion to their age.
 func (p *Partition) Trim(logStart int64, most int) {
 	p.drop(0, sort.Search(max(len(p.pages)-1, 0), func(i int) bool { return p.pages[i].end.Up >= logStart }))
 	for len(p.pages) > most {
@@ -124,26 +125,26 @@ func (p *Partition) Trim(logStart int64, most int) {
 	}
 }
 
-// A Fit says how good a translated offset is.
+// A Fit is the accuracy of a translated offset.
 type Fit int
 
 const (
 	// Unknown is for an offset before all pages. It has no translation.
 	Unknown Fit = iota
-	// Earlier is for an offset in a dropped page. A reader of its translation gets some records again.
+	// Earlier is for an offset in a dropped page. A consumer at the translated offset reads some records again.
 	Earlier
-	// Exact is for an offset whose translation is that of the next record.
+	// Exact is for an offset that translates to exactly the next unread record.
 	Exact
-	// AtEnd is for an offset after the last copy.
+	// AtEnd is for an offset after the last copied record.
 	AtEnd
 )
 
-// Forward translates an offset of the source to the offset of the first copy that its reader has not seen.
+// Forward translates a consumer's source offset to the target offset of its first unread record.
 func (p *Partition) Forward(up int64) (down int64, _ Fit) {
 	return p.translate(up, func(at Point) (int64, int64) { return at.Up, at.Down })
 }
 
-// Back translates an offset of the copy to the source's offset of the first record that its reader has not seen.
+// Back translates a consumer's target offset to the source offset of its first unread record.
 func (p *Partition) Back(down int64) (up int64, _ Fit) {
 	up, fit := p.translate(down, func(at Point) (int64, int64) { return at.Down, at.Up })
 	if fit == AtEnd {

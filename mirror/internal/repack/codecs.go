@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A workspace is the memory in which one batch after the other is read and compressed.
+// A workspace holds the reusable buffers for decoding and compressing batches.
 type workspace struct {
 	stored       []stored
 	records      []plan.Raw
@@ -41,7 +41,7 @@ func (w *workspace) GetDecompressBytes([]byte, kgo.CompressionCodecType) []byte 
 // PutDecompressBytes implements kgo.PoolDecompressBytes.
 func (*workspace) PutDecompressBytes([]byte) {}
 
-// compressor returns that of a codec, nil for none.
+// compressor returns the compressor of a codec, or nil for no compression.
 func (w *workspace) compressor(codec kgo.CompressionCodecType) kgo.Compressor {
 	if codec == kgo.CodecLz4 {
 		return &w.lz4
@@ -62,8 +62,8 @@ func lazy(codec kgo.CompressionCodec) func() kgo.Compressor {
 	})
 }
 
-// An lz4Compressor writes frames as Kafka's Java client does: blocks of 64 KiB, and no checksum beside the batch's.
-// franz-go's have one, and are copied to a buffer of 4 MiB first.
+// An lz4Compressor writes frames like Kafka's Java client: 64 KiB blocks, and no checksum besides the batch's CRC.
+// franz-go's compressor adds a checksum, and first copies the data to a 4 MiB buffer.
 type lz4Compressor struct{ w recordbatch.Compressor }
 
 // Compress implements kgo.Compressor.

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package repack turns the answer to a fetch into batches that a producer can send to another partition.
+// Package repack turns a fetch response into batches that a producer can send to another partition.
 //
-// A batch is passed on as it is where that is possible. Its records are read and written again if compaction has
-// changed it, if its timestamps are the broker's, if it is too large for the target, or if its records get a header.
-// Small batches are merged, because a produce request takes only one batch per partition.
+// A batch is passed on unchanged where possible. Its records are decoded and encoded again if compaction has changed
+// it, if it has log append times, if it is too large for the target, or if its records get a header. Small batches are
+// merged, because a produce request takes only one batch per partition.
 package repack
 
 import (
@@ -25,27 +25,27 @@ import (
 const Via = "millrace.mirror.via"
 
 const (
-	// Batches below these sizes, in bytes, are merged if a fetch has more than fewBatches.
-	// Merging compressed ones costs more than their requests do, unless they are tiny.
+	// Batches below these sizes, in bytes, are merged if a fetch has more than fewBatches. Merging compressed batches
+	// costs more than the requests it saves, unless they are tiny.
 	small, tiny = 128 << 10, 4 << 10
 	fewBatches  = 4
 
 	// mergedBytes bounds a batch that is written here, before compression.
 	mergedBytes = 1 << 20
-	// recordFraming is at least what the format adds to a record.
+	// recordFraming is an upper bound on the encoding overhead of a record.
 	recordFraming = 40
 )
 
 // Rules say how batches are made.
 type Rules struct {
-	Limit int // the most bytes of a batch; only a single record may be larger
+	Limit int // maximum bytes of a batch; only a single record may exceed it
 	// If From is not nil, it is added to each record as the header [Via], and records that have come through To are left out.
 	From, To []byte
 	// Hurry merges small batches even if they must be compressed again.
 	Hurry bool
 }
 
-// A Span is records with consecutive offsets.
+// A Span is a range of consecutive offsets.
 type Span struct{ First, Count int64 }
 
 // A Batch is ready for [Adopt].
@@ -66,7 +66,7 @@ func (b *Batch) Release() {
 	b.Bytes, b.builder = nil, nil
 }
 
-// A Fetched is what Cut made of a fetch.
+// A Fetched is the result of Cut.
 type Fetched struct {
 	Batches []Batch
 	Next    int64 // the offset to fetch next
@@ -75,16 +75,16 @@ type Fetched struct {
 
 var builders = sync.Pool{New: func() any { return new(batch.Builder) }}
 
-// Cut returns the committed records of an answer from an offset on. Batches may point into the answer. What precedes
-// a corrupt batch is returned without an error, which comes with the next fetch.
-func Cut(answer *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fetched, error) {
+// Cut returns the committed records of a fetch response, starting at an offset. The batches may point into the
+// response. If valid batches precede a corrupt one, Cut returns them without an error; the next fetch reports it.
+func Cut(fetched *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fetched, error) {
 	c := cutter{Rules: rules, workspace: workspaces.Get().(*workspace), out: Fetched{Next: from, Epoch: -1}}
 	defer workspaces.Put(c.workspace)
 	if c.From != nil {
 		c.via = []plan.Header{{Key: Via, Value: c.From}}
 	}
 	c.bare = batch.AppendHeaders(nil, c.via...)
-	all, err := split(c.stored[:0], answer)
+	all, err := split(c.stored[:0], fetched)
 	for i := range all {
 		if failed := c.take(&all[i], len(all) > fewBatches); failed != nil {
 			err = failed
@@ -94,7 +94,7 @@ func Cut(answer *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fet
 	clear(all)
 	c.stored = all
 	if c.out.Next == from && errors.Is(err, batch.ErrFormat) {
-		err = c.takeOld(answer)
+		err = c.takeOld(fetched)
 	}
 	c.flush()
 	if c.out.Next > from {
@@ -109,7 +109,7 @@ type cutter struct {
 	out     Fetched
 	open    Batch // being written, if it has a builder
 	codec   kgo.CompressionCodecType
-	via     []plan.Header // those that each record gets
+	via     []plan.Header // the headers added to each record
 	bare    []byte        // via, encoded
 	headers []plan.Header // scratch
 	encoded []byte        // scratch
@@ -133,7 +133,7 @@ func (c *cutter) take(s *stored, many bool) error {
 	default:
 		got, err := batch.DecodeInto(c.records, s.bytes, c.out.Next, c.decompressor)
 		if err != nil {
-			c.records = nil // its room is not cleared
+			c.records = nil // the slice may hold stale records beyond its length
 			return err
 		}
 		if s.codec() != c.codec {
@@ -150,9 +150,9 @@ func (c *cutter) take(s *stored, many bool) error {
 	return nil
 }
 
-// takeOld reads an answer that begins with messages of the formats before Kafka 0.11.
-func (c *cutter) takeOld(answer *kmsg.FetchResponseTopicPartition) error {
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, answer, decompress.New().Fetch(), nil)
+// takeOld reads a response that begins with messages in the formats before Kafka 0.11.
+func (c *cutter) takeOld(fetched *kmsg.FetchResponseTopicPartition) error {
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.out.Next, IsolationLevel: kgo.ReadCommitted()}, fetched, decompress.New().Fetch(), nil)
 	for _, r := range got.Records {
 		raw := plan.Raw{Key: r.Key, Value: r.Value, Timestamp: max(r.Timestamp.UnixMilli(), -1), Offset: r.Offset}
 		for _, h := range r.Headers {

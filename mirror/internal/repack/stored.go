@@ -15,11 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A stored is a batch of a fetch whose records have not been read.
+// A stored is a fetched batch whose records have not been decoded.
 type stored struct {
 	recordbatch.Header
 	bytes []byte
-	// hidden is set for a marker, and for a batch of an aborted transaction.
+	// hidden is set for a transaction marker, and for a batch of an aborted transaction.
 	hidden bool
 }
 
@@ -27,7 +27,8 @@ func (s *stored) codec() kgo.CompressionCodecType {
 	return kgo.CompressionCodecType(s.Codec())
 }
 
-// intact reports whether a producer could send the batch: compaction has not changed it, and its timestamps are not the broker's.
+// intact reports whether a producer could send the batch unchanged: compaction has not changed it, and it does not have
+// log append times.
 func (s *stored) intact() bool {
 	return s.Attributes&^(recordbatch.AttrCodec|recordbatch.AttrTransactional) == 0 && s.Records == s.LastOffsetDelta+1
 }
@@ -44,13 +45,14 @@ func (s *stored) isAbort() bool {
 	return s.Control() && marker.ReadFrom(s.bytes[recordbatch.HeaderSize:]) == nil && len(marker.Key) >= 4 && binary.BigEndian.Uint16(marker.Key[2:]) == 0
 }
 
-// split appends the whole batches of an answer to all, without verifying their checksums. After an error the batches before it are good.
-func split(all []stored, answer *kmsg.FetchResponseTopicPartition) ([]stored, error) {
-	aborted := slices.SortedFunc(slices.Values(answer.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+// split appends the complete batches of a response to all, without verifying their checksums. On error, the batches
+// already appended are valid.
+func split(all []stored, fetched *kmsg.FetchResponseTopicPartition) ([]stored, error) {
+	aborted := slices.SortedFunc(slices.Values(fetched.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
 	aborting := map[int64]bool{} // by producer
-	for src := answer.RecordBatches; len(src) >= recordbatch.MagicEnd; {
+	for src := fetched.RecordBatches; len(src) >= recordbatch.MagicEnd; {
 		n := recordbatch.Size(src)
 		if n > int64(len(src)) {
 			break
@@ -77,7 +79,7 @@ func split(all []stored, answer *kmsg.FetchResponseTopicPartition) ([]stored, er
 	return all, nil
 }
 
-// Adopt rewrites the head of a batch in place, so that p can send it. It returns the number of its records.
+// Adopt rewrites the header of a batch in place, so that p can send it. It returns the number of records in the batch.
 func Adopt(b []byte, p batch.Producer, sequence int32) int32 {
 	h := recordbatch.ReadHeader(b)
 	p.Assign(&h, sequence)

@@ -23,17 +23,17 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// patience is how long a request is tried again before the session ends.
-const patience = 30 * time.Second
+// retryTimeout is how long a request is retried before the session ends.
+const retryTimeout = 30 * time.Second
 
-// A site is a client of a cluster.
-type site struct {
+// A clusterClient is the client of one cluster, with the cluster's alias.
+type clusterClient struct {
 	alias  string
 	client *zerocopy.Client
 	admin  *kadm.Client
 }
 
-func openSite(c Cluster, log *slog.Logger) (*site, error) {
+func openCluster(c Cluster, log *slog.Logger) (*clusterClient, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("millrace-mirror"), kgo.MetadataMinAge(250 * time.Millisecond), kgo.BrokerMaxReadBytes(1 << 30),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), decompress.Limit(),
@@ -45,14 +45,14 @@ func openSite(c Cluster, log *slog.Logger) (*site, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Alias, err)
 	}
-	return &site{c.Alias, client, kadm.NewClient(client.Client)}, nil
+	return &clusterClient{c.Alias, client, kadm.NewClient(client.Client)}, nil
 }
 
-// A layout is a cluster's answer about its brokers and topics.
+// A layout is a cluster's metadata about its brokers and topics.
 type layout struct {
 	id      string
 	brokers []string
-	topics  map[string]topicLayout // those that exist and that the client may see
+	topics  map[string]topicLayout // the topics that exist and that the client may describe
 }
 
 type topicLayout struct {
@@ -78,8 +78,8 @@ func (l layout) mark(topic string) []byte {
 	return []byte(l.id)
 }
 
-// layout asks about some topics, or about all if none is named.
-func (s *site) layout(ctx context.Context, topics ...string) (layout, error) {
+// layout fetches the metadata of the given topics, or of all topics if none is given.
+func (s *clusterClient) layout(ctx context.Context, topics ...string) (layout, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
@@ -111,8 +111,8 @@ func (s *site) layout(ctx context.Context, topics ...string) (layout, error) {
 	return l, nil
 }
 
-// create makes a topic, unless it exists, and reports whether it did.
-func (s *site) create(ctx context.Context, log *slog.Logger, t newtopic.Topic) (bool, error) {
+// create creates a topic unless it exists, and reports whether it did.
+func (s *clusterClient) create(ctx context.Context, log *slog.Logger, t newtopic.Topic) (bool, error) {
 	created, err := newtopic.Create(ctx, s.client, log, t)
 	if err != nil {
 		return false, fmt.Errorf("cluster %s: %w", s.alias, err)
@@ -121,13 +121,13 @@ func (s *site) create(ctx context.Context, log *slog.Logger, t newtopic.Topic) (
 }
 
 // ensure creates one of the mirror's own topics, and waits until it has a leader.
-func (s *site) ensure(ctx context.Context, log *slog.Logger, topic string, replicas int16) error {
+func (s *clusterClient) ensure(ctx context.Context, log *slog.Logger, topic string, replicas int16) error {
 	return retry(ctx, func() error {
 		l, err := s.layout(ctx, topic)
 		if err != nil || l.topics[topic].leader(0).node >= 0 {
 			return err
 		}
-		// Compaction leaves the newest segment alone, and every start reads the topic whole.
+		// Use small segments: compaction skips the active segment, and every start reads the whole topic.
 		if _, exists := l.topics[topic]; !exists {
 			if _, err := s.create(ctx, log, newtopic.Topic{
 				Name: topic, Partitions: 1, Replication: replicas,
@@ -140,12 +140,12 @@ func (s *site) ensure(ctx context.Context, log *slog.Logger, topic string, repli
 	})
 }
 
-// retry calls try again while it fails with an error of the protocol that passes by itself.
+// retry calls try until it returns anything but a retriable Kafka error, for at most retryTimeout.
 func retry(ctx context.Context, try func() error) error {
 	delays := backoff.Exponential{First: 2 * time.Millisecond, Max: 500 * time.Millisecond}
 	for n, began := 1, time.Now(); ; n++ {
 		err := try()
-		if !passes(err) || time.Since(began) > patience {
+		if !isRetriable(err) || time.Since(began) > retryTimeout {
 			return err
 		}
 		if err := delays.Wait(ctx, n); err != nil {
@@ -154,11 +154,11 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-func passes(err error) bool {
+func isRetriable(err error) bool {
 	return kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions)
 }
 
-// explain adds the text that a broker gave with an error.
+// explain adds the broker's error message to err.
 func explain(err error, message *string) error {
 	if err == nil || text(message) == "" {
 		return err

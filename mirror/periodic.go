@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// every returns a part of a session that does a job at an interval. A failure is logged and ends nothing.
+// every returns a function that runs job at an interval until its context ends. It logs failures and continues.
 func (f *flow) every(interval time.Duration, what string, job func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
@@ -28,30 +28,31 @@ func (f *flow) every(interval time.Duration, what string, job func(context.Conte
 	}
 }
 
-// attempt does a job within a time limit. It logs the failure that it returns.
+// attempt runs job with a timeout. It logs and returns the error.
 func (f *flow) attempt(ctx context.Context, what string, job func(context.Context) error) error {
 	bounded, cancel := context.WithTimeout(ctx, 2*transactionTimeout)
 	defer cancel()
 	err := job(bounded)
 	if ctx.Err() == nil {
-		f.troubles.tell(what, err)
+		f.failures.report(what, err)
 	}
 	return err
 }
 
-// beat writes the heartbeats of the flow between two clusters to the second one, as MirrorMaker 2 does.
-func (f *flow) beat(from, to *site) func(context.Context) error {
-	out := outlet{site: to, topic: heartbeats, replicas: f.ReplicationFactor, log: f.log}
+// beat returns a function that writes the heartbeats of the flow from one cluster to another. As in MirrorMaker 2, they
+// go to the second cluster.
+func (f *flow) beat(from, to *clusterClient) func(context.Context) error {
+	out := topicWriter{cluster: to, topic: heartbeats, replicas: f.ReplicationFactor, log: f.log}
 	return f.every(f.HeartbeatInterval, "write heartbeats to "+to.alias, func(ctx context.Context) error {
 		return out.write(ctx, heartbeatRecord(from.alias, to.alias, time.Now()))
 	})
 }
 
-// writeOffsetSyncs writes the offsets of the last copies of each commit.
+// writeOffsetSyncs writes, after each commit, an offset sync for the last record copied in each partition.
 func (f *flow) writeOffsetSyncs(ctx context.Context, copied <-chan map[ledger.Key]ledger.Point) error {
-	out := outlet{site: f.source, topic: f.internalName("mm2-offset-syncs", f.Target.Alias), replicas: f.ReplicationFactor, log: f.log}
+	out := topicWriter{cluster: f.source, topic: f.internalName("mm2-offset-syncs", f.Target.Alias), replicas: f.ReplicationFactor, log: f.log}
 	if f.OffsetSyncsOnTarget {
-		out.site, out.topic = f.target, f.internalName("mm2-offset-syncs", f.Source.Alias)
+		out.cluster, out.topic = f.target, f.internalName("mm2-offset-syncs", f.Source.Alias)
 	}
 	for last := range copied {
 		var records []*kgo.Record
@@ -63,25 +64,25 @@ func (f *flow) writeOffsetSyncs(ctx context.Context, copied <-chan map[ledger.Ke
 	return nil
 }
 
-// An outlet writes to one of MirrorMaker 2's topics, which it creates if needed.
-type outlet struct {
-	site     *site
+// A topicWriter writes to one of MirrorMaker 2's topics, which it creates if needed.
+type topicWriter struct {
+	cluster  *clusterClient
 	topic    string
 	replicas int16
 	log      *slog.Logger
 	exists   bool
 }
 
-func (o *outlet) write(ctx context.Context, records ...*kgo.Record) error {
+func (o *topicWriter) write(ctx context.Context, records ...*kgo.Record) error {
 	if !o.exists {
-		if err := o.site.ensure(ctx, o.log, o.topic, o.replicas); err != nil {
+		if err := o.cluster.ensure(ctx, o.log, o.topic, o.replicas); err != nil {
 			return err
 		}
 	}
-	// ProduceSync would outlast ctx while a request is on its way to a broker that is gone.
+	// ProduceSync would outlast ctx while a request to a dead broker is in flight.
 	results := make(chan error, len(records))
 	for _, r := range records {
-		o.site.client.Produce(ctx, r, func(_ *kgo.Record, err error) { results <- err })
+		o.cluster.client.Produce(ctx, r, func(_ *kgo.Record, err error) { results <- err })
 	}
 	var failure error
 	for range records {
@@ -89,35 +90,35 @@ func (o *outlet) write(ctx context.Context, records ...*kgo.Record) error {
 		case err := <-results:
 			failure = cmp.Or(failure, err)
 		case <-ctx.Done():
-			return fmt.Errorf("topic %s of %s: %w", o.topic, o.site.alias, context.Cause(ctx))
+			return fmt.Errorf("topic %s of %s: %w", o.topic, o.cluster.alias, context.Cause(ctx))
 		}
 	}
 	if o.exists = failure == nil; failure != nil {
-		o.site.client.PurgeTopicsFromProducing(o.topic) // the client sticks to the id of a deleted topic
-		return fmt.Errorf("topic %s of %s: %w", o.topic, o.site.alias, failure)
+		o.cluster.client.PurgeTopicsFromProducing(o.topic) // otherwise the client keeps the id of a deleted topic
+		return fmt.Errorf("topic %s of %s: %w", o.topic, o.cluster.alias, failure)
 	}
 	return nil
 }
 
-// troubles logs a failure that lasts once a minute, and its end.
-type troubles struct {
+// A failureLog logs each persistent failure once a minute, and logs the recovery.
+type failureLog struct {
 	log *slog.Logger
 
-	mu   sync.Mutex
-	told map[string]time.Time
+	mu     sync.Mutex
+	logged map[string]time.Time
 }
 
-func (t *troubles) tell(what string, err error) {
+func (t *failureLog) report(what string, err error) {
 	t.mu.Lock()
-	last, failing := t.told[what]
+	last, failing := t.logged[what]
 	due := err != nil && time.Since(last) >= time.Minute
 	switch {
 	case err == nil:
-		delete(t.told, what)
-	case t.told == nil:
-		t.told = map[string]time.Time{what: time.Now()}
+		delete(t.logged, what)
+	case t.logged == nil:
+		t.logged = map[string]time.Time{what: time.Now()}
 	case due:
-		t.told[what] = time.Now()
+		t.logged[what] = time.Now()
 	}
 	t.mu.Unlock()
 	if due {

@@ -13,40 +13,41 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// A lane is a partition that the copier copies.
-type lane struct {
-	*ledger.Partition // what has been written
+// A partitionState is the copier's state for one partition.
+type partitionState struct {
+	*ledger.Partition // the position written so far
 	key               ledger.Key
 	route             *route
 
-	// Fetching runs ahead of writing.
+	// The fetch position, which runs ahead of the written position.
 	ahead      int64
 	aheadEpoch int32
-	compared   int32 // the leader epoch whose leader is known to have the log that was read
-	turn       int   // grows when ahead is set back; answers to earlier turns are dropped
+	compared   int32 // the last leader epoch in which the leader's log was confirmed to match the records read
+	generation int   // incremented by rewind; responses to earlier generations are dropped
 	fetching   bool
 	notBefore  time.Time
-	served     time.Time         // when an answer last had records
-	doubt      topicreader.Doubt // since the last good answer
+	served     time.Time         // when a response last had records
+	doubt      topicreader.Doubt // tracks out-of-range errors since the last good response
 	witnessed  time.Time         // when the witness was last checked; zero after an error
 
-	// A lane hurries from when one request per batch is too slow for it until it has caught up.
-	hurry  bool
-	behind int64 // offsets that the last answer with records left
+	// merge is set when one request per batch is too slow for the partition, and cleared when it has caught up.
+	merge  bool
+	behind int64 // the lag after the last response with records
 
-	logStart, stable int64 // of the source, at the last answer; stable is -1 before the first
-	unsynced         bool  // the last copy has no offset sync yet
+	// The source's log start and last stable offset in the last response; stable is -1 before the first.
+	logStart, stable int64
+	unsynced         bool // the last copied record has no offset sync yet
 }
 
-// lane returns the lane of a partition, which begins where the ledger says.
-func (c *copier) lane(key ledger.Key) *lane {
+// stateOf returns the state of a partition. A new state starts at the ledger's position.
+func (c *copier) stateOf(key ledger.Key) *partitionState {
 	if l := c.known[key]; l != nil {
 		return l
 	}
-	l := &lane{Partition: c.ledger.Of(key), key: key, stable: -1}
+	l := &partitionState{Partition: c.ledger.Of(key), key: key, stable: -1}
 	l.Next = max(l.Next, l.End().Up) // without transactions, pages may have been saved without the position
 	_, fit := l.Forward(l.End().Up - 1)
-	l.unsynced = fit == ledger.Exact // the process before may have died after its commit
+	l.unsynced = fit == ledger.Exact // the previous process may have died right after its commit
 	if end, ok := c.shortened[key]; ok {
 		next, _ := l.Back(end)
 		c.reset(l, next, ledger.Point{Up: next, Down: end}, "the copy has lost records: copying them again")
@@ -56,36 +57,36 @@ func (c *copier) lane(key ledger.Key) *lane {
 	return l
 }
 
-// rewind makes the next fetch begin after what has been written.
-func (l *lane) rewind() {
+// rewind resets the fetch position to the written position.
+func (l *partitionState) rewind() {
 	l.ahead, l.aheadEpoch = l.Next, l.Epoch
-	l.turn++
+	l.generation++
 }
 
 // epochToCompare returns the epoch that was read last if a later leader has not confirmed it yet, or else -1.
-func (l *lane) epochToCompare() int32 {
+func (l *partitionState) epochToCompare() int32 {
 	if now := l.route.from.leader(l.key.Partition).epoch; l.aheadEpoch < now && l.compared != now {
 		return l.aheadEpoch
 	}
 	return -1
 }
 
-// pace notes how many offsets an answer has left.
-func (l *lane) pace(behind int64) {
-	l.hurry = behind > 0 && (l.hurry || l.behind > 0 && behind > l.behind)
+// pace records the lag after a response, and turns merging on if the lag grows.
+func (l *partitionState) pace(behind int64) {
+	l.merge = behind > 0 && (l.merge || l.behind > 0 && behind > l.behind)
 	l.behind = behind
 }
 
 const sourceReplaced = "the topic was deleted and recreated: its records are appended to the old ones in the copy"
 
 // witnessDue reports whether the next records of a source without a topic id must wait for a check of the witness.
-func (l *lane) witnessDue(now time.Time) bool {
+func (l *partitionState) witnessDue(now time.Time) bool {
 	const interval = time.Minute
 	return l.route.from.id == [16]byte{} && now.Sub(l.witnessed) > interval
 }
 
-// verify starts a lane again if one of its topics is not the one that its position is about.
-func (c *copier) verify(l *lane) {
+// verify resets a partition if its source or target topic was recreated since its position was saved.
+func (c *copier) verify(l *partitionState) {
 	changed := func(old, now [16]byte) bool { return old != now && old != [16]byte{} && now != [16]byte{} }
 	switch r := l.route; {
 	case changed(l.TargetID, r.to.id):
@@ -96,9 +97,9 @@ func (c *copier) verify(l *lane) {
 	l.SourceID, l.TargetID = l.route.from.id, l.route.to.id
 }
 
-// relocate moves a lane whose offset is outside the source's log, which ends at end. If diverged is set, the log
-// is the same as the one that was read up to there.
-func (c *copier) relocate(l *lane, end int64, diverged bool) {
+// relocate moves a partition whose offset is outside the source's log, which ends at end. If diverged is set, end is
+// instead the offset at which the log diverges from the records that were read.
+func (c *copier) relocate(l *partitionState, end int64, diverged bool) {
 	switch {
 	case l.Next < l.logStart:
 		if lost := l.logStart - l.Next; l.Started {
@@ -116,7 +117,7 @@ func (c *copier) relocate(l *lane, end int64, diverged bool) {
 	l.rewind()
 }
 
-func (c *copier) reset(l *lane, next int64, from ledger.Point, why string) {
+func (c *copier) reset(l *partitionState, next int64, from ledger.Point, why string) {
 	c.log.Error(why, "topic", l.key.Topic, "partition", l.key.Partition, "position", l.Next, "next", next)
 	l.Reset(from)
 	l.Next, l.Epoch, l.Started, l.stable, l.logStart, l.unsynced = next, -1, false, -1, 0, false
@@ -125,13 +126,13 @@ func (c *copier) reset(l *lane, next int64, from ledger.Point, why string) {
 	l.rewind()
 }
 
-// holdUp pauses a lane that can't go on until something is changed on a cluster.
-func (c *copier) holdUp(l *lane, cause error) {
+// block pauses a partition that can't continue until something changes on a cluster.
+func (c *copier) block(l *partitionState, cause error) {
 	if l.Problem != cause.Error() {
 		c.log.Error("a partition is blocked", "topic", l.key.Topic, "partition", l.key.Partition, "offset", l.Next, "error", cause)
 	}
 	pause := c.RefreshInterval
-	if errors.Is(cause, kerr.NotEnoughReplicas) { // a leader that is cut off says so until it is replaced
+	if errors.Is(cause, kerr.NotEnoughReplicas) { // an isolated leader returns this error until it is replaced
 		pause = min(pause, time.Second)
 	}
 	l.Problem, l.notBefore = cause.Error(), time.Now().Add(pause)
@@ -139,7 +140,7 @@ func (c *copier) holdUp(l *lane, cause error) {
 }
 
 // advance notes that everything before an offset has been written.
-func (c *copier) advance(l *lane, next int64, epoch int32) {
+func (c *copier) advance(l *partitionState, next int64, epoch int32) {
 	if l.Problem != "" {
 		c.log.Info("a partition has resumed", "topic", l.key.Topic, "partition", l.key.Partition)
 	}
