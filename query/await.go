@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// awaitInputs waits until tasks have committed their inputs up to offsets. It waits side by side, because each wait
-// brings a commit on.
-func (s *source) awaitInputs(ctx context.Context, way []*plan.Sub, upTo offsets) error {
-	await := func(ctx context.Context, at reached) error {
-		id := assign.TaskID{Sub: readerOf(way, at.Partition.Topic).Name, Partition: at.Partition.Num}
+// awaitInputs waits until tasks have committed their inputs up to the given offsets. It waits for all tasks in
+// parallel, because each wait triggers a commit.
+func (s *source) awaitInputs(ctx context.Context, path []*plan.Sub, upTo offsets) error {
+	await := func(ctx context.Context, at inputOffset) error {
+		id := assign.TaskID{Sub: readerOf(path, at.Partition.Topic).Name, Partition: at.Partition.Num}
 		if err := s.awaitTask(ctx, id, at); err != nil {
 			return fmt.Errorf("wait for the commit of task %s: %w", id, err)
 		}
@@ -24,14 +24,14 @@ func (s *source) awaitInputs(ctx context.Context, way []*plan.Sub, upTo offsets)
 	}
 	if len(upTo) == 1 {
 		for input, offset := range upTo {
-			return await(ctx, reached{input, offset})
+			return await(ctx, inputOffset{input, offset})
 		}
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	errs := make(chan error, len(upTo))
 	for input, offset := range upTo {
-		go func() { errs <- await(ctx, reached{input, offset}) }() // the loop below waits for it
+		go func() { errs <- await(ctx, inputOffset{input, offset}) }() // the loop below waits for it
 	}
 	var first error
 	for range upTo {
@@ -43,8 +43,8 @@ func (s *source) awaitInputs(ctx context.Context, way []*plan.Sub, upTo offsets)
 	return first
 }
 
-// awaitTask has the owner of a task wait for the commit of an input.
-func (s *source) awaitTask(ctx context.Context, id assign.TaskID, at reached) error {
+// awaitTask waits until a task has committed an input, on whichever instance owns the task.
+func (s *source) awaitTask(ctx context.Context, id assign.TaskID, at inputOffset) error {
 	part, err := s.app.Part(id)
 	if err == nil {
 		if part.Committed(at.Partition) >= at.Offset {
@@ -62,18 +62,19 @@ func (s *source) awaitTask(ctx context.Context, id assign.TaskID, at reached) er
 	return s.waits.await(ctx, ownedInput{owner, at.Partition}, at.Offset, func() (int64, error) { return s.peers.await(ctx, owner, id, at) })
 }
 
-// An ownedInput is an input at an instance: a wait at a former owner may hang.
+// An ownedInput is an input partition on one instance. Waits are keyed by owner, because a wait on a former owner may
+// hang.
 type ownedInput struct {
 	owner string // "": this instance
 	assign.Partition
 }
 
-// commitWaits are the waits that owners of tasks know of. Each costs a look in every turn of a worker, and perhaps a
-// request. So a caller follows a wait for an earlier offset, which learns how far the commit has come. It never follows
-// one for a later offset, which may not exist.
+// commitWaits lets callers share waits for commits. Each wait costs the task's worker a check per loop iteration, and
+// may cost a request. So a caller joins a wait for an earlier offset, whose result says how far the commit got. It
+// never joins a wait for a later offset, because that offset may not exist.
 type commitWaits struct {
 	mu   sync.Mutex
-	open map[ownedInput][]*commitWait // by falling offsets
+	open map[ownedInput][]*commitWait // in descending order of offset
 }
 
 type commitWait struct {
@@ -82,8 +83,8 @@ type commitWait struct {
 	done      chan struct{}
 }
 
-// await waits until an input is committed up to an offset. It may call ask, which waits for that as long as ctx lasts,
-// and returns how far the input is committed.
+// await waits until an input is committed up to an offset. If there is no wait to join, it calls ask, which must wait
+// for the commit until ctx ends and return the committed offset.
 func (c *commitWaits) await(ctx context.Context, input ownedInput, offset int64, ask func() (int64, error)) error {
 	for {
 		w, own := c.join(input, offset)
@@ -98,7 +99,7 @@ func (c *commitWaits) await(ctx context.Context, input ownedInput, offset int64,
 		select {
 		case <-w.done:
 		case <-ctx.Done():
-			_, err := ask() // its error says what the task lacks
+			_, err := ask() // its error explains why the task has not committed
 			return err
 		}
 		if w.committed >= offset {
@@ -107,7 +108,7 @@ func (c *commitWaits) await(ctx context.Context, input ownedInput, offset int64,
 	}
 }
 
-// join returns a wait to follow, or a new one that the caller must ask for and end.
+// join returns an existing wait to share, or a new wait (own is true) that the caller must perform and end.
 func (c *commitWaits) join(input ownedInput, offset int64) (w *commitWait, own bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

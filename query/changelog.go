@@ -19,18 +19,18 @@ import (
 	"github.com/millrace/millrace/query/internal/fanout"
 )
 
-// A changelog is a client that reads what is committed of a store's changelog.
+// A changelog reads the committed records of a store's changelog topic.
 type changelog struct {
 	client       *decompress.Consumer
 	store, topic string
-	prompt       bool          // its reader takes all that comes at once
+	prompt       bool          // the caller handles records as soon as they arrive, so it is never behind
 	retention    time.Duration // of tombstones; 0 until it is needed
 
 	mu      sync.Mutex
 	horizon horizon
 }
 
-// openChangelog reads from some offsets on. What follows these was written after the time complete.
+// openChangelog starts reading at the given offsets. All records from there on were written after the time complete.
 func (s *source) openChangelog(from changelogs, complete time.Time) (*changelog, error) {
 	return newChangelog(s.client, s.name, s.app.Plan().Changelog(s.name), from, complete)
 }
@@ -40,8 +40,8 @@ func newChangelog(open func(...kgo.Opt) (*kgo.Client, error), store, topic strin
 	maps.Copy(c.horizon.next, from)
 	var err error
 	c.client, err = decompress.Open(open, kgo.ConsumePartitions(c.offsets(from)), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords(),      // so that all readers of a log come to the same end
-		kgo.FetchMaxWait(time.Second)) // an added partition waits for the running fetch
+		kgo.KeepControlRecords(),      // so that all readers of a partition reach the same end offset
+		kgo.FetchMaxWait(time.Second)) // an added partition waits for the fetch in flight
 	return c, err
 }
 
@@ -80,7 +80,7 @@ func (c *changelog) poll(ctx context.Context) (batches []fanout.Batch, err error
 		}
 	})
 	c.mu.Unlock()
-	now := time.Now().Round(0) // the wall clock, which goes on while the machine sleeps
+	now := time.Now().Round(0) // wall-clock time, which keeps running while the machine sleeps
 	if gap && c.horizon.passed(now, c.tombstoneRetention(ctx)) {
 		return nil, fmt.Errorf("store %q: %w", c.store, ErrBehind)
 	}
@@ -90,7 +90,7 @@ func (c *changelog) poll(ctx context.Context) (batches []fanout.Batch, err error
 	return batches, nil
 }
 
-// tombstoneRetention returns the topic's delete.retention.ms, or Kafka's default if the cluster does not tell.
+// tombstoneRetention returns the topic's delete.retention.ms, or Kafka's default if the cluster does not report it.
 func (c *changelog) tombstoneRetention(ctx context.Context) time.Duration {
 	if c.retention > 0 {
 		return c.retention

@@ -37,10 +37,10 @@ func (s *source) about(ctx context.Context, o *options) (n int64, err error) {
 		if err != nil {
 			return err
 		}
-		if err := s.reach(ctx, o.after, allOf(partitions)); err != nil {
+		if err := s.awaitRecords(ctx, o.after, allOf(partitions)); err != nil {
 			return err
 		}
-		here, remote, err := s.spread(allOf(partitions), o)
+		here, remote, err := s.locate(allOf(partitions), o)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (s *source) about(ctx context.Context, o *options) (n int64, err error) {
 			n += rows
 		}
 		for owner, its := range remote {
-			rows, err := s.peers.about(ctx, owner, question{Sub: s.sub.Name, Store: s.name, Partitions: its})
+			rows, err := s.peers.about(ctx, owner, rowsRequest{Sub: s.sub.Name, Store: s.name, Partitions: its})
 			if err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func countPart(part *engine.Part, store string) (int64, error) {
 }
 
 // about asks the instance at an address how many rows it has.
-func (p peers) about(ctx context.Context, addr string, q question) (n int64, err error) {
+func (p peers) about(ctx context.Context, addr string, q rowsRequest) (n int64, err error) {
 	resp, err := p.post(ctx, addr, aboutPath, q)
 	if err != nil {
 		return 0, err
@@ -86,9 +86,9 @@ func (p peers) about(ctx context.Context, addr string, q question) (n int64, err
 	return n, err
 }
 
-// about answers how many rows tasks have.
+// about responds with the approximate number of rows in some local tasks.
 func (h *handler) about(w http.ResponseWriter, r *http.Request) {
-	var q question
+	var q rowsRequest
 	if !readJSON(w, r, &q) {
 		return
 	}
@@ -101,9 +101,9 @@ func (h *handler) about(w http.ResponseWriter, r *http.Request) {
 			sum += n
 		}
 		if err != nil {
-			answerProblem(w, http.StatusServiceUnavailable, err)
+			writeProblem(w, http.StatusServiceUnavailable, err)
 			return
 		}
 	}
-	_ = json.NewEncoder(w).Encode(sum) // the one who asks may have gone
+	_ = json.NewEncoder(w).Encode(sum) // the client may have disconnected
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/millrace/millrace/query/internal/fanout"
 )
 
-// watchEvery is the time between two calls that tell owners of a watch.
+// watchEvery is the interval at which a feed notifies the owners of tasks that they are watched.
 const watchEvery = 3 * time.Second
 
 var feedLimits = fanout.Limits{Recent: 8 << 20, Waiting: 4 << 20}
 
-// A feed reads the changelog of a store for all its watches on an instance, and has its tasks commit soon. The first
-// watch starts it, and the last one ends it and waits for it.
+// A feed reads a store's changelog once for all watches of that store on an instance, and makes the store's tasks
+// commit early. The first watch starts the feed. The last watch stops it and waits for its goroutines.
 type feed struct {
 	*fanout.Fanout
 	source  *source
@@ -32,7 +32,7 @@ type feed struct {
 	watches int // guarded by source.feedMu
 }
 
-// openFeed returns the feed of the store. It begins to read the partitions of from that it lacks.
+// openFeed returns the store's feed. The feed starts reading any partitions in from that it does not read yet.
 func (s *source) openFeed(codec statestore.Readable, from changelogs) (*feed, error) {
 	s.feedMu.Lock()
 	defer s.feedMu.Unlock()
@@ -46,7 +46,7 @@ func (s *source) openFeed(codec statestore.Readable, from changelogs) (*feed, er
 		f = &feed{Fanout: fanout.New(keyOf(codec), feedLimits), source: s, log: log, grown: make(chan struct{}, 1)}
 		f.ctx, f.stop = context.WithCancelCause(context.Background())
 		f.running.Go(func() { f.stop(f.read()) })
-		f.running.Go(func() { f.stop(f.tellOwners()) })
+		f.running.Go(func() { f.stop(f.notifyOwners()) })
 		s.feed = f
 	}
 	f.watches++
@@ -77,7 +77,7 @@ func (f *feed) close() {
 	}
 }
 
-// keyOf returns a function that finds the encoded key of a row in the key of its changelog's record.
+// keyOf returns a function that extracts a row's encoded key from the key of a changelog record.
 func keyOf(codec statestore.Readable) func(record []byte) ([]byte, bool, error) {
 	placeOf := codec.Places(statestore.Span{From: math.MinInt64, To: math.MaxInt64})
 	return func(record []byte) ([]byte, bool, error) {
@@ -102,8 +102,8 @@ func (f *feed) read() error {
 	}
 }
 
-// tellOwners has the owners of tasks commit soon, until the feed or the application ends.
-func (f *feed) tellOwners() error {
+// notifyOwners periodically asks the owners of the tasks to commit early, until the feed or the application ends.
+func (f *feed) notifyOwners() error {
 	s := f.source
 	again := time.NewTicker(watchEvery)
 	defer again.Stop()
@@ -128,8 +128,9 @@ func (f *feed) tellOwners() error {
 		}
 		s.app.Watch(here)
 		for owner, tasks := range remote {
-			ctx, cancel := context.WithTimeout(f.ctx, watchEvery) // an owner that hangs must not keep the others untold
-			_ = s.peers.watch(ctx, owner, tasks)                  // told again soon; until then changes come with the usual commits
+			ctx, cancel := context.WithTimeout(f.ctx, watchEvery) // an owner that hangs must not block the others
+			// A failure is retried soon; until then, changes arrive with the regular commits.
+			_ = s.peers.watch(ctx, owner, tasks)
 			cancel()
 		}
 	}

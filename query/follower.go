@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/query/internal/fanout"
 )
 
-// A follower is a watch that has given the rows that there were.
+// A follower is the second phase of a watch: it emits changes after the existing rows have been emitted.
 type follower struct {
 	feed       *feed
 	subscriber *fanout.Subscriber
@@ -20,7 +20,8 @@ type follower struct {
 	complete   time.Time // changes that it has not received were written after about this time
 }
 
-// follow gives what comes in the changelogs from some offsets on: from the feed, or by itself while it is behind that.
+// follow emits the changes from the given changelog offsets on. It takes them from the shared feed, or reads the
+// changelog itself while it is behind the feed.
 func (w *follower) follow(ctx context.Context, from changelogs) error {
 	defer w.feed.Leave(w.subscriber)
 	for {
@@ -31,7 +32,7 @@ func (w *follower) follow(ctx context.Context, from changelogs) error {
 				return err
 			}
 		}
-		if on, err := w.give(latest(missed)); !on {
+		if on, err := w.emit(latest(missed)); !on {
 			return err
 		}
 		if from, err = w.receive(ctx); from == nil {
@@ -40,7 +41,8 @@ func (w *follower) follow(ctx context.Context, from changelogs) error {
 	}
 }
 
-// receive gives what the feed deals. If the feed drops the watch, it returns where to go on. Else the watch has ended.
+// receive emits the changes that the feed delivers. If the feed drops the watch for being slow, receive returns the
+// offsets to resume from. A nil result means that the watch has ended.
 func (w *follower) receive(ctx context.Context) (behind changelogs, err error) {
 	for behind == nil {
 		w.await(ctx)
@@ -54,7 +56,7 @@ func (w *follower) receive(ctx context.Context) (behind changelogs, err error) {
 		if d.Piled {
 			d.Records = latest(d.Records)
 		}
-		if on, err := w.give(d.Records); !on {
+		if on, err := w.emit(d.Records); !on {
 			return nil, err
 		}
 		behind = d.Behind
@@ -93,7 +95,7 @@ func (w *follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Re
 		for _, b := range batches {
 			records, at[b.Partition] = append(records, b.Records...), b.Next
 		}
-		if on, err := w.give(latest(records)); !on {
+		if on, err := w.emit(latest(records)); !on {
 			return nil, false, err
 		}
 		missed, joined = w.feed.Join(w.subscriber, at)
@@ -101,8 +103,8 @@ func (w *follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Re
 	return missed, true, nil
 }
 
-// give gives the changes of the wanted rows among some records.
-func (w *follower) give(records []*kgo.Record) (on bool, err error) {
+// emit passes on the records that change the wanted rows. on is false if the watch must end.
+func (w *follower) emit(records []*kgo.Record) (on bool, err error) {
 	for _, r := range records {
 		place, ok, err := w.placeOf(r.Key)
 		if err != nil {
@@ -118,7 +120,7 @@ func (w *follower) give(records []*kgo.Record) (on bool, err error) {
 	return true, nil
 }
 
-// latest leaves the last one of the changes of each row: a slow reader gets no more.
+// latest keeps only the last change of each row, which is all that a slow reader gets.
 func latest(records []*kgo.Record) []*kgo.Record {
 	if len(records) < 2 {
 		return records

@@ -10,15 +10,15 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// An answer is the row of a key, if ok.
-type answer struct {
+// A lookupResult is the row of a key. ok is false if there is none.
+type lookupResult struct {
 	value     []byte
 	timestamp int64
 	ok        bool
 }
 
-// get looks a key up. A key of this instance costs little more than its store does.
-func (s *source) get(ctx context.Context, key []byte, o *options) (row answer, err error) {
+// get looks up a key. For a local key it adds little to the cost of the store's own Get.
+func (s *source) get(ctx context.Context, key []byte, o *options) (row lookupResult, err error) {
 	if s.err != nil {
 		return row, s.err
 	}
@@ -32,74 +32,74 @@ func (s *source) get(ctx context.Context, key []byte, o *options) (row answer, e
 	return row, err
 }
 
-func (s *source) tryGet(ctx context.Context, key []byte, o *options) (answer, error) {
+func (s *source) tryGet(ctx context.Context, key []byte, o *options) (lookupResult, error) {
 	n, sure, err := s.partitions()
 	if err != nil {
-		return answer{}, err
+		return lookupResult{}, err
 	}
 	home := s.homeOf(key, n)
 	if len(o.after) > 0 {
-		if err := s.reach(ctx, o.after, []int32{home}); err != nil {
-			return answer{}, err
+		if err := s.awaitRecords(ctx, o.after, []int32{home}); err != nil {
+			return lookupResult{}, err
 		}
 	}
 	row, err := s.getAtHome(ctx, key, home, o)
 	if err != nil || row.ok || sure {
 		return row, err
 	}
-	return s.getAstray(ctx, key, home, n, o)
+	return s.getElsewhere(ctx, key, home, n, o)
 }
 
-// getAtHome looks in the partition of the key's hash.
-func (s *source) getAtHome(ctx context.Context, key []byte, home int32, o *options) (answer, error) {
-	h, err := s.hold(home)
+// getAtHome looks in the key's home partition, the one that its hash selects.
+func (s *source) getAtHome(ctx context.Context, key []byte, home int32, o *options) (lookupResult, error) {
+	h, err := s.local(home)
 	if err == nil {
 		return h.get(key)
 	}
 	if !unavailable(err) || o.here || s.global {
-		return answer{}, err
+		return lookupResult{}, err
 	}
 	owner, err := s.owner(s.task(home), err)
 	if err != nil {
-		return answer{}, err
+		return lookupResult{}, err
 	}
-	l, err := s.lookups.wait(ctx, s.lookups.add(lookupLine{owner, home}, lookup{key: key}))
-	return l.answer, err
+	l, err := s.lookups.wait(ctx, s.lookups.add(lookupQueue{owner, home}, lookup{key: key}))
+	return l.lookupResult, err
 }
 
-// getAstray looks in the other partitions of n.
-func (s *source) getAstray(ctx context.Context, key []byte, home, n int32, o *options) (answer, error) {
-	others, err := s.astray(ctx, home, n, o)
+// getElsewhere looks in all n partitions except home.
+func (s *source) getElsewhere(ctx context.Context, key []byte, home, n int32, o *options) (lookupResult, error) {
+	others, err := s.otherPartitions(ctx, home, n, o)
 	if err != nil {
-		return answer{}, err
+		return lookupResult{}, err
 	}
-	here, remote, failed := s.spread(others, o)
+	here, remote, failed := s.locate(others, o)
 	for _, part := range here {
-		h, err := s.hold(part.Partition())
+		h, err := s.local(part.Partition())
 		if err != nil {
-			return answer{}, err
+			return lookupResult{}, err
 		}
 		if row, err := h.get(key); err != nil || row.ok {
 			return row, err
 		}
 	}
 	if failed != nil {
-		return answer{}, failed
+		return lookupResult{}, failed
 	}
-	return s.askAll(ctx, key, remote)
+	return s.getRemote(ctx, key, remote)
 }
 
-// askAll asks some instances side by side for a key in some of their partitions.
-func (s *source) askAll(ctx context.Context, key []byte, remote map[string][]int32) (row answer, failed error) {
+// getRemote looks up a key on other instances in parallel. remote lists the partitions to search on each.
+func (s *source) getRemote(ctx context.Context, key []byte, remote map[string][]int32) (row lookupResult, failed error) {
 	var tickets []*ticket[lookup]
 	for owner, partitions := range remote {
-		tickets = append(tickets, s.lookups.add(lookupLine{owner, anyPartition}, lookup{key: key, partitions: partitions}))
+		tickets = append(tickets, s.lookups.add(lookupQueue{owner, anyPartition}, lookup{key: key, partitions: partitions}))
 	}
 	for _, t := range tickets {
 		if l, err := s.lookups.wait(ctx, t); err != nil {
 			failed = err
 		} else if l.ok {
-			row = l.answer
+			row = l.lookupResult
 		}
 	}
 	return row, failed
@@ -110,22 +110,22 @@ func unavailable(err error) bool {
 	return is
 }
 
-// A held is the store in a task of this instance.
-type held struct {
+// A localStore is the store in one task of this instance.
+type localStore struct {
 	part *engine.Part
 	view statestore.RawView
 }
 
-func (h held) get(key []byte) (row answer, err error) {
+func (h localStore) get(key []byte) (row lookupResult, err error) {
 	if row.value, row.timestamp, row.ok, err = h.view.Get(key); err == nil {
 		err = h.part.Check()
 	}
 	return row, err
 }
 
-// hold finds the store in a task, and remembers it for the next query.
-func (s *source) hold(partition int32) (held, error) {
-	var known map[int32]held
+// local returns the store in a local task, and caches it for later queries.
+func (s *source) local(partition int32) (localStore, error) {
+	var known map[int32]localStore
 	if all := s.here.Load(); all != nil {
 		known = *all
 	}
@@ -134,13 +134,13 @@ func (s *source) hold(partition int32) (held, error) {
 	}
 	part, err := s.part(partition)
 	if err != nil {
-		return held{}, err
+		return localStore{}, err
 	}
 	view, err := part.View(s.name)
 	if err != nil {
-		return held{}, err
+		return localStore{}, err
 	}
-	more := map[int32]held{partition: {part, view}}
+	more := map[int32]localStore{partition: {part, view}}
 	for p, h := range known {
 		if p != partition && !h.part.Ended() {
 			more[p] = h

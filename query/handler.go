@@ -33,11 +33,11 @@ func Handler(app *processor.App) http.Handler {
 	mux.HandleFunc("POST "+peer.AlivePath, h.alive)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if id := h.app.Plan().App; r.Header.Get(peer.AppHeader) != id {
-			answerProblem(w, http.StatusServiceUnavailable, fmt.Errorf("this address serves application %q", id))
+			writeProblem(w, http.StatusServiceUnavailable, fmt.Errorf("this address serves application %q", id))
 			return
 		}
 		if self.Peers.Token != "" && !clientconfig.SameSecret(r.Header.Get("Authorization"), h.token) {
-			answerProblem(w, http.StatusUnauthorized, errors.New("the token is missing or wrong"))
+			writeProblem(w, http.StatusUnauthorized, errors.New("the token is missing or wrong"))
 			return
 		}
 		mux.ServeHTTP(w, r)
@@ -51,22 +51,22 @@ type handler struct {
 }
 
 const (
-	maxQuestion = 8 << 20 // bytes: two keys, and partitions
-	sendBytes   = 32 << 10
-	sendTime    = time.Minute // for a reader to take so many bytes
+	maxRequestBytes = 8 << 20 // of a request body
+	sendBytes       = 32 << 10
+	sendTime        = time.Minute // how long a client may take to receive sendBytes
 )
 
-// buffers are for answers.
+// buffers holds response buffers.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// rows answers a question.
+// rows serves a rowsRequest.
 func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
-	var q question
+	var q rowsRequest
 	if !readJSON(w, r, &q) {
 		return
 	}
 	if h.upgrades()[q.Store] > q.Upgrades {
-		answerProblem(w, http.StatusConflict, fmt.Errorf("store %q was upgraded by a later version of the program: query an instance of that version", q.Store))
+		writeProblem(w, http.StatusConflict, fmt.Errorf("store %q was upgraded by a later version of the program: query an instance of that version", q.Store))
 		return
 	}
 	var next changelogs
@@ -75,7 +75,7 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 	}
 	rows, err := h.open(q, next)
 	if err != nil {
-		answerProblem(w, http.StatusServiceUnavailable, err)
+		writeProblem(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	defer rows.Close()
@@ -87,7 +87,7 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 	out, control := (*buf)[:0], http.NewResponseController(w)
 	defer func() { *buf = out }()
 	send := func() bool {
-		_ = control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server has one
+		_ = control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server supports deadlines
 		_, err := w.Write(out)
 		out = out[:0]
 		return err == nil
@@ -98,16 +98,16 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if rows.Err() != nil {
-		panic(http.ErrAbortHandler) // the reader sees an answer without its end
+		panic(http.ErrAbortHandler) // the client sees a truncated response
 	}
 	out = append(out, 0)
 	send()
 }
 
-func (h *handler) open(q question, next changelogs) (statestore.RawRows, error) {
+func (h *handler) open(q rowsRequest, next changelogs) (statestore.RawRows, error) {
 	if q.Scans != nil {
 		return &scanned{scans: q.Scans, open: func(partitions []int32, span statestore.Span) (statestore.RawRows, error) {
-			return h.open(question{Sub: q.Sub, Store: q.Store, Partitions: partitions, Span: span}, nil)
+			return h.open(rowsRequest{Sub: q.Sub, Store: q.Store, Partitions: partitions, Span: span}, nil)
 		}}, nil
 	}
 	var parts []*engine.Part
@@ -127,14 +127,14 @@ func (h *handler) open(q question, next changelogs) (statestore.RawRows, error) 
 		if err != nil {
 			return nil, err
 		}
-		rows.tasks = append(rows.tasks, held{part, view})
+		rows.tasks = append(rows.tasks, localStore{part, view})
 	}
 	return rows, nil
 }
 
-// committed answers when a task has committed its inputs.
+// committed responds once a task has committed its inputs up to the requested offsets.
 func (h *handler) committed(w http.ResponseWriter, r *http.Request) {
-	var p progress
+	var p commitRequest
 	if !readJSON(w, r, &p) {
 		return
 	}
@@ -142,16 +142,16 @@ func (h *handler) committed(w http.ResponseWriter, r *http.Request) {
 	for _, at := range p.UpTo {
 		upTo[at.Partition] = at.Offset
 	}
-	control := http.NewResponseController(w) // the one who asks ends the wait
+	control := http.NewResponseController(w) // no deadlines: the client decides when to give up
 	_ = errors.Join(control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{}))
 	if err := h.app.AwaitCommitted(r.Context(), p.Task, upTo); err != nil {
-		answerProblem(w, http.StatusServiceUnavailable, err)
+		writeProblem(w, http.StatusServiceUnavailable, err)
 	} else if part, err := h.app.Part(p.Task); err == nil && len(p.UpTo) == 1 {
 		w.Header().Set(committedHeader, strconv.FormatInt(part.Committed(p.UpTo[0].Partition), 10))
 	}
 }
 
-// watched has tasks commit soon for a while.
+// watched makes tasks commit early for a while.
 func (h *handler) watched(w http.ResponseWriter, r *http.Request) {
 	var tasks []assign.TaskID
 	if readJSON(w, r, &tasks) {
@@ -159,7 +159,7 @@ func (h *handler) watched(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// alive answers an instance that keeps standbys of tasks of this one.
+// alive serves the liveness check of an instance that keeps standbys of this instance's tasks.
 func (h *handler) alive(w http.ResponseWriter, r *http.Request) {
 	var q peer.Alive
 	if readJSON(w, r, &q) {
@@ -168,17 +168,17 @@ func (h *handler) alive(w http.ResponseWriter, r *http.Request) {
 }
 
 func readJSON(w http.ResponseWriter, r *http.Request, what any) bool {
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestion)).Decode(what); err != nil {
-		answerProblem(w, http.StatusBadRequest, err)
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(what); err != nil {
+		writeProblem(w, http.StatusBadRequest, err)
 		return false
 	}
 	return true
 }
 
-func answerProblem(w http.ResponseWriter, status int, err error) {
+func writeProblem(w http.ResponseWriter, status int, err error) {
 	p := problem{Text: err.Error()}
 	p.Elsewhere, _ = errors.AsType[*UnavailableError](err)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(p) // the one who asks may have gone
+	_ = json.NewEncoder(w).Encode(p) // the client may have disconnected
 }

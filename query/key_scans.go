@@ -11,31 +11,31 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A keyScan is a scan of one key's windows or sessions, which another instance is asked for. It shares a question with
-// those of other callers.
+// A keyScan is a scan of one key's windows or sessions on another instance. The scans of several callers share one
+// request.
 //
-// The answer has a row for each scan that went well. That row's timestamp is the scan's index, and its value is the scan's
-// rows as they would be sent alone. A scan without such a row gets a question of its own: it was long or has failed, or
-// the instance is of an older version.
+// The response has one row for each scan that succeeded. The row's timestamp is the scan's index, and its value holds
+// the scan's rows in the usual wire format. A scan without a row is repeated in a request of its own: its result was
+// too long, it failed, or the other instance runs an older version.
 type keyScan struct {
 	Partitions []int32
 	Key        []byte
 	From, To   int64
 	Order      statestore.Order
 
-	rows []byte // nil: the answer has none
+	rows []byte // nil if the response has no row for this scan
 }
 
 const (
-	maxSharedScan = 1 << 10  // bytes of the key and number of partitions together; keeps a question below maxQuestion
+	maxSharedScan = 1 << 10  // limits key bytes plus number of partitions, to keep a request below maxRequestBytes
 	maxSharedRows = 16 << 10 // bytes of a scan's rows
 )
 
-// scanAt begins to read rows of another instance.
+// scanAt starts a scan on another instance.
 func (s *source) scanAt(ctx context.Context, owner string, partitions []int32, w wanted, next changelogs) (statestore.RawRows, error) {
 	if w.key != nil && len(w.key)+len(partitions) <= maxSharedScan {
-		wish := keyScan{Partitions: partitions, Key: w.key, From: w.span.From, To: w.span.To, Order: w.span.Order}
-		shared, err := s.scans.wait(ctx, s.scans.add(lookupLine{owner, partitions[0]}, wish))
+		request := keyScan{Partitions: partitions, Key: w.key, From: w.span.From, To: w.span.To, Order: w.span.Order}
+		shared, err := s.scans.wait(ctx, s.scans.add(lookupQueue{owner, partitions[0]}, request))
 		if err != nil {
 			return nil, err
 		}
@@ -43,36 +43,36 @@ func (s *source) scanAt(ctx context.Context, owner string, partitions []int32, w
 			return rowsIn(shared.rows), nil
 		}
 	}
-	q := s.question()
+	q := s.newRequest()
 	q.Partitions, q.Span, q.Watched = partitions, w.span, next != nil
-	return s.peers.ask(ctx, owner, q, next)
+	return s.peers.rows(ctx, owner, q, next)
 }
 
-// scanKeys asks an instance for some scans.
-func (s *source) scanKeys(ctx context.Context, line lookupLine, all []*keyScan) error {
-	q := s.question()
+// scanKeys sends a batch of scans to an instance.
+func (s *source) scanKeys(ctx context.Context, queue lookupQueue, all []*keyScan) error {
+	q := s.newRequest()
 	q.Scans = all
-	answer, err := s.peers.ask(ctx, line.owner, q, nil)
+	resp, err := s.peers.rows(ctx, queue.owner, q, nil)
 	if err != nil {
 		return err
 	}
-	for answer.Next() {
-		if i := answer.Timestamp(); i >= 0 && i < int64(len(all)) {
-			all[i].rows = bytes.Clone(answer.Value())
+	for resp.Next() {
+		if i := resp.Timestamp(); i >= 0 && i < int64(len(all)) {
+			all[i].rows = bytes.Clone(resp.Value())
 		}
 	}
-	if err := errors.Join(answer.Err(), answer.Close()); err != nil {
+	if err := errors.Join(resp.Err(), resp.Close()); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	return nil
 }
 
-// scanned are the rows of an answer to some scans.
+// scanned produces the response to a batch of scans, one row per scan.
 type scanned struct {
 	open  func(partitions []int32, span statestore.Span) (statestore.RawRows, error)
 	scans []*keyScan
 	next  int    // index of the next scan
-	rows  []byte // of the one before
+	rows  []byte // the encoded rows of the current scan
 }
 
 func (s *scanned) Next() bool {
@@ -84,7 +84,7 @@ func (s *scanned) Next() bool {
 	return false
 }
 
-// read reports whether a scan has gone well.
+// read runs a scan into s.rows, and reports whether it succeeded.
 func (s *scanned) read(k *keyScan) bool {
 	if k == nil {
 		return false

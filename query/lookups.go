@@ -12,79 +12,81 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A lookup is a key that another instance is asked for.
+// A lookup is a key to look up on another instance.
 type lookup struct {
 	key        []byte
-	partitions []int32 // in which it may be; only in a line of anyPartition
-	answer
+	partitions []int32 // the partitions to search; set only in an anyPartition queue
+	lookupResult
 }
 
-// A lookupLine names the lookups, or scans of one key, that can share a question.
-type lookupLine struct {
+// A lookupQueue identifies the lookups, or key scans, that can share a request.
+type lookupQueue struct {
 	owner     string
 	partition int32
 }
 
-// anyPartition is in the line of keys that are not in their own partition.
+// anyPartition marks the queue for keys that were not found in their home partition.
 const anyPartition = -1
 
-// keyBytesAtOnce keeps a question below maxQuestion.
-const keyBytesAtOnce = maxQuestion / 8
+// keyBytesAtOnce limits the key bytes of a request, to keep it below maxRequestBytes.
+const keyBytesAtOnce = maxRequestBytes / 8
 
-// lookUp asks an instance for keys.
-func (s *source) lookUp(ctx context.Context, line lookupLine, all []*lookup) error {
+// lookUp sends a batch of lookups to an instance.
+func (s *source) lookUp(ctx context.Context, queue lookupQueue, all []*lookup) error {
 	size := 0
 	for _, l := range all {
 		size += len(l.key)
 	}
 	if half := len(all) / 2; size > keyBytesAtOnce && half > 0 {
-		if err := s.lookUp(ctx, line, all[:half]); err != nil {
+		if err := s.lookUp(ctx, queue, all[:half]); err != nil {
 			return err
 		}
-		return s.lookUp(ctx, line, all[half:])
+		return s.lookUp(ctx, queue, all[half:])
 	}
 	slices.SortFunc(all, func(a, b *lookup) int { return bytes.Compare(a.key, b.key) })
-	q := s.question()
+	q := s.newRequest()
 	for _, l := range all {
 		q.Keys, q.Partitions = append(q.Keys, l.key), append(q.Partitions, l.partitions...)
 	}
-	if line.partition == anyPartition {
+	if queue.partition == anyPartition {
 		slices.Sort(q.Partitions)
 		q.Partitions = slices.Compact(q.Partitions)
-		q.Span = statestore.Span{First: all[0].key, Last: all[len(all)-1].key} // an older version answers with all these rows
+		// An older version ignores Keys and returns this whole range.
+		q.Span = statestore.Span{First: all[0].key, Last: all[len(all)-1].key}
 	} else {
-		q.Partitions = []int32{line.partition}
+		q.Partitions = []int32{queue.partition}
 	}
-	rows, err := s.peers.ask(ctx, line.owner, q, nil)
+	rows, err := s.peers.rows(ctx, queue.owner, q, nil)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(answerLookups(all, rows), rows.Close()); err != nil {
+	if err := errors.Join(fillLookups(all, rows), rows.Close()); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	return nil
 }
 
-// answerLookups gives each lookup the first row of its key. Both are in the order of the keys.
-func answerLookups(all []*lookup, rows statestore.RawRows) error {
+// fillLookups sets the result of each lookup to the first row with its key. Both lookups and rows must be sorted by
+// key.
+func fillLookups(all []*lookup, rows statestore.RawRows) error {
 	for rows.Next() {
 		for ; len(all) > 0 && bytes.Compare(all[0].key, rows.Place()) <= 0; all = all[1:] {
 			if bytes.Equal(all[0].key, rows.Place()) {
-				all[0].answer = answer{bytes.Clone(rows.Value()), rows.Timestamp(), true}
+				all[0].lookupResult = lookupResult{bytes.Clone(rows.Value()), rows.Timestamp(), true}
 			}
 		}
 	}
 	return rows.Err()
 }
 
-// found are the rows of some keys, each from the first task that has it.
+// found iterates over the rows of some keys. Each row comes from the first task that has the key.
 type found struct {
-	tasks []held
-	keys  [][]byte // left
+	tasks []localStore
+	keys  [][]byte // not looked up yet
 	err   error
 
 	place []byte
-	row   answer
+	row   lookupResult
 }
 
 func (f *found) Next() bool {

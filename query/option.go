@@ -12,11 +12,11 @@ type options struct {
 	order      statestore.Order
 	here       bool
 	byEncoding bool
-	// caughtUp is called when a watch has given the rows that there were.
+	// caughtUp is called when a watch has yielded the existing rows.
 	caughtUp func()
 }
 
-// A position is a record that was written.
+// A position identifies a record in a topic.
 type position struct {
 	topic     string
 	partition int32

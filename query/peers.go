@@ -19,50 +19,51 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Where instances ask each other, each by a POST with JSON.
+// The endpoints that instances call on each other. Each takes a POST with a JSON body.
 const (
-	rowsPath      = "/peers/rows"      // a question; the answer is what a rowWriter writes
-	aboutPath     = "/peers/about"     // a question; the answer is a number of rows
-	committedPath = "/peers/committed" // a progress; the answer comes when it is made
-	watchedPath   = "/peers/watched"   // tasks whose changes somebody follows
+	rowsPath      = "/peers/rows"      // takes a rowsRequest; responds with rows in the format of wire.go
+	aboutPath     = "/peers/about"     // takes a rowsRequest; responds with the number of rows
+	committedPath = "/peers/committed" // takes a commitRequest; responds when the commit is done
+	watchedPath   = "/peers/watched"   // takes the tasks that are being watched
 )
 
-// nextHeader has the changelogs of an answer to a question with Watched, as JSON.
+// nextHeader is set in the response to a rowsRequest with Watched. It holds, as JSON, the changelog offsets at which
+// the changes after the returned rows begin.
 const nextHeader = "Millrace-Next"
 
-// committedHeader has the offset up to which the input of a progress with one input is committed. Older versions do
-// not send it.
+// committedHeader holds the committed offset, in the response to a commitRequest with one input. Older versions do not
+// send it.
 const committedHeader = "Millrace-Committed"
 
-// A question is for rows of tasks that the one who is asked has.
-type question struct {
+// A rowsRequest asks an instance for rows of the tasks that it owns.
+type rowsRequest struct {
 	Sub, Store string
 	Partitions []int32
 	Span       statestore.Span
-	Keys       [][]byte   `json:",omitempty"` // only these; Span is not used
-	Scans      []*keyScan `json:",omitempty"` // only these, each with its own partitions
+	Keys       [][]byte   `json:",omitempty"` // if set, only these keys; Span is ignored
+	Scans      []*keyScan `json:",omitempty"` // if set, only these scans, each with its own partitions
 	Watched    bool
-	Upgrades   int `json:",omitempty"` // of the store's values, that the one who asks can read
+	Upgrades   int `json:",omitempty"` // how many upgrades of the store's values the sender can decode
 }
 
-// A progress is how far a task is to have committed its inputs.
-type progress struct {
+// A commitRequest waits until a task has committed its inputs up to the given offsets.
+type commitRequest struct {
 	Task assign.TaskID
-	UpTo []reached
+	UpTo []inputOffset
 }
 
-type reached struct {
+type inputOffset struct {
 	Partition assign.Partition
 	Offset    int64
 }
 
-// A problem is an answer that is none.
+// A problem is the body of an error response.
 type problem struct {
 	Text      string
 	Elsewhere *UnavailableError `json:",omitempty"`
 }
 
-// peers are the other instances.
+// peers is the client for the other instances.
 type peers struct {
 	self   string // the address of this instance
 	client peer.Client
@@ -73,8 +74,9 @@ func peersOf(app *processor.App) peers {
 	return peers{self.Address, self.Peers}
 }
 
-// ask asks the instance at an address for rows. next gets what is behind them, if it is not nil.
-func (p peers) ask(ctx context.Context, addr string, q question, next changelogs) (statestore.RawRows, error) {
+// rows requests rows from the instance at addr. If next is not nil, it receives the changelog offsets at which the
+// changes after these rows begin.
+func (p peers) rows(ctx context.Context, addr string, q rowsRequest, next changelogs) (statestore.RawRows, error) {
 	resp, err := p.post(ctx, addr, rowsPath, q)
 	if err != nil {
 		return nil, err
@@ -87,7 +89,7 @@ func (p peers) ask(ctx context.Context, addr string, q question, next changelogs
 	return newRowReader(resp.Body), nil
 }
 
-// watch tells the instance at an address that somebody follows the changes of its tasks.
+// watch notifies the instance at addr that some of its tasks are being watched.
 func (p peers) watch(ctx context.Context, addr string, tasks []assign.TaskID) error {
 	resp, err := p.post(ctx, addr, watchedPath, tasks)
 	if err != nil {
@@ -96,10 +98,10 @@ func (p peers) watch(ctx context.Context, addr string, tasks []assign.TaskID) er
 	return resp.Body.Close()
 }
 
-// await waits until a task of the instance at an address has committed an input. It returns how far, or 0 if the
-// instance does not tell.
-func (p peers) await(ctx context.Context, addr string, id assign.TaskID, upTo reached) (committed int64, err error) {
-	resp, err := p.post(ctx, addr, committedPath, progress{id, []reached{upTo}})
+// await waits until a task of the instance at addr has committed an input. It returns the committed offset, or 0 if the
+// instance does not report it.
+func (p peers) await(ctx context.Context, addr string, id assign.TaskID, upTo inputOffset) (committed int64, err error) {
+	resp, err := p.post(ctx, addr, committedPath, commitRequest{id, []inputOffset{upTo}})
 	if err != nil {
 		return 0, err
 	}
@@ -119,7 +121,7 @@ func (p peers) post(ctx context.Context, addr, path string, what any) (*http.Res
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	case resp.StatusCode != http.StatusOK:
-		return nil, errors.Join(refusal(addr, resp), resp.Body.Close())
+		return nil, errors.Join(responseError(addr, resp), resp.Body.Close())
 	}
 	return resp, nil
 }
@@ -131,8 +133,8 @@ func closeBody(resp *http.Response) error {
 	return resp.Body.Close()
 }
 
-// refusal is the error in an answer.
-func refusal(addr string, resp *http.Response) error {
+// responseError converts an error response to an error.
+func responseError(addr string, resp *http.Response) error {
 	var why problem
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
 	if err == nil && json.Unmarshal(text, &why) == nil && why.Elsewhere != nil {

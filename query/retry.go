@@ -30,7 +30,7 @@ var ErrUnreachable = errors.New("an instance does not respond; if it has died, i
 // ErrInvalidQuery means that a query is not valid for its store or topic.
 var ErrInvalidQuery = errors.New("invalid query")
 
-// retry tries something until it works, or fails for good.
+// retry calls a function until it succeeds or fails permanently.
 func (s *source) retry(ctx context.Context, o *options, what func() error) error {
 	for try := 1; ; try++ {
 		err := what()
@@ -46,9 +46,9 @@ func (s *source) retry(ctx context.Context, o *options, what func() error) error
 // errBehind says that a global table has not read a record yet.
 var errBehind = errors.New("the global table is not loaded yet")
 
-// again waits before the next try, if err may be over by then. Else it returns what the query ends with.
+// again backs off and returns nil if err is worth a retry. Otherwise it returns the query's final error.
 func (s *source) again(ctx context.Context, try int, o *options, err error) error {
-	if !passes(err) {
+	if !isRetriable(err) {
 		return err
 	}
 	select {
@@ -66,7 +66,7 @@ func (s *source) again(ctx context.Context, try int, o *options, err error) erro
 	return nil
 }
 
-// brokenOff is what a scan ends with that has given rows, for a reason.
+// brokenOff returns the error for a scan that fails after it has yielded rows.
 func (s *source) brokenOff(why error) error {
 	select {
 	case <-s.app.Done():
@@ -83,8 +83,8 @@ func (s *source) ended() error {
 	return ErrEnded
 }
 
-// passes reports whether an error is one of a task that moves, or of an instance that starts or ends.
-func passes(err error) bool {
+// isRetriable reports whether an error is temporary: a task is moving, or an instance is starting or stopping.
+func isRetriable(err error) bool {
 	if errors.Is(err, ErrBrokenOff) {
 		return false
 	}

@@ -27,7 +27,7 @@ type Row[K, V any] struct {
 // Rows queries a key-value table or store. It is safe for concurrent use.
 type Rows[K, V any] struct {
 	source *source
-	codec  *statestore.KeyValueStore[K, V] // reads and writes rows, and has none
+	codec  *statestore.KeyValueStore[K, V] // an empty store, used only to encode and decode rows
 }
 
 // Table returns the query handle of t. The table must have a store: it is an aggregation, a table read from a topic, or
@@ -61,7 +61,7 @@ func (r Rows[K, V]) GetAll(ctx context.Context, keys []K, options ...Option) ([]
 	all, there, errs := make([]Row[K, V], len(keys)), make([]bool, len(keys)), make([]error, len(keys))
 	var next atomic.Int64
 	var asking sync.WaitGroup
-	for range min(len(keys), askedAtOnce) { // keys of one instance go together
+	for range min(len(keys), maxParallelGets) { // concurrent lookups on one instance are batched
 		asking.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(keys)); i = next.Add(1) - 1 {
 				if all[i], there[i], errs[i] = r.get(ctx, keys[i], o); errs[i] != nil {
@@ -83,8 +83,8 @@ func (r Rows[K, V]) GetAll(ctx context.Context, keys []K, options ...Option) ([]
 	return rows, nil
 }
 
-// askedAtOnce is how many keys of a GetAll are looked up at a time.
-const askedAtOnce = 100
+// maxParallelGets is how many keys GetAll looks up concurrently.
+const maxParallelGets = 100
 
 func (r Rows[K, V]) get(ctx context.Context, key K, o *options) (row Row[K, V], ok bool, err error) {
 	if r.source.err != nil {

@@ -15,14 +15,14 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// wanted are the rows that a query is to give.
+// wanted describes the rows that a query selects.
 type wanted struct {
 	span statestore.Span
-	key  []byte            // the only one, if there is one
+	key  []byte            // set if the query selects a single key
 	keys keyorder.Encoding // zero: rows come in the order of their encodings
 }
 
-// scan gives the rows that a query wants. What fails before the first one is tried again.
+// scan yields the rows that a query selects. A failure before the first row is retried.
 func scan[R any](ctx context.Context, s *source, given []Option, want func() (wanted, error), decode func(place, value []byte, timestamp int64) (R, error)) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		var none R
@@ -69,7 +69,8 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 	}
 }
 
-// ordered returns the wanted rows with the order of their keys, or an error if their bounds mean nothing in the encoding.
+// ordered returns the selection with the store's key order applied. It fails if the key encoding cannot support the
+// selection's bounds.
 func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error) {
 	w, err := want()
 	store, ok := s.codec.(interface{ KeyOrder() keyorder.Encoding })
@@ -86,7 +87,7 @@ func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error
 	return w, unordered(err)
 }
 
-// unordered adds the remedy to an error about the order of keys. Nil stays nil.
+// unordered adds advice to an error about key order. It returns nil for nil.
 func unordered(err error) error {
 	if err == nil {
 		return nil
@@ -94,7 +95,7 @@ func unordered(err error) error {
 	return fmt.Errorf("%w: %w; to page through all rows, compare keys by encoding (query.ByEncoding, by=encoding, --by-encoding)", ErrInvalidQuery, err)
 }
 
-// tryOpen begins to read the rows wanted, of all partitions that may have some.
+// tryOpen starts a scan of all partitions that may hold selected rows.
 func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (statestore.RawRows, error) {
 	n, sure, err := s.partitions()
 	if err != nil {
@@ -102,13 +103,13 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (statestore.
 	}
 	if w.key == nil {
 		all := allOf(n)
-		if err := s.reach(ctx, o.after, all); err != nil {
+		if err := s.awaitRecords(ctx, o.after, all); err != nil {
 			return nil, err
 		}
 		return s.openParts(ctx, all, w, o, nil)
 	}
 	home := s.homeOf(w.key, n)
-	if err := s.reach(ctx, o.after, []int32{home}); err != nil {
+	if err := s.awaitRecords(ctx, o.after, []int32{home}); err != nil {
 		return nil, err
 	}
 	first, err := s.openParts(ctx, []int32{home}, w, o, nil)
@@ -121,7 +122,7 @@ func (s *source) tryOpen(ctx context.Context, w wanted, o *options) (statestore.
 	if err := first.Err(); err != nil {
 		return nil, err
 	}
-	others, err := s.astray(ctx, home, n, o)
+	others, err := s.otherPartitions(ctx, home, n, o)
 	if err != nil {
 		return nil, err
 	}
@@ -136,10 +137,10 @@ func allOf(n int32) []int32 {
 	return all
 }
 
-// openParts begins to read some partitions. next, if not nil, gets the offsets of their changelogs at which the changes
-// begin that the rows do not have.
+// openParts starts a scan of the given partitions, local or remote. If next is not nil, it receives the changelog
+// offsets at which the changes after the scanned rows begin.
 func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o *options, next changelogs) (statestore.RawRows, error) {
-	here, remote, err := s.spread(partitions, o)
+	here, remote, err := s.locate(partitions, o)
 	if err != nil {
 		return nil, err
 	}
@@ -157,8 +158,9 @@ func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o 
 	return rows, nil
 }
 
-// astray lists the partitions of n in which a key may be that its own partition lacks, and waits until they are as far as o asks.
-func (s *source) astray(ctx context.Context, home, n int32, o *options) ([]int32, error) {
+// otherPartitions lists the partitions to search for a key that is missing from its home partition. It waits until they
+// reflect the records of the After option.
+func (s *source) otherPartitions(ctx context.Context, home, n int32, o *options) ([]int32, error) {
 	others := slices.DeleteFunc(allOf(n), func(p int32) bool {
 		if p == home || !o.here {
 			return p == home
@@ -166,12 +168,12 @@ func (s *source) astray(ctx context.Context, home, n int32, o *options) ([]int32
 		_, err := s.part(p)
 		return err != nil
 	})
-	return others, s.reach(ctx, o.after, others)
+	return others, s.awaitRecords(ctx, o.after, others)
 }
 
-// spread finds who has some partitions: this instance, and others by their addresses. If a partition has no owner, it
-// returns the others and an error.
-func (s *source) spread(partitions []int32, o *options) (here []*engine.Part, remote map[string][]int32, failed error) {
+// locate groups partitions by owner: the local tasks, and the remote partitions by address. If a partition has no
+// owner, it returns the other partitions along with an error.
+func (s *source) locate(partitions []int32, o *options) (here []*engine.Part, remote map[string][]int32, failed error) {
 	remote = map[string][]int32{}
 	for _, p := range partitions {
 		part, err := s.part(p)
@@ -194,7 +196,7 @@ func (s *source) spread(partitions []int32, o *options) (here []*engine.Part, re
 // changelogs are offsets by partition.
 type changelogs map[int32]int64
 
-// scanParts begins to read tasks of this instance; see openParts.
+// scanParts starts a scan of local tasks; see openParts.
 func scanParts(parts []*engine.Part, store string, span statestore.Span, next changelogs) (statestore.RawRows, error) {
 	var all []statestore.RawRows
 	for _, part := range parts {
@@ -213,7 +215,7 @@ func scanParts(parts []*engine.Part, store string, span statestore.Span, next ch
 	return span.Merge(all...), nil
 }
 
-// peeked are rows of which the first was looked at.
+// peeked wraps rows on which Next was already called once, and yields that first row again.
 type peeked struct {
 	statestore.RawRows
 	first bool

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// sortedRows are rows with windowed keys, by key and then window. Stores and other instances send them in the order of their bytes.
+// sortedRows reorders rows with windowed keys by key and then by window. Stores and other instances deliver them in
+// byte order.
 type sortedRows struct {
 	statestore.RawRows
 	sorter *keyorder.Sorter

@@ -21,38 +21,38 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A source is a store of an application, as one of its instances asks for it. All handles of the store share it: a
-// program may make one for each request.
+// A source is the state that an instance needs to query one store. All handles of the store share it, so a program may
+// create a handle for each request.
 type source struct {
 	app    *engine.App
 	peers  peers
 	client func(...kgo.Opt) (*kgo.Client, error)
-	beside func(func(context.Context)) bool // runs something until the application ends
-	err    error                            // why it can't be asked
+	spawn  func(func(context.Context)) bool // starts a goroutine whose context ends with the application
+	err    error                            // why the store can't be queried
 
 	name     string
 	sub      *plan.Sub
 	home     plan.Home
 	global   bool
 	shown    *plan.Shown     // nil: rows are shown as they are
-	codec    statestore.Core // an empty one that reads and writes rows
-	upgrades int             // of its values
-	way      []*plan.Sub     // the sub-topologies that records pass to the store
-	hops     int             // the most topics that a record passes on the way
+	codec    statestore.Core // an empty store, used only to encode and decode rows
+	upgrades int             // number of upgrades of the store's value serde
+	path     []*plan.Sub     // the store's sub-topology and all that are upstream of it
+	hops     int             // the most topics that a record passes through on path
 
-	lookups *gatherer[lookupLine, lookup]
-	scans   *gatherer[lookupLine, keyScan]
-	ends    *gatherer[assign.Partition, endsWanted]
+	lookups *batcher[lookupQueue, lookup]
+	scans   *batcher[lookupQueue, keyScan]
+	ends    *batcher[assign.Partition, endsWanted]
 	waits   commitWaits
 	owners  atomic.Pointer[owners]
-	here    atomic.Pointer[map[int32]held] // by partition
+	here    atomic.Pointer[map[int32]localStore] // by partition
 
 	feedMu sync.Mutex
 	feed   *feed // nil while nobody watches
 }
 
-// sourceOf finds a store by its definition, and returns its codec too. right is what makes handles of a store of
-// another kind.
+// sourceOf finds a store by its definition, and also returns its codec. If the store is of another kind, the error
+// suggests the function named by right.
 func sourceOf[S statestore.Store](app *processor.App, def *plan.Store, right string) (s *source, codec S) {
 	if s = knownSource(app, def); s.err != nil {
 		return s, codec
@@ -64,7 +64,7 @@ func sourceOf[S statestore.Store](app *processor.App, def *plan.Store, right str
 	return s, codec
 }
 
-// knownSource returns the source of a store, which it makes at the first call.
+// knownSource returns the source of a store, which it creates on the first call.
 func knownSource(app *processor.App, def *plan.Store) *source {
 	if app == nil {
 		return &source{err: errors.New("there is no application to query")}
@@ -81,16 +81,16 @@ func knownSource(app *processor.App, def *plan.Store) *source {
 }
 
 func newSource(app *processor.App, def *plan.Store) *source {
-	s := &source{app: instance.Of(app).Engine, peers: peersOf(app), client: app.NewClient, beside: instance.Of(app).Go}
+	s := &source{app: instance.Of(app).Engine, peers: peersOf(app), client: app.NewClient, spawn: instance.Of(app).Go}
 	if s.err = s.find(def); s.err != nil {
 		return s
 	}
 	s.home, s.codec = s.sub.Home(def), def.Empty()
 	s.shown = def.Shown
 	s.upgrades = storeformat.Upgrades(s.codec.Serdes())
-	s.way = wayTo(s.sub, s.app.Plan().Subs)
-	s.hops = longest(s.way)
-	s.lookups, s.scans, s.ends = newGatherer(s, s.lookUp), newGatherer(s, s.scanKeys), newGatherer(s, s.listEnds)
+	s.path = pathTo(s.sub, s.app.Plan().Subs)
+	s.hops = maxHops(s.path)
+	s.lookups, s.scans, s.ends = newBatcher(s, s.lookUp), newBatcher(s, s.scanKeys), newBatcher(s, s.listEnds)
 	s.waits.open = map[ownedInput][]*commitWait{}
 	return s
 }
@@ -113,12 +113,12 @@ func (s *source) task(partition int32) assign.TaskID {
 	return assign.TaskID{Sub: s.sub.Name, Partition: partition}
 }
 
-// question returns one about the store, which asks for nothing yet.
-func (s *source) question() question {
-	return question{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades}
+// newRequest returns a request to the store that selects nothing yet.
+func (s *source) newRequest() rowsRequest {
+	return rowsRequest{Sub: s.sub.Name, Store: s.name, Upgrades: s.upgrades}
 }
 
-// part gives a partition of the store, if this instance has it.
+// part returns a partition of the store, if this instance owns it.
 func (s *source) part(partition int32) (*engine.Part, error) {
 	if s.global {
 		return s.app.Global(s.sub.Name)
@@ -126,7 +126,7 @@ func (s *source) part(partition int32) (*engine.Part, error) {
 	return s.app.Part(s.task(partition))
 }
 
-// partitions is how many the store has, and whether each key is in the one that its hash says.
+// partitions returns the store's partition count. sure is true if every key is known to be in its home partition.
 func (s *source) partitions() (n int32, sure bool, err error) {
 	if s.global {
 		return 1, true, nil
@@ -135,7 +135,7 @@ func (s *source) partitions() (n int32, sure bool, err error) {
 	return max(tasks.Partitions, 1), tasks.Ours && s.home.Exact, err
 }
 
-// homeOf returns the partition, of n, that a key's hash says.
+// homeOf returns a key's home partition: the one out of n that its hash selects.
 func (s *source) homeOf(key []byte, n int32) int32 {
 	if s.shown != nil {
 		key = key[len(s.shown.Prefix):]
@@ -143,20 +143,20 @@ func (s *source) homeOf(key []byte, n int32) int32 {
 	return engine.PartitionFor(key[:max(len(key)-s.home.Suffix, 0)], n)
 }
 
-// restoring reports whether this instance will have a task that it can't answer for yet.
+// restoring reports whether an error means that this instance owns the task but is still restoring it.
 func restoring(here error) bool {
 	e, ok := errors.AsType[*UnavailableError](here)
 	return ok && e.Restoring
 }
 
-// owners are the addresses of the instances that have the application's tasks, as a view of the group says.
+// owners maps the application's tasks to the addresses of their instances, for one view of the group.
 type owners struct {
 	view *assign.View
 	of   map[assign.TaskID]string
 }
 
-// owner is the address at which a task's owner answers. here is why this instance does not; it is the error if no
-// owner is known.
+// owner returns the query address of a task's owner. here is the reason why this instance can't serve the task; it
+// becomes the error if no owner is known.
 func (s *source) owner(id assign.TaskID, here error) (string, error) {
 	view := s.app.View()
 	known := s.owners.Load()

@@ -20,8 +20,9 @@ type Change[K, V any] struct {
 	Present   bool // the row existed when the watch began; it has not changed
 }
 
-// watch gives the rows that a query wants, and then their changes: from the changelogs of the store, behind what the
-// rows have. So neither a slow reader nor a task that moves is in anybody's way.
+// watch yields the rows that a query selects, and then their changes. It reads the changes from the store's changelog,
+// starting right after the scanned rows. So a slow reader does not block processing, and a moving task does not
+// interrupt the watch.
 func watch[K, V any](ctx context.Context, s *source, given []Option, want func() (wanted, error), decode func(place, value []byte, timestamp int64) (Row[K, V], error)) iter.Seq2[Change[K, V], error] {
 	return func(yield func(Change[K, V], error) bool) {
 		if err := cmp.Or(s.err, context.Cause(ctx)); err != nil {
@@ -58,7 +59,7 @@ func (s *source) watch(ctx context.Context, want wanted, o *options, each func(r
 	err := s.retry(ctx, o, func() error {
 		n, _, err := s.partitions()
 		if err == nil {
-			err = s.reach(ctx, o.after, allOf(n))
+			err = s.awaitRecords(ctx, o.after, allOf(n))
 		}
 		if err == nil {
 			next, began = changelogs{}, time.Now()
@@ -87,7 +88,7 @@ func (s *source) watch(ctx context.Context, want wanted, o *options, each func(r
 	return w.follow(ctx, next)
 }
 
-// present gives the rows that there are.
+// present calls each for the existing rows.
 func (s *source) present(rows statestore.RawRows, each func(rawChange) (bool, error)) (on bool, err error) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {

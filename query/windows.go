@@ -58,7 +58,7 @@ func Sessions[K, V any](app *processor.App, t *ktable.KTable[window.SessionKey[K
 	}}}
 }
 
-// timedRows is what tables of windows and of sessions have in common. W is a key with its time.
+// timedRows implements the methods shared by WindowRows and SessionRows. W is the windowed key type.
 type timedRows[K, W, V any] struct {
 	source *source
 	encode func(K) ([]byte, error)

@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// Instances send each other rows as
+// Instances send each other rows in this format, where the place is the row's key in the store, including any window:
 //
 //	length of the place + 1, uvarint | place | length of the value, uvarint | value | timestamp, varint
 //
-// and a zero byte behind the last one: an answer without it was cut off.
+// A zero byte follows the last row. A response without it was truncated.
 
-// maxField is how long a place or value may be: about what a changelog's record can have.
+// maxField limits the length of a place or value to about the maximum size of a changelog record.
 const maxField = 1 << 30
 
 func appendRow(dst []byte, r statestore.RawRows) []byte {
@@ -31,7 +31,7 @@ func appendRow(dst []byte, r statestore.RawRows) []byte {
 	return binary.AppendVarint(dst, r.Timestamp())
 }
 
-// errCut says that an answer has no end.
+// errCut means that a response was truncated.
 var errCut = errors.New("the response of another instance was cut off")
 
 // A rowReader reads rows that another instance sends.
@@ -53,7 +53,7 @@ func newRowReader(body io.ReadCloser) *rowReader {
 	return &rowReader{body: body, in: bufio.NewReader(body), place: []byte{}, value: []byte{}} // an empty key is not nil
 }
 
-// rowsIn reads rows that have come whole.
+// rowsIn returns a reader for rows that are already in memory.
 func rowsIn(sent []byte) *rowReader {
 	return &rowReader{body: http.NoBody, in: bytes.NewReader(sent), place: []byte{}, value: []byte{}}
 }
@@ -85,7 +85,7 @@ func (r *rowReader) Next() bool {
 	return err == nil
 }
 
-// field reads n bytes into buf. It grows with what comes, not with what was said.
+// field reads n bytes into buf. It grows buf as data arrives, because n is not trusted.
 func (r *rowReader) field(buf []byte, n uint64) ([]byte, error) {
 	if n > maxField {
 		return buf, fmt.Errorf("a field of %d bytes", n)
@@ -108,10 +108,10 @@ func (r *rowReader) Value() []byte    { return r.value }
 func (r *rowReader) Timestamp() int64 { return r.timestamp }
 func (r *rowReader) Err() error       { return r.err }
 
-// Close lets the connection be used again if all was read.
+// Close closes the response. The connection can be reused if all rows were read.
 func (r *rowReader) Close() error {
 	if r.ended {
-		_, _ = r.in.ReadByte() // the end of the body, which the connection waits for
+		_, _ = r.in.ReadByte() // the connection is reused only after EOF was read
 	}
 	return r.body.Close()
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fanout deals the records of one changelog to the watches whose keys they have. A record costs the logarithm of
-// the number of watches, and a watch whose keys do not change costs nothing.
+// Package fanout distributes the records of one changelog to the watches whose key ranges contain them. The cost per
+// record is logarithmic in the number of watches, and a watch whose keys do not change costs nothing.
 //
-// The fanout never waits for a subscriber. It drops one that lets too much pile up, and tells it where to go on. That
-// subscriber reads the changelog by itself until it can join again.
+// The fanout never waits for a subscriber. It drops a subscriber whose backlog grows too large, and gives it the
+// offsets to resume from. That subscriber reads the changelog itself until it can join again.
 package fanout
 
 import (
@@ -17,14 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Offsets are those of the next records, by partition.
+// Offsets maps each partition to the offset of its next record.
 type Offsets = map[int32]int64
 
-// A Batch is what a fetch has brought of one partition.
+// A Batch holds the records of one partition from one fetch.
 type Batch struct {
 	Partition int32
-	Records   []*kgo.Record // without the markers of transactions
-	Next      int64         // behind all that was read
+	Records   []*kgo.Record // without transaction markers
+	Next      int64         // the offset after the last record read, including markers
 }
 
 // Limits bound the memory of a [Fanout]. One call of Add may exceed each.
@@ -33,20 +33,20 @@ type Limits struct {
 	Waiting int // bytes that a subscriber has not taken
 }
 
-// overhead is about the memory of a record beside its key and value.
+// overhead is the approximate memory of a record, excluding its key and value.
 const overhead = 200
 
-// A Fanout deals records. Its methods may be called concurrently.
+// A Fanout distributes records to subscribers. It is safe for concurrent use.
 type Fanout struct {
 	keyOf  func(record []byte) (key []byte, ok bool, err error)
 	limits Limits
 
 	mu          sync.Mutex
 	ranges      ranges
-	kept, next  Offsets // recent has the records between them
+	kept, next  Offsets // recent holds the records between these offsets
 	recent      []Batch
 	recentBytes int
-	touched     []*Subscriber // by the running Add
+	touched     []*Subscriber // the subscribers affected by the current Add
 }
 
 // A Subscriber wants the records of a range of keys.
@@ -61,18 +61,18 @@ type Subscriber struct {
 	touched bool
 }
 
-// unwanted stands in Subscriber.from for a partition that is not followed.
+// unwanted is the value in Subscriber.from for a partition that the subscriber does not follow.
 const unwanted = math.MaxInt64
 
-// A Delivery is what has come for a subscriber. The subscriber owns the slice, and must not change the records.
+// A Delivery holds the pending records of a subscriber. The subscriber owns the slice, but must not change the records.
 type Delivery struct {
 	Records []*kgo.Record
-	Piled   bool    // they have come at several times
-	Behind  Offsets // not nil: the subscriber was dropped, and lacks the records from here on
+	Piled   bool    // the records came from more than one Add
+	Behind  Offsets // if not nil, the subscriber was dropped and must resume from these offsets
 }
 
-// New returns a fanout without partitions. keyOf returns the key of the row that a record is about, or false if it is
-// about none.
+// New returns a fanout without partitions. keyOf extracts the row's key from a record's key, or returns false if the
+// record is not a row.
 func New(keyOf func(record []byte) (key []byte, ok bool, err error), limits Limits) *Fanout {
 	return &Fanout{keyOf: keyOf, limits: limits, kept: Offsets{}, next: Offsets{}}
 }
@@ -105,8 +105,8 @@ func (f *Fanout) Covered() []int32 {
 	return slices.Sorted(maps.Keys(f.next))
 }
 
-// Join subscribes s to covered partitions from some offsets on. It returns the records from there that were dealt
-// already, of all keys. If they are not kept any more, it returns false and s has not joined.
+// Join subscribes s to covered partitions from the given offsets on. It returns the records from those offsets that
+// were already distributed, for all keys. If these records are no longer kept, it returns false and s has not joined.
 func (f *Fanout) Join(s *Subscriber, from Offsets) (missed []*kgo.Record, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -147,7 +147,7 @@ func (f *Fanout) Leave(s *Subscriber) {
 	f.ranges.remove(s)
 }
 
-// Take returns what has come for s since the last call.
+// Take returns the records delivered to s since the last call.
 func (f *Fanout) Take(s *Subscriber) Delivery {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -156,7 +156,7 @@ func (f *Fanout) Take(s *Subscriber) Delivery {
 	return d
 }
 
-// Add deals the next batches, and keeps them. After an error the fanout is of no further use.
+// Add distributes the next batches, and keeps them for late subscribers. After an error the fanout is unusable.
 func (f *Fanout) Add(batches []Batch) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -209,7 +209,7 @@ func (f *Fanout) deal(b Batch) error {
 		if !ok {
 			continue
 		}
-		var own *kgo.Record // a record that waits must not hold the memory of its whole fetch
+		var own *kgo.Record // a copy, so that a waiting record does not retain its whole fetch
 		found = f.ranges.find(found[:0], key)
 		for _, s := range found {
 			if r.Offset < s.start(b.Partition) || !f.admit(s) {
@@ -224,7 +224,7 @@ func (f *Fanout) deal(b Batch) error {
 	return nil
 }
 
-// admit reports whether s gets its records of the running Add. It gets all or none.
+// admit reports whether s gets its records from the current Add. It gets all of them or none.
 func (f *Fanout) admit(s *Subscriber) bool {
 	if !s.touched {
 		s.touched, f.touched = true, append(f.touched, s)
@@ -236,7 +236,7 @@ func (f *Fanout) admit(s *Subscriber) bool {
 	return s.waiting.Behind == nil
 }
 
-// position returns how far s has been served.
+// position returns the offsets up to which s has received its records.
 func (f *Fanout) position(s *Subscriber) Offsets {
 	at := Offsets{}
 	for p, next := range f.next {

@@ -7,16 +7,16 @@ import (
 	"slices"
 )
 
-// ranges finds the subscribers of a key. It is an interval tree in a sorted slice: the middle of each part is the root
-// of that part.
+// ranges finds the subscribers of a key. It is an interval tree stored in a sorted slice: the middle element of each
+// subslice is the root of that subtree.
 type ranges struct {
-	nodes []node // by their lower ends
-	stale bool   // the nodes' reach
+	nodes []node // sorted by lower bound
+	stale bool   // the nodes' reach must be recomputed
 }
 
 type node struct {
 	*Subscriber
-	reach []byte // the highest upper end in the node's part
+	reach []byte // the highest upper bound in the node's subtree
 }
 
 func (t *ranges) search(lower []byte) int {
@@ -46,7 +46,7 @@ func (t *ranges) find(dst []*Subscriber, key []byte) []*Subscriber {
 	return findIn(dst, t.nodes, key)
 }
 
-// setReach sets the reach of the nodes of a part, and returns that of its root.
+// setReach computes reach for all nodes of a subtree, and returns the root's reach.
 func setReach(part []node) []byte {
 	if len(part) == 0 {
 		return []byte{}
@@ -76,7 +76,7 @@ func findIn(dst []*Subscriber, part []node, key []byte) []*Subscriber {
 	return dst
 }
 
-// below reports whether key lies before an upper end. Nil is the open end.
+// below reports whether key is less than an upper bound. A nil bound is unlimited.
 func below(key, upper []byte) bool { return upper == nil || bytes.Compare(key, upper) < 0 }
 
 func higher(a, b []byte) []byte {

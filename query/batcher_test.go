@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 )
 
-// negating returns a gatherer whose requests wait for their outcome, and negate their items. It notes their sizes.
-func negating(t *testing.T, sizes chan<- int, outcomes <-chan error) *gatherer[string, int] {
-	s := &source{app: &engine.App{}, beside: func(f func(context.Context)) bool { go f(t.Context()); return true }}
-	return newGatherer(s, func(_ context.Context, _ string, items []*int) error {
+// negating returns a batcher whose requests wait for their outcome, and negate their items. It notes their sizes.
+func negating(t *testing.T, sizes chan<- int, outcomes <-chan error) *batcher[string, int] {
+	s := &source{app: &engine.App{}, spawn: func(f func(context.Context)) bool { go f(t.Context()); return true }}
+	return newBatcher(s, func(_ context.Context, _ string, items []*int) error {
 		sizes <- len(items)
 		for _, n := range items {
 			*n = -*n
@@ -30,13 +30,13 @@ func TestItemsThatWaitGoTogether(t *testing.T) {
 		sizes, outcomes := make(chan int, 10), make(chan error)
 		g := negating(t, sizes, outcomes)
 		var tickets []*ticket[int]
-		for n := range askingAtOnce + itemsAtOnce + 7 {
+		for n := range maxInFlight + maxBatchItems + 7 {
 			tickets = append(tickets, g.add("a", n))
 			synctest.Wait()
 		}
 		tickets = append(tickets, g.add("b", len(tickets)))
 		synctest.Wait()
-		if len(sizes) != askingAtOnce+1 {
+		if len(sizes) != maxInFlight+1 {
 			t.Errorf("%d requests are under way", len(sizes))
 		}
 		close(outcomes)
@@ -50,8 +50,8 @@ func TestItemsThatWaitGoTogether(t *testing.T) {
 		for len(sizes) > 0 {
 			got = append(got, <-sizes)
 		}
-		if slices.Sort(got); !slices.Equal(got, []int{1, 1, 1, 7, itemsAtOnce}) || len(g.lines) != 0 {
-			t.Errorf("the requests had %v items, and %d lines are left", got, len(g.lines))
+		if slices.Sort(got); !slices.Equal(got, []int{1, 1, 1, 7, maxBatchItems}) || len(g.queues) != 0 {
+			t.Errorf("the requests had %v items, and %d lines are left", got, len(g.queues))
 		}
 	})
 }
@@ -60,7 +60,7 @@ func TestAnItemThatIsGivenUpIsNotAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sizes, outcomes, failure := make(chan int, 10), make(chan error), errors.New("failure")
 		g := negating(t, sizes, outcomes)
-		for range askingAtOnce {
+		for range maxInFlight {
 			g.add("a", 0)
 			<-sizes
 		}
@@ -70,7 +70,7 @@ func TestAnItemThatIsGivenUpIsNotAskedFor(t *testing.T) {
 		if _, err := g.wait(ended, given); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v", err)
 		}
-		for range askingAtOnce + 1 {
+		for range maxInFlight + 1 {
 			outcomes <- failure
 		}
 		if _, err := g.wait(t.Context(), kept); !errors.Is(err, failure) || <-sizes != 1 {
@@ -89,12 +89,12 @@ func TestLookupsTakeTheFirstRowOfTheirKey(t *testing.T) {
 	for i, key := range []string{"", "a", "b", "b", "d", "e", "e", "f"} {
 		rows = append(rows, []byte(key), fmt.Append(nil, i))
 	}
-	if err := answerLookups(all, rowsOf(sent(rows))); err != nil {
+	if err := fillLookups(all, rowsOf(sent(rows))); err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []string{"0", "2", "2", "", "5", ""} {
 		if l := all[i]; string(l.value) != want || l.ok != (want != "") {
-			t.Errorf("key %q has %+v, want %q", l.key, l.answer, want)
+			t.Errorf("key %q has %+v, want %q", l.key, l.lookupResult, want)
 		}
 	}
 }

@@ -13,23 +13,23 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// offsets are those up to which partitions are to be processed and committed.
+// offsets maps partitions to the offsets up to which they must be processed and committed.
 type offsets map[assign.Partition]int64
 
-// reach waits until what records have done is in some partitions of the store.
+// awaitRecords waits until the effects of some records are visible in the given partitions of the store.
 //
-// A task that has committed a record has also written what follows from it: so the tasks behind it have to come as
-// far as the ends that its topics have then.
-func (s *source) reach(ctx context.Context, after []position, partitions []int32) error {
+// A task that has committed a record has also written all output derived from it. So the downstream tasks must commit
+// up to the end offsets that the task's output topics have at that moment, and so on until the store is reached.
+func (s *source) awaitRecords(ctx context.Context, after []position, partitions []int32) error {
 	if len(after) == 0 {
 		return nil
 	}
 	if s.global {
-		return s.reachGlobal(after)
+		return s.checkGlobal(after)
 	}
-	way, needs := s.way, offsets{}
+	path, needs := s.path, offsets{}
 	for _, at := range after {
-		if readerOf(way, at.topic) == nil {
+		if readerOf(path, at.topic) == nil {
 			return fmt.Errorf("%w: store %q is not fed by topic %q", ErrInvalidQuery, s.name, at.topic)
 		}
 		if err := s.checkPartition(at); err != nil {
@@ -39,9 +39,9 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 		needs[p] = max(needs[p], at.offset+1)
 	}
 	for hops := s.hops; len(needs) > 0 && hops > 0; hops-- {
-		err := s.awaitInputs(ctx, way, needs)
+		err := s.awaitInputs(ctx, path, needs)
 		if err == nil {
-			needs, err = s.endsBehind(ctx, way, needs, partitions)
+			needs, err = s.downstreamEnds(ctx, path, needs, partitions)
 		}
 		if err != nil {
 			return err
@@ -50,30 +50,30 @@ func (s *source) reach(ctx context.Context, after []position, partitions []int32
 	return nil
 }
 
-// longest bounds the number of topics that a record passes on a way. The topics of a join by foreign key make a circle,
-// which a record passes twice at most.
-func longest(way []*plan.Sub) int {
+// maxHops returns an upper bound on the number of topics that a record passes through on a path. The topics of a
+// foreign-key join form a cycle, which a record passes at most twice.
+func maxHops(path []*plan.Sub) int {
 	n := 1
-	for _, from := range way {
-		for _, to := range way {
+	for _, from := range path {
+		for _, to := range path {
 			n += 2 * len(between(from, to))
 		}
 	}
 	return n
 }
 
-// endsBehind returns the ends of the topics on a way that records of some partitions go to next. Of a topic at the way's
-// end it takes the partitions that are asked.
-func (s *source) endsBehind(ctx context.Context, way []*plan.Sub, done offsets, asked []int32) (offsets, error) {
+// downstreamEnds returns the end offsets of the next topics on the path after the partitions in done. For a topic at
+// the end of the path, it includes only the queried partitions.
+func (s *source) downstreamEnds(ctx context.Context, path []*plan.Sub, done offsets, queried []int32) (offsets, error) {
 	topics := map[string]bool{}
 	for p := range done {
-		for _, topic := range behind(way, p.Topic) {
+		for _, topic := range downstreamTopics(path, p.Topic) {
 			topics[topic] = true
 		}
 	}
 	var next []assign.Partition
 	for topic := range topics {
-		parts, err := s.partitionsOf(topic, len(behind(way, topic)) == 0, asked)
+		parts, err := s.partitionsOf(topic, len(downstreamTopics(path, topic)) == 0, queried)
 		if err != nil {
 			return nil, err
 		}
@@ -82,21 +82,21 @@ func (s *source) endsBehind(ctx context.Context, way []*plan.Sub, done offsets, 
 	if len(next) == 0 {
 		return nil, nil
 	}
-	var line assign.Partition // an open transaction in one partition must not hold up the lookups in others
+	var queue assign.Partition // an open transaction in one partition must not hold up the lookups in others
 	if len(next) == 1 {
-		line = next[0]
+		queue = next[0]
 	}
-	wanted, err := s.ends.wait(ctx, s.ends.add(line, endsWanted{partitions: next}))
+	wanted, err := s.ends.wait(ctx, s.ends.add(queue, endsWanted{partitions: next}))
 	return wanted.ends, err
 }
 
-// endsWanted are partitions whose ends a query waits for.
+// endsWanted is one query's request for the end offsets of some partitions.
 type endsWanted struct {
 	partitions []assign.Partition
 	ends       offsets
 }
 
-// listEnds asks the brokers for the ends that some queries want.
+// listEnds fetches the end offsets for a batch of queries from the brokers.
 func (s *source) listEnds(ctx context.Context, _ assign.Partition, all []*endsWanted) error {
 	partitions := map[assign.Partition]bool{}
 	for _, w := range all {
@@ -119,18 +119,18 @@ func (s *source) listEnds(ctx context.Context, _ assign.Partition, all []*endsWa
 	return nil
 }
 
-// behind lists the topics on a way that the reader of a topic writes.
-func behind(way []*plan.Sub, topic string) (topics []string) {
-	from := readerOf(way, topic)
-	for _, to := range way {
+// downstreamTopics lists the topics on a path that are written by the sub-topology that reads topic.
+func downstreamTopics(path []*plan.Sub, topic string) (topics []string) {
+	from := readerOf(path, topic)
+	for _, to := range path {
 		topics = append(topics, between(from, to)...)
 	}
 	return topics
 }
 
-// readerOf returns the sub-topology on a way that reads a topic, nil if there is none.
-func readerOf(way []*plan.Sub, topic string) *plan.Sub {
-	for _, sub := range way {
+// readerOf returns the sub-topology on a path that reads a topic, or nil.
+func readerOf(path []*plan.Sub, topic string) *plan.Sub {
+	for _, sub := range path {
 		if reads(sub, topic) {
 			return sub
 		}
@@ -147,8 +147,9 @@ func (s *source) checkPartition(at position) error {
 	return err
 }
 
-// reachGlobal reports whether a global table has come as far as some records: it reads its topic all the time.
-func (s *source) reachGlobal(after []position) error {
+// checkGlobal returns an error that wraps errBehind if a global table has not read the given records yet. There is no
+// commit to trigger, because a global table reads its topic continuously.
+func (s *source) checkGlobal(after []position) error {
 	read := s.app.Progress().Globals
 	for _, at := range after {
 		if at.topic != s.sub.Name {
@@ -168,9 +169,9 @@ func (s *source) reachGlobal(after []position) error {
 	return nil
 }
 
-// wayTo lists those of all sub-topologies that records pass to the last one.
-func wayTo(last *plan.Sub, all []*plan.Sub) []*plan.Sub {
-	var way []*plan.Sub
+// pathTo lists last and all sub-topologies upstream of it.
+func pathTo(last *plan.Sub, all []*plan.Sub) []*plan.Sub {
+	var path []*plan.Sub
 	seen := map[*plan.Sub]bool{}
 	var visit func(sub *plan.Sub)
 	visit = func(sub *plan.Sub) {
@@ -183,14 +184,14 @@ func wayTo(last *plan.Sub, all []*plan.Sub) []*plan.Sub {
 				visit(up)
 			}
 		}
-		way = append(way, sub)
+		path = append(path, sub)
 	}
 	visit(last)
-	return way
+	return path
 }
 
-// between lists the topics that one sub-topology writes for another one: repartition topics, and those
-// that connect two topologies.
+// between lists the topics that one sub-topology writes and another reads: repartition topics, and topics that connect
+// two topologies.
 func between(from, to *plan.Sub) []string {
 	var topics []string
 	for _, n := range from.Nodes {
@@ -205,11 +206,12 @@ func reads(sub *plan.Sub, topic string) bool {
 	return slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Reads(topic) })
 }
 
-// partitionsOf lists the partitions of a topic, or for the store's own sub-topology those that are asked.
-func (s *source) partitionsOf(topic string, last bool, asked []int32) ([]assign.Partition, error) {
+// partitionsOf lists all partitions of a topic. If last is set, the store's own sub-topology reads the topic, and only
+// the queried partitions are listed.
+func (s *source) partitionsOf(topic string, last bool, queried []int32) ([]assign.Partition, error) {
 	var parts []assign.Partition
 	if last {
-		for _, p := range asked {
+		for _, p := range queried {
 			parts = append(parts, assign.Partition{Topic: topic, Num: p})
 		}
 		return parts, nil
