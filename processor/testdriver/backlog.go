@@ -43,14 +43,14 @@ func (d *Driver) LoadBytes(in string, records ...processor.Record[[]byte, []byte
 }
 
 func (d *Driver) load(topic string, partition int32, r processor.Record[[]byte, []byte]) error {
-	to, err := d.wayInto(topic)
+	to, err := d.destinationOf(topic)
 	if err != nil {
 		return err
 	}
 	if n := d.partitionsOf(topic); partition < task.AnyPartition || partition >= n {
 		return fmt.Errorf("partition %d was chosen, and the topic has %d: Partitioned makes a driver with more", partition, n)
 	}
-	if to.Partition = partition; d.topics[topic].global { // it is read before all else
+	if to.Partition = partition; d.topics[topic].global { // global tables are read before everything else
 		return d.send(to, rawOf(r).Clone())
 	}
 	raw := rawOf(r).Clone()
@@ -91,7 +91,7 @@ func (d *Driver) TryRun() error {
 		if err := d.runTimers(in.task.Reached(in.topic), (*timer).reached); err != nil {
 			return err
 		}
-		d.instant = plan.Instant{Time: in.at} // counts if the topic is a hop
+		d.instant = plan.Instant{Time: in.at} // used if the topic is an ordered repartition topic
 		if err := in.task.Take(in.topic); err != nil {
 			return err
 		}
@@ -102,10 +102,11 @@ func (d *Driver) TryRun() error {
 	return d.runTimers(plan.LastTime, (*timer).reached)
 }
 
-// peek processes what is pending, and finds the turn of an input's next record. An input without one leaves the backlog.
+// peek processes the pending records, and sets in.at to the event time of the input's next record. It removes an input
+// without records from the backlog.
 func (d *Driver) peek(in *input) (err error) {
 	for found := false; !found && err == nil; {
-		if err := d.drain(); err != nil { // also the dead letter of a record that had no time
+		if err := d.drain(); err != nil { // includes the dead letter of a record without a valid timestamp
 			return err
 		}
 		if len(in.unread) == 0 {

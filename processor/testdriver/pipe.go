@@ -32,14 +32,14 @@ func (d *Driver) TryPipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V
 
 // PipeBytes is like TryPipe for an encoded key and value; nil means null.
 func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error {
-	to, err := d.wayInto(in)
+	to, err := d.destinationOf(in)
 	if err == nil {
 		err = d.TryRun()
 	}
 	d.loaded, d.instant = false, plan.Instant{Time: r.Timestamp}
 	switch {
 	case err != nil:
-	case len(d.timers) > 0: // their results may be due before it
+	case len(d.timers) > 0: // timers may be due before this record
 		err = d.load(in, task.AnyPartition, r)
 	default:
 		err = d.send(to, rawOf(r))
@@ -50,8 +50,8 @@ func (d *Driver) PipeBytes(in string, r processor.Record[[]byte, []byte]) error 
 	return d.TryRun()
 }
 
-// wayInto returns the way of a test's records into an input topic.
-func (d *Driver) wayInto(in string) (task.Destination, error) {
+// destinationOf returns the destination for a test's records to an input topic.
+func (d *Driver) destinationOf(in string) (task.Destination, error) {
 	to := task.Destination{Topic: in, Partition: task.AnyPartition}
 	l, err := d.match(in)
 	switch {

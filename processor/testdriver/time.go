@@ -17,7 +17,7 @@ func (d *Driver) AdvanceWallClock(by time.Duration) {
 	d.tb.Helper()
 	d.Run()
 	d.now += by.Milliseconds()
-	for _, t := range d.tasks { // each knows the time before it gets records of another
+	for _, t := range d.tasks { // all tasks learn the new time before any gets records from another
 		_, err := t.Run(d.now, 0)
 		d.check("advance the wall clock", err)
 	}
@@ -45,7 +45,8 @@ func (d *Driver) AdvanceStreamTime(to int64) {
 	lags := d.plan.Lags()
 	sources := slices.DeleteFunc(slices.Clone(lags), func(l plan.Lag) bool { return l.Node.Kind != plan.Source })
 	lags = slices.DeleteFunc(lags, func(l plan.Lag) bool { return l.Node.Kind == plan.Source })
-	for _, l := range slices.Concat(lags, sources) { // a source moves the time of its whole task
+	// Sources go last, because a source advances the time of its whole task.
+	for _, l := range slices.Concat(lags, sources) {
 		if to >= l.Ms {
 			d.inEachTask(l.Node, "advance stream time", func(t *task.Task) error { return t.Advance(l.Node, to-l.Ms) })
 		}
@@ -74,7 +75,7 @@ func (d *Driver) Finish() {
 	d.settle()
 }
 
-// pause lets the input pause, as it does while a test looks at results. Patterns then stop waiting for earlier events.
+// pause simulates an idle input, as when a test inspects results. Patterns then stop waiting for earlier events.
 func (d *Driver) pause() {
 	d.tb.Helper()
 	for len(d.backlog) == 0 {
@@ -89,7 +90,7 @@ func (d *Driver) pause() {
 	}
 }
 
-// settle commits until no step sends anything more.
+// settle commits until no operator emits anything more.
 func (d *Driver) settle() {
 	d.tb.Helper()
 	for before := -1; before != d.written; {

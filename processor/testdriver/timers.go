@@ -14,8 +14,8 @@ import (
 type timer struct {
 	task.Timer
 	driver  *Driver
-	sources []*plan.Node // move its time
-	task    *task.Task   // whose inputs do; nil: those of all tasks
+	sources []*plan.Node // the sources that advance its event time
+	task    *task.Task   // the task whose inputs count; nil means all tasks
 }
 
 func (d *Driver) findTimers() {
@@ -32,7 +32,7 @@ func (d *Driver) findTimers() {
 	}
 }
 
-// reached returns the highest event time of the partitions that move the timer, with their next records.
+// reached returns the highest event time of the partitions that advance the timer, counting their next records.
 func (x *timer) reached() int64 {
 	reached := plan.NoTime
 	for topic, l := range x.driver.topics {
@@ -48,7 +48,8 @@ func (x *timer) reached() int64 {
 	return reached
 }
 
-// runTimers runs the timers in the order in which they fall due, each up to a time and as far as its sources have reached.
+// runTimers fires the timers in order of due time. A timer fires only if it is due by until and by the time that
+// reached returns for it.
 func (d *Driver) runTimers(until int64, reached func(*timer) int64) error {
 	for {
 		first, lowest := (*timer)(nil), order.MaxKey

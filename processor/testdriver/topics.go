@@ -13,14 +13,14 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A log is a topic as the driver keeps it.
+// A log is the driver's in-memory topic.
 type log struct {
 	inputs  []*input   // by partition; none if no task reads the topic
-	global  bool       // it is that of a global table, whose one task reads all records
+	global  bool       // the topic of a global table, whose single task reads all records
 	records []plan.Raw // of all partitions, in the order in which they were written
-	read    int        // how many Read has given
+	read    int        // how many records Read has returned
 	suffix  int        // bytes at the end of a key that do not decide its partition
-	unkeyed int32      // records without a key so far: they take turns over the partitions
+	unkeyed int32      // records without a key so far, for round-robin partitioning
 }
 
 // An input is a partition that a task reads.
@@ -33,11 +33,11 @@ type input struct {
 	unread    []plan.Raw // not yet offered to the task
 	end       int64      // the next offset
 
-	backlog bool  // it is among Driver.backlog, so its records wait for their turn
-	at      int64 // the time of that turn, during Run
+	backlog bool  // the input is in Driver.backlog, so its records are processed in event-time order
+	at      int64 // the event time of its next record, during Run
 }
 
-// A pendingRecord is processed without waiting for a turn. It gets its offset then.
+// A pendingRecord is processed by the next drain, bypassing the backlog. It gets its offset then.
 type pendingRecord struct {
 	*input
 	record  plan.Raw
@@ -53,8 +53,8 @@ func (d *Driver) log(topic string) *log {
 	return l
 }
 
-// partitionCounts returns how many partitions the repartition topics get if all inputs have n. It has 0 for those that follow
-// only patterns.
+// partitionCounts returns the partition counts of the repartition topics if all inputs have n partitions. The count is
+// 0 for a topic that depends only on pattern subscriptions.
 func partitionCounts(p *plan.Plan, n int32) (map[string]int32, error) {
 	inputs := map[string]int32{}
 	for _, sub := range p.Subs {
@@ -69,7 +69,8 @@ func partitionCounts(p *plan.Plan, n int32) (map[string]int32, error) {
 
 func (d *Driver) partitionsOf(topic string) int32 { return cmp.Or(d.counts[topic], d.partitions) }
 
-// subscribe has the tasks of a sub-topology read a topic. A task does not read a partition that the topic lacks.
+// subscribe assigns the partitions of a topic to the tasks of a sub-topology. Tasks beyond the partition count get
+// none.
 func (d *Driver) subscribe(sub *plan.Sub, topic string) {
 	l, tasks := d.log(topic), d.subs[sub]
 	direct := slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Direct && n.Topic == topic })
@@ -84,8 +85,8 @@ func (d *Driver) subscribe(sub *plan.Sub, topic string) {
 	l.global = slices.Contains(d.plan.Globals, sub)
 }
 
-// match gives a topic's log, with the tasks that read it. One that a pattern matches is
-// met here for the first time.
+// match returns a topic's log. On the first use of a topic that matches a pattern subscription, it subscribes the tasks
+// to it.
 func (d *Driver) match(topic string) (*log, error) {
 	l := d.log(topic)
 	if len(l.inputs) > 0 || !d.plan.HasPatterns() {
@@ -109,7 +110,7 @@ func (d *Driver) match(topic string) (*log, error) {
 	return l, nil
 }
 
-// write appends a record to a topic, and returns the input that it is for, or nil.
+// write appends a record to a topic, and returns the input that reads its partition, or nil.
 func (d *Driver) write(to task.Destination, r plan.Raw) (*input, error) {
 	l, err := d.match(to.Topic)
 	if err != nil {
@@ -141,7 +142,8 @@ func (l *log) partitionFor(to task.Destination, key []byte) int32 {
 	return (l.unkeyed - 1) % n
 }
 
-// send writes a record, and has it processed by the next call of drain. Behind a backlog it waits for its turn.
+// send writes a record and queues it for the next drain. If its partition has a backlog, the record joins the backlog
+// instead.
 func (d *Driver) send(to task.Destination, r plan.Raw) error {
 	in, err := d.write(to, r)
 	switch {
@@ -160,11 +162,11 @@ func (d *Driver) send(to task.Destination, r plan.Raw) error {
 	return err
 }
 
-// drain processes the pending records, and what comes of them, until none is left. A piped record's results come in the
-// order in which they were written, as in the test driver of Kafka Streams. Of a loaded record each is followed by its own, as
-// hops have it.
+// drain processes the pending records, and the records derived from them, until none is left. The results of a piped
+// record are processed in the order in which they were written, as in the test driver of Kafka Streams. The results of
+// a loaded record are processed depth-first, as with ordered repartition topics.
 func (d *Driver) drain() error {
-	var earlier [][]pendingRecord // wait for the results of the record before them
+	var earlier [][]pendingRecord // a stack of records that wait for the results of an earlier record
 	for len(d.pending) > 0 || len(earlier) > 0 {
 		if last := len(earlier) - 1; len(d.pending) == 0 {
 			d.pending, earlier = earlier[last], earlier[:last]
@@ -200,7 +202,7 @@ func (in *input) next() []plan.Raw {
 	return first
 }
 
-// outputs are the ways out of the driver's tasks.
+// outputs routes the records that the driver's tasks produce.
 type outputs struct{ d *Driver }
 
 func (o outputs) Partitions(topic string) int32 { return o.d.partitionsOf(topic) }

@@ -60,7 +60,7 @@ type comparison struct {
 
 func (c comparison) otherApplication() bool { return c.old.Application != c.now.Application }
 
-// items compares the things of one kind. compare gets nil for the version that lacks one.
+// items compares the stores or topics of one kind. compare gets nil for the version that lacks an item.
 func items[T any](kind string, old, now map[string]*T, compare func(it *Item, old, now *T)) []Item {
 	both := maps.Clone(old)
 	maps.Copy(both, now)

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// encodings returns those that a form uses.
+// encodings returns the encodings that a format fingerprint names.
 func (v *version) encodings(of string) []plan.EncodingDescription {
 	return plan.EncodingsIn(v.allEncodings(), of)
 }
@@ -23,12 +23,12 @@ func (v *version) allEncodings() []plan.EncodingDescription {
 	return all
 }
 
-// fields compares the types in two forms. keys is as in [plan.CompareFields].
+// fields compares the types in two format fingerprints. keys is as in [plan.CompareFields].
 func (c comparison) fields(was, is, keys string) plan.FieldChanges {
 	return plan.CompareFields(c.old.encodings(was), c.now.encodings(is), keys)
 }
 
-// onlyRenamed reports whether two forms differ only in the name of a type.
+// onlyRenamed reports whether two format fingerprints differ only in the name of a type.
 func (c comparison) onlyRenamed(was, is string) bool {
 	for _, now := range c.now.encodings(is) {
 		format, _, _ := strings.Cut(now.Name, "(")

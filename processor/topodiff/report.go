@@ -66,7 +66,7 @@ func (it *Item) refuse(what, do string) {
 	it.apart = "is refused"
 }
 
-// becomes sets the fate, unless the item has a graver one.
+// becomes sets the fate, unless the item already has a more severe one.
 func (it *Item) becomes(f Fate) {
 	if order := []Fate{Kept, Rebuilt, Upgraded, Refused}; slices.Index(order, f) > slices.Index(order, it.Fate) {
 		it.Fate = f

@@ -65,7 +65,7 @@ func (c comparison) globalStore(it *Item, old, now *store) {
 
 func (c comparison) keptStore(it *Item, old, now *store) {
 	if c.detailed {
-		c.form(it, old, now)
+		c.checkFormat(it, old, now)
 	} else if storeformat.Upgrades(now.Encodings) > 0 { // a release that describes only names has no upgrades
 		upgrade(it)
 	} else if storeformat.Upgrades(old.Encodings) > 0 {
@@ -92,7 +92,8 @@ func (c comparison) keptStore(it *Item, old, now *store) {
 	}
 }
 
-// resegmented returns the tasks whose folders are set aside because the segments of a store change, with that store.
+// resegmented finds the tasks whose state directories are set aside because a store's segments change. It maps them to
+// the name of that store.
 func resegmented(old, now *version) map[*tasks]string {
 	found := map[*tasks]string{}
 	for name, is := range now.stores {
@@ -103,11 +104,11 @@ func resegmented(old, now *version) map[*tasks]string {
 	return found
 }
 
-// form predicts the check of a store at the start of its tasks.
-func (c comparison) form(it *Item, old, now *store) {
+// checkFormat predicts the result of the format check that a store's tasks run at startup.
+func (c comparison) checkFormat(it *Item, old, now *store) {
 	was, is := storeformat.Of(old.Kind, old.Encodings), storeformat.Of(now.Kind, now.Encodings)
 	if !storeformat.Follows(was, is) {
-		c.otherForm(it, old, now)
+		c.explainFormatChange(it, old, now)
 		return
 	}
 	if _, ok := storeformat.Find(storeformat.Hash(was), is); !ok {
@@ -138,8 +139,8 @@ func refuseRollback(it *Item) {
 	it.refuse("its rows were written with an upgrade that the new version lacks or has altered", "keep each serde.Upgrade and its old type as they are, and add the next one with Then")
 }
 
-// otherForm explains why a store is refused.
-func (c comparison) otherForm(it *Item, old, now *store) {
+// explainFormatChange explains why a store's new format is rejected.
+func (c comparison) explainFormatChange(it *Item, old, now *store) {
 	what := fmt.Sprintf("it was written as (%s) and is (%s) now", old.Encodings, now.Encodings)
 	switch {
 	case old.Kind != now.Kind:
@@ -206,7 +207,7 @@ func kept(r processor.StoreRules) string {
 	return plan.Ms(r.RetentionMs).String()
 }
 
-// feed compares the ways of records into a store.
+// feed compares the paths by which records reach a store.
 func (c comparison) feed(it *Item, old, now *store) {
 	was, is := c.old.feed(old), c.now.feed(now)
 	before := len(it.Notes)

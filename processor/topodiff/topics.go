@@ -39,7 +39,7 @@ func (c comparison) repartition(it *Item, old, now *topic) {
 	sameTasks(it, old, now)
 }
 
-// waiting tells what happens to the records in a repartition topic.
+// waiting reports what happens to the unconsumed records in a repartition topic.
 func (c comparison) waiting(it *Item, old, now *topic) {
 	changes := c.records(old, now)
 	if len(changes.Lost) > 0 {
@@ -66,7 +66,8 @@ func (c comparison) records(old, now *topic) plan.FieldChanges {
 	return all
 }
 
-// sameTasks notes a topic that the versions read in different tasks. The group runs only those of one version.
+// sameTasks rules out a rolling update if the versions read a topic in different tasks, because the group runs the
+// tasks of only one version.
 func sameTasks(it *Item, old, now *topic) {
 	if old.tasks.name != now.tasks.name || !maps.Equal(old.tasks.reads, now.tasks.reads) {
 		it.keepsApart("is read by other tasks, so only the instances of one version would work on it")

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A version is a description with its parts by name.
+// A version is a topology description, with its parts indexed by name.
 type version struct {
 	*processor.Description
 	steps                         map[string]*step
@@ -26,7 +26,7 @@ type step struct {
 	tasks *tasks
 }
 
-// tasks are those of a sub-topology.
+// tasks describes the tasks of a sub-topology.
 type tasks struct {
 	name   string
 	global bool
@@ -39,7 +39,7 @@ type store struct {
 	writers []*step
 }
 
-// A topic has the first step that reads it, or else the first that writes it.
+// A topic embeds the first operator that reads it, or else the first that writes it.
 type topic struct {
 	*step
 	sinks []*step
@@ -49,7 +49,7 @@ type names map[string]bool
 
 func (n names) String() string { return strings.Join(slices.Sorted(maps.Keys(n)), ", ") }
 
-// aroundOp matches the topology, the number and the name in the label of a step.
+// aroundOp matches everything in an operator's label except its kind: the topology, the number and the name.
 var aroundOp = regexp.MustCompile(`^[\w.-]+/|-\d.*`)
 
 func index(d *processor.Description) *version {
@@ -72,7 +72,7 @@ func index(d *processor.Description) *version {
 
 func (v *version) add(s *step, internal bool) {
 	v.steps[s.Name] = s
-	for _, name := range s.Stores { // later steps only look rows up, but for those that the program writes itself
+	for _, name := range s.Stores { // later operators only read the store, except custom processors
 		if st := v.stores[name]; st != nil && (len(st.writers) == 0 || strings.HasPrefix(s.op, "process")) {
 			st.writers = append(st.writers, s)
 		}
@@ -98,7 +98,7 @@ func (v *version) add(s *step, internal bool) {
 
 func (s *step) topic() string { return cmp.Or(s.Topic, s.Pattern, "(chosen by record)") }
 
-// partitions returns how many a repartition topic is to have, 0 if it follows other topics.
+// partitions returns the explicit partition count of a repartition topic, or 0 if the count follows other topics.
 func (t *topic) partitions() int32 {
 	if t == nil || len(t.sinks) == 0 {
 		return 0
@@ -119,10 +119,10 @@ func (v *version) reads(name string) bool {
 	return v.inputs[name] != nil
 }
 
-// A feed is the way of records into a store.
+// A feed describes the path by which records reach a store.
 type feed struct {
 	inputs, repartitions names
-	rekeyed              bool // a step on the way chooses keys
+	rekeyed              bool // an operator on the path changes the keys
 }
 
 func (v *version) feed(s *store) feed {
@@ -148,7 +148,8 @@ func (v *version) feed(s *store) feed {
 	return f
 }
 
-// partitions returns how many tasks a repartition topic asks for, 0 if none does.
+// partitions returns the number of tasks that the tasks' repartition topics require, or 0 if none has an explicit
+// count.
 func (v *version) partitions(of *tasks) (n int32) {
 	for name := range of.reads {
 		n = max(n, v.repartitions[name].partitions())
