@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/registry/internal/store"
 )
 
-// metrics are those of docs/guide/registry.md, as one collector. No label holds a subject.
+// metrics collects the metrics listed in docs/guide/registry.md. No label holds a subject.
 type metrics struct {
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec

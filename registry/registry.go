@@ -88,12 +88,12 @@ type Registry struct {
 	serving sync.WaitGroup
 	closing sync.Once
 
-	largeTurn chan struct{} // held by a request with a large body
+	largeBodyLock chan struct{} // held by a request with a large body
 }
 
 // Open reads the schemas topic and starts serving. ctx bounds only the start.
 func Open(ctx context.Context, cfg Config) (*Registry, error) {
-	r := &Registry{cfg: cfg, largeTurn: make(chan struct{}, 1)}
+	r := &Registry{cfg: cfg, largeBodyLock: make(chan struct{}, 1)}
 	if err := r.open(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("registry: %w", err), r.Close())
 	}

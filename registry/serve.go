@@ -22,7 +22,8 @@ import (
 const (
 	mediaType    = "application/vnd.schemaregistry.v1+json"
 	maxBodyBytes = 16 << 20
-	// largeBodyBytes is the size from which requests take turns: parsing takes hundreds of times a body's memory.
+	// largeBodyBytes is the size above which requests are served one at a time, because parsing takes hundreds of times
+	// a body's size in memory.
 	largeBodyBytes = 256 << 10
 )
 
@@ -36,7 +37,7 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		body, err = r.answer(req, routed)
 	}
 	if err != nil {
-		refusal := r.refusal(req, err)
+		refusal := r.apiError(req, err)
 		status, body = refusal.Code.Status(), subjects.Encode(refusal)
 	} else if body == nil {
 		status = http.StatusNoContent
@@ -55,7 +56,7 @@ func contentType(accepted string) string {
 	return mediaType
 }
 
-// admit checks who asks, and reads the request. Pages of other sites must not reach the registry through a browser.
+// admit authenticates, routes and reads a request. It rejects cross-site requests from browsers.
 func (r *Registry) admit(w http.ResponseWriter, req *http.Request) (*api.Request, error) {
 	foreign := clientconfig.CheckHost(req)
 	switch user, password, _ := req.BasicAuth(); {
@@ -94,8 +95,8 @@ func readBody(w http.ResponseWriter, req *http.Request) ([]byte, error) {
 func (r *Registry) answer(req *http.Request, routed *api.Request) ([]byte, error) {
 	if len(routed.Body) > largeBodyBytes {
 		select {
-		case r.largeTurn <- struct{}{}:
-			defer func() { <-r.largeTurn }()
+		case r.largeBodyLock <- struct{}{}:
+			defer func() { <-r.largeBodyLock }()
 		case <-req.Context().Done():
 			return nil, req.Context().Err()
 		}
@@ -106,7 +107,7 @@ func (r *Registry) answer(req *http.Request, routed *api.Request) ([]byte, error
 		return err
 	}
 	written, err := r.store.Do(req.Context(), decide)
-	// Another registry may have added it, and clients take "not found" as final.
+	// Another registry may have just added the item, and clients treat "not found" as final.
 	if e, ok := errors.AsType[*policy.Error](err); ok && e.Code.Status() == http.StatusNotFound {
 		if err = r.store.Sync(req.Context()); err == nil {
 			written, err = r.store.Do(req.Context(), decide)
@@ -118,8 +119,8 @@ func (r *Registry) answer(req *http.Request, routed *api.Request) ([]byte, error
 	return answer.Body, err
 }
 
-// refusal returns an error in the form that clients get, and logs those that an operator wants to know of.
-func (r *Registry) refusal(req *http.Request, err error) *policy.Error {
+// apiError converts an error to a response body, and logs the errors that matter to an administrator.
+func (r *Registry) apiError(req *http.Request, err error) *policy.Error {
 	if e, ok := errors.AsType[*policy.Error](err); ok {
 		if e.Code == policy.Incompatible {
 			r.cfg.Logger.Info("incompatible schema rejected", "path", req.URL.Path, "client", req.RemoteAddr)

@@ -15,11 +15,11 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// A call is a request with the state that answers it.
+// A call is a request together with the registry state that serves it.
 type call struct {
 	*Request
 	policy.Registry
-	invalid error // about the first parameter that could not be read; it replaces the answer
+	invalid error // the error of the first invalid parameter; it replaces the response
 	facts   []any
 }
 
@@ -29,10 +29,11 @@ type Answer struct {
 	Facts []any  // attributes for the log line of a change
 }
 
-// A text is an answer that is sent as it is, not as JSON.
+// A text is a response that is sent verbatim, not as JSON.
 type text string
 
-// Answer decides the request. After an error, the records that it has added to the registry's Change must be dropped.
+// Answer executes the request. After an error, the caller must discard the records that it has added to the registry's
+// Change.
 func (r *Request) Answer(registry policy.Registry) (Answer, error) {
 	c := &call{Request: r, Registry: registry}
 	result, err := r.route.answer(c)
@@ -45,14 +46,14 @@ func (r *Request) Answer(registry policy.Registry) (Answer, error) {
 	return Answer{subjects.Encode(result), c.facts}, nil
 }
 
-func (c *call) refuse(code policy.Code, format string, args ...any) {
+func (c *call) reject(code policy.Code, format string, args ...any) {
 	c.invalid = cmp.Or(c.invalid, policy.Errorf(code, format, args...))
 }
 
 // scope returns the subject of the path as it is written, or the context if the path has no subject.
 func (c *call) scope() subjects.Name { return subjects.ParseName(c.path["{subject}"], c.context) }
 
-// subject returns the subject that the path means, through an alias.
+// subject returns the subject of the path, with an alias resolved.
 func (c *call) subject() subjects.Name { return c.Unalias(c.scope()) }
 
 // place returns the subject and version of the path. Without a version the number is 0.
@@ -65,7 +66,7 @@ func (c *call) place() subjects.Place {
 	default:
 		n, err := strconv.ParseInt(given, 10, 32)
 		if p.Number = int32(n); err != nil || n < 1 {
-			c.refuse(policy.InvalidVersion, `The version %q is neither "latest" nor a number from 1 to 2^31-1`, given)
+			c.reject(policy.InvalidVersion, `The version %q is neither "latest" nor a number from 1 to 2^31-1`, given)
 		}
 	}
 	return p
@@ -74,7 +75,7 @@ func (c *call) place() subjects.Place {
 func (c *call) flag(name string) bool {
 	on, err := strconv.ParseBool(cmp.Or(c.query.Get(name), "false"))
 	if err != nil {
-		c.refuse(http.StatusBadRequest, "The parameter %s=%q is neither true nor false", name, c.query.Get(name))
+		c.reject(http.StatusBadRequest, "The parameter %s=%q is neither true nor false", name, c.query.Get(name))
 	}
 	return on
 }
@@ -82,7 +83,7 @@ func (c *call) flag(name string) bool {
 func (c *call) number(name string) int {
 	n, err := strconv.Atoi(cmp.Or(c.query.Get(name), "0"))
 	if err != nil {
-		c.refuse(http.StatusBadRequest, "The parameter %s=%q is not a number", name, c.query.Get(name))
+		c.reject(http.StatusBadRequest, "The parameter %s=%q is not a number", name, c.query.Get(name))
 	}
 	return n
 }
@@ -104,13 +105,13 @@ func (c *call) filter() subjects.Filter {
 func (c *call) decode(into any) {
 	err := json.Unmarshal(c.Body, into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		c.refuse(http.StatusBadRequest, "The field %q of the request must be of type %s, not %s", wrong.Field, wrong.Type.Kind(), wrong.Value)
+		c.reject(http.StatusBadRequest, "The field %q of the request must be of type %s, not %s", wrong.Field, wrong.Type.Kind(), wrong.Value)
 	} else if err != nil {
-		c.refuse(http.StatusBadRequest, "The request's body is not a JSON object: %v", err)
+		c.reject(http.StatusBadRequest, "The request's body is not a JSON object: %v", err)
 	}
 }
 
-// page returns the part that the parameters offset and limit ask for, of the items that pick takes.
+// page filters and converts items with pick, and returns the page that the parameters offset and limit select.
 func page[T, R any](c *call, items iter.Seq[T], pick func(T) (R, bool)) []R {
 	offset, limit, found := c.number("offset"), c.number("limit"), []R{}
 	for item := range items {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package api maps the requests of the registry's HTTP API to decisions, and the results to answers.
-// It is a core: the server reads the request and writes the records.
+// Package api maps the requests of the registry's HTTP API to calls of package policy, and the results to responses. It
+// does no I/O: the server reads the request and writes the records.
 package api
 
 import (
@@ -65,7 +65,7 @@ func constant(answer any) func(*call) (any, error) {
 	return func(*call) (any, error) { return answer, nil }
 }
 
-// A Request is one that has a route.
+// A Request is an HTTP request that has matched a route.
 type Request struct {
 	Body []byte
 
@@ -76,8 +76,8 @@ type Request struct {
 	query   url.Values
 }
 
-// Route finds the route of a request. Doubled and trailing slashes don't count: [http.ServeMux]
-// would answer those with a redirect, which clients of a registry don't follow.
+// Route finds the route of a request. It ignores doubled and trailing slashes. [http.ServeMux] would respond to them
+// with a redirect, which registry clients don't follow.
 func Route(method string, u *url.URL) (*Request, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
@@ -114,7 +114,7 @@ func segments(path string) []string {
 	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
 }
 
-// match returns the values of a pattern's wildcards, or nil if the path has another form.
+// match returns the values of a pattern's wildcards, or nil if the path does not match.
 func match(pattern string, parts []string) map[string]string {
 	wanted := segments(pattern)
 	if !slices.EqualFunc(wanted, parts, func(want, got string) bool { return want == got || want[0] == '{' }) {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// shown is a version as clients get it.
+// shown is the JSON form of a version in responses.
 type shown struct {
 	Subject string `json:"subject,omitempty"`
 	Version int32  `json:"version,omitempty"`
@@ -30,7 +30,7 @@ type shown struct {
 func (c *call) show(v *subjects.Version) (s shown, err error) {
 	s = shown{Subject: v.Name.String(), Version: v.Number, ID: &v.ID, GUID: v.GUID, Content: v.Content, Time: v.Time, Deleted: v.Deleted}
 	if c.query.Get("findTags") != "" {
-		c.refuse(policy.NotPermitted, "This registry does not search the tags in a schema")
+		c.reject(policy.NotPermitted, "This registry does not search the tags in a schema")
 	}
 	if c.flag("fetchMaxId") {
 		s.MaxID = c.HighestID(v.Context)
@@ -99,7 +99,7 @@ func idOf(v *subjects.Version) any {
 	}{v.Context, v.ID}
 }
 
-// distinct returns a page of the different values that part has for the versions that pass a filter.
+// distinct returns a page of the distinct results of part, over the versions that pass a filter.
 func (c *call) distinct(versions iter.Seq[*subjects.Version], filter subjects.Filter, part func(*subjects.Version) any) []any {
 	seen := map[any]bool{}
 	return page(c, versions, func(v *subjects.Version) (any, bool) {
@@ -133,7 +133,7 @@ func byGUID(c *call) (*subjects.Version, error) {
 	return nil, policy.Errorf(policy.SchemaNotFound, "Schema %q not found", c.path["{guid}"])
 }
 
-// schemaOfGUID answers without subject and id, which differ between contexts.
+// schemaOfGUID responds without subject and id, which differ between contexts.
 func schemaOfGUID(c *call) (any, error) {
 	v, err := byGUID(c)
 	if err != nil {

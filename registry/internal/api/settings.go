@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// inherits reports whether a request asks for the config or mode that holds, even if its scope has none of its own.
+// inherits reports whether a request asks for the effective config or mode, which may be inherited from a wider scope.
 func (c *call) inherits() bool { return c.path["{subject}"] == "" || c.flag("defaultToGlobal") }
 
 func getConfig(c *call) (any, error) {

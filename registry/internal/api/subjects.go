@@ -79,7 +79,7 @@ func referencedBy(c *call) (any, error) {
 	return page(c, slices.Values(c.ReferencedBy(v.Place, c.filter())), func(id int32) (int32, bool) { return id, true }), nil
 }
 
-// registration reads the body of a request that brings a schema.
+// registration decodes the body of a request that contains a schema.
 func (c *call) registration() policy.Registration {
 	var body struct {
 		policy.Registration
@@ -88,7 +88,7 @@ func (c *call) registration() policy.Registration {
 	}
 	body.ID = -1
 	if c.decode(&body); len(body.SchemaTagsToAdd)+len(body.SchemaTagsToRemove) > 0 || body.PropagateSchemaTags {
-		c.refuse(policy.NotPermitted, "This registry does not edit the tags in a schema: send the schema with its tags")
+		c.reject(policy.NotPermitted, "This registry does not edit the tags in a schema: send the schema with its tags")
 	}
 	return body.Registration
 }

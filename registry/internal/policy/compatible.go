@@ -32,7 +32,7 @@ func (r Registry) Check(p subjects.Place, content subjects.Content, normalize bo
 	return r.conflicts(c, s, earlier), nil
 }
 
-// conflicts returns the conflicts of c with the newest earlier version that has some.
+// conflicts returns the incompatibilities of c with the newest earlier version that has any.
 func (r Registry) conflicts(c candidate, s settings, newestFirst iter.Seq[*subjects.Version]) []string {
 	direction, transitive := strings.CutSuffix(s.Level, "_TRANSITIVE")
 	if direction == "NONE" {

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
-// The level of compatibility has one name in a change, and another in a stored config.
+// The compatibility level has one field name in an update request, and another in a stored config.
 const (
 	newLevel    = "compatibility"
 	storedLevel = "compatibilityLevel"
@@ -21,7 +21,7 @@ const (
 
 var levels = []string{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
 
-// ParseLevel returns a level of compatibility in capitals.
+// ParseLevel validates a compatibility level and returns it in upper case.
 func ParseLevel(text string) (string, error) {
 	if level := strings.ToUpper(text); slices.Contains(levels, level) {
 		return level, nil
@@ -55,12 +55,12 @@ func (r Registry) settings(n subjects.Name) settings {
 	return s
 }
 
-// scopes returns the places where the config and mode of n are looked for, the widest first.
+// scopes returns the scopes in which the config and mode of n are looked up, the widest first.
 func scopes(n subjects.Name) []subjects.Name {
 	return []subjects.Name{{Context: subjects.GlobalContext}, {Context: n.Context}, n}
 }
 
-// ConfigFor returns the config that holds for a subject or context, with the settings that it inherits.
+// ConfigFor returns the effective config of a subject or context, including inherited settings.
 func (r Registry) ConfigFor(n subjects.Name) subjects.Config {
 	config := subjects.Config{storedLevel: subjects.Encode(r.Level)}
 	for _, scope := range scopes(n) {
@@ -69,7 +69,8 @@ func (r Registry) ConfigFor(n subjects.Name) subjects.Config {
 	return config
 }
 
-// OwnConfig returns the config that was set for a subject or context, with the level that holds. It returns nil if none was set.
+// OwnConfig returns the config that was set for a subject or context, with the effective compatibility level. It
+// returns nil if none was set.
 func (r Registry) OwnConfig(n subjects.Name) subjects.Config {
 	config := maps.Clone(r.Config(n))
 	if config != nil {
@@ -105,7 +106,7 @@ func (r Registry) UpdateConfig(n subjects.Name, update subjects.Config) error {
 	return nil
 }
 
-// checkConfig checks the values of a config, and puts its level in capitals.
+// checkConfig validates a config, and converts its level to upper case.
 func checkConfig(config subjects.Config) error {
 	s, err := settingsOf(config)
 	if err != nil {

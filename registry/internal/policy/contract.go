@@ -16,7 +16,8 @@ import (
 // versionProperty is the property of metadata that repeats the number of its version.
 const versionProperty = "confluent:version"
 
-// inherit returns c with the metadata and rules that it gets from the version before, which may be nil, and from the config.
+// inherit returns c with the metadata and rules that it inherits from the previous version, which may be nil, and from
+// the config.
 func inherit(c subjects.Content, before *subjects.Version, s settings) subjects.Content {
 	if before != nil {
 		c.Metadata, c.RuleSet = cmp.Or(c.Metadata, before.Metadata), cmp.Or(c.RuleSet, before.RuleSet)
@@ -80,7 +81,8 @@ func mergeRuleSets(layers ...*subjects.RuleSet) *subjects.RuleSet {
 	return &all
 }
 
-// mergeRules appends newer, with defaults filled in, to the rules of other names. It modifies rules.
+// mergeRules appends newer to rules, with defaults filled in, and removes older rules with the same names. It modifies
+// rules.
 func mergeRules(rules, newer []subjects.Rule) []subjects.Rule {
 	replaced := map[string]bool{}
 	for _, r := range newer {

@@ -80,7 +80,8 @@ func (r Registry) removeSettings(n subjects.Name) {
 	r.PutMode(n, "")
 }
 
-// remove deletes versions permanently. A softly deleted referrer prevents that too, because its records must stay readable.
+// remove deletes versions permanently. Even a soft-deleted version that refers to them prevents that, because records
+// written with it must stay readable.
 func (r Registry) remove(versions ...*subjects.Version) error {
 	for _, v := range versions {
 		r.RemoveVersion(v.Place)

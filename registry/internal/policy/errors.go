@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package policy decides what a registry accepts: new versions, deletions, configs and modes.
-// It is a core. Its methods read a state and add the records of a change, without I/O.
+// Package policy decides what a registry accepts: new versions, deletions, configs and modes. It does no I/O: its
+// methods read a state and add the records of a change.
 package policy
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
-// A Code is an error_code of the API. Its first three digits are the status of HTTP.
+// A Code is an error_code of the API. Its first three digits are the HTTP status.
 type Code int
 
 // The codes.
@@ -39,7 +39,7 @@ const (
 	TimedOut          Code = 50002
 )
 
-// Status returns the status of HTTP that goes with c.
+// Status returns the HTTP status of c.
 func (c Code) Status() int {
 	if c > 999 {
 		return int(c) / 100
@@ -47,7 +47,7 @@ func (c Code) Status() int {
 	return int(c)
 }
 
-// An Error is a refusal, in the form that clients get.
+// An Error is the body of an error response.
 type Error struct {
 	Code    Code   `json:"error_code"`
 	Message string `json:"message"`

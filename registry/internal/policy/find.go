@@ -14,10 +14,10 @@ import (
 // Latest stands for the highest number among the versions of a subject.
 const Latest = -1
 
-// A Registry decides one request.
+// A Registry evaluates one request against a state.
 type Registry struct {
 	*subjects.Change
-	Level string // of compatibility, where no config has one
+	Level string // the compatibility level that applies if no config sets one
 }
 
 // Has reports whether a subject has a version that passes a filter.
@@ -40,8 +40,8 @@ func (r Registry) Version(p subjects.Place, filter subjects.Filter) (*subjects.V
 	return nil, NoSubject(p.Name)
 }
 
-// ByID returns a version with an id. A subject in the hint is preferred; if the hint has no context,
-// the subject is looked for in all. Deserializers know the subject of a record, but not its context.
+// ByID returns a version with the given id, preferably of the subject in hint. If hint has no context, the subject is
+// searched in all contexts, because deserializers know the subject of a record but not its context.
 func (r Registry) ByID(hint subjects.Name, id int32) (*subjects.Version, error) {
 	for _, n := range append(r.namesakes(hint), subjects.Name{Context: hint.Context}) {
 		if v := subjects.First(r.WithID(n, id), subjects.All); v != nil {
@@ -94,7 +94,7 @@ func (r Registry) ReferencedBy(p subjects.Place, filter subjects.Filter) []int32
 
 const maxNameBytes = 2048
 
-// checkName refuses a subject or context that records can't be written for.
+// checkName rejects a subject or context name that can't be stored in the topic.
 func checkName(n subjects.Name) error {
 	switch text := n.String(); {
 	case len(text) > maxNameBytes:

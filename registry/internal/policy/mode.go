@@ -19,7 +19,7 @@ const (
 
 var modes = []string{readWrite, readOnly, readOnlyOverride, importing}
 
-// ModeFor returns the mode that holds for a subject or context.
+// ModeFor returns the effective mode of a subject or context.
 func (r Registry) ModeFor(n subjects.Name) string {
 	mode := readWrite
 	for _, scope := range scopes(n) {
@@ -44,8 +44,8 @@ func describe(n subjects.Name) string {
 	return "Subject '" + n.String() + "'"
 }
 
-// SetMode sets the mode of a subject or context. Without force, an import needs it to be empty,
-// and its softly deleted versions are removed to make room.
+// SetMode sets the mode of a subject or context. Without force, import mode requires that it has no live versions, and
+// permanently removes its soft-deleted versions.
 func (r Registry) SetMode(n subjects.Name, mode string, force bool) error {
 	if !slices.Contains(modes, mode) {
 		return Errorf(InvalidMode, "The mode %q is not one of %s", mode, strings.Join(modes, ", "))

@@ -49,7 +49,8 @@ func (r Registry) prepare(n subjects.Name, c subjects.Content, normalize bool) (
 	return candidate{c, parsed}, checkRuleSet(c.RuleSet)
 }
 
-// parse parses a schema of a context with all that it refers to. Of two references with one name the first counts.
+// parse parses a schema of a context, with its transitive references. Of two references with the same name, the first
+// wins.
 func (r Registry) parse(context string, c subjects.Content) (*schema.Schema, error) {
 	var all []schema.Reference
 	seen := map[string]bool{}
@@ -94,7 +95,8 @@ func (r Registry) Text(v *subjects.Version, format string) (text string, err err
 	return text, nil
 }
 
-// forms returns the texts by which a version is found. Avro's serializers send a schema with its references written out.
+// forms returns the texts that match a version in a lookup. Avro's serializers send a schema with its references
+// inlined.
 func (r Registry) forms(v *subjects.Version) []string {
 	forms := []string{v.Schema}
 	parsed, err := r.parse(v.Context, v.Content)

@@ -11,14 +11,14 @@ import (
 	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
-// A Registration asks for a new version.
+// A Registration is a request to register a schema.
 type Registration struct {
 	subjects.Content
 	ID     int32 `json:"id"`      // below 0: any
 	Number int32 `json:"version"` // 0: any; Latest: the schema is to be the latest version, even if an older one has it
 }
 
-// Lookup returns the newest version of a subject that has a schema and passes a filter.
+// Lookup returns the newest version of a subject that has the given schema and passes a filter.
 func (r Registry) Lookup(n subjects.Name, content subjects.Content, normalize bool, filter subjects.Filter) (*subjects.Version, error) {
 	if !r.Has(n, filter) {
 		return nil, NoSubject(n)
@@ -54,8 +54,8 @@ func (r Registry) inherited(n subjects.Name, c subjects.Content) subjects.Conten
 	return c
 }
 
-// Register returns the version of a subject that has a schema, and adds it if there is none.
-// A request that has only metadata or rules takes the schema of the latest version.
+// Register returns the version of a subject that has the given schema, and adds one if there is none. A request with
+// only metadata or rules uses the schema of the latest version.
 func (r Registry) Register(n subjects.Name, req Registration, normalize bool) (*subjects.Version, error) {
 	if n.Subject == "" {
 		return nil, Errorf(InvalidSubject, "The subject has no name")
@@ -91,7 +91,7 @@ func (r Registry) Register(n subjects.Name, req Registration, normalize bool) (*
 	return r.newVersion(n, req, c, latest)
 }
 
-// registered returns the version that meets a request already, or nil.
+// registered returns an existing version that satisfies a request, or nil.
 func (r Registry) registered(n subjects.Name, req Registration, c candidate, latest *subjects.Version) *subjects.Version {
 	meets := func(v *subjects.Version) bool {
 		return !v.Deleted && (req.ID < 0 || req.ID == v.ID) && (req.Number == 0 || req.Number == v.Number || req.Number == Latest && v == latest)
@@ -149,7 +149,7 @@ func (r Registry) nextPlace(n subjects.Name) subjects.Place {
 	return subjects.Place{Name: n, Number: 1}
 }
 
-// add adds a version. It replaces older, softly deleted versions of the subject that have the same id.
+// add adds a version. It replaces older, soft-deleted versions of the subject that have the same id.
 func (r Registry) add(p subjects.Place, id int32, c subjects.Content) (*subjects.Version, error) {
 	if p.Number < 0 || id < 0 {
 		return nil, Errorf(NotPermitted, "The next id or version for subject '%s' would be above %d", p.Name, math.MaxInt32)

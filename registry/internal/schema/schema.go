@@ -80,7 +80,7 @@ func Parse(t Type, text string, refs []Reference) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Canonical() != text { // it is what the registry stores, and must parse again
+	if s.Canonical() != text { // the registry stores the canonical text, so it must fit the limits too
 		if err := checkSize(t, s.Canonical(), refs); err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func checkSize(t Type, text string, refs []Reference) error {
 // Canonical returns the text that the registry stores, compares and returns. It parses to the same schema.
 func (s *Schema) Canonical() string { return s.parsed.Canonical() }
 
-// Normalized returns the canonical text with all parts sorted whose order has no meaning.
+// Normalized returns the canonical text, with all order-independent parts sorted.
 func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 
 // Format returns the text that ?format= asks for: "resolved" of Avro, "serialized" or "ignore_extensions" of Protobuf.

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package store keeps the state of a registry in step with its topic, and writes changes to it.
+// Package store keeps the state of a registry in sync with its topic, and writes changes to the topic.
 //
-// Registries on one topic have no leader. Before a request is answered, the topic is read to the end that its
-// partition's leader reports; [Store.Sync] rules a former leader out. write.go says how registries take turns writing.
+// Registries that share a topic elect no leader. Before a request is served, the topic is read up to the end that the
+// partition's leader reports. [Store.Sync] also guards against a stale partition leader. write.go explains how
+// concurrent writes are serialized.
 package store
 
 import (
@@ -24,8 +25,8 @@ import (
 )
 
 const (
-	followEvery = time.Second            // how often the topic is read while no request comes
-	patience    = 2 * time.Second        // how long a request waits for the topic before memory alone answers
+	followEvery = time.Second            // how often the topic is read while there are no requests
+	readTimeout = 2 * time.Second        // how long a request waits for the topic before it is served from memory
 	metadataAge = 250 * time.Millisecond // how soon a client may ask for a new leader again
 )
 
@@ -57,13 +58,13 @@ type Store struct {
 	state   *snapshot
 	last    atomic.Int64 // the offset of the last record applied; set under mu
 	end     atomic.Int64 // all offsets below it have been read
-	awaited atomic.Int64 // the offset of a change that is being committed; none once it is applied
+	awaited atomic.Int64 // the offset of the change being committed; none once it is applied
 
-	turn     chan struct{} // held by the request that writes; guards the fields below
-	producer *kgo.Client   // nil until the first change, and after a failed attempt
+	writeLock chan struct{} // held by the request that writes; guards the fields below
+	producer  *kgo.Client   // nil until the first change, and after a failed attempt
 }
 
-// none is no offset.
+// none stands for a missing offset.
 const none = -1
 
 // A snapshot is a state that does not change while it has readers. So a request parses and compares schemas without a lock.
@@ -72,7 +73,7 @@ type snapshot struct {
 	readers atomic.Int32 // raised under Store.mu
 }
 
-// A round is one reading of the topic. All requests that came before it began share it.
+// A round is one read of the topic to its end. All requests that arrived before it began share it.
 type round struct {
 	done chan struct{}
 	err  error
@@ -85,7 +86,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a client: %w", err)
 	}
-	s := &Store{cfg: cfg, newClient: newClient, reader: topicreader.Reader{Client: client, Topic: cfg.Topic}, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	s := &Store{cfg: cfg, newClient: newClient, reader: topicreader.Reader{Client: client, Topic: cfg.Topic}, wake: make(chan struct{}, 1), writeLock: make(chan struct{}, 1)}
 	s.last.Store(none)
 	if err := s.load(ctx); err != nil {
 		client.Close()
@@ -100,11 +101,11 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Close ends a write that is under way, and closes the clients.
+// Close cancels any write in flight, and closes the clients.
 func (s *Store) Close() {
 	s.stop()
 	s.running.Wait()
-	s.turn <- struct{}{}
+	s.writeLock <- struct{}{}
 	s.dropProducer()
 	s.reader.Client.Close()
 }
@@ -136,12 +137,12 @@ func (s *Store) Do(ctx context.Context, decide func(*subjects.Change) error) (wr
 	return err == nil && len(d.records) > 0, err
 }
 
-// Sync waits until all is applied that any registry had acknowledged before the call.
+// Sync waits until every change that any registry acknowledged before the call is applied.
 func (s *Store) Sync(ctx context.Context) error {
 	if err := s.Behind(); err != nil {
 		return err
 	}
-	short, cancel := context.WithTimeout(ctx, patience)
+	short, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	for {
 		end, err := topicreader.End(short, s.reader.Client, s.cfg.Topic, topicreader.LastStable)
@@ -152,24 +153,25 @@ func (s *Store) Sync(ctx context.Context) error {
 			return nil
 		}
 		if backoff.Sleep(short, 100*time.Millisecond) != nil {
-			return fmt.Errorf("read topic %s to its end within %v: %s", s.cfg.Topic, patience, err.Error()) // not the timeout of a change
+			// The error is not wrapped, so that it is not reported as a timed-out write.
+			return fmt.Errorf("read topic %s to its end within %v: %s", s.cfg.Topic, readTimeout, err.Error())
 		}
 	}
 }
 
-// refresh reads the topic, unless it is known to be out of reach.
+// refresh reads the topic, unless it is known to be unreachable.
 func (s *Store) refresh(ctx context.Context) {
 	if s.Behind() != nil {
 		return
 	}
-	short, cancel := context.WithTimeout(ctx, patience)
+	short, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if err := s.catchUp(short); errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		s.note(fmt.Errorf("read topic %s: no response within %v", s.cfg.Topic, patience))
+		s.note(fmt.Errorf("read topic %s: no response within %v", s.cfg.Topic, readTimeout))
 	}
 }
 
-// catchUp waits until all that was committed before the call is applied.
+// catchUp waits until all records committed before the call are applied.
 func (s *Store) catchUp(ctx context.Context) error {
 	r := s.next.Load()
 	select {
@@ -196,7 +198,7 @@ func (s *Store) follow() {
 		case <-tick.C:
 		}
 		r := s.next.Swap(&round{done: make(chan struct{})})
-		for range 2 { // the first may find a closed connection, or a leader that has moved
+		for range 2 { // the first attempt may hit a closed connection, or a leader that has moved
 			if errors.Is(err, topicreader.ErrLost) {
 				break
 			}

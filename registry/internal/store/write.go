@@ -2,13 +2,13 @@
 
 package store
 
-// A change is one transaction. It is committed only if no record lies between the state that it was
-// decided on and its own first offset. So the topic holds no two records that contradict each other,
-// and compaction can't keep the wrong one.
+// A change is one transaction. It is committed only if no other record was written between the state that it is based
+// on and its own first offset. So the topic never holds two conflicting records, and compaction can't keep the wrong
+// one.
 //
-// All registries of a topic share one transactional id. A registry that wants to write takes the id
-// over, which aborts the transaction of one that was killed or paused. A registry that loses the id
-// waits for a random time, takes it back and decides again.
+// All registries of a topic share one transactional id. A registry that wants to write takes the id over, which aborts
+// any open transaction of a killed or paused registry. A fenced registry waits for a random time, takes the id back,
+// and evaluates its request again.
 
 import (
 	"context"
@@ -26,18 +26,18 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrTooLarge says that the topic does not take a record of that length.
+// ErrTooLarge means that a record exceeds the topic's size limit.
 var ErrTooLarge = errors.New("the record is longer than the topic's max.message.bytes")
 
 var errOvertaken = errors.New("another registry wrote first")
 
-// A decision is a change on its way into the topic.
+// A decision is a pending change: the function that computes it, and that function's latest result.
 type decision struct {
-	decide  func(*subjects.Change) error
-	records []subjects.Record
-	refusal error // of decide
-	after   int64 // the offset of the last record that decide has seen
-	offset  int64 // of the first record, once a commit was asked for; else none
+	decide    func(*subjects.Change) error
+	records   []subjects.Record
+	rejection error // the error that decide returned
+	after     int64 // the offset of the last record that decide has seen
+	offset    int64 // of the first record, once a commit was requested; else none
 }
 
 func (s *Store) decide(d *decision) error {
@@ -47,9 +47,9 @@ func (s *Store) decide(d *decision) error {
 	s.mu.RUnlock()
 	defer state.readers.Add(-1)
 	c := subjects.Change{State: state.State}
-	d.refusal = d.decide(&c)
+	d.rejection = d.decide(&c)
 	d.records, d.after, d.offset = c.Records, last, none
-	return d.refusal
+	return d.rejection
 }
 
 func (s *Store) write(ctx context.Context, d *decision) error {
@@ -57,8 +57,8 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 	defer cancel()
 	defer context.AfterFunc(s.open, cancel)()
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.writeLock <- struct{}{}:
+		defer func() { <-s.writeLock }()
 	case <-ctx.Done():
 		return fmt.Errorf("wait for earlier changes: %w", ctx.Err())
 	}
@@ -68,13 +68,13 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 		began := time.Now()
 		err := s.attempt(ctx, d)
 		if err == nil {
-			return d.refusal
+			return d.rejection
 		}
 		s.dropProducer()
 		if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) {
 			return ErrTooLarge
 		}
-		if lasting(err) {
+		if isPermanent(err) {
 			return err
 		}
 		if cause == nil || ctx.Err() == nil {
@@ -89,22 +89,22 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 	}
 }
 
-// lasting reports whether another attempt would fail in the same way.
-func lasting(err error) bool {
+// isPermanent reports whether another attempt would fail in the same way.
+func isPermanent(err error) bool {
 	return slices.ContainsFunc([]error{
 		topicreader.ErrLost, kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
 		kerr.SaslAuthenticationFailed, kerr.InvalidTransactionTimeout, kerr.PolicyViolation,
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 
-// attempt returns nil once d is applied, refused, or no longer needed.
+// attempt tries to write d. It returns nil once d is applied, rejected, or no longer needed.
 func (s *Store) attempt(ctx context.Context, d *decision) error {
 	if s.producer == nil || s.Behind() != nil {
 		if err := s.takeOver(ctx); err != nil {
 			return err
 		}
 	}
-	if d.offset != none { // an earlier commit has failed, or only its answer
+	if d.offset != none { // an earlier commit failed, or only its response was lost
 		if applied, err := s.outcome(ctx, d); applied || err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (s *Store) attempt(ctx context.Context, d *decision) error {
 	return errOvertaken
 }
 
-// takeOver makes this registry the owner of the transactional id, and reads the last changes of the owner before.
+// takeOver makes this registry the owner of the transactional id, and reads the previous owner's last changes.
 func (s *Store) takeOver(ctx context.Context) (err error) {
 	s.dropProducer()
 	id := "millrace-registry-" + s.cfg.Topic
@@ -201,7 +201,8 @@ func (s *Store) outcome(ctx context.Context, d *decision) (applied bool, err err
 	return applied, nil
 }
 
-// readUpTo waits until all offsets below end are read. A broker writes the marker of a transaction after it has answered.
+// readUpTo waits until all offsets below end are read. It polls, because a broker writes a transaction's marker after
+// it has acknowledged the commit.
 func (s *Store) readUpTo(ctx context.Context, end int64) error {
 	delays := backoff.Exponential{First: time.Millisecond, Max: 100 * time.Millisecond}
 	for wait := time.Duration(0); s.end.Load() < end; wait = delays.After(wait) {

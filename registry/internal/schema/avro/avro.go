@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package avro parses, prints and compares Avro schemas as Avro's Java library does inside Confluent's registry. Its
-// comparison also sees logical types and invalid defaults.
+// comparison also checks logical types and invalid defaults.
 //
-// It does not use the library of the serdes. A registry must take what Java takes, such as defaults of the wrong type,
-// must return Java's text, and must list all incompatibilities instead of the first.
+// It does not use the Avro library of the serdes. A registry must accept what Java accepts, such as defaults of the
+// wrong type, must return the same text as Java, and must list all incompatibilities instead of the first.
 package avro
 
 import (
@@ -90,7 +90,7 @@ func Parse(text string, refs iter.Seq2[string, string]) (*Schema, error) {
 	}
 	s.canonical = s.print(false, isImported)
 	if s.canonical != text {
-		// A type moves to its first use, which can make the text deeper.
+		// The canonical text defines each type at its first use, which can exceed the nesting limit.
 		if _, err := jsontree.Parse(s.canonical); err != nil {
 			return nil, fmt.Errorf("with each type defined at its first use: %w", err)
 		}

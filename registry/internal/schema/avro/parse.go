@@ -13,10 +13,10 @@ import (
 
 const maxName = 1000 // bytes of a name or a namespace
 
-// A parser reads one document. It goes on after an error, and keeps the first.
+// A parser reads one document. It continues after an error, and keeps the first error.
 type parser struct {
 	types    map[name]*node // of this document and of those before it
-	defined  map[name]bool  // in this document
+	defined  map[name]bool  // the names defined in this document
 	imported bool
 	uses     []use
 	unions   []*node
@@ -63,7 +63,7 @@ func (p *parser) fail(at *jsontree.Value, format string, args ...any) {
 	}
 }
 
-// need returns a member that must be there and of the kind, or nil.
+// need returns a required member of the given kind. Otherwise it records an error and returns nil.
 func (p *parser) need(v *jsontree.Value, key string, kind jsontree.Kind) *jsontree.Value {
 	if m := v.Get(key); m.Is(kind) {
 		return m
@@ -133,7 +133,7 @@ func (p *parser) readObject(slot **node, v *jsontree.Value, space string) {
 	}
 }
 
-// define names n, and returns the type of that name: n, or the definition of a reference.
+// define registers n under its name. It returns n, or the earlier definition if a reference already defines that name.
 func (p *parser) define(n *node, space string) *node {
 	v := n.source
 	if own := v.Get("namespace"); own.Is(jsontree.String) {
@@ -142,7 +142,7 @@ func (p *parser) define(n *node, space string) *node {
 	n.name, n.imported = nameIn(space, p.need(v, "name", jsontree.String).Str()), p.imported
 	p.checkName(v, n.name.simple)
 	switch {
-	case len(n.name.space) > maxName: // its characters are free: Java took any before Avro 1.12
+	case len(n.name.space) > maxName: // only the length is checked: Java accepted any characters before Avro 1.12
 		p.fail(v, "the namespace is longer than %d bytes", maxName)
 		return n
 	case primitive(n.name.String()):

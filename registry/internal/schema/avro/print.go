@@ -26,7 +26,7 @@ type printer struct {
 	printed map[*node]bool
 }
 
-// print returns the text of the schema. The named types for which omit holds are not defined in it.
+// print returns the text of the schema. Named types for which omit returns true appear only by name.
 func (s *Schema) print(normalize bool, omit func(*node) bool) string {
 	p := &printer{Writer: jsontree.Writer{Sort: normalize, Number: javaNumber}, types: s.types, omit: omit, printed: map[*node]bool{}}
 	p.node(s.root, "")

@@ -12,7 +12,7 @@ import (
 
 type walk = compare.Walk[*node]
 
-// promotions lists the other types that a type reads.
+// promotions maps a reader's type to the other writer types that it can read.
 var promotions = map[string][]string{
 	"long":   {"int"},
 	"float":  {"int", "long"},
@@ -47,8 +47,8 @@ func check(c *walk, r, w *node) {
 	}
 }
 
-// answersTo reports whether n reads the types of that name. Namespaces count only in aliases.
-func (n *node) answersTo(writer name) bool {
+// matchesName reports whether n can read a writer's type of that name. Namespaces matter only in aliases.
+func (n *node) matchesName(writer name) bool {
 	return n.name.simple == writer.simple || slices.Contains(n.aliases, writer)
 }
 
@@ -59,7 +59,7 @@ func checkUnion(c *walk, r, w *node) {
 			if !c.Spend(1 + len(branch.aliases)) {
 				return
 			}
-			if !branch.answersTo(w.name) {
+			if !branch.matchesName(w.name) {
 				continue
 			}
 			if c.Fits(branch, w) {
@@ -77,7 +77,7 @@ func checkUnion(c *walk, r, w *node) {
 }
 
 func checkNamed(c *walk, r, w *node) {
-	if !r.answersTo(w.name) {
+	if !r.matchesName(w.name) {
 		c.Fail("NAME_MISMATCH", compare.At{"name"}, "the reader's %s has no alias for the writer's %s", r, w)
 	}
 	if r.size != w.size {

@@ -20,7 +20,7 @@ var logicalTypes = map[string][]string{
 	"local-timestamp-millis": {"long"}, "local-timestamp-micros": {"long"}, "local-timestamp-nanos": {"long"},
 }
 
-// logicalType returns "" if n has none.
+// logicalType returns the valid logical type of n, or "".
 func (n *node) logicalType() string {
 	if name := n.source.Get("logicalType").Str(); slices.Contains(logicalTypes[name], n.kind) {
 		return name
@@ -28,7 +28,7 @@ func (n *node) logicalType() string {
 	return ""
 }
 
-// integer returns 0 for a property that is missing.
+// integer returns the value of an integer property, or 0 if it is missing.
 func (n *node) integer(property string) (value int) {
 	if v := n.source.Get(property); v != nil {
 		value, _ = strconv.Atoi(v.Text)
@@ -36,7 +36,7 @@ func (n *node) integer(property string) (value int) {
 	return value
 }
 
-// checkLogicalTypes fails if the reader would take the writer's number or bytes for another value.
+// checkLogicalTypes fails if the reader would misinterpret the writer's number or bytes.
 func checkLogicalTypes(c *walk, r, w *node) {
 	read, written := r.logicalType(), w.logicalType()
 	switch {
@@ -49,10 +49,11 @@ func checkLogicalTypes(c *walk, r, w *node) {
 	}
 }
 
-// maxDefaultDepth ends a default that needs itself.
+// maxDefaultDepth stops the check of a default that refers to itself.
 const maxDefaultDepth = 3000
 
-// isValue reports whether v is a default for the type n. Any branch of a union may hold it, as from Avro 1.12.
+// isValue reports whether v is a valid default for the type n. It may match any branch of a union, as in Avro 1.12 and
+// later.
 func isValue(c *walk, n *node, v *jsontree.Value, depth int) bool {
 	if v == nil || depth > maxDefaultDepth || !c.Spend(1) {
 		return false
@@ -79,7 +80,7 @@ func isValue(c *walk, n *node, v *jsontree.Value, depth int) bool {
 	case "int", "long":
 		_, err = strconv.ParseInt(v.Text, 10, map[string]int{"int": 32, "long": 64}[n.kind])
 		return v.Is(jsontree.Number) && err == nil
-	case "float", "double": // Java takes a string, for NaN
+	case "float", "double": // Java also accepts a string, for NaN
 		_, err = strconv.ParseFloat(v.Str(), 64)
 		return v.Is(jsontree.Number) || err == nil
 	case "enum":

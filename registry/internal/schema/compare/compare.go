@@ -2,9 +2,9 @@
 
 // Package compare walks the graphs of two schemas side by side, and collects the places where a rule fails.
 //
-// The verdict on each pair of nodes is remembered, so shared types cost no more than others. A pair that is met again
-// while it is being decided is assumed to fit. If it then fails, the pairs that were found to fit meanwhile are
-// forgotten. A failure is final, so the work is polynomial.
+// The verdict on each pair of nodes is cached, so a shared type is compared once. A pair that recurs while it is being
+// decided is assumed to fit. If it then fails, the positive verdicts reached in the meantime are discarded. A failure
+// is final, so the work is polynomial.
 package compare
 
 import (
@@ -45,7 +45,7 @@ type Walk[N comparable] struct {
 	verdicts map[pair[N]]verdict
 	fitting  []pair[N] // in the order of their verdicts
 	steps    int
-	depth    int  // calls of Fits under way; findings are recorded only outside of them
+	depth    int  // active calls of Fits; findings are recorded only at depth 0
 	failed   bool // of the innermost call of Fits
 	path     []string
 	findings []string

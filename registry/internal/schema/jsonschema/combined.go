@@ -65,7 +65,7 @@ type matching struct {
 	partner map[*node]*node // by reader
 }
 
-// pair returns nil if the shorter list can be paired whole, else a writer that is left over.
+// pair returns nil if every part of the shorter list can be paired, or else an unpaired writer.
 func (m *matching) pair(writers []*node) *node {
 	spare := max(len(writers)-len(m.readers), 0)
 	for _, w := range m.pairUnchanged(writers) {

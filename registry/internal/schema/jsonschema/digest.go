@@ -13,7 +13,7 @@ import (
 // A digest identifies a JSON value, whatever the order of its members and the spelling of its numbers.
 type digest [sha256.Size]byte
 
-// digests remembers its results, so nested values are read once.
+// digests caches the digest of each value, so that nested values are hashed once.
 type digests map[*jsontree.Value]digest
 
 func (known digests) of(v *jsontree.Value) digest {

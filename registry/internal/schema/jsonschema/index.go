@@ -121,7 +121,7 @@ func (x *index) find(ref *jsontree.Value) *jsontree.Value {
 		fragment = decoded
 	}
 	if address == "" {
-		// Generators give each property an $id, and still mean the document by "#".
+		// Schema generators give each property an $id, but still use "#" for the whole document.
 		return cmp.Or(x.within(s.resource, fragment), x.within(s.document, fragment))
 	}
 	resource := x.names[address]

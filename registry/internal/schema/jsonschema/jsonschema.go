@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsonschema parses and compares JSON Schemas of the drafts 4 to 2020-12, with the verdicts of Confluent's
+// Package jsonschema parses and compares JSON Schemas of the drafts 4 to 2020-12, with the same results as Confluent's
 // registry.
 //
-// The comparison is by structure. Each schema becomes a node of one kind, and one that mixes kinds, such as a type with
-// an enum, becomes an allOf of them. The package does not use a validator's compiler: that refuses schemas which
-// Confluent's registry holds, and its time grows with the square of the number of properties.
+// The comparison is structural. Each schema becomes a node of one kind. A schema that mixes kinds, such as a type with
+// an enum, becomes an allOf of them. The package does not use a validator's compiler, which rejects schemas that
+// Confluent's registry accepts, and takes quadratic time in the number of properties.
 package jsonschema
 
 import (
@@ -43,7 +43,7 @@ type node struct {
 	integer bool
 	factor  *big.Rat // multipleOf
 
-	// The members of an object are its properties, and those of an array the positions of its tuple.
+	// The members of an object are its properties. The members of an array are the positions of its tuple.
 	members  table[*node]
 	closed   bool  // other members are forbidden
 	others   *node // the schema of other members

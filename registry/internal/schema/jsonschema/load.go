@@ -25,14 +25,14 @@ var keywords = []struct {
 	{"if", []string{"if", "then", "else"}},
 }
 
-// since has the first draft in which a keyword is read.
+// since maps a keyword to the first draft that supports it.
 var since = map[string]int{
 	"const": 6, "contains": 6, "propertyNames": 6, "if": 7, "then": 7, "else": 7,
 	"dependentRequired": 2019, "dependentSchemas": 2019, "unevaluatedProperties": 2019, "unevaluatedItems": 2019,
 	"prefixItems": 2019, "$recursiveRef": 2019, "$dynamicRef": 2019,
 }
 
-// A loader makes the nodes of all schemas that the root leads to. It keeps the first error.
+// A loader builds the nodes of all schemas that are reachable from the root. It keeps the first error.
 type loader struct {
 	index   *index
 	digests digests
@@ -71,7 +71,7 @@ func (l *loader) fail(at *jsontree.Value, format string, args ...any) {
 	}
 }
 
-// get returns the value of a keyword, if it counts in the schema's draft.
+// get returns the value of a keyword, or nil if the schema's draft ignores it.
 func (l *loader) get(keyword string) *jsontree.Value {
 	if l.draft < since[keyword] || l.draft >= 2019 && keyword == "format" {
 		return nil
@@ -79,7 +79,7 @@ func (l *loader) get(keyword string) *jsontree.Value {
 	return l.schema.Get(keyword)
 }
 
-// as returns v, which must be nil or of the kind.
+// as returns v if it is nil or of the given kind. Otherwise it records an error and returns nil.
 func (l *loader) as(kind jsontree.Kind, v *jsontree.Value) *jsontree.Value {
 	if v != nil && v.Kind != kind {
 		l.fail(v, "expected %s, found %s", kind, v.Kind)

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// checkPattern refuses a pattern that is broken in every dialect. Go lacks look-ahead and back-references, so other
-// errors prove nothing. Unicode classes and flags are left out, because they are slow to parse.
+// checkPattern rejects a pattern that is invalid in every regexp dialect. Go lacks look-ahead and back-references, so
+// other errors prove nothing. Unicode classes and flags are not parsed, because that is slow.
 func (l *loader) checkPattern(at *jsontree.Value, pattern string) {
 	_, err := syntax.Parse(strings.ReplaceAll(pattern, "[^]", "[^x]"), syntax.POSIX) // in JavaScript, [^] is any character
 	if e, ok := errors.AsType[*syntax.Error](err); ok {

@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// A checker holds the rules. In all of them r is the reader's node and w the writer's. The error types describe the step
-// from the writer to the reader: ADDED means that only the reader has it.
+// A checker holds the rules. In all of them r is the reader's node and w the writer's. The error types describe the
+// change from the writer to the reader: ADDED means that only the reader has the keyword.
 type checker struct {
 	*compare.Walk[*node]
 	matchers map[string]matcher
 }
 
-// Incompatibilities returns the reasons why reader may refuse data that writer accepts.
+// Incompatibilities returns the reasons why reader may reject data that writer accepts.
 func Incompatibilities(reader, writer *Schema) []string {
 	matchers := map[string]matcher{}
 	return compare.Run(reader.root, writer.root, func(walk *compare.Walk[*node], r, w *node) { checker{walk, matchers}.check(r, w) })
@@ -52,7 +52,8 @@ func (n *node) followed() *node {
 	return n
 }
 
-// connectBytes reports whether Kafka Connect wrote n for bytes. It describes a decimal as a string or as a number.
+// connectBytes reports whether n is Kafka Connect's schema for bytes. Connect describes a decimal as either a string or
+// a number.
 func (n *node) connectBytes() bool { return n.source.Get("connect.type").Str() == "bytes" }
 
 func (c checker) sameKind(r, w *node) {
@@ -103,7 +104,7 @@ func (c checker) bounds(r, w *node) {
 	}
 }
 
-// stricter fails because of the reader's value of a keyword.
+// stricter reports that the reader's value of a keyword is stricter than the writer's.
 func (c checker) stricter(errorType, keyword string, r, w *node) {
 	var written any = "none"
 	if v := w.source.Get(keyword); v != nil {

@@ -32,7 +32,7 @@ const (
 
 var kinds = [...]Kind{'n': Null, 't': Bool, 'f': Bool, '0': Number, '"': String, '[': Array, '{': Object}
 
-// A Value is a node of the tree. Is, Get, Str and Items take nil as a value that is missing.
+// A Value is a node of the tree. Is, Get, Str and Items treat a nil receiver as a missing value.
 type Value struct {
 	Kind   Kind
 	Text   string // the content of a string, or the literal of another scalar
@@ -57,7 +57,7 @@ func Count(text string) (values int) {
 	}
 }
 
-// Parse parses a document. Of two members with one name, the last value counts.
+// Parse parses a document. Of two members with the same name, the last value wins.
 func Parse(text string) (*Value, error) {
 	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowDuplicateNames(true))
 	v := &Value{}
@@ -118,7 +118,7 @@ func (v *Value) add(item *Value) {
 	v.items = append(v.items, item)
 }
 
-// Is reports whether v is there and of the kind.
+// Is reports whether v is not nil and has the given kind.
 func (v *Value) Is(kind Kind) bool { return v != nil && v.Kind == kind }
 
 // Get returns a member of an object or an element of an array, or nil.
@@ -151,7 +151,7 @@ func (v *Value) Items() []*Value {
 	return v.items
 }
 
-// Sorted is like Items, but returns the members of an object by name.
+// Sorted is like Items, but sorts the members of an object by name.
 func (v *Value) Sorted() []*Value {
 	if !v.Is(Object) {
 		return v.Items()
@@ -159,7 +159,7 @@ func (v *Value) Sorted() []*Value {
 	return slices.SortedFunc(slices.Values(v.items), func(a, b *Value) int { return strings.Compare(a.Key, b.Key) })
 }
 
-// Errorf returns an error that names the place of v. The place begins with the Key of the document's root.
+// Errorf returns an error that names the path of v. The path begins with the Key of the document's root.
 func (v *Value) Errorf(format string, args ...any) error {
 	var path []string
 	for ; v.Parent != nil; v = v.Parent {

@@ -10,8 +10,8 @@ import (
 // A Writer writes JSON without white space, with the escapes that Java's clients use.
 type Writer struct {
 	strings.Builder
-	Sort   bool                        // whether members are written by name
-	Number func(literal string) string // respells numbers, if it is not nil
+	Sort   bool                        // sort the members of objects by name
+	Number func(literal string) string // reformats numbers, if it is not nil
 }
 
 // String returns v as JSON.

@@ -81,7 +81,7 @@ func (c *compiler) link(parsed parser.Result, imports linker.Files) (linker.Resu
 	if _, err := options.InterpretOptions(file, reporter.NewHandler(nil)); err != nil {
 		return nil, err
 	}
-	// Java takes names that differ only in their case or their underscores.
+	// Java accepts names that differ only in case or underscores.
 	if err := untolerated(file.ValidateOptions(tolerating("JSON name", "camel-case name"), &c.linked)); err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func tolerating(phrases ...string) *reporter.Handler {
 	}, nil))
 }
 
-// untolerated drops the error by which a handler says that it has tolerated others.
+// untolerated returns nil for ErrInvalidSource, which only signals that a handler has tolerated errors.
 func untolerated(err error) error {
 	if errors.Is(err, reporter.ErrInvalidSource) {
 		return nil

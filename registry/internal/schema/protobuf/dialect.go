@@ -2,7 +2,7 @@
 
 package protobuf
 
-// Confluent's parser takes some texts that protoc refuses, and Java's serializer and Kafka Connect write such texts.
+// Confluent's parser accepts some texts that protoc rejects, and Java's serializer and Kafka Connect write such texts.
 
 import (
 	"fmt"
@@ -56,7 +56,7 @@ func importMeta(file *descriptorpb.FileDescriptorProto) {
 	})
 }
 
-// hideUndefinedOptions takes the options out of a file that neither it nor its imports define. restore puts them back.
+// hideUndefinedOptions removes the options that neither the file nor its imports define. restore puts them back.
 func hideUndefinedOptions(file *descriptorpb.FileDescriptorProto, imports linker.Files) (restore func()) {
 	extensions := extensionNames(file, imports)
 	hidden := map[proto.Message][]rawOption{}

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// The time of the linker grows with the square of each of these.
+// The linker takes quadratic time in each of these sizes.
 const (
 	maxDepth  = 100    // levels of messages and of the values of options
 	maxName   = 1000   // bytes

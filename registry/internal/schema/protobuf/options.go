@@ -192,7 +192,7 @@ func lines(left, right string, elements ...string) string {
 	return left + "\n  " + strings.ReplaceAll(strings.Join(elements, ",\n"), "\n", "\n  ") + "\n" + right
 }
 
-// float returns a number without a plus sign, which Java's parser does not read.
+// float formats a number without any plus sign, which Java's parser can't read.
 func float(f float64, bits int) string {
 	text := strings.ToLower(strings.ReplaceAll(strconv.FormatFloat(f, 'g', -1, bits), "+", ""))
 	if text == "-0" {

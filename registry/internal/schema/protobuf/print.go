@@ -132,8 +132,8 @@ func (p *printer) messagesBefore(index int) {
 	}
 }
 
-// makeWay prints the messages that precede those which fields declare.
-func (p *printer) makeWay(fields ...protoreflect.FieldDescriptor) {
+// printPreceding prints the messages that must come before the first map or group that fields declare.
+func (p *printer) printPreceding(fields ...protoreflect.FieldDescriptor) {
 	switch i := slices.IndexFunc(fields, p.declares); {
 	case i < 0:
 	case p.normalized && fields[i].IsMap():
@@ -165,7 +165,7 @@ func (p *printer) extends(c container) {
 		for n < len(rest) && rest[n].ContainingMessage().FullName() == extended.FullName() && !isGroup(rest[n]) {
 			n++
 		}
-		p.makeWay(rest[0])
+		p.printPreceding(rest[0])
 		p.block("extend "+p.name(extended, c), func() { p.fields(rest[:n]) })
 		rest = rest[n:]
 	}
@@ -183,7 +183,7 @@ func (p *printer) message(m protoreflect.MessageDescriptor) {
 	p.gap = true
 	for _, f := range fields {
 		if oneofOf(f) == nil {
-			p.makeWay(f)
+			p.printPreceding(f)
 			p.field(f)
 		}
 	}
@@ -224,7 +224,7 @@ func (p *printer) oneofs(fields []protoreflect.FieldDescriptor) {
 	p.gap = true
 	for _, members := range byOneof(fields) {
 		o := oneofOf(members[0])
-		p.makeWay(members...)
+		p.printPreceding(members...)
 		p.block("oneof "+string(o.Name()), func() {
 			p.optionLines(o)
 			p.gap = true

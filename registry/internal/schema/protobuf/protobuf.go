@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package protobuf parses, prints and compares Protobuf schemas, with the verdicts of Confluent's registry.
+// Package protobuf parses, prints and compares Protobuf schemas, with the same results as Confluent's registry.
 //
-// The canonical text is printed from the linked descriptor. So a .proto file and its descriptor are one schema, and the
-// spelling of type names and options does not count.
+// The canonical text is printed from the linked descriptor. So a .proto file and its descriptor are the same schema,
+// and the spelling of type names and options does not matter.
 package protobuf
 
 import (
@@ -65,7 +65,8 @@ func (s *Schema) Canonical() string { return s.canonical }
 // Normalized returns the text with full type names, and with sorted imports, fields, constants and options.
 func (s *Schema) Normalized() string { return s.normalized }
 
-// WithoutExtensions returns the canonical text without extensions, their ranges, and custom options but Confluent's.
+// WithoutExtensions returns the canonical text without extensions, extension ranges, and custom options other than
+// Confluent's.
 func (s *Schema) WithoutExtensions() (string, error) {
 	return s.symbols.print(s.file, style{withoutExtensions: true})
 }

@@ -41,7 +41,7 @@ func (c checker) check(r, w container) {
 	}
 }
 
-// indexed returns a list as a map. The lists of the linker are searched one element after another.
+// indexed returns a list as a map, because lookups in the linker's lists take linear time.
 func indexed[T any, K comparable](l list[T], key func(T) K) map[K]T {
 	index := make(map[K]T, l.Len())
 	for _, e := range all(l) {
