@@ -139,7 +139,7 @@ func (b *backend) Close() error {
 // openDB opens the DB in the directory full of fsys.
 func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 	d := &db{dir: full, fs: fsys, flushed: make(chan error, 1), bases: map[string]*base{}}
-	if err := d.prepareFolder(); err != nil {
+	if err := d.prepareDir(); err != nil {
 		return nil, err
 	}
 	opts := &pebble.Options{
@@ -149,7 +149,7 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 		FormatMajorVersion:          format,
 		MemTableSize:                uint64(b.memtableBytes),
 		MemTableStopWritesThreshold: 4,
-		L0CompactionThreshold:       2 * patientTables, // Pebble counts each twice
+		L0CompactionThreshold:       2 * lazyTables, // Pebble counts each twice
 		L0StopWritesThreshold:       24,
 		Logger:                      quiet{},
 		EventListener: &pebble.EventListener{
@@ -187,8 +187,8 @@ func (d *db) loadFile(number uint32) string {
 	return filepath.Join(d.dir, fmt.Sprintf("load-%d.tmp", number))
 }
 
-// prepareFolder creates the directory if it is missing, and removes the temporary tables that a crash has left.
-func (d *db) prepareFolder() error {
+// prepareDir creates the directory if it is missing, and removes the temporary tables that a crash has left.
+func (d *db) prepareDir() error {
 	files, err := d.fs.List(d.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = d.fs.MkdirAll(d.dir, 0o700)

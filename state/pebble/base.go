@@ -24,7 +24,7 @@ import (
 type base struct {
 	db        *db
 	number    uint32
-	numbered  atomic.Bool // number is durable
+	numbered  atomic.Bool // the mapping from the store's name to number is durable
 	unflushed atomic.Int64
 }
 
@@ -78,7 +78,7 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
-	it, err := b.db.p.NewIter(nil) // with ascending keys, the iterator is already at the right index, and often at the right block
+	it, err := b.db.p.NewIter(nil) // with ascending keys, one iterator reuses its index block, and often its data block
 	if err != nil {
 		return fmt.Errorf("pebble multi-get: %w", classify(err))
 	}
@@ -201,7 +201,7 @@ func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if err := b.db.p.Ingest(context.Background(), []string{b.db.loadFile(b.number)}); err != nil {
 		return fmt.Errorf("pebble load: %w", classify(err))
 	}
-	b.unflushed.Add(w.Bytes()) // it may wait in memory behind older writes
+	b.unflushed.Add(w.Bytes()) // the table may wait in memory behind older writes
 	return nil
 }
 

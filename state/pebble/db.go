@@ -109,7 +109,7 @@ func (d *db) flush() error {
 	d.flushMu.Lock()
 	defer d.flushMu.Unlock()
 	select {
-	case <-d.flushed: //nolint:errcheck // of a try that nobody waited for
+	case <-d.flushed: //nolint:errcheck // discard the error of a background flush
 	default:
 	}
 	bases := d.applied()

@@ -10,10 +10,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// tableBufferBytes is how much of a table is written at once. Pebble alone makes a system call for each block.
+// tableBufferBytes is the size of the write buffer for a table file. Without it, Pebble makes a system call for each
+// block.
 const tableBufferBytes = 64 << 10
 
-// bufferedTables is a file system that gathers the writes to tables. Nothing reads a table before it is closed.
+// bufferedTables is a file system that buffers writes to table files. This is safe because nothing reads a table before
+// it is closed.
 type bufferedTables struct{ vfs.FS }
 
 func (fs bufferedTables) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {

@@ -9,11 +9,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
 
-// format is that of Pebble's files.
+// format is the version of Pebble's file format.
 const format = pebble.FormatColumnarBlocks
 
-// markFormat writes Pebble's marker of the format into a directory that has no file of a DB. Pebble alone would begin
-// with its oldest format, and write and sync a marker for each later one.
+// markFormat writes Pebble's format marker into the directory of a new DB. Without it, Pebble would start at its oldest
+// format, and write and sync a marker for each later one.
 func (d *db) markFormat() error {
 	marker, _, err := atomicfs.LocateMarkerInListing(d.fs, d.dir, "format-version", nil)
 	if err != nil {

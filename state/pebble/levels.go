@@ -8,11 +8,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-// Numbers of tables that overlap in level 0.
+// Thresholds for the number of overlapping tables in level 0.
 const (
-	// patientTables trigger a compaction, which rewrites the whole level below. A lookup skips a table by its filter.
-	// If scans read many tables, Pebble compacts them earlier.
-	patientTables = 6
+	// lazyTables triggers a compaction, which rewrites the whole level below. It can be high because Bloom filters let
+	// lookups skip tables. If scans read many tables, Pebble compacts them earlier.
+	lazyTables = 6
 	// At maxNewTables, compaction has fallen behind and Load stops ingesting tables. Pebble stalls ordinary writes a
 	// little later, but would ingest any number of tables.
 	maxNewTables = 16
@@ -20,8 +20,9 @@ const (
 
 const (
 	filterBits = 10       // per key
-	indexBytes = 32 << 10 // of a piece of a table's index
-	// Up to plainBytes of tables, the last level is the one that each compaction of level 0 rewrites.
+	indexBytes = 32 << 10 // size of an index block
+	// plainBytes is the size up to which a DB is not compressed. Up to this size, each compaction of level 0 rewrites
+	// the last level.
 	plainBytes = 64 << 20
 )
 
@@ -41,8 +42,8 @@ func (d *db) setLevels(opts *pebble.Options) {
 	}
 }
 
-// measure notes whether the DB is large, and returns how many tables overlap in level 0. A DB that compression has made
-// small again stays large until it is closed.
+// measure records whether the DB exceeds plainBytes, and returns how many tables overlap in level 0. Once large, a DB
+// counts as large until it is closed, even if compression shrinks it.
 func (d *db) measure() (newTables int) {
 	m := d.p.Metrics()
 	if m.Total().TablesSize > plainBytes {

@@ -58,13 +58,13 @@ func (l loaded) load(n int) {
 func TestTablesWaitForTheirCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, most := openLoaded(t, vfs.NewMem()), 0
-		for n := range patientTables + 3 {
+		for n := range lazyTables + 3 {
 			l.load(n)
 			synctest.Wait()
 			most = max(most, l.db.measure())
 		}
-		if most != patientTables-1 {
-			t.Errorf("level 0 had up to %d tables, want %d", most, patientTables-1)
+		if most != lazyTables-1 {
+			t.Errorf("level 0 had up to %d tables, want %d", most, lazyTables-1)
 		}
 	})
 }

@@ -127,8 +127,8 @@ func (b *backend) UseBudget(to *statestore.Budget, dbs int) {
 
 func (b *backend) Open(path string) (statestore.DB, error) { return b.OpenFor(path, nil) }
 
-// OpenFor implements [statestore.Informed]. RocksDB writes and parses a file with all options at each open, and again for each family
-// that is created later.
+// OpenFor implements [statestore.Informed]. Creating all column families at open is cheaper, because RocksDB writes and
+// parses its options file at each open, and again for each family that is created later.
 func (b *backend) OpenFor(path string, stores []string) (statestore.DB, error) {
 	if !Built {
 		return nil, fmt.Errorf("open rocksdb: %w", ErrNotBuilt)

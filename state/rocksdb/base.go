@@ -31,7 +31,7 @@ type base struct {
 	unflushed atomic.Int64
 	pending   atomic.Bool  // something was applied since the last Flush, even if only a header
 	scans     atomic.Int64 // iterators since the last loaded table
-	patient   bool         // see paceCompaction
+	lazy      bool         // see paceCompaction
 	spare     spare
 }
 
@@ -43,8 +43,8 @@ const (
 // ingestBytes is the size from which Load writes a table of its own.
 const ingestBytes = 512 << 10
 
-// lookKeys limits the keys per call of the library. Each key pins its block in memory during the call.
-const lookKeys = 64
+// lookupKeys limits the keys per call into RocksDB. Each key pins its block in memory during the call.
+const lookupKeys = 64
 
 func appendKey(dst []byte, kind byte, key []byte) []byte {
 	return append(append(dst, kind), key...)
@@ -98,8 +98,8 @@ func (b *base) MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) 
 	read := b.db.shared.readOf(len(keys))
 	l := lookups.Get().(*lookup)
 	defer lookups.Put(l)
-	for from := 0; from < len(keys); from += lookKeys {
-		part := keys[from:min(from+lookKeys, len(keys))]
+	for from := 0; from < len(keys); from += lookupKeys {
+		part := keys[from:min(from+lookupKeys, len(keys))]
 		if err := l.read(b, read, part, sorted, func(i int, value []byte, ok bool) { each(from+i, value, ok) }); err != nil {
 			return fmt.Errorf("rocksdb multi-get: %w", classify(err))
 		}

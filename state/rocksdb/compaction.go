@@ -6,16 +6,16 @@ package rocksdb
 
 import "strconv"
 
-// Numbers of tables in level 0.
+// Thresholds for the number of tables in level 0.
 const (
-	eagerTables   = 4 // trigger a compaction; the library's default
-	patientTables = 8 // trigger one in a store that is rarely scanned
+	eagerTables = 4 // triggers a compaction; RocksDB's default
+	lazyTables  = 8 // triggers a compaction in a store that is rarely scanned
 	// At maxNewTables, compaction has fallen behind and Load stops ingesting tables. RocksDB then slows ordinary
 	// writes, but would ingest any number of tables.
 	maxNewTables = 16
 )
 
-// rowsPerScan is the number of written rows per scan from which delaying compaction saves more than it costs.
+// rowsPerScan is the ratio of written rows to scans above which delaying compaction pays off.
 const rowsPerScan = 32
 
 // newTables returns the number of tables in level 0.
@@ -24,19 +24,19 @@ func (b *base) newTables() int {
 	return n
 }
 
-// paceCompaction is called before a table with the given number of rows is loaded. A compaction of level 0 rewrites the
-// whole level below, so twice as many tables halve its cost per row. A lookup skips a table by its filter, but a scan
-// reads a block of each.
+// paceCompaction chooses between eagerTables and lazyTables before a table with the given number of rows is loaded. A
+// compaction of level 0 rewrites the whole level below, so waiting for twice as many tables halves its cost per row.
+// The price is paid by scans, which read a block of each table. Lookups skip tables by their Bloom filters.
 func (b *base) paceCompaction(rows int) {
-	patient := b.scans.Swap(0)*rowsPerScan < int64(rows)
-	if patient == b.patient || b.newTables() < eagerTables-2 { // each change writes a file of options. A load may add the memtable too
+	lazy := b.scans.Swap(0)*rowsPerScan < int64(rows)
+	if lazy == b.lazy || b.newTables() < eagerTables-2 { // change late, since each change writes an options file; -2 as a load may also flush the memtable
 		return
 	}
 	tables := eagerTables
-	if patient {
-		tables = patientTables
+	if lazy {
+		tables = lazyTables
 	}
 	if b.db.r.SetOptionsCF(b.family, []string{"level0_file_num_compaction_trigger"}, []string{strconv.Itoa(tables)}) == nil {
-		b.patient = patient // else the next load tries again
+		b.lazy = lazy // else the next load tries again
 	}
 }

@@ -33,9 +33,9 @@ func TestTablesWaitLongerForCompactionUntilTheBaseIsScanned(t *testing.T) {
 	for i := range 600 {
 		w.Put(fmt.Appendf(nil, "%03d", i), make([]byte, 1024))
 	}
-	for _, c := range []struct{ scans, tables int }{{1, patientTables}, {100, eagerTables}} {
+	for _, c := range []struct{ scans, tables int }{{1, lazyTables}, {100, eagerTables}} {
 		var waiting []int
-		for range 2 * patientTables {
+		for range 2 * lazyTables {
 			for range c.scans {
 				it, err := b.Iterate(nil, nil, statestore.Forward)
 				must(err)

@@ -17,11 +17,11 @@ import (
 // new bounds.
 type cursor struct {
 	it       *grocksdb.Iterator
-	native   nativeIterator // of it
+	native   nativeIterator // the C handle of it
 	opts     *grocksdb.ReadOptions
-	version  int64 // of the backing store
+	version  int64 // spare.version when the cursor was created
 	from, to []byte
-	pins     runtime.Pinner // the library keeps the bounds, not copies
+	pins     runtime.Pinner // RocksDB retains from and to without copying them
 }
 
 // spareLife limits how long a cursor is reused, because it pins tables that a compaction has replaced.
@@ -31,7 +31,7 @@ const spareLife = time.Second
 type spare struct {
 	cursor  atomic.Pointer[cursor]
 	version atomic.Int64 // odd during a write
-	timed   atomic.Bool  // a timer will end the version
+	timed   atomic.Bool  // a timer is running that will invalidate the cursor
 }
 
 // cursorFor returns a cursor over the entries of [lower, upper).
@@ -52,7 +52,7 @@ func (b *base) cursorFor(lower, upper []byte) *cursor {
 	return c
 }
 
-// endSpare is called by the timer. The gate makes Close wait for it.
+// endSpare invalidates the idle cursor when the timer fires. The gate makes Close wait for it.
 func (b *base) endSpare() {
 	if b.db.gate.Enter() {
 		defer b.db.gate.Leave()
@@ -61,7 +61,7 @@ func (b *base) endSpare() {
 	}
 }
 
-// keep takes the cursor of a scan that has ended.
+// keep saves the cursor of a finished scan for reuse, or destroys it if it is outdated.
 func (s *spare) keep(c *cursor) {
 	if c.version%2 == 1 {
 		c.destroy()

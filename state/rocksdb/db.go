@@ -33,9 +33,9 @@ type shared struct {
 
 	table  *grocksdb.BlockBasedTableOptions
 	opts   *grocksdb.Options
-	large  *grocksdb.Options // opts for the open of a DB with manyTables
+	large  *grocksdb.Options // like opts, for opening a DB with at least manyTables tables
 	unused *grocksdb.Options // for the default column family, which no store uses
-	plain  *grocksdb.Options // of plain tables: see writeTable
+	plain  *grocksdb.Options // for plain tables: see writeTable
 	env    *grocksdb.EnvOptions
 	read   *grocksdb.ReadOptions
 	pass   *grocksdb.ReadOptions // like read, but does not fill the block cache
@@ -53,8 +53,8 @@ const (
 	readaheadBytes = 256 << 10
 	// partitionBytes is the size of the partitions of filters and indexes. It is below malloc's mmap threshold.
 	partitionBytes = 24 << 10
-	// From manyTables on, tableOpeners threads open the tables of a DB. RocksDB starts all of them for each family, even an
-	// empty one, which adds about half to the cost of opening a small DB.
+	// A DB with at least manyTables tables is opened by tableOpeners threads. RocksDB starts all of them for each
+	// family, even an empty one, which would add about half to the cost of opening a small DB.
 	manyTables, tableOpeners = 32, 16
 )
 
@@ -121,7 +121,7 @@ func (s *shared) setOptions(l limits) {
 	s.opts.SetArenaBlockSize(uint64(l.arenaBlock()))
 	s.opts.SetMemtableWholeKeyFiltering(true)
 	s.opts.SetMemTablePrefixBloomSizeRatio(0.01)
-	s.opts.SetAllowConcurrentMemtableWrites(false) // one writer a task
+	s.opts.SetAllowConcurrentMemtableWrites(false) // each task has one writer
 	s.opts.SetCompression(grocksdb.LZ4Compression)
 	perLevel := make([]grocksdb.CompressionType, levels)
 	for i := range perLevel {
@@ -131,7 +131,7 @@ func (s *shared) setOptions(l limits) {
 	s.opts.SetCompressionPerLevel(perLevel)
 	s.opts.SetInfoLogLevel(grocksdb.WarnInfoLogLevel)
 	s.opts.SetKeepLogFileNum(2)
-	s.opts.SetMaxBackgroundJobs(max(2, runtime.GOMAXPROCS(0))) // of all DBs
+	s.opts.SetMaxBackgroundJobs(max(2, runtime.GOMAXPROCS(0))) // shared by all DBs
 	s.opts.SetStatsDumpPeriodSec(0)
 	s.opts.SetStatsPersistPeriodSec(0)
 	s.opts.CompactionReadaheadSize(readaheadBytes)
@@ -141,7 +141,7 @@ func (s *shared) setOptions(l limits) {
 // fillEvery adds its blocks: most blocks would be evicted unused, and hot ones get in soon enough.
 func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
 	const fillEvery = 8
-	if keys > lookKeys && rand.IntN(fillEvery) > 0 && s.cache.GetUsage() > s.cache.GetCapacity()/8*7 {
+	if keys > lookupKeys && rand.IntN(fillEvery) > 0 && s.cache.GetUsage() > s.cache.GetCapacity()/8*7 {
 		return s.pass
 	}
 	return s.read
@@ -174,7 +174,7 @@ type db struct {
 	left     func() // releases the directory
 }
 
-// openDB opens the DB in dir with all its families, and creates those of stores that are missing.
+// openDB opens the DB in dir with all its column families, and creates a family for each store that has none.
 func openDB(dir string, stores []string, s *shared, left func()) (statestore.DB, error) {
 	d := &db{dir: dir, shared: s, families: map[string]*grocksdb.ColumnFamilyHandle{}, bases: map[string]*base{}, left: left}
 	exists, tables, err := d.survey()

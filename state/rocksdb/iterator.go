@@ -42,7 +42,7 @@ func (i *iterator) Key() []byte { return i.key[1:] }
 func (i *iterator) Value() []byte { return i.value }
 
 func (i *iterator) Err() error {
-	if i.c == nil || i.valid { // an error ends the walk
+	if i.c == nil || i.valid { // after an error, valid is false
 		return nil
 	}
 	if err := i.c.it.Err(); err != nil {

@@ -8,7 +8,7 @@ package rocksdb
 // of a lookup take two. How the library is linked is left to grocksdb.
 
 /*
-// C23, by the name that the GCC of Go's container images knows too.
+// c2x means C23, and also works with the older GCC of Go's container images.
 #cgo CFLAGS: -std=c2x
 #include "rocksdb/c.h"
 
@@ -40,11 +40,11 @@ typedef struct {
 	rocksdb_pinnableslice_t *pin; // NULL: there is no value
 	span value;
 	char *error;
-} answer;
+} result;
 
-// The keys lie one behind the other.
+// keys holds the n keys, concatenated.
 static void look_up(rocksdb_t *db, rocksdb_readoptions_t *options, rocksdb_column_family_handle_t *family,
-		size_t n, const char *keys, const size_t *sizes, bool sorted, answer *answers) {
+		size_t n, const char *keys, const size_t *sizes, bool sorted, result *results) {
 	const char *starts[n];
 	rocksdb_pinnableslice_t *pins[n];
 	char *errors[n];
@@ -55,22 +55,22 @@ static void look_up(rocksdb_t *db, rocksdb_readoptions_t *options, rocksdb_colum
 	}
 	rocksdb_batched_multi_get_cf(db, options, family, n, starts, sizes, pins, errors, sorted);
 	for (size_t i = 0; i < n; i++) {
-		answers[i] = (answer){.pin = pins[i], .error = errors[i]};
+		results[i] = (result){.pin = pins[i], .error = errors[i]};
 		if (pins[i]) {
-			answers[i].value.data = rocksdb_pinnableslice_value(pins[i], &answers[i].value.size);
+			results[i].value.data = rocksdb_pinnableslice_value(pins[i], &results[i].value.size);
 		}
 	}
 }
 
-static void release(size_t n, answer *answers) {
+static void release(size_t n, result *results) {
 	for (size_t i = 0; i < n; i++) {
-		if (answers[i].pin) {
-			rocksdb_pinnableslice_destroy(answers[i].pin);
+		if (results[i].pin) {
+			rocksdb_pinnableslice_destroy(results[i].pin);
 		}
-		if (answers[i].error) {
-			rocksdb_free(answers[i].error);
+		if (results[i].error) {
+			rocksdb_free(results[i].error);
 		}
-		answers[i] = (answer){};
+		results[i] = (result){};
 	}
 }
 */
@@ -85,15 +85,16 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// handleOf returns the library's object behind one of grocksdb, which has no method for that.
+// handleOf returns the C pointer inside a grocksdb object. grocksdb has no accessor for it.
 func handleOf(wrapper any) unsafe.Pointer {
 	return reflect.ValueOf(wrapper).Elem().FieldByName("c").UnsafePointer()
 }
 
-// bytesOf views memory of the library, which cgo allows only through unsafe. It is valid while the library pins it.
+// bytesOf returns C memory as a slice without copying, which needs unsafe. The slice is valid while RocksDB pins the
+// memory.
 func bytesOf(s C.span) []byte { return unsafe.Slice((*byte)(unsafe.Pointer(s.data)), s.size) }
 
-// A nativeIterator is valid as long as the iterator that it was made of.
+// A nativeIterator is the C handle of a grocksdb iterator, and is valid as long as that iterator.
 type nativeIterator struct{ c *C.rocksdb_iterator_t }
 
 func nativeIteratorOf(it *grocksdb.Iterator) nativeIterator {
@@ -106,26 +107,26 @@ func (it nativeIterator) step(begun, backward bool) (key, value []byte, ok bool)
 	return bytesOf(r.key), bytesOf(r.value), bool(r.valid)
 }
 
-// A lookup is the memory for a read of several keys.
+// A lookup holds the reusable buffers of a multi-key read.
 type lookup struct {
 	keys    []byte
-	sizes   [lookKeys]C.size_t
-	answers [lookKeys]C.answer
+	sizes   [lookupKeys]C.size_t
+	results [lookupKeys]C.result
 }
 
 var lookups = sync.Pool{New: func() any { return new(lookup) }}
 
-// read calls each for 1 to lookKeys keys, until one could not be read.
+// read looks up 1 to lookupKeys keys, and calls each with every result. It stops at the first error.
 func (l *lookup) read(b *base, o *grocksdb.ReadOptions, keys [][]byte, sorted bool, each func(i int, value []byte, ok bool)) error {
 	l.keys = l.keys[:0]
 	for i, key := range keys {
 		l.keys, l.sizes[i] = appendKey(l.keys, dataKey, key), C.size_t(1+len(key))
 	}
-	n, answers := C.size_t(len(keys)), l.answers[:len(keys)]
+	n, results := C.size_t(len(keys)), l.results[:len(keys)]
 	C.look_up((*C.rocksdb_t)(handleOf(b.db.r)), (*C.rocksdb_readoptions_t)(handleOf(o)), (*C.rocksdb_column_family_handle_t)(handleOf(b.family)),
-		n, (*C.char)(unsafe.Pointer(&l.keys[0])), &l.sizes[0], C.bool(sorted), &answers[0])
-	defer C.release(n, &answers[0])
-	for i, a := range answers {
+		n, (*C.char)(unsafe.Pointer(&l.keys[0])), &l.sizes[0], C.bool(sorted), &results[0])
+	defer C.release(n, &results[0])
+	for i, a := range results {
 		if a.error != nil {
 			return errors.New(C.GoString(a.error))
 		}

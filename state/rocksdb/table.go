@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// plainFirstBytes is the size up to which the first table of a backing store is a plain one too.
+// plainFirstBytes is the size up to which even the first table of a backing store is a plain one: see writeTable.
 const plainFirstBytes = 16 << 20
 
 // writeTable writes the table of a load.

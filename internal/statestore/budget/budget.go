@@ -36,12 +36,12 @@ func (b *Budget) Limit() int64 { return b.limit }
 // decoded entries.
 func (b *Budget) Layers() int64 { return b.limit / 2 }
 
-// atWork returns how many bytes of Layers active stores keep. The rest is headroom for the write buffers of the next
-// commit.
-func (b *Budget) atWork() int64 { return b.Layers() * 3 / 4 }
+// activeLimit returns how many bytes of Layers active stores may keep. The rest is headroom for the write buffers of
+// the next commit.
+func (b *Budget) activeLimit() int64 { return b.Layers() * 3 / 4 }
 
-// mayLag returns the part of Layers for committed write buffers, in bytes. Cold stores may take twice as much.
-func (b *Budget) mayLag() int64 { return b.Layers() / 3 }
+// lagLimit returns how many bytes of Layers committed write buffers may take. Cold stores may take twice as much.
+func (b *Budget) lagLimit() int64 { return b.Layers() / 3 }
 
 // BlockCache returns the share of the backend's block cache in bytes.
 func (b *Budget) BlockCache() int64 { return b.limit / 4 }
@@ -66,9 +66,11 @@ func (b *Budget) CommitSoon() bool {
 // completes.
 func (b *Budget) Full() bool { return b.dirty.Load() >= b.Layers() }
 
-// Crowded reports whether caches and write buffers take well more than active stores would keep. Idle stores should
-// then be trimmed.
-func (b *Budget) Crowded() bool { return b.dirty.Load()+b.cached.Load() > (b.atWork()+b.Layers())/2 }
+// Crowded reports whether caches and write buffers take considerably more memory than active stores may keep. Idle
+// stores should then be trimmed.
+func (b *Budget) Crowded() bool {
+	return b.dirty.Load()+b.cached.Load() > (b.activeLimit()+b.Layers())/2
+}
 
 // RestoreLimit returns how many bytes of changelog records a store may collect before it loads them. own is the store's
 // own limit. All concurrent restores together leave half of the memory to active stores.
@@ -79,9 +81,10 @@ func (b *Budget) RestoreLimit(own int64) int64 {
 	return min(own, b.Layers()/max(16, 2*b.restores.Load()))
 }
 
-// MayLoad reports whether the last part of a restore may stay in memory while the store is in use.
+// MayLoad reports whether the last batch of a restore may stay in memory, not yet loaded into the backing store, while
+// the store is in use.
 func (b *Budget) MayLoad() bool { return b == nil || !b.CommitSoon() }
 
-// ShouldLoad reports whether such a part should be loaded now. While there is memory, the restores of other stores go
-// first.
+// ShouldLoad reports whether the last batch of a restore should be loaded into the backing store now. As long as there
+// is enough memory, the restores of other stores have priority.
 func (b *Budget) ShouldLoad() bool { return b == nil || b.restores.Load() == 0 || b.CommitSoon() }

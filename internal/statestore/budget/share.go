@@ -4,13 +4,13 @@ package budget
 
 import "sync/atomic"
 
-// A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so stores are
-// weighted. A large store has a whole claim, and a small one a fraction in proportion to its size. Each store may take
-// what it would get with a whole claim, so none gets less than an equal part.
+// A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so each store
+// has a weight, called its claim. A large store has the full weight, and a small one a fraction in proportion to its
+// size. A store's own limit is computed as if it had the full weight, so no store gets less than an equal part.
 type Share struct {
 	of                     *Budget // nil: no budget
 	dirty, cached, lagging int64   // as last reported to the budget
-	packed                 int64   // the same
+	packed                 int64   // also as last reported
 	restores               bool
 	peak                   int64 // peak bytes of decoded rows and indexes: evictions do not make a store count as small
 	claim                  int64 // up to wholeClaim
@@ -49,7 +49,7 @@ func (r *Share) Cache(own int64) int64 {
 		return own
 	}
 	dirty, cached := b.Used()
-	left := b.atWork() - dirty
+	left := b.activeLimit() - dirty
 	switch part := max(r.part(left), LeastCache); {
 	case own == 0:
 		return part
@@ -60,34 +60,36 @@ func (r *Share) Cache(own int64) int64 {
 	}
 }
 
-// Room is Cache for a store whose write buffers take dirty bytes, and which uses some of them as its cache. The limit
-// of both together does not depend on the write buffers of other stores.
+// Room is like Cache, for a store that uses some of its write buffers as its cache. The write buffers take dirty bytes.
+// The combined limit of cache and write buffers does not depend on the write buffers of other stores.
 func (r *Share) Room(own, dirty int64) int64 {
 	if r.of == nil || own > 0 {
 		return r.Cache(own)
 	}
-	return r.part(r.of.atWork()) - dirty
+	return r.part(r.of.activeLimit()) - dirty
 }
 
 // Exceeded reports whether the budget is crowded, and the store's cache is larger than its part would be even without
 // any write buffers.
 func (r *Share) Exceeded() bool {
-	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.atWork()), LeastCache)
+	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.activeLimit()), LeastCache)
 }
 
-// Lag returns the limit of a store's committed write buffers. They take used bytes, and own is their configured limit.
-// All stores together have a third of Layers. A store gets what the others leave of that, and at least an equal share.
-// While all together use less than two thirds, it gets its weighted part, since an idle store keeps its buffers until
-// it is flushed.
+// Lag returns the limit in bytes of a store's committed write buffers. used is their current size, and own their
+// configured limit.
 //
-// A cold store then gets twice its part, at the expense of the caches. Write buffers hold twice as many rows per byte,
-// and tables of twice the size halve the cost of compaction.
+// All stores together have a third of Layers for such buffers. A store gets the memory that the others leave, and at
+// least an equal share. An idle store keeps its buffers until it is flushed, so a store also gets its weighted part as
+// long as the total stays below two thirds of Layers.
+//
+// A cold store gets twice its weighted part, at the expense of the caches. Write buffers hold twice as many rows per
+// byte as caches, and tables of twice the size halve the cost of compaction.
 func (r *Share) Lag(own, used int64, cold bool) int64 {
 	b := r.of
 	if b == nil {
 		return own
 	}
-	all, others := b.mayLag(), b.lagging.Load()-used
+	all, others := b.lagLimit(), b.lagging.Load()-used
 	part := r.part(all)
 	if cold {
 		part *= 2
@@ -101,7 +103,7 @@ func (r *Share) LeastLag(own, used int64) int64 {
 	if b == nil {
 		return own
 	}
-	return min(own, max(b.mayLag()/b.stores.Load(), b.mayLag()-b.lagging.Load()+used))
+	return min(own, max(b.lagLimit()/b.stores.Load(), b.lagLimit()-b.lagging.Load()+used))
 }
 
 // Beside returns the limit of an index that is kept next to a store. own is the configured limit of the store's cache,
@@ -140,7 +142,7 @@ func (r *Share) Tell(dirty, open, cached, lagging, packed int64) {
 	report(&b.packed, &r.packed, packed)
 }
 
-// report changes a store's term of a sum.
+// report sets a store's contribution to a sum over all stores.
 func report(sum *atomic.Int64, term *int64, to int64) {
 	if to != *term {
 		sum.Add(to - *term)

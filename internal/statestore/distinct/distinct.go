@@ -13,7 +13,7 @@ func (c *Counter) Add(hash uint64) {
 	*class = max(*class, uint32(hash>>32))
 }
 
-// About returns the number of different hashes. From a thousand on, it is seldom off by more than a quarter.
+// About estimates the number of distinct hashes. Above a thousand, it is rarely off by more than a quarter.
 func (c *Counter) About() int64 {
 	const classes, end = int64(len(c.greatest)), 1 << 32
 	gaps := int64(0)

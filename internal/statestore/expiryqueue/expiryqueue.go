@@ -11,10 +11,10 @@ import (
 	"slices"
 )
 
-// MostBytes is the size above which a queue must be cut, because positions on a page have 32 bits.
+// MostBytes is the size above which the caller must call Cut, because positions on a page have 32 bits.
 const MostBytes = 1 << 30
 
-// Ahead is the maximum number of keys that Take announces in one call.
+// Ahead is the maximum number of keys that Take passes to its prefetch callback in one call.
 const Ahead = 64
 
 const (
@@ -79,7 +79,7 @@ func (a *Queue) bytesOf(e entry) int64 {
 	return entryBytes + int64(len(e.key))
 }
 
-// Due reports whether there is a key up to a time.
+// Due reports whether any key has a time at or before to.
 func (a *Queue) Due(to int64) bool {
 	e := a.queue.first()
 	return e != nil && e.time <= to
@@ -93,7 +93,7 @@ func (a *Queue) First() int64 {
 	return math.MaxInt64
 }
 
-// Count returns the number of keys up to a time, each as often as it was added.
+// Count returns the number of keys with a time at or before to, including duplicates.
 func (a *Queue) Count(to int64) int {
 	n := a.countFrom(0, to)
 	for _, e := range a.queue.front[a.queue.gone:] {

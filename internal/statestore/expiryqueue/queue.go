@@ -38,8 +38,8 @@ func (q *queue) pop() entry {
 	return q.front[q.gone-1]
 }
 
-// advance returns a new front if the last one is used up. It has at least n entries, if that many exist, and all
-// entries of each time in it.
+// advance refills front from the heap and returns it, or returns nil if front is not used up. It takes at least n
+// entries, if that many exist, and never splits the entries of one time.
 func (q *queue) advance(n int) []entry {
 	if q.gone < len(q.front) {
 		return nil
@@ -54,6 +54,6 @@ func (q *queue) advance(n int) []entry {
 // sorted returns all entries in order.
 func (q *queue) sorted() []entry {
 	q.heap, q.front, q.gone = append(q.heap, q.front[q.gone:]...), nil, 0
-	slices.SortFunc(q.heap, func(a, b entry) int { return cmp.Compare(a.time, b.time) }) // which is a heap, too
+	slices.SortFunc(q.heap, func(a, b entry) int { return cmp.Compare(a.time, b.time) }) // a sorted slice is a valid heap
 	return q.heap
 }

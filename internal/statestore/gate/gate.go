@@ -39,8 +39,7 @@ func (g *Gate) Leave() {
 	}
 }
 
-// Close closes the gate and waits until all have left. It reports whether this
-// call was the first.
+// Close closes the gate and waits until all readers have left. It reports whether this call was the first.
 func (g *Gate) Close() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -38,13 +38,13 @@ func AppendTime(dst []byte, t int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(t)^flipSign)
 }
 
-// Time reads what AppendTime wrote. b has at least 8 bytes.
+// Time decodes a time written by AppendTime. b must have at least 8 bytes.
 func Time(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ flipSign) }
 
 // AppendEscaped appends key, escaped and terminated.
 func AppendEscaped(dst, key []byte) []byte {
 	le, at, n := binary.LittleEndian, len(dst), len(key)
-	if n >= 8 && n <= 16 && at+n+2 <= cap(dst) { // two words hold it
+	if n >= 8 && n <= 16 && at+n+2 <= cap(dst) { // the key fits into two words
 		if first, last := le.Uint64(key), le.Uint64(key[n-8:]); !hasZero(first) && !hasZero(last) {
 			dst = dst[:at+n+2]
 			le.PutUint64(dst[at:], first)
@@ -75,11 +75,11 @@ const shortKey = 8
 
 // escapeShort is Escape without a branch that depends on the bytes.
 func escapeShort(b []byte, from int) []byte {
-	var out [4 * shortKey]byte // a power of two, so that a mask replaces the checks of bounds
+	var out [4 * shortKey]byte // a power of two, so that a mask replaces the bounds checks
 	n := 0
 	for _, c := range b[from:] {
 		out[n&(len(out)-1)], out[(n+1)&(len(out)-1)] = c, escaped
-		n += 1 + int((uint32(c)-1)>>31) // escaped stays only behind a zero
+		n += 1 + int((uint32(c)-1)>>31) // keep the escape byte only after a zero
 	}
 	out[n], out[n+1] = zero, ended
 	return append(b[:from], out[:n+2]...)
@@ -102,8 +102,8 @@ func spread(b []byte, from, n int) []byte {
 	return b
 }
 
-// Unescape reads an escaped key from the front of b. If it has no zeros the key is
-// a part of b, else it is written to dst, which is overwritten and may be nil.
+// Unescape reads an escaped key from the front of b. If the key has no zeros, the result aliases b. Otherwise it
+// overwrites dst, which may be nil.
 func Unescape(dst, b []byte) (key, rest []byte, err error) {
 	end := bytes.IndexByte(b, zero)
 	if end >= 0 && end+1 < len(b) && b[end+1] == ended {

@@ -10,7 +10,7 @@ import (
 // A Window is the layout of the keys of a window store.
 type Window struct {
 	Segment int64 // length of a segment in ms, more than 0
-	ByTime  bool  // start first
+	ByTime  bool  // keys sort by window start first
 }
 
 // SegmentLength returns the segment length of a store that keeps rows for retention ms. 0 means forever.
@@ -80,7 +80,7 @@ func (w Window) Least() int {
 	return timeLen + 2 + timeLen + 4
 }
 
-// Parse takes the key of a row apart. key is a part of b, or written to dst.
+// Parse splits the stored key of a row into its fields. key aliases b or dst.
 func (w Window) Parse(dst, b []byte) (key []byte, start int64, seq uint32, err error) {
 	if len(b) < w.Least() {
 		return nil, 0, 0, ErrBad
@@ -151,7 +151,7 @@ func (s Session) Key(b []byte) []byte { return b[timeLen : len(b)-2*timeLen] }
 // Start reads the start of a row. b must have at least Least bytes.
 func (s Session) Start(b []byte) int64 { return Time(b[len(b)-timeLen:]) }
 
-// Parse takes the key of a row apart. key is a part of b, or written to dst.
+// Parse splits the stored key of a row into its fields. key aliases b or dst.
 func (s Session) Parse(dst, b []byte) (key []byte, end, start int64, err error) {
 	if len(b) < sessionLeast {
 		return nil, 0, 0, ErrBad
@@ -184,8 +184,7 @@ func (s Session) FromChangelog(dst, b []byte) ([]byte, error) {
 	return s.Append(dst[:0], b[:n], end, int64(binary.BigEndian.Uint64(b[n+timeLen:]))), nil
 }
 
-// ParseList takes the key of a list's row apart. key is a part of b, or written
-// to dst.
+// ParseList splits the stored key of a list's row into its fields. key aliases b or dst.
 func ParseList(dst, b []byte) (key []byte, seq uint64, err error) {
 	key, rest, err := Unescape(dst, b)
 	if err != nil || len(rest) != 8 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package keyhash hashes the keys of a store. A hash is never stored, and its seed is random, so that no input can be
-// made to collide.
+// Package keyhash hashes the keys of a store. Hashes are never stored, and the seed is random, so an attacker cannot
+// craft colliding keys.
 //
-// Package maphash takes three calls to reach its first byte, which is most of the time for a short key.
+// Package maphash makes three nested calls before it reads the first byte, which dominates the cost for a short key.
 package keyhash
 
 import (
@@ -50,7 +50,7 @@ func (s *Seed) Sum(key []byte) uint64 {
 	return fold(high^s.secrets[2], low^s.secrets[3]^uint64(n))
 }
 
-// fold returns both halves of a product in one.
+// fold returns the XOR of the two halves of the 128-bit product.
 func fold(a, b uint64) uint64 {
 	high, low := bits.Mul64(a, b)
 	return high ^ low

@@ -10,32 +10,32 @@ const (
 	full, crowded = 7, 6
 )
 
-// An exact table maps each hash to a time, and to a note that is dropped if the hash is raised again. The zero value is
-// empty, and has no capacity.
+// An exact table maps each hash to a time and a note, which is a number chosen by the caller. A second Raise of the
+// hash drops the note. The zero value is empty, and has no capacity.
 type exact struct {
-	tags   []uint32 // open addressing; 0 is free. Separate from facts, since most lookups find nothing
-	facts  []fact
+	tags   []uint32 // open addressing; 0 is free. Separate from values, since most lookups find nothing
+	values []slotValue
 	used   int
-	stale  int64 // of the last Reserve
+	stale  int64 // argument of the last Reserve
 	newest int64
 }
 
-// A fact is the value of a slot. The time is split in halves to avoid padding.
-type fact struct {
+// A slotValue is the time and note in a slot. The time is split in halves to avoid padding.
+type slotValue struct {
 	time [2]uint32
 	note uint32
 }
 
-func factOf(time int64, note uint32) fact {
-	return fact{[2]uint32{uint32(time), uint32(time >> 32)}, note}
+func slotValueOf(time int64, note uint32) slotValue {
+	return slotValue{[2]uint32{uint32(time), uint32(time >> 32)}, note}
 }
 
-func (f *fact) at() int64 { return int64(f.time[1])<<32 | int64(f.time[0]) }
+func (f *slotValue) at() int64 { return int64(f.time[1])<<32 | int64(f.time[0]) }
 
 // Bytes returns the table's memory.
 func (t *exact) Bytes() int64 { return slotBytes * int64(len(t.tags)) }
 
-// Newest returns a time that no hash exceeds.
+// Newest returns an upper bound of all times in the table.
 func (t *exact) Newest() int64 {
 	if t.used == 0 {
 		return Never
@@ -47,7 +47,7 @@ func (t *exact) Newest() int64 {
 func (t *exact) Of(hash uint64) (time int64, note uint32) {
 	if t.used > 0 {
 		if i := t.slot(tagOf(hash)); t.tags[i] != 0 {
-			return t.facts[i].at(), t.facts[i].note
+			return t.values[i].at(), t.values[i].note
 		}
 	}
 	return Never, 0
@@ -68,33 +68,33 @@ func (t *exact) Raise(hash uint64, time int64, note uint32) {
 	i := t.slot(tag)
 	if t.tags[i] == 0 {
 		t.used++
-	} else if was := t.facts[i].at(); was > t.stale {
+	} else if was := t.values[i].at(); was > t.stale {
 		time, note = max(was, time), 0
 	}
-	t.tags[i], t.facts[i] = tag, factOf(time, note)
+	t.tags[i], t.values[i] = tag, slotValueOf(time, note)
 }
 
 // DropNote removes the note of a hash.
 func (t *exact) DropNote(hash uint64) {
 	if t.used > 0 {
-		t.facts[t.slot(tagOf(hash))].note = 0
+		t.values[t.slot(tagOf(hash))].note = 0
 	}
 }
 
-// Remove removes the time and the note of a hash that has them. A later Reserve frees their room.
+// Remove removes the time and the note of a hash, which must be in the table. A later Reserve frees the slot.
 func (t *exact) Remove(hash uint64) {
-	t.facts[t.slot(tagOf(hash))] = factOf(Never, 0)
+	t.values[t.slot(tagOf(hash))] = slotValueOf(Never, 0)
 }
 
-// Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. If that takes more
-// than limit bytes, it changes nothing and returns false.
+// Reserve ensures capacity for n more hashes. It may drop hashes whose time is at or before stale. If the table would
+// exceed limit bytes, it changes nothing and returns false.
 func (t *exact) Reserve(n int, stale, limit int64) bool {
 	if 8*(t.used+n) <= full*len(t.tags) && t.Bytes() <= limit {
 		t.stale = stale
 		return true
 	}
 	for i, tag := range t.tags {
-		if tag != 0 && t.facts[i].at() > stale {
+		if tag != 0 && t.values[i].at() > stale {
 			n++
 		}
 	}
@@ -103,9 +103,9 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 		return false
 	}
 	old := *t
-	*t = exact{tags: prefetch.Zeros[uint32](size), facts: make([]fact, size), stale: stale}
+	*t = exact{tags: prefetch.Zeros[uint32](size), values: make([]slotValue, size), stale: stale}
 	for i, tag := range old.tags {
-		if f := &old.facts[i]; tag != 0 && f.at() > stale {
+		if f := &old.values[i]; tag != 0 && f.at() > stale {
 			t.Raise(uint64(tag)<<32, f.at(), f.note)
 		}
 	}
@@ -114,7 +114,8 @@ func (t *exact) Reserve(n int, stale, limit int64) bool {
 
 func tagOf(hash uint64) uint32 { return max(uint32(hash>>32), 1) }
 
-// home keeps the order of tags, so a new table is filled from front to back.
+// home returns the first slot to probe for a tag. It preserves the order of tags, so a rebuilt table is filled from
+// front to back.
 func (t *exact) home(tag uint32) int { return int(uint64(tag) * uint64(len(t.tags)) >> 32) }
 
 // slot returns the slot of a tag, or the free one for it.

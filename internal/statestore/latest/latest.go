@@ -14,8 +14,9 @@ import (
 // Never is the time of a key that has none.
 const Never = math.MinInt64
 
-// A Table maps each hash to a time. The time is exact, and may have a note, until the table is full. Its hashes then
-// move to an era, where they take a tenth of the memory. The zero value is empty, and has no capacity.
+// A Table maps each hash to a time. The time is exact, and may have a note, until the table is full. The hashes then
+// move to a Bloom filter (see era), where they take a tenth of the memory. The zero value is empty, and has no
+// capacity.
 type Table struct {
 	exact
 	eras []era
@@ -33,7 +34,8 @@ const (
 	eraShare = 3  // a new era holds at least 1/eraShare of all hashes in eras, since a lookup checks every era
 )
 
-// spread makes a hash for a filter. The exact table, whose hashes move to an era, has only their tags.
+// spread expands a tag into a hash for a Bloom filter. The exact table keeps only tags, so the full hash is not
+// available when it spills.
 func spread(tag uint32) uint64 {
 	h := uint64(tag) * 0x9e3779b97f4a7c15
 	return h ^ h>>32
@@ -50,7 +52,7 @@ func (t *Table) roughBytes() (n int64) {
 	return n
 }
 
-// Newest returns a time that no hash exceeds.
+// Newest returns an upper bound of all times in the table.
 func (t *Table) Newest() int64 {
 	newest := t.exact.Newest()
 	for i := range t.eras {
@@ -80,8 +82,8 @@ func (t *Table) Prefetch(hashes []uint64) {
 	}
 }
 
-// Reserve makes room for n more hashes, for which it may drop those whose time is up to stale. It returns false if that
-// takes more than limit bytes.
+// Reserve ensures capacity for n more hashes. It may drop hashes whose time is at or before stale. It returns false if
+// the table would exceed limit bytes.
 func (t *Table) Reserve(n int, stale, limit int64) bool {
 	t.eras = slices.DeleteFunc(t.eras, func(e era) bool { return e.newest <= stale })
 	if t.exact.Reserve(n, stale, limit-t.roughBytes()) {
@@ -103,7 +105,7 @@ func (t *Table) spill(stale int64) {
 	}
 	e := &t.eras[len(t.eras)-1]
 	for i, tag := range t.tags {
-		if time := t.facts[i].at(); tag != 0 && time > stale {
+		if time := t.values[i].at(); tag != 0 && time > stale {
 			e.hashes.Add(spread(tag))
 			e.n, e.newest = e.n+1, max(e.newest, time)
 		}

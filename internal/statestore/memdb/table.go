@@ -32,7 +32,7 @@ type block struct {
 	data []byte     // of each entry: key | value
 }
 
-// A blockRec says where an entry lies in the data of its block.
+// A blockRec locates an entry in the data of its block.
 type blockRec struct {
 	head uint64 // eight bytes of the key, after block.same
 	off  uint32
@@ -138,8 +138,7 @@ type Change struct {
 	Delete     bool
 }
 
-// With returns the table after changes that set or remove keys. Of several changes of a key the last
-// counts.
+// With returns a new table with the changes applied. If a key has several changes, the last one wins.
 func (t *Table) With(list []Change) *Table {
 	if len(list) == 0 {
 		return t
@@ -247,7 +246,7 @@ func (m *tableMaker) copy(b *block, from, to int) {
 	m.bound()
 }
 
-// bound cuts blocks early if much was added: offsets have 32 bits.
+// bound calls cut early if a lot of data is pending, because offsets have 32 bits.
 func (m *tableMaker) bound() {
 	if len(m.data) >= 16*maxBlock {
 		m.cut()

@@ -21,17 +21,18 @@ const (
 	chunkLen  = 32 << 10
 	maxChunks = 1<<32/chunkLen - 1 // a position has 32 bits
 	headLen   = 4                  // two uint16: bytes of the key, and of the value
-	removed   = 1 << 15            // in the first of them
+	removed   = 1 << 15            // flag in the key's length
 )
 
-// A Table maps keys to values. Its methods take the key's hash by the seed of [New]. Many goroutines may read a table that none changes.
+// A Table maps keys to values. Its methods take the key's hash, computed with the seed passed to [New]. Concurrent
+// reads are safe while no goroutine writes.
 type Table struct {
 	seed   *keyhash.Seed
 	slots  []uint64 // open addressing: upper half of the hash | position of the row + 1; 0 is free
 	n      int
 	chunks []chunk
 	tail   int // the chunk that takes new rows
-	holes  int // of all chunks
+	holes  int // bytes of removed rows in all chunks
 }
 
 // A chunk holds rows: head | key | value.
@@ -166,7 +167,8 @@ func (t *Table) link(slot uint64) {
 	t.slots[i] = slot
 }
 
-// remove makes a hole of a row, and frees its slot. Later slots move up, so that no search ends too early.
+// remove marks a row as removed, and frees its slot. It reinserts the following slots, so that no probe stops at the
+// gap.
 func (t *Table) remove(slot int, row []byte) {
 	row[1] |= removed >> 8
 	t.chunks[(uint32(t.slots[slot])-1)/chunkLen].holes += len(row)

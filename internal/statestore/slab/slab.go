@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package slab lets code without type parameters keep values of a program's types unboxed. Go compiles generic code again
-// for each type, in the program's own package, so the stores have only four small functions for each: those of a [Type].
+// Package slab lets non-generic code store values of a program's types without boxing them. Go compiles generic code
+// again for each type, in the program's own package. To keep builds fast, the stores instantiate only the four small
+// functions of a [Type].
 //
-// All memory is allocated, copied and cleared with its real type, so the garbage collector sees every pointer. unsafe only
-// computes addresses within such memory. See docs/internals/decisions/generics.md.
+// All memory is allocated, copied and cleared with its real type, so the garbage collector sees every pointer. unsafe
+// only computes addresses within such memory. See docs/internals/decisions/generics.md.
 package slab
 
 import (
@@ -15,13 +16,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/pointers"
 )
 
-// A Ref points to a value whose type its holder knows from elsewhere.
+// A Ref is an untyped pointer to a value. The code that holds it must know the type.
 type Ref struct{ p unsafe.Pointer }
 
 // RefTo returns p as a Ref.
 func RefTo[T any](p *T) Ref { return Ref{unsafe.Pointer(p)} }
 
-// As returns r as a pointer to its value, or to the first field of that.
+// As returns r as a typed pointer. T must be the type of the value, or of its first field.
 func As[T any](r Ref) *T { return (*T)(r.p) }
 
 // After returns the second field of the struct whose first field is *head. The size of H is a multiple of 8.
@@ -34,7 +35,7 @@ type Type struct {
 }
 
 type operations interface {
-	// grow returns memory with the first used values at p and room for more, and how many values fit in it.
+	// grow is like slices.Grow for the used values at p. It returns the new memory and its capacity.
 	grow(p unsafe.Pointer, used, more int) (unsafe.Pointer, int)
 	copy(dst, src unsafe.Pointer, n int)
 	clear(p unsafe.Pointer, n int)
@@ -66,7 +67,7 @@ func (*of[T]) pointer(p unsafe.Pointer) any { return (*T)(p) }
 // Pointer returns r as a pointer of its type.
 func (t *Type) Pointer(r Ref) any { return t.ops.pointer(r.p) }
 
-// Size returns the bytes of a value, without those that it points to.
+// Size returns the size of a value in bytes, excluding the memory that it points to.
 func (t *Type) Size() int64 { return int64(t.size) }
 
 // New returns a new zero value.
@@ -87,7 +88,7 @@ func (t *Type) Move(dst, src Ref) {
 // Prefetch prefetches a value.
 func (t *Type) Prefetch(r Ref) { prefetch.Lines(r.p, int(t.size)) }
 
-// maxPointers bounds the pointers of a value that are followed. A program may read only one of many.
+// maxPointers limits how many pointers of a value are prefetched, since a program may read only one of many.
 const maxPointers = 4
 
 // Behind returns a function that prefetches the memory that a value of t points to, or nil if it knows no pointer in t.

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore/prefetch"
 )
 
-// A Slice is a Go slice of the values of a [Type], with up to math.MaxInt32 of them. Copies share their memory in the
-// same way. The zero Slice is empty, and cannot grow.
+// A Slice is an untyped slice of up to math.MaxInt32 values of a [Type]. As with Go slices, copies share their memory.
+// The zero Slice is empty, and cannot grow.
 type Slice struct {
 	of       *Type
 	p        unsafe.Pointer
@@ -33,10 +33,10 @@ func Elements[T any](s Slice) []T { return unsafe.Slice((*T)(s.p), s.len) }
 // Len returns the number of values.
 func (s Slice) Len() int { return int(s.len) }
 
-// Cap returns the number of values that fit.
+// Cap returns the capacity.
 func (s Slice) Cap() int { return int(s.cap) }
 
-// Bytes returns the memory of all values that fit.
+// Bytes returns the capacity in bytes.
 func (s Slice) Bytes() int64 {
 	if s.cap == 0 {
 		return 0
@@ -54,7 +54,7 @@ func (s Slice) At(i int) Ref {
 
 // From is s[i:].
 func (s Slice) From(i int) Slice {
-	if i == s.Len() { // a pointer must not lie beyond its memory
+	if i == s.Len() { // a pointer must not point past its allocation
 		return Slice{of: s.of}
 	}
 	return Slice{s.of, s.At(i).p, s.len - int32(i), s.cap - int32(i)}
@@ -69,7 +69,7 @@ func (s Slice) UpTo(n int) Slice {
 	return s
 }
 
-// Grow makes room for n more values.
+// Grow ensures capacity for n more values.
 func (s *Slice) Grow(n int) {
 	if n <= s.Cap()-s.Len() {
 		return
@@ -81,7 +81,7 @@ func (s *Slice) Grow(n int) {
 	s.p, s.cap = p, int32(min(room, math.MaxInt32))
 }
 
-// Insert moves the values from position i on by one, and returns the place between. The caller overwrites it.
+// Insert opens a gap at index i and returns it. The caller must overwrite it.
 func (s *Slice) Insert(i int) Ref {
 	s.Grow(1)
 	if s.len++; i < s.Len()-1 {
@@ -102,7 +102,7 @@ func (s *Slice) AppendAll(more Slice) {
 	}
 }
 
-// Delete removes the values s[i:j], and clears the room that they leave.
+// Delete removes the values s[i:j], and zeroes the freed elements at the end.
 func (s *Slice) Delete(i, j int) {
 	rest := s.From(j)
 	if rest.len > 0 {
@@ -119,7 +119,7 @@ func (s Slice) Clear() {
 	}
 }
 
-// Clone returns a copy with room for at least n values.
+// Clone returns a copy with capacity for at least n values.
 func (s Slice) Clone(n int) Slice {
 	c := Slice{of: s.of}
 	c.Grow(n)

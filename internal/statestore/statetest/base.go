@@ -17,39 +17,39 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// Base runs what every base must hold to.
+// Base runs the tests that every backing store must pass.
 func Base(t *testing.T, r Rig) {
 	t.Run("random operations and crashes", func(t *testing.T) {
 		for range r.runs() {
 			baseModel(t, r)
 		}
 	})
-	t.Run("a fresh base has no header and no entries", func(t *testing.T) { fresh(t, r) })
+	t.Run("a new backing store has no header and no entries", func(t *testing.T) { fresh(t, r) })
 	t.Run("an iterator sees the moment it was opened", func(t *testing.T) { iteratorMoment(t, r) })
-	t.Run("after close every method answers ErrClosed", func(t *testing.T) { closed(t, r) })
-	t.Run("the end of a backend is that of its bases", func(t *testing.T) { closedBackend(t, r) })
+	t.Run("after close every method returns ErrClosed", func(t *testing.T) { closed(t, r) })
+	t.Run("closing a backend closes its backing stores", func(t *testing.T) { closedBackend(t, r) })
 	t.Run("the number of keys is known without reading them", func(t *testing.T) { about(t, r) })
 	t.Run("a load takes no ranges", func(t *testing.T) { loadRange(t, r) })
 	t.Run("a path is opened once at a time", func(t *testing.T) { twice(t, r) })
-	t.Run("what is loaded hides what was loaded before", func(t *testing.T) { loadOver(t, r) })
+	t.Run("a load overrides earlier loads", func(t *testing.T) { loadOver(t, r) })
 	if r.Durable {
 		t.Run("a store that was only loaded is not taken for another", func(t *testing.T) { onlyLoaded(t, r) })
 		t.Run("two stores killed between their flushes", func(t *testing.T) { twoStores(t, r) })
 		t.Run("checkpoints while the stores are written", func(t *testing.T) { checkpoint(t, r) })
 		t.Run("set aside", func(t *testing.T) { setAside(t, r) })
-		t.Run("a second backend on the same root is refused", func(t *testing.T) { secondRoot(t, r) })
-		t.Run("a folder of another backend is unusable", func(t *testing.T) { foreign(t, r) })
+		t.Run("a second backend on the same root is rejected", func(t *testing.T) { secondRoot(t, r) })
+		t.Run("a directory of another backend is unusable", func(t *testing.T) { foreign(t, r) })
 		t.Run("damaged files are unusable", func(t *testing.T) { damaged(t, r) })
 	}
 }
 
-// model is what a backing store must hold, at each position that it has ever had.
+// A model records the expected contents of a backing store at each changelog position that it has had.
 type model struct {
 	base     statestore.BackingStore
 	now      map[string]string
-	position int64                       // of the header; 0 is fresh
-	flushed  int64                       // at least this one survives a crash
-	at       map[int64]map[string]string // what it held
+	position int64                       // in the store's header; 0 for a new store
+	flushed  int64                       // a crash must not take the store behind this position
+	at       map[int64]map[string]string // contents by position
 }
 
 func newModel() *model {
@@ -109,7 +109,7 @@ func baseModel(t *testing.T, r Rig) {
 	k.close(t)
 }
 
-// applyRandom applies or loads a few writes, seldom more than a megabyte.
+// applyRandom applies or loads a few random writes. Some loads exceed a megabyte.
 func applyRandom(t *testing.T, rnd *rand.Rand, m *model, position int64, load bool) {
 	t.Helper()
 	writes := map[string]*string{}
@@ -130,7 +130,7 @@ func applyRandom(t *testing.T, rnd *rand.Rand, m *model, position int64, load bo
 	}
 	var w statestore.Writes
 	if !load && rnd.IntN(3) == 0 {
-		deleteRandom(rnd, m, &w) // and some of it is written anew
+		deleteRandom(rnd, m, &w) // the writes below restore some of these keys
 	}
 	for _, key := range slices.Sorted(maps.Keys(writes)) {
 		if v := writes[key]; v == nil {
@@ -142,7 +142,7 @@ func applyRandom(t *testing.T, rnd *rand.Rand, m *model, position int64, load bo
 		}
 	}
 	if !load && rnd.IntN(6) == 0 {
-		deleteRandom(rnd, m, &w) // some of what was just written too
+		deleteRandom(rnd, m, &w) // also deletes some of the keys written above
 	}
 	var err error
 	if load {
@@ -153,14 +153,14 @@ func applyRandom(t *testing.T, rnd *rand.Rand, m *model, position int64, load bo
 	if err != nil {
 		t.Fatalf("apply (load %v): %v", load, err)
 	}
-	for _, c := range w.List() { // nothing of it may have been kept
+	for _, c := range w.List() { // the store must not have retained these slices
 		scribble(c.Key)
 		scribble(c.Value)
 	}
 	m.applied(position)
 }
 
-// deleteRandom adds the removal of a range, perhaps an empty one.
+// deleteRandom adds the deletion of a random range, which may be empty.
 func deleteRandom(rnd *rand.Rand, m *model, w *statestore.Writes) {
 	lower, upper := randomKey(rnd), randomKey(rnd)
 	if lower > upper {
@@ -176,7 +176,8 @@ func scribble(b []byte) {
 	}
 }
 
-// recover finds out at which position the backing store came back, and that it is a fair one.
+// recover checks that a reopened backing store is at a valid position and has the contents for it. It then resets the
+// model to that position.
 func (m *model) recover(t *testing.T, r Rig, name string) {
 	t.Helper()
 	h, ok, err := m.base.Header()
@@ -200,7 +201,7 @@ func (m *model) recover(t *testing.T, r Rig, name string) {
 	m.now, m.position, m.flushed = maps.Clone(held), h.Position, h.Position
 }
 
-// compare looks at the backing store in every way there is.
+// compare checks every read method of the backing store against the model.
 func (m *model) compare(t *testing.T, rnd *rand.Rand) {
 	t.Helper()
 	h, ok, err := m.base.Header()
@@ -343,7 +344,7 @@ func closed(t *testing.T, r Rig) {
 	if err := k.db.Close(); err != nil {
 		t.Errorf("second close: %v", err)
 	}
-	answersClosed(t, k, b)
+	checkClosed(t, k, b)
 }
 
 func closedBackend(t *testing.T, r Rig) {
@@ -368,7 +369,7 @@ func closedBackend(t *testing.T, r Rig) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	answersClosed(t, k, b)
+	checkClosed(t, k, b)
 	if _, err := k.backend.Open(path); !errors.Is(err, statestore.ErrClosed) {
 		t.Errorf("open: %v, want ErrClosed", err)
 	}
@@ -383,7 +384,7 @@ func closedBackend(t *testing.T, r Rig) {
 	}
 }
 
-func answersClosed(t *testing.T, k task, b statestore.BackingStore) {
+func checkClosed(t *testing.T, k task, b statestore.BackingStore) {
 	t.Helper()
 	_, _, get := b.AppendGet(nil, []byte("a"))
 	_, iterate := b.Iterate(nil, nil, statestore.Forward)
@@ -447,7 +448,7 @@ func twoStores(t *testing.T, r Rig) {
 	}
 }
 
-// bulk is more than a megabyte of entries, sorted.
+// bulk returns more than a megabyte of sorted entries whose values begin with mark.
 func bulk(mark string) *statestore.Writes {
 	var w statestore.Writes
 	for i := range 300 {
@@ -490,7 +491,7 @@ func loadOver(t *testing.T, r Rig) {
 		t.Errorf("%d entries, want 290", n)
 	}
 	var keys [][]byte
-	for i := range 620 { // each twice, and some behind the last
+	for i := range 620 { // each key twice, and some beyond the last
 		keys = append(keys, fmt.Appendf(nil, "big%03d", i/2))
 	}
 	var got []byte
@@ -532,8 +533,8 @@ func loadRange(t *testing.T, r Rig) {
 	}
 }
 
-// onlyLoaded: a load may be durable at once, ahead of all that was written before
-// it, also of what was noted of its store.
+// onlyLoaded checks that a store's data is not attributed to another store after a crash. A load may become durable
+// before all earlier writes, including the one that registered the store's name.
 func onlyLoaded(t *testing.T, r Rig) {
 	k := r.open(t, t.TempDir())
 	if err := k.base(t, "one").Load(bulk("1"), header(1)); err != nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// BenchRestore restores a store of counts from a changelog that names each key twice,
-// in an order that no cache likes.
+// BenchRestore restores a store of counts from a changelog that has each key twice, in an order that defeats caches.
 func BenchRestore(b *testing.B, r Rig) {
 	for _, keys := range []int{100_000, 1_000_000} {
 		b.Run(fmt.Sprintf("keys=%d", keys), func(b *testing.B) {
@@ -60,8 +59,8 @@ func benchRestore(b *testing.B, r Rig, log []statestore.Change) {
 	}
 }
 
-// BenchCold counts in a store of five times its budget: each key once in mixed order, and then random ones. The backend
-// must have no limits of its own.
+// BenchCold updates counts in a store that is five times as large as its memory budget: first each key once in shuffled
+// order, then random keys. at must return a backend without memory limits of its own.
 func BenchCold(b *testing.B, at func(dir string) statestore.Backend) {
 	const keys, prime = 1_280_000, 7_368_787
 	for b.Loop() {
@@ -78,7 +77,7 @@ func BenchCold(b *testing.B, at func(dir string) statestore.Backend) {
 	}
 }
 
-// benchCounts counts records with hints and commits as the engine makes them, and reports the time for one.
+// benchCounts counts records, prefetching and committing as the engine does, and reports the time per record.
 func benchCounts(b *testing.B, s *statestore.KeyValueStore[[]byte, int64], unit string, records int64, key func(i int64) int64) {
 	const hinted, committed, fetched = 64, 4096, 8192
 	began, fetch, warm := b.Elapsed(), make([][]byte, fetched), statestore.KeyValueCoreOf(statestore.CoreOf(s)).Prefetcher()

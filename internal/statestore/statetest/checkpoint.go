@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// checkpoint takes copies of two stores while they are written. Each copy opens, holds for each store what was applied
-// before the call or a little more, and has the same tables under the same names as the copies before it.
+// checkpoint takes checkpoints of two stores while they are written. Each copy must open, and must have at least the
+// writes that were applied before the call. A table file must have the same contents in all copies.
 func checkpoint(t *testing.T, r Rig) {
 	k := r.open(t, t.TempDir())
 	names := []string{"one", "two"}
@@ -31,7 +31,7 @@ func checkpoint(t *testing.T, r Rig) {
 	tables := map[string][sha256.Size]byte{}
 	for round := range 6 {
 		for applied[1].Load() < int64(round*300+1) && len(done) == 0 {
-			runtime.Gosched() // the writer goes on
+			runtime.Gosched() // let the writer make progress
 		}
 		least := [2]int64{applied[0].Load(), applied[1].Load()}
 		dir := t.TempDir()
@@ -53,7 +53,7 @@ func checkpoint(t *testing.T, r Rig) {
 			if err != nil || h.Position < least[i] {
 				t.Errorf("copy %d of %s is at %d, %v; %d was applied before", round, name, h.Position, err, least[i])
 			}
-			if diff := cmp.Diff(written(h.Position), contents(t, b)); diff != "" {
+			if diff := cmp.Diff(contentsAt(h.Position), contents(t, b)); diff != "" {
 				t.Errorf("copy %d of %s at %d (-want +got):\n%.1000s", round, name, h.Position, diff)
 			}
 		}
@@ -66,7 +66,8 @@ func checkpoint(t *testing.T, r Rig) {
 	k.close(t)
 }
 
-// writeUntil writes to bases in turn, as written tells, and flushes them now and then.
+// writeUntil writes to the stores in turn until stop is closed, and flushes them periodically. See contentsAt for the
+// data.
 func writeUntil(stop <-chan struct{}, bases []statestore.BackingStore, applied *[2]atomic.Int64) error {
 	for p := int64(1); ; p++ {
 		select {
@@ -90,7 +91,7 @@ func writeUntil(stop <-chan struct{}, bases []statestore.BackingStore, applied *
 	}
 }
 
-// sameTables compares the tables of a copy with those seen before: a name stands for one content.
+// sameTables checks that each table file in dir has the same contents as earlier files of that name.
 func sameTables(t *testing.T, dir string, seen map[string][sha256.Size]byte) {
 	t.Helper()
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))

@@ -9,24 +9,25 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// A watchedBase counts the keys that are looked up in it.
-type watchedBase struct {
+// A countingStore is a backing store that counts its lookups.
+type countingStore struct {
 	statestore.BackingStore
 	statestore.Counted
 	reads int
 }
 
-func (b *watchedBase) AppendGet(dst, key []byte) ([]byte, bool, error) {
+func (b *countingStore) AppendGet(dst, key []byte) ([]byte, bool, error) {
 	b.reads++
 	return b.BackingStore.AppendGet(dst, key)
 }
 
-// newKeys checks that a large window store finds all its rows, and soon stops looking for others in the backing store.
+// newKeys checks that a large window store finds all its rows, and soon stops reading the backing store for absent
+// keys.
 func newKeys(t *testing.T, r Rig) {
 	const rows = 20_000
 	k := r.open(t, t.TempDir())
 	defer k.close(t)
-	base := &watchedBase{BackingStore: k.base(t, "s")}
+	base := &countingStore{BackingStore: k.base(t, "s")}
 	base.Counted = base.BackingStore.(statestore.Counted)
 	s, err := Open[*statestore.WindowStore[int64, int64]](state.Window[int64, int64]("s", state.WindowOptions{Size: 10, Retention: 1000}), base, statestore.Options{CacheBytes: 256 << 10})
 	must(t, err)

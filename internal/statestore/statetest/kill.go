@@ -15,10 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// killDir tells a test program to be the child that is to be killed.
+// killDir is the environment variable that makes a test binary act as the child process of Kill. It holds the backend's
+// directory.
 const killDir = "MILLRACE_KILL_DIR"
 
-// Main is a TestMain that knows how to be the child of Kill.
+// Main is the TestMain of a package that calls Kill. It runs the tests, or acts as the child process.
 func Main(m *testing.M, r Rig) {
 	if dir := os.Getenv(killDir); dir != "" {
 		fmt.Println("error:", child(r, dir))
@@ -27,9 +28,8 @@ func Main(m *testing.M, r Rig) {
 	os.Exit(m.Run())
 }
 
-// Kill runs a process that writes to two stores and flushes them at different
-// times, kills it with -9 at some moment, and looks at what is left; then the next
-// one goes on from there.
+// Kill starts a process that writes to two stores and flushes them at different times. It sends SIGKILL at a random
+// moment, and checks the stores. It repeats this, each process continuing from the files of the previous one.
 func Kill(t *testing.T, r Rig) {
 	rnd := testkit.Rand(t)
 	dir := t.TempDir()
@@ -42,7 +42,7 @@ func Kill(t *testing.T, r Rig) {
 			if err != nil || h.Position < flushed[name] {
 				t.Errorf("%s came back at %d, %v; it was flushed at %d", name, h.Position, err, flushed[name])
 			}
-			if diff := cmp.Diff(written(h.Position), contents(t, b)); diff != "" {
+			if diff := cmp.Diff(contentsAt(h.Position), contents(t, b)); diff != "" {
 				t.Errorf("%s at %d (-want +got):\n%s", name, h.Position, diff)
 			}
 		}
@@ -50,8 +50,8 @@ func Kill(t *testing.T, r Rig) {
 	}
 }
 
-// runAndKill lets the child write about n lines, and gives the positions that it
-// said to be flushed.
+// runAndKill kills the child after about n lines of output, and returns the last flushed position that it reported for
+// each store.
 func runAndKill(t *testing.T, dir string, n int) map[string]int64 {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
@@ -88,11 +88,11 @@ func runAndKill(t *testing.T, dir string, n int) map[string]int64 {
 
 const (
 	spread = 50
-	pad    = 2000 // so that now and then a write buffer is full
+	pad    = 2000 // bytes per value, so that memtables fill up occasionally
 )
 
-// written is what a store holds at a position: each write puts one of a few keys.
-func written(position int64) map[string]string {
+// contentsAt returns the expected contents of a store at a position. Each write sets one of a few keys, in rotation.
+func contentsAt(position int64) map[string]string {
 	m := map[string]string{}
 	for p := max(1, position-spread+1); p <= position; p++ {
 		m[fmt.Sprint(p%spread)] = value(p)

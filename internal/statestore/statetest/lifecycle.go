@@ -9,39 +9,38 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A life is a store on its way through commits and crashes, beside a model M of
-// what it holds. A model never changes but through clone and what the test does
-// with now.
-type life[M any] struct {
+// A lifecycle drives a store through commits and crashes, and tracks its expected contents in a model of type M. The
+// test changes only the model in now. The other models are immutable snapshots made by clone.
+type lifecycle[M any] struct {
 	rig   Rig
 	rnd   *rand.Rand
 	opt   statestore.Options
-	open  func(base statestore.BackingStore, opt statestore.Options) statestore.Store // keeps the typed store too
+	open  func(base statestore.BackingStore, opt statestore.Options) statestore.Store // also saves the typed store for the test
 	clone func(M) M
 	// check compares the changes of a sealed buffer with the model.
 	check func(t *testing.T, got []statestore.Change)
-	// resume is told that the store was restored, to a changelog that ends with
-	// records that were not committed, perhaps none; it brings now up to them.
+	// resume is called after a restore. tail has the uncommitted records at the end of the changelog, if any. resume
+	// must apply them to now.
 	resume func(t *testing.T, tail []statestore.Change)
 
 	task      task
 	base      statestore.BackingStore
 	store     statestore.Core
-	now       M // with the open buffer
+	now       M // includes the open buffer
 	before    M // after the last Seal
 	committed M // after the last Commit
-	sealed    []sealedLife[M]
-	changelog []statestore.Change // with those of write buffers that are not committed
-	end       int                 // of the committed part
+	sealed    []sealedState[M]
+	changelog []statestore.Change // includes the changes of uncommitted write buffers
+	end       int                 // length of the committed part of changelog
 }
 
-type sealedLife[M any] struct {
+type sealedState[M any] struct {
 	buffer *statestore.WriteBuffer
 	held   M
-	end    int // of its changes in the changelog
+	end    int // length of the changelog after this buffer's changes
 }
 
-func (l *life[M]) begin(t *testing.T, m M) {
+func (l *lifecycle[M]) begin(t *testing.T, m M) {
 	t.Helper()
 	l.opt = statestore.Options{
 		CacheBytes:   []int64{1, 2 << 10, 8 << 10, 1 << 20}[l.rnd.IntN(4)],
@@ -56,14 +55,14 @@ func (l *life[M]) begin(t *testing.T, m M) {
 	l.reopen(t)
 }
 
-func (l *life[M]) finish(t *testing.T) {
+func (l *lifecycle[M]) finish(t *testing.T) {
 	t.Helper()
 	must(t, l.store.Close())
 	l.task.close(t)
 }
 
-// step does one of the things that all stores have in common.
-func (l *life[M]) step(t *testing.T) {
+// step performs a random operation that all kinds of stores support.
+func (l *lifecycle[M]) step(t *testing.T) {
 	t.Helper()
 	switch op := l.rnd.IntN(22); {
 	case op < 7:
@@ -72,7 +71,7 @@ func (l *life[M]) step(t *testing.T) {
 		l.commit(t)
 	case op < 15:
 		l.store.Discard()
-		l.back()
+		l.rollBack()
 	case op < 17:
 		must(t, l.store.Flush())
 		if n := l.store.Unflushed(); n != 0 {
@@ -89,7 +88,7 @@ func (l *life[M]) step(t *testing.T) {
 	}
 }
 
-func (l *life[M]) seal(t *testing.T) {
+func (l *lifecycle[M]) seal(t *testing.T) {
 	t.Helper()
 	buffer, err := l.store.Seal()
 	must(t, err)
@@ -109,10 +108,10 @@ func (l *life[M]) seal(t *testing.T) {
 		return
 	}
 	l.changelog = append(l.changelog, got...)
-	l.sealed = append(l.sealed, sealedLife[M]{buffer, l.before, len(l.changelog)})
+	l.sealed = append(l.sealed, sealedState[M]{buffer, l.before, len(l.changelog)})
 }
 
-func (l *life[M]) commit(t *testing.T) {
+func (l *lifecycle[M]) commit(t *testing.T) {
 	t.Helper()
 	if len(l.sealed) == 0 {
 		must(t, l.store.Commit(nil, header(int64(l.end))))
@@ -123,17 +122,20 @@ func (l *life[M]) commit(t *testing.T) {
 	l.sealed, l.committed, l.end = l.sealed[1:], oldest.held, oldest.end
 }
 
-// back takes the model to the last commit.
-func (l *life[M]) back() {
+// rollBack resets the model to the last commit.
+func (l *lifecycle[M]) rollBack() {
 	l.sealed = nil
 	l.now, l.before = l.clone(l.committed), l.clone(l.committed)
 	l.changelog = l.changelog[:l.end]
 }
 
-// restart loses what a crash loses, and restores from the changelog. The crash may come at any step of a commit: after
-// some of the records of the write buffers were written (transactions take those back, without them they stay), before
-// the store was told of the commit, before the backing store was, before it was flushed.
-func (l *life[M]) restart(t *testing.T) {
+// restart simulates a crash or a graceful stop, and restores the store from the changelog. The crash may come at any
+// point of a commit:
+//   - after some changelog records were written (a transaction would abort them; without one they remain)
+//   - before the store's Commit
+//   - before the write to the backing store
+//   - before the flush
+func (l *lifecycle[M]) restart(t *testing.T) {
 	t.Helper()
 	switch l.rnd.IntN(5) {
 	case 0:
@@ -151,13 +153,13 @@ func (l *life[M]) restart(t *testing.T) {
 		tail = l.changelog[l.end : l.end+l.rnd.IntN(n+1)]
 	}
 	l.end += len(tail)
-	l.back()
+	l.rollBack()
 	l.reopen(t)
 	l.resume(t, tail)
 	l.before, l.committed = l.clone(l.now), l.clone(l.now)
 }
 
-func (l *life[M]) reopen(t *testing.T) {
+func (l *lifecycle[M]) reopen(t *testing.T) {
 	t.Helper()
 	l.base = l.task.base(t, "s")
 	l.store = statestore.CoreOf(l.open(l.base, l.opt))
@@ -165,11 +167,11 @@ func (l *life[M]) reopen(t *testing.T) {
 	must(t, err)
 	at := int(h.Position)
 	if at > l.end {
-		t.Fatalf("base came back at %d; committed up to %d", at, l.end)
+		t.Fatalf("backing store came back at %d; committed up to %d", at, l.end)
 	}
 	restore(t, l.rnd, l.store, l.changelog[:l.end], at, l.settled())
 	if l.rnd.IntN(2) == 0 {
-		return // its backing store may not have all yet
+		return // continue with a backing store that may lag behind
 	}
 	must(t, l.store.Flush())
 	if h, _, err := l.base.Header(); err != nil || h.Position != int64(l.end) {
@@ -178,14 +180,14 @@ func (l *life[M]) reopen(t *testing.T) {
 }
 
 // settled returns the observed time of the last commit.
-func (l *life[M]) settled() int64 {
+func (l *lifecycle[M]) settled() int64 {
 	if m, ok := any(l.committed).(*timed); ok {
 		return m.observed
 	}
 	return statestore.NoTime
 }
 
-// restore gives a store its changelog from a position on, half of the times as a standby does.
+// restore replays a changelog into a store, starting at position at. Half of the time it does so as a standby.
 func restore(t *testing.T, rnd *rand.Rand, s statestore.Core, changelog []statestore.Change, at int, settled int64) {
 	t.Helper()
 	follows := rnd.IntN(2) == 0

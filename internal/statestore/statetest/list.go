@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// List runs what a list store must hold to, on the backing stores of r.
+// List runs the tests of list stores on the backend of r.
 func List(t *testing.T, r Rig) {
 	for range r.runs() {
 		listModel(t, r)
@@ -28,14 +28,14 @@ func List(t *testing.T, r Rig) {
 type lists map[string][]stamped[string]
 
 type listRun struct {
-	life[lists]
+	lifecycle[lists]
 	s *statestore.ListStore[string, string]
 }
 
 func listModel(t *testing.T, r Rig) {
 	s := &listRun{}
 	s.rig, s.rnd, s.clone = r, testkit.Rand(t), maps.Clone[lists]
-	s.life.open = func(base statestore.BackingStore, o statestore.Options) statestore.Store {
+	s.lifecycle.open = func(base statestore.BackingStore, o statestore.Options) statestore.Store {
 		s.s = statestore.OpenList("s", serde.String, serde.String, base, o)
 		return s.s
 	}
@@ -60,8 +60,8 @@ func listModel(t *testing.T, r Rig) {
 	s.finish(t)
 }
 
-// listsOf reads the lists that a changelog holds, as docs/reference/store.md tells. It may
-// end in the middle of a commit.
+// listsOf parses the lists in a changelog, whose format is described in docs/reference/store.md. The changelog may end
+// in the middle of a commit.
 func listsOf(t *testing.T, log []statestore.Change) lists {
 	t.Helper()
 	rows := map[string]stamped[string]{}

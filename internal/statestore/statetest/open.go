@@ -4,7 +4,8 @@ package statetest
 
 import "github.com/millrace/millrace/internal/statestore"
 
-// Open opens the store of a handle of package state, with all the methods that the engine uses.
+// Open opens the store that a handle of package state defines. It returns the internal store type, which has all
+// methods that the engine uses.
 func Open[S statestore.Store](handle any, base statestore.BackingStore, opt statestore.Options) (s S, err error) {
 	c, err := statestore.DefinitionOf(handle).Open(base, opt)
 	if err != nil {

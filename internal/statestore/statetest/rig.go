@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package statetest is the contract of package state as tests: what every base must
-// hold to, and what a store on top of it must. Each backend runs all of it.
+// Package statetest is the conformance suite for storage backends. It tests backing stores, and each kind of store on
+// top of them. Every backend runs the whole suite.
 package statetest
 
 import (
@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// A Rig makes the backend under test, with its root at dir.
+// A Rig describes the backend under test. At creates it with its root at dir.
 type Rig struct {
 	At      func(dir string) statestore.Backend
-	Durable bool // what is flushed survives Close and a crash
+	Durable bool // flushed data survives Close and a crash
 }
 
-// runs is how often a random test is run: each crash of a DB on disk takes its time.
+// runs returns how often a randomized test is repeated. On disk it runs once, because simulating a crash is slow.
 func (r Rig) runs() int {
 	if r.Durable {
 		return 1
@@ -32,7 +32,7 @@ func (r Rig) runs() int {
 	return testkit.Size(1, 4, 4)
 }
 
-// steps is how long one is, of n on backing stores in memory.
+// steps returns the operations per run: n in memory, fewer on disk and in short mode.
 func (r Rig) steps(n int) int {
 	n = testkit.Size(n/4, n, n)
 	if r.Durable {
@@ -43,7 +43,7 @@ func (r Rig) steps(n int) int {
 
 const path = "cluster/app/0_0"
 
-// task is an opened DB under a backend of its own.
+// A task is an open DB with its own backend.
 type task struct {
 	backend statestore.Backend
 	db      statestore.DB
@@ -76,28 +76,26 @@ func (k task) close(t testing.TB) {
 	}
 }
 
-// crash gives a task on what a kill -9 at this moment would leave. The old one is
-// closed afterwards.
+// crash returns a task opened on the files that a kill -9 would leave at this moment. It closes k.
 func (r Rig) crash(t *testing.T, k task) task {
 	t.Helper()
 	dir := t.TempDir()
 	if r.Durable {
-		image(t, filepath.Join(k.dir, path), filepath.Join(dir, path))
+		snapshotFiles(t, filepath.Join(k.dir, path), filepath.Join(dir, path))
 	}
 	k.close(t)
 	return r.open(t, dir)
 }
 
-// image copies the files of an open DB as they are at one moment, as far as that
-// matters: if the background work of the DB added or removed a file meanwhile it
-// begins again.
-func image(t *testing.T, from, to string) {
+// snapshotFiles copies the files of an open DB consistently. It starts over if the DB's background work adds or removes
+// a file during the copy.
+func snapshotFiles(t *testing.T, from, to string) {
 	t.Helper()
 	for range 100 {
 		if err := os.RemoveAll(to); err != nil {
 			t.Fatal(err)
 		}
-		err := tryImage(from, to)
+		err := trySnapshot(from, to)
 		if err == nil {
 			return
 		}
@@ -105,12 +103,12 @@ func image(t *testing.T, from, to string) {
 			t.Fatal(err)
 		}
 	}
-	t.Fatal("the folder never came to rest")
+	t.Fatal("the directory kept changing")
 }
 
-var errChanged = errors.New("folder changed")
+var errChanged = errors.New("directory changed")
 
-func tryImage(from, to string) error {
+func trySnapshot(from, to string) error {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		return err
 	}
@@ -118,7 +116,7 @@ func tryImage(from, to string) error {
 	if err != nil {
 		return err
 	}
-	// The lists of files first: what they name is there, or the image is void.
+	// Copy the manifests first. The files that they name then either exist, or the copy fails and is retried.
 	slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
 	for _, name := range names {
 		if err := copyFile(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
@@ -170,8 +168,8 @@ func copyFile(from, to string) (err error) {
 	return err
 }
 
-// randomKey makes keys that often meet, are often prefixes of each other, and hold
-// the bytes at the edges; the empty one too.
+// randomKey returns a short key, possibly empty. Keys often collide, are often prefixes of each other, and contain the
+// lowest and highest byte values.
 func randomKey(r *rand.Rand) string {
 	b := make([]byte, r.IntN(4))
 	for i := range b {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Store runs what a key-value store must hold to, on the backing stores of r.
+// Store runs the tests of key-value stores on the backend of r.
 func Store(t *testing.T, r Rig) {
 	t.Run("random operations, string values", func(t *testing.T) {
 		for range r.runs() {
@@ -34,7 +34,7 @@ func Store(t *testing.T, r Rig) {
 	})
 }
 
-// stamped is a value as the model knows it.
+// stamped is a value with its timestamp.
 type stamped[V any] struct {
 	V V
 	T int64
@@ -42,14 +42,14 @@ type stamped[V any] struct {
 
 type contentsOf[V any] map[string]stamped[V]
 
-// sealedModel is a write buffer that waits, and what the store holds with it.
+// A sealedModel is an uncommitted write buffer, and the store's contents up to and including it.
 type sealedModel[V any] struct {
 	buffer *statestore.WriteBuffer
 	held   contentsOf[V]
-	end    int // of its changes in the changelog
+	end    int // length of the changelog after this buffer's changes
 }
 
-// storeRun is a store beside a plain map.
+// A storeRun compares a store with a plain map.
 type storeRun[V any] struct {
 	rig    Rig
 	rnd    *rand.Rand
@@ -62,14 +62,14 @@ type storeRun[V any] struct {
 	store *statestore.KeyValueStore[string, V]
 	core  statestore.Core
 
-	now       contentsOf[V]    // with the open buffer
+	now       contentsOf[V]    // includes the open buffer
 	before    contentsOf[V]    // after the last Seal
 	committed contentsOf[V]    // after the last Commit
 	dirty     []string         // keys of the open buffer, in order of first change
 	removed   map[string]int64 // timestamps of tombstones of the open buffer
 	sealed    []sealedModel[V]
-	changelog []statestore.Change // with those of write buffers that are not committed
-	end       int                 // of the committed part
+	changelog []statestore.Change // includes the changes of uncommitted write buffers
+	end       int                 // length of the committed part of changelog
 }
 
 func storeModel[V any](t *testing.T, r Rig, values serde.Serde[V], value func(*rand.Rand) V) {
@@ -135,7 +135,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// storeKey makes a few hundred keys, some short.
+// storeKey returns one of a few hundred keys, some of them short.
 func storeKey(rnd *rand.Rand) string {
 	if rnd.IntN(2) == 0 {
 		return randomKey(rnd)
@@ -208,7 +208,7 @@ func (s *storeRun[V]) scan(t *testing.T) {
 	var got []item[V]
 	for sc.Next() {
 		got = append(got, item[V]{sc.Key(), sc.Value(), sc.Timestamp()})
-		if s.rnd.IntN(4) == 0 { // what changes meanwhile does not show
+		if s.rnd.IntN(4) == 0 { // the scan must not see these writes
 			s.write(t, s.rnd.IntN(50))
 		}
 		if s.rnd.IntN(40) == 0 {
@@ -245,7 +245,7 @@ func (s *storeRun[V]) view(t *testing.T) {
 	}
 }
 
-// eachDirty checks the changed keys, and what they were before.
+// eachDirty checks the changed keys and their previous values.
 func (s *storeRun[V]) eachDirty(t *testing.T) {
 	t.Helper()
 	var keys []string
@@ -287,11 +287,11 @@ func (s *storeRun[V]) seal(t *testing.T) {
 			c.Value, err = s.values.Encode(v.V)
 			must(t, err)
 		} else if _, had := s.before[key]; !had && !written[key] {
-			continue // what has come and gone may be left out
+			continue // a key that was added and deleted in one buffer may be omitted
 		}
 		want = append(want, c)
 	}
-	if diff := cmp.Diff(logged(want), got); diff != "" {
+	if diff := cmp.Diff(changelogOrder(want), got); diff != "" {
 		t.Fatalf("sealed (-want +got):\n%s", diff)
 	}
 	s.dirty, s.removed, s.before = nil, map[string]int64{}, maps.Clone(s.now)
@@ -305,9 +305,8 @@ func (s *storeRun[V]) seal(t *testing.T) {
 	s.sealed = append(s.sealed, sealedModel[V]{l, s.before, len(s.changelog)})
 }
 
-// logged puts changes in order of keys into the order of a changelog: first what
-// sets a value, then, in reverse, what removes one.
-func logged(changes []statestore.Change) []statestore.Change {
+// changelogOrder reorders changes from key order into changelog order: first the puts, then the deletions in reverse.
+func changelogOrder(changes []statestore.Change) []statestore.Change {
 	var sets, removes []statestore.Change
 	for _, c := range changes {
 		if c.Value != nil {
@@ -328,7 +327,7 @@ func (s *storeRun[V]) commit(t *testing.T) {
 	}
 	if len(s.sealed) > 1 && s.rnd.IntN(5) == 0 {
 		if err := s.core.Commit(s.sealed[1].buffer, header(0)); err == nil {
-			t.Fatal("a layer was committed before an older one")
+			t.Fatal("a write buffer was committed before an older one")
 		}
 	}
 	oldest := s.sealed[0]
@@ -338,11 +337,11 @@ func (s *storeRun[V]) commit(t *testing.T) {
 
 func (s *storeRun[V]) discard() {
 	s.core.Discard()
-	s.back()
+	s.rollBack()
 }
 
-// back takes the model to the last commit.
-func (s *storeRun[V]) back() {
+// rollBack resets the model to the last commit.
+func (s *storeRun[V]) rollBack() {
 	s.dirty, s.removed, s.sealed = nil, map[string]int64{}, nil
 	s.now, s.before = maps.Clone(s.committed), maps.Clone(s.committed)
 	s.changelog = s.changelog[:s.end]
@@ -357,7 +356,7 @@ func (s *storeRun[V]) shrink(t *testing.T) {
 	}
 }
 
-// restart loses what a crash loses, and restores from the changelog.
+// restart simulates a crash or a graceful stop, and restores the store from the changelog.
 func (s *storeRun[V]) restart(t *testing.T) {
 	t.Helper()
 	if s.rnd.IntN(3) == 0 {
@@ -367,7 +366,7 @@ func (s *storeRun[V]) restart(t *testing.T) {
 	} else {
 		s.task = s.rig.crash(t, s.task)
 	}
-	s.back()
+	s.rollBack()
 	s.reopen(t)
 }
 
@@ -380,11 +379,11 @@ func (s *storeRun[V]) reopen(t *testing.T) {
 	must(t, err)
 	at := int(h.Position)
 	if at > s.end {
-		t.Fatalf("base came back at %d; committed up to %d", at, s.end)
+		t.Fatalf("backing store came back at %d; committed up to %d", at, s.end)
 	}
 	restore(t, s.rnd, s.core, s.changelog[:s.end], at, statestore.NoTime)
 	if s.rnd.IntN(2) == 0 {
-		return // its backing store may not have all yet
+		return // continue with a backing store that may lag behind
 	}
 	must(t, s.core.Flush())
 	if h, _, err := s.base.Header(); err != nil || h.Position != int64(s.end) {
@@ -398,7 +397,7 @@ type item[V any] struct {
 	T     int64
 }
 
-// slice gives what a scan of m must give.
+// slice returns the expected result of a range scan of m.
 func slice[V any](m contentsOf[V], from, to opt.V[string], o statestore.Order) []item[V] {
 	var items []item[V]
 	for _, key := range slices.Sorted(maps.Keys(m)) {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// Timed runs what window and session stores must hold to, on the backing stores of r.
+// Timed runs the tests of window and session stores on the backend of r.
 func Timed(t *testing.T, r Rig) {
 	t.Run("new keys beside many rows", func(t *testing.T) { newKeys(t, r) })
 	for _, retention := range []int64{0, 100_000, 300_000} {
@@ -32,7 +32,7 @@ func Timed(t *testing.T, r Rig) {
 	}
 }
 
-// A row is where a value lies: of a window Time is the start, of a session the end.
+// A row identifies a value. Time is the start of a window, or the end of a session.
 type row struct {
 	Key         string
 	Time, Start int64
@@ -45,10 +45,10 @@ type timed struct {
 	observed int64
 	reach    int64
 	seq      uint32
-	written  [3]int64      // observed, reach, seq as the changelog has them
-	marked   int64         // observed as the changelog has it; NoTime: by its rows
+	written  [3]int64      // observed, reach and seq as last written to the changelog
+	marked   int64         // observed time in the changelog's clock record; NoTime if it must be derived from the rows
 	removed  map[row]int64 // timestamps of tombstones of the open buffer
-	dirty    []row         // of the open buffer, in order of first change
+	dirty    []row         // rows of the open buffer, in order of first change
 }
 
 func newTimed() *timed {
@@ -59,23 +59,23 @@ func newTimed() *timed {
 
 func (m *timed) marks() [3]int64 { return [3]int64{m.observed, m.reach, int64(m.seq)} }
 
-// clone is that of a store without an open buffer.
+// clone returns a copy of the model with an empty open buffer.
 func (m *timed) clone() *timed {
 	c := *m
 	c.rows, c.removed, c.dirty = maps.Clone(m.rows), map[row]int64{}, nil
 	return &c
 }
 
-func (m *timed) gone(t, retention int64) bool {
+func (m *timed) expired(t, retention int64) bool {
 	return retention > 0 && m.observed != statestore.NoTime && t <= m.observed-retention
 }
 
-// A timedKind is a kind of store, as far as the tests of all kinds need it.
+// A timedKind describes a kind of window or session store to the shared tests.
 type timedKind struct {
 	open       func(base statestore.BackingStore, o statestore.Options) timedStore
 	duplicates bool
 	listed     bool
-	segment    int64 // rows lie in order of it first; 0: in order of time
+	segment    int64 // segment length; rows sort by segment first, or by time if this is 0
 	record     func(r row) []byte
 	parse      func(key []byte) row
 	session    bool
@@ -94,8 +94,8 @@ type timedStore interface {
 	Unset(c *statestore.Cell[string], ts int64) bool
 	OldOf(c *statestore.Cell[string]) (string, int64, bool, error)
 	eachDirty(fn func(r row, c *statestore.Cell[string]) error) error
-	// scan gives the rows of some keys whose time is from from on, and whose time, of
-	// sessions start, is at most to.
+	// scan returns the rows with keys in [first, last] and times in [from, to]. For sessions, to limits the start
+	// instead of the end.
 	scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan
 	view(first, last opt.V[string], from, to int64, o statestore.Order) rowScan
 	// list is a forward scan of one key.
@@ -111,20 +111,20 @@ type rowScan interface {
 	Close() error
 }
 
-// timedRun is a store beside its model.
+// A timedRun compares a store with its model.
 type timedRun struct {
-	life[*timed]
+	lifecycle[*timed]
 	kind      timedKind
 	retention int64
 	s         timedStore
-	wall      int64 // about where times are
+	wall      int64 // random times are chosen near this one
 	refused   int64
 }
 
 func timedModel(t *testing.T, r Rig, kind timedKind, retention int64) {
 	s := &timedRun{kind: kind, retention: retention}
-	s.rig, s.rnd, s.clone, s.check, s.resume = r, testkit.Rand(t), (*timed).clone, s.sealed1, s.resumed
-	s.life.open = func(base statestore.BackingStore, o statestore.Options) statestore.Store {
+	s.rig, s.rnd, s.clone, s.check, s.resume = r, testkit.Rand(t), (*timed).clone, s.checkSealed, s.resumed
+	s.lifecycle.open = func(base statestore.BackingStore, o statestore.Options) statestore.Store {
 		s.s = kind.open(base, o)
 		s.refused = 0
 		return s.s
@@ -179,7 +179,7 @@ func (s *timedRun) row() row {
 func (s *timedRun) write(t *testing.T) {
 	t.Helper()
 	r, ts := s.row(), s.rnd.Int64N(1e6)
-	if n := len(s.now.dirty); n > 0 && s.rnd.IntN(3) == 0 { // what comes and goes in one write buffer
+	if n := len(s.now.dirty); n > 0 && s.rnd.IntN(3) == 0 { // change a row twice in one write buffer
 		r = s.now.dirty[s.rnd.IntN(n)]
 		r.Seq = 0
 	}
@@ -209,7 +209,7 @@ func (s *timedRun) write(t *testing.T) {
 		} else {
 			ok = s.s.Set(c, v, ts)
 		}
-		if s.now.gone(r.Time, s.retention) { // no time passes where nothing was put
+		if s.now.expired(r.Time, s.retention) { // a rejected write does not advance the observed time
 			s.refuse(t, ok)
 			return
 		}
@@ -220,7 +220,7 @@ func (s *timedRun) write(t *testing.T) {
 	}
 	must(t, err)
 	s.now.observed = max(s.now.observed, r.Time)
-	if s.now.gone(r.Time, s.retention) {
+	if s.now.expired(r.Time, s.retention) {
 		s.refuse(t, ok)
 		return
 	}
@@ -235,7 +235,7 @@ func (s *timedRun) refuse(t *testing.T, ok bool) {
 	t.Helper()
 	s.refused++
 	if ok {
-		t.Fatalf("a row was taken that is gone at %d", s.now.observed)
+		t.Fatalf("a row was accepted that has expired at %d", s.now.observed)
 	}
 }
 
@@ -254,19 +254,19 @@ func (s *timedRun) changed(r row, v string, ts int64, remove bool) {
 // dropAll removes the duplicates of r from the model.
 func (s *timedRun) dropAll(t *testing.T, r row, ts int64, ok bool) {
 	t.Helper()
-	if ok == s.now.gone(r.Time, s.retention) {
+	if ok == s.now.expired(r.Time, s.retention) {
 		t.Fatalf("delete %+v: %v at %d", r, ok, s.now.observed)
 	}
 	for _, d := range s.sorted(s.now, func(d row) bool { return d.Key == r.Key && d.Time == r.Time }) {
 		s.changed(d, "", ts, true)
-		s.now.observed = max(s.now.observed, d.Time) // what is ahead of time was never committed
+		s.now.observed = max(s.now.observed, d.Time) // an uncommitted row may be later than the observed time
 	}
 }
 
 func (s *timedRun) same(t *testing.T, r row, c *statestore.Cell[string]) {
 	t.Helper()
 	want, has := s.now.rows[r]
-	has = has && !s.now.gone(r.Time, s.retention)
+	has = has && !s.now.expired(r.Time, s.retention)
 	if c.OK != has || (has && want != stamped[string]{c.Value, c.Timestamp}) {
 		t.Fatalf("%+v = %q at %d, %v; want %v, %v", r, c.Value, c.Timestamp, c.OK, want, has)
 	}
@@ -286,11 +286,11 @@ func (s *timedRun) get(t *testing.T) {
 	s.same(t, r, c)
 }
 
-// sorted gives the rows that show, as they lie in the backing store.
+// sorted returns the unexpired rows that match which, in the order of the backing store.
 func (s *timedRun) sorted(m *timed, which func(row) bool) []row {
 	var rows []row
 	for r := range m.rows {
-		if which(r) && !m.gone(r.Time, s.retention) {
+		if which(r) && !m.expired(r.Time, s.retention) {
 			rows = append(rows, r)
 		}
 	}
@@ -326,7 +326,7 @@ func (s *timedRun) wanted(m *timed, a scanArgs) []scanned {
 	var want []scanned
 	for _, r := range rows {
 		v := m.rows[r]
-		r.Seq = 0 // it is not told
+		r.Seq = 0 // scans do not return the sequence number
 		want = append(want, scanned{r, v})
 	}
 	return want
@@ -366,7 +366,7 @@ func (s *timedRun) scans(t *testing.T) {
 	a := s.args()
 	want := s.wanted(s.now, a)
 	got := collect(t, s.s.scan(a.first, a.last, a.from, a.to, a.order), func() {
-		if s.rnd.IntN(6) == 0 { // what changes meanwhile does not show
+		if s.rnd.IntN(6) == 0 { // the scan must not see these writes
 			s.write(t)
 		}
 		if s.rnd.IntN(40) == 0 {
@@ -407,7 +407,7 @@ func (s *timedRun) dirties(t *testing.T) {
 		want, has := s.now.rows[r]
 		if !s.kind.duplicates {
 			rows = append(rows, r)
-		} else if r = s.now.dirty[len(rows)]; true { // the number is not told
+		} else if r = s.now.dirty[len(rows)]; true { // eachDirty does not return the sequence number
 			rows = append(rows, r)
 			want, has = s.now.rows[r]
 		}
@@ -417,8 +417,8 @@ func (s *timedRun) dirties(t *testing.T) {
 		old, ts, ok, err := s.s.OldOf(c)
 		must(t, err)
 		was, had := s.before.rows[r]
-		if s.before.gone(r.Time, s.retention) {
-			return nil // it may be there still, or not
+		if s.before.expired(r.Time, s.retention) {
+			return nil // an expired row may or may not still exist
 		}
 		if ok != had || (ok && was != stamped[string]{old, ts}) {
 			t.Fatalf("old value of %+v = %q at %d, %v; want %v, %v", r, old, ts, ok, was, had)
@@ -426,7 +426,7 @@ func (s *timedRun) dirties(t *testing.T) {
 		return nil
 	}))
 	want := s.now.dirty
-	if s.kind.brief { // rows that have come and gone may be left out, and others come in their place
+	if s.kind.brief { // rows that were added and deleted may be omitted, and other rows may take their positions
 		want = s.sorted(s.now, func(r row) bool { return slices.Contains(s.now.dirty, r) })
 		slices.SortFunc(rows, s.compare)
 		rows = slices.DeleteFunc(rows, func(r row) bool { return !slices.Contains(want, r) })
@@ -436,15 +436,15 @@ func (s *timedRun) dirties(t *testing.T) {
 	}
 }
 
-// sealed1 checks that a write buffer has each changed row that is not gone, then the observed time if there is a new
-// one.
-func (s *timedRun) sealed1(t *testing.T, got []statestore.Change) {
+// checkSealed checks that a write buffer has each changed row that has not expired, followed by the observed time if it
+// has changed.
+func (s *timedRun) checkSealed(t *testing.T, got []statestore.Change) {
 	t.Helper()
 	var want []statestore.Change
 	m := s.now
 	rows := slices.SortedFunc(slices.Values(m.dirty), s.compare)
 	for _, r := range rows {
-		if m.gone(r.Time, s.retention) || s.unwritten(r, got) {
+		if m.expired(r.Time, s.retention) || s.unwritten(r, got) {
 			continue
 		}
 		c := statestore.Change{Key: s.kind.record(r), Timestamp: m.removed[r]}
@@ -453,7 +453,7 @@ func (s *timedRun) sealed1(t *testing.T, got []statestore.Change) {
 		}
 		want = append(want, c)
 	}
-	want = logged(want)
+	want = changelogOrder(want)
 	if m.written != m.marks() && m.observed != statestore.NoTime {
 		m.written, m.marked = m.marks(), m.observed
 		value := binary.BigEndian.AppendUint64(nil, uint64(m.observed))
@@ -461,7 +461,7 @@ func (s *timedRun) sealed1(t *testing.T, got []statestore.Change) {
 		value = binary.BigEndian.AppendUint32(value, m.seq)
 		want = append(want, statestore.Change{Key: []byte("clock"), Value: value, Timestamp: max(m.observed, 0)})
 	}
-	if s.kind.duplicates && len(m.removed) == 0 { // a write buffer of new rows only may have any order
+	if s.kind.duplicates && len(m.removed) == 0 { // a write buffer with only new rows may have any order
 		got = slices.Clone(got)
 		n := slices.IndexFunc(got, func(c statestore.Change) bool { return c.Value == nil || string(c.Key) == "clock" })
 		if n < 0 {
@@ -475,8 +475,8 @@ func (s *timedRun) sealed1(t *testing.T, got []statestore.Change) {
 	m.dirty, m.removed = nil, map[row]int64{}
 }
 
-// resumed brings the model to what a changelog holds beyond the last commit. What it
-// claims of time is believed, or the store is told what was committed.
+// resumed applies the uncommitted tail of the changelog to the model. Then, at random, either the model adopts the
+// observed time of the changelog, or the store is reset to the committed one.
 func (s *timedRun) resumed(t *testing.T, tail []statestore.Change) {
 	t.Helper()
 	m := s.now

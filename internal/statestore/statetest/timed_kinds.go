@@ -10,15 +10,15 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// segmentOf is the length of the segments of a store, as docs/reference/store.md says.
+// segmentOf returns the segment length of a store, as described in docs/reference/store.md.
 func segmentOf(retention int64) int64 {
 	if retention == 0 {
-		return 1 << 62 // no time here is near it
+		return 1 << 62 // far above any time in the tests
 	}
 	return max(retention/2, 60_000)
 }
 
-// fetchedWindows is the kind that becomes listed while it is used.
+// fetchedWindows names the kind of store that is fetched so often that it starts to cache its rows per key.
 const fetchedWindows = "often fetched windows"
 
 func timedKinds(retention int64) map[string]timedKind {
@@ -73,11 +73,11 @@ func parseSession(b []byte) row {
 
 type windowStore struct {
 	*statestore.WindowStore[string, string]
-	often bool // it is fetched so often that it lists its rows; else it never does so by itself
+	often bool // make the store cache its rows per key; if false, keep it from starting to
 }
 
-// weigh makes further calls beside one that fetches.
-func (s windowStore) weigh() {
+// skewUsage makes extra calls before a fetch, to steer the store's decision whether to cache its rows per key.
+func (s windowStore) skewUsage() {
 	if o := s.Options(); o.Listed || o.Duplicates {
 		return
 	}
@@ -103,8 +103,8 @@ func (s windowStore) eachDirty(fn func(r row, c *statestore.Cell[string]) error)
 
 func (s windowStore) scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan {
 	switch {
-	case first.OK && first == last && from%4 != 0: // Fetch may not read the write buffers
-		s.weigh()
+	case first.OK && first == last && from%4 != 0: // Fetch may bypass the write buffers
+		s.skewUsage()
 		return windowScan{s.Fetch(first.Value, from, to, o)}
 	case !first.OK && !last.OK:
 		return windowScan{s.FetchAll(from, to, o)}
@@ -118,7 +118,7 @@ func (s windowStore) view(first, last opt.V[string], from, to int64, o statestor
 }
 
 func (s windowStore) list(key string, from, to int64) ([]statestore.Row[string], error) {
-	s.weigh()
+	s.skewUsage()
 	return s.AppendRows(nil, key, from, to)
 }
 
@@ -151,7 +151,7 @@ func (s sessionStore) eachDirty(fn func(r row, c *statestore.Cell[string]) error
 }
 
 func (s sessionStore) scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan {
-	if first.OK && first == last && from%4 != 0 { // FindSessions may not read the write buffers
+	if first.OK && first == last && from%4 != 0 { // FindSessions may bypass the write buffers
 		return sessionScan{s.FindSessions(first.Value, from, to, o)}
 	}
 	return sessionScan{s.FindRange(first, last, from, to, o)}

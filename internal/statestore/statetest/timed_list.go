@@ -34,8 +34,8 @@ func (s *timedRun) lists(t *testing.T) {
 	}
 }
 
-// unwritten reports whether the removal of a row that was put and removed between two seals is not in what was sealed.
-// A store with a key cache may leave it out, and any may have taken one.
+// unwritten reports whether r was added and deleted between two seals, and its tombstone is missing from got. A store
+// with a key cache may omit such a tombstone, and any store may have started to use a key cache.
 func (s *timedRun) unwritten(r row, got []statestore.Change) bool {
 	_, is := s.now.rows[r]
 	_, was := s.before.rows[r]

@@ -31,7 +31,7 @@ func setAside(t *testing.T, r Rig) {
 		}
 		k.db = db
 		if _, ok, err := k.base(t, "s").Header(); ok || err != nil {
-			t.Errorf("after %s there is a header, %v; want a fresh base", cause, err)
+			t.Errorf("after %s there is a header, %v; want a new backing store", cause, err)
 		}
 	}
 	k.close(t)
@@ -86,11 +86,11 @@ func foreign(t *testing.T, r Rig) {
 	if _, err := b.Open(path); !errors.Is(err, statestore.ErrUnusable) {
 		t.Errorf("open: %v, want ErrUnusable", err)
 	}
-	healed(t, b)
+	checkRecovery(t, b)
 }
 
-// healed sets the DB aside and opens a fresh one.
-func healed(t *testing.T, b statestore.Backend) {
+// checkRecovery checks that a new DB can be opened after the old one is set aside.
+func checkRecovery(t *testing.T, b statestore.Backend) {
 	t.Helper()
 	if err := b.SetAside(path, "test"); err != nil {
 		t.Fatal(err)
@@ -104,9 +104,9 @@ func healed(t *testing.T, b statestore.Backend) {
 	}
 }
 
-// damaged cuts or removes one kind of file after another.
+// damaged checks that corrupt or missing files cause ErrUnusable.
 func damaged(t *testing.T, r Rig) {
-	t.Run("a changed byte", func(t *testing.T) { rotten(t, r) })
+	t.Run("a changed byte", func(t *testing.T) { corruptBlock(t, r) })
 	for _, c := range []struct{ name, pattern string }{
 		{"no table", "*.sst"}, {"no manifest", "MANIFEST*"},
 	} {
@@ -132,13 +132,13 @@ func damaged(t *testing.T, r Rig) {
 			if err := firstError(backend); !errors.Is(err, statestore.ErrUnusable) {
 				t.Errorf("got %v, want ErrUnusable", err)
 			}
-			healed(t, backend)
+			checkRecovery(t, backend)
 		})
 	}
 }
 
-// rotten: a block that fails its checksum must not look like a key that is not there.
-func rotten(t *testing.T, r Rig) {
+// corruptBlock checks that a block with a bad checksum causes an error, and does not look like absent keys.
+func corruptBlock(t *testing.T, r Rig) {
 	k := r.open(t, t.TempDir())
 	if err := k.base(t, "s").Load(bulk("1"), header(1)); err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func rotten(t *testing.T, r Rig) {
 	}
 }
 
-// firstError is that of opening a backing store or of looking into it.
+// firstError opens a backing store, reads a key, and returns the first error.
 func firstError(b statestore.Backend) error {
 	db, err := b.Open(path)
 	if err != nil {
