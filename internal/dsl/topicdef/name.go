@@ -4,8 +4,8 @@ package topicdef
 
 import "fmt"
 
-// maxName is the longest name of a topic in bytes: with a dash and a partition
-// number it is still the name of a directory.
+// maxName is the maximum length of a topic name in bytes. With a dash and a partition number appended, it is still a
+// valid directory name.
 const maxName = 249
 
 // CheckName returns nil if Kafka accepts name as the name of a topic: 1 to 249 of the

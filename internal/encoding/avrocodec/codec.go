@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// A codec moves values of T to and from the library.
+// A codec encodes and decodes values of T with the Avro library.
 type codec[T any] struct {
 	own     *avro.Schema
 	open    []timePlace  // the time fields of own that adopt the unit of another schema
@@ -57,8 +57,8 @@ func (c *codec[T]) encoder(own *avro.Schema) schemaclient.Encoder[T] {
 	}
 }
 
-// beside parses another schema, and returns it together with the program's schema adapted to its time units.
-func (c *codec[T]) beside(doc *schemaclient.Doc) (other, own *avro.Schema, err error) {
+// adaptTo parses another schema, and returns it together with the program's schema adapted to its time units.
+func (c *codec[T]) adaptTo(doc *schemaclient.Doc) (other, own *avro.Schema, err error) {
 	if other, err = parse(doc); err == nil {
 		own, err = withUnitsOf(c.own, c.open, other)
 	}
@@ -66,7 +66,7 @@ func (c *codec[T]) beside(doc *schemaclient.Doc) (other, own *avro.Schema, err e
 }
 
 func (c *codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
-	writer, own, err := c.beside(doc)
+	writer, own, err := c.adaptTo(doc)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (c *codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error
 
 // writer converts values to another schema as a reader with that schema would.
 func (c *codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error) {
-	target, source, err := c.beside(doc)
+	target, source, err := c.adaptTo(doc)
 	encode := c.encoder(source)
 	if err != nil || shapeOf(target) == shapeOf(source) {
 		return encode, err
@@ -105,7 +105,7 @@ func (c *codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error
 
 func resolve(writer, reader *avro.Schema) (*avro.Schema, error) {
 	resolved, err := avro.Resolve(writer, reader)
-	if e, ok := errors.AsType[*avro.CompatibilityError](err); ok && e.WriterType == "" { // the library's text would have a gap
+	if e, ok := errors.AsType[*avro.CompatibilityError](err); ok && e.WriterType == "" { // the library's message would name an empty type
 		return nil, fmt.Errorf("field %q: %s", e.Path, e.Detail)
 	}
 	if err != nil {

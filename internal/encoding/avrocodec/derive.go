@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// derive returns the schema of T. The library derives only structs, so T is a field of one.
+// derive returns the schema of T. The library derives schemas only for structs, so derive wraps T in one.
 func derive[T any](name string) (*schemaclient.Doc, error) {
 	t, schemaFor := reflect.TypeFor[T](), avro.SchemaFor[struct{ Value T }]
 	if nullable.IsOpt(t) {

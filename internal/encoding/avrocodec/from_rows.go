@@ -35,8 +35,8 @@ func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
 	}, nil
 }
 
-// fromRow returns v for the encoder. A union takes the first branch that fits; a string takes a number only if no
-// other branch does.
+// fromRow converts a JSON value to the Go value that the encoder expects for n. In a union, the first branch that fits
+// wins. A number becomes a string only if no other branch accepts it.
 func (all names) fromRow(n *avro.SchemaNode, v jsondoc.Value) (_ any, err error) {
 	isUnion := len(n.Branches) > 0
 	if v.Kind() == jsondoc.KindNull {

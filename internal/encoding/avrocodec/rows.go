@@ -80,7 +80,7 @@ func (all names) toRow(n *avro.SchemaNode, v any) (_ jsondoc.Value, err error) {
 	return toJSON(v)
 }
 
-// mapToRow takes a union, a record or a map.
+// mapToRow converts a union, a record or a map, all of which the library decodes as Go maps.
 func (all names) mapToRow(n *avro.SchemaNode, m map[string]any) (_ jsondoc.Value, err error) {
 	o := make(jsondoc.Object, 0, len(m))
 	add := func(name string, of *avro.SchemaNode) {

@@ -22,7 +22,7 @@ const (
 // A timePlace is a record field that holds times. The zero value stands for the top-level value.
 type timePlace struct{ record, field string }
 
-// eachTime visits the timestamps of a schema, each with all names of its place.
+// eachTime visits the timestamps of a schema. places has the field's own name first, and then all its aliases.
 func eachTime(root *avro.SchemaNode, visit func(places []timePlace, n *avro.SchemaNode)) {
 	var below func(n *avro.SchemaNode, places []timePlace)
 	below = func(n *avro.SchemaNode, places []timePlace) {
@@ -59,7 +59,7 @@ func openTimes(root *avro.SchemaNode, tagged map[timePlace]bool) (open []timePla
 	return open
 }
 
-// withUnitsOf returns own with the units of other, which may be nil, in its open places.
+// withUnitsOf returns own with the time units of other in the fields listed in open. other may be nil.
 func withUnitsOf(own *avro.Schema, open []timePlace, other *avro.Schema) (*avro.Schema, error) {
 	if len(open) == 0 {
 		return own, nil

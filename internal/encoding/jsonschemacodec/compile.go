@@ -27,7 +27,8 @@ func compile(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
 // references is the compiler's only source of schemas, so it never reads a file or contacts a host.
 type references []schemaclient.Ref
 
-// Load returns the reference with the longest name that location ends with: a relative "$ref" comes with its base.
+// Load returns the reference whose name is the longest suffix of location. It matches by suffix because the compiler
+// prepends the base URL to a relative "$ref".
 func (refs references) Load(location string) (any, error) {
 	if plain, err := url.PathUnescape(location); err == nil {
 		location = plain

@@ -71,7 +71,7 @@ func (e enclosing) structure(t reflect.Type, at string) object {
 	return object{"type": "object", "properties": properties, "additionalProperties": open}
 }
 
-// leaf returns the schema of a type without parts, or nil.
+// leaf returns the schema of a scalar type or a type that marshals itself, or nil for other types.
 func leaf(t reflect.Type) object {
 	switch zero := reflect.Zero(t); {
 	case t == reflect.TypeFor[time.Time]():

@@ -62,8 +62,8 @@ func (c codec[T]) fit(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
 	return s, checkTypes(s, c.goType, map[[2]*jsonschema.Schema]bool{})
 }
 
-// reader also takes a schema that can't be compiled here, such as one with Java's regular expressions: JSON can be read
-// without it.
+// reader also accepts a schema that does not compile here, for example because it has Java regular expressions. JSON
+// can be decoded without its schema.
 func (c codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
 	if s, err := c.fit(doc); s != nil && err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// readsLike has the kinds that share their encoding with another kind.
+// readsLike maps each kind to a representative of the kinds that have the same wire encoding.
 var readsLike = map[protoreflect.Kind]protoreflect.Kind{
 	protoreflect.Int32Kind: protoreflect.Int64Kind, protoreflect.Uint32Kind: protoreflect.Int64Kind,
 	protoreflect.Uint64Kind: protoreflect.Int64Kind, protoreflect.BoolKind: protoreflect.Int64Kind,

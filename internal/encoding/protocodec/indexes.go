@@ -10,15 +10,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A record names its message by the path of indexes from the file down to it: their count, then each, as zigzag
-// varints. A single zero stands for the first message.
+// A Kafka record identifies its message type by a path of indexes, from the file down to the nested message. The path
+// is encoded as its length and then each index, all as zigzag varints. A single zero means the file's first message.
 
 // A scope is a file or a message.
 type scope interface {
 	Messages() protoreflect.MessageDescriptors
 }
 
-// declared returns the messages in the text of a scope. The entry types of maps are not among them.
+// declared returns the messages declared in a scope, without the generated entry types of maps.
 func declared(s scope) (all []protoreflect.MessageDescriptor) {
 	for i := range s.Messages().Len() {
 		if m := s.Messages().Get(i); !m.IsMapEntry() {
@@ -50,7 +50,7 @@ func readIndexes(src []byte, in scope) (m protoreflect.MessageDescriptor, rest [
 	if n <= 0 || count < 0 {
 		return nil, nil, errIndexes
 	}
-	if count > 0 { // else the zero is the only index, too
+	if count > 0 { // a zero count also serves as the only index
 		src = src[n:]
 	}
 	for range max(count, 1) {

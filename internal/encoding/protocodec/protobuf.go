@@ -44,7 +44,7 @@ type codec[T any] struct {
 	plain serde.Serde[T]
 }
 
-// find returns the message of a schema that has the name of the program's, whatever its package.
+// find returns the message in a schema that has the same name as the program's message, ignoring the package.
 func (c codec[T]) find(doc *schemaclient.Doc) (protoreflect.MessageDescriptor, error) {
 	file, _, err := parse(doc)
 	if err != nil {

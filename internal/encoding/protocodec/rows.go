@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// Rows is [JSON] for connectors: integers of 64 bits are numbers, not strings.
+// Rows is like [JSON], but writes 64-bit integers as numbers instead of strings. Connectors use it.
 func Rows(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	toJSON, err := JSON(doc)
 	if err != nil {
@@ -31,12 +31,12 @@ func Rows(doc *schemaclient.Doc) (schemaclient.Decoder[[]byte], error) {
 	}, err
 }
 
-// unquoteMessage also removes the random spaces that protojson inserts.
+// unquoteMessage removes the quotes around the 64-bit integers in v, and the random spaces that protojson inserts.
 func unquoteMessage(m protoreflect.MessageDescriptor, v jsondoc.Value) jsondoc.Value {
 	switch name := m.FullName(); {
 	case name == "google.protobuf.Int64Value" || name == "google.protobuf.UInt64Value":
 		return v.Text()
-	case name.Parent() == "google.protobuf": // these have forms of their own
+	case name.Parent() == "google.protobuf": // well-known types have special JSON mappings
 		return v
 	}
 	o := v.Fields(nil)
@@ -77,8 +77,8 @@ func unquote(f protoreflect.FieldDescriptor, v jsondoc.Value) jsondoc.Value {
 	}
 }
 
-// FromRows returns the reverse of [Rows] for a message of the schema, by its full name, or for the first if that is "".
-// It rejects a field that the message lacks.
+// FromRows returns the reverse of [Rows]. message is the full name of a message in the schema, or "" for the first one.
+// The encoder rejects a field that the message lacks.
 func FromRows(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte], error) {
 	file, files, err := parse(doc)
 	if err != nil {

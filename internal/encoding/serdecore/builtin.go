@@ -48,7 +48,7 @@ func decodeBytes(src []byte) ([]byte, error) {
 	if src == nil {
 		return nil, fmt.Errorf("bytes: %w", ErrNull)
 	}
-	b := make([]byte, len(src)) // with the copy behind it, the compiler leaves out the zeroing
+	b := make([]byte, len(src)) // the compiler skips the zeroing when a copy follows
 	copy(b, src)
 	return b, nil
 }

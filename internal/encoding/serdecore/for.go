@@ -23,7 +23,7 @@ func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Unty
 		if s := Erase(of, got); s.Valid() {
 			return s, nil
 		}
-		err = none(t, "its method returns %T, want a valid serde.Serde[%v]", got, t)
+		err = errNone(t, "its method returns %T, want a valid serde.Serde[%v]", got, t)
 	}
 	if err != nil {
 		return Untyped{}, err
@@ -65,9 +65,9 @@ func knownEncoding(t reflect.Type, key bool) (builtin unsafe.Pointer, m *marshal
 func keyKind(t reflect.Type) error {
 	switch t.Kind() {
 	case reflect.Float32, reflect.Float64:
-		return none(t, "a float is not canonical as a key")
+		return errNone(t, "a float is not canonical as a key")
 	case reflect.Map:
-		return none(t, "a map is not canonical as a key")
+		return errNone(t, "a map is not canonical as a key")
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func pointerKind(t reflect.Type) error {
 	}
 	e := t.Elem()
 	if e == timeType || e == uuidType {
-		return none(t, "a value that can be absent is an opt.V[%v]", e)
+		return errNone(t, "a value that can be absent is an opt.V[%v]", e)
 	}
 	return nil
 }

@@ -34,8 +34,8 @@ type jsonType struct {
 	err     error // why the type cannot be represented in JSON
 	reading json.Options
 	quick   *quickjson.Codec
-	isOpt   bool     // the type is an opt.V, and the text is that of its Value
-	times   keyTimes // of a key
+	isOpt   bool     // the type is an opt.V, and only its Value is encoded
+	times   keyTimes // times to convert to UTC, if the type is a key
 }
 
 func newJSONType(t reflect.Type, key, onlyKnown bool) *jsonType {
@@ -58,7 +58,7 @@ func (j *jsonType) present(p any) any {
 	return present(p)
 }
 
-// read reads a text that is not null into the zero value that p points to.
+// read decodes JSON other than null into the zero value that p points to.
 func (j *jsonType) read(text []byte, p any) (err error) {
 	if to := j.present(p); !j.quick.Read(text, to) {
 		reflect.ValueOf(to).Elem().SetZero()
@@ -73,11 +73,11 @@ var (
 	writing = quickjson.Writing
 	reading = json.JoinOptions(jsonv1.DefaultOptionsV1(),
 		jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false), jsonv1.UnmarshalArrayFromAnyLength(false),
-		json.WithUnmarshalers(json.UnmarshalFromFunc(wholeNumber)))
+		json.WithUnmarshalers(json.UnmarshalFromFunc(exactNumber)))
 )
 
-// wholeNumber reads a number into an any as it is written.
-func wholeNumber(d *jsontext.Decoder, v *any) error {
+// exactNumber decodes a number into an any as a json.Number, which keeps all its digits.
+func exactNumber(d *jsontext.Decoder, v *any) error {
 	if d.PeekKind() != '0' {
 		return errors.ErrUnsupported
 	}
@@ -101,7 +101,7 @@ func (j *jsonType) append(dst []byte, p any) ([]byte, error) {
 	return written, nil
 }
 
-// appendJSON appends what p points to.
+// appendJSON appends the JSON encoding of *p.
 func appendJSON(dst []byte, p any, quick *quickjson.Codec) (written []byte, err error) {
 	out := outputs.Get().(*bytes.Buffer)
 	*out = *bytes.NewBuffer(dst)
@@ -126,7 +126,7 @@ func (j *jsonType) decode(p any, src []byte) error {
 	}
 	text := bytes.TrimPrefix(src, byteOrderMark)
 	if src == nil || bytes.Equal(bytes.TrimSpace(text), null) {
-		return j.noNull(src == nil)
+		return j.checkNull(src == nil)
 	}
 	if err := j.read(text, p); err != nil {
 		return fmt.Errorf("%s: %w", j.name, jsonError{err, text})
@@ -134,12 +134,13 @@ func (j *jsonType) decode(p any, src []byte) error {
 	return nil
 }
 
-// noNull is the error for a null, of Kafka or as JSON text, if the type has no value for it.
-func (j *jsonType) noNull(kafka bool) error {
+// checkNull returns an error if the type cannot represent a null. kafka is true for a Kafka null, and false for the
+// JSON text null.
+func (j *jsonType) checkNull(kafka bool) error {
 	switch {
 	case j.isOpt, j.kind == reflect.Pointer:
 		return nil
-	case j.kind == reflect.Map, j.kind == reflect.Slice, j.kind == reflect.Interface: // a nil one is written as null
+	case j.kind == reflect.Map, j.kind == reflect.Slice, j.kind == reflect.Interface: // their nil values encode as JSON null
 		if !kafka {
 			return nil
 		}

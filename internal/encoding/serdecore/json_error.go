@@ -14,7 +14,7 @@ import (
 // jsonError reports which field does not match its Go type, and why.
 type jsonError struct {
 	err  error
-	text []byte // what was read; nil while writing
+	text []byte // the input; nil for an encoding error
 }
 
 func (e jsonError) Unwrap() error { return e.err }
@@ -36,11 +36,11 @@ func (e jsonError) Error() string {
 	if errors.Is(bad.Err, json.ErrUnknownName) {
 		return fmt.Sprintf("the type has no field %q", path(bad.JSONPointer))
 	}
-	return inField(bad.JSONPointer, misfit(bad))
+	return inField(bad.JSONPointer, describeMismatch(bad))
 }
 
-// misfit describes the mismatch between a JSON value and its Go type.
-func misfit(e *json.SemanticError) string {
+// describeMismatch explains why a JSON value does not fit its Go type.
+func describeMismatch(e *json.SemanticError) string {
 	value := string(e.JSONValue)
 	if len(value) > 100 {
 		value = ""

@@ -30,8 +30,8 @@ type keyTimes [][]int
 
 func timesIn(t reflect.Type) (all keyTimes) {
 	add := func(index int, inner keyTimes) {
-		for _, way := range inner {
-			all = append(all, slices.Concat([]int{index}, way))
+		for _, indexes := range inner {
+			all = append(all, slices.Concat([]int{index}, indexes))
 		}
 	}
 	switch {
@@ -55,9 +55,9 @@ func timesIn(t reflect.Type) (all keyTimes) {
 
 // toUTC changes the times in the key that p points to.
 func (all keyTimes) toUTC(p any) {
-	for _, way := range all {
+	for _, indexes := range all {
 		v := reflect.ValueOf(p).Elem()
-		for _, index := range way {
+		for _, index := range indexes {
 			if v.Kind() == reflect.Array {
 				v = v.Index(index)
 			} else {

@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// A builtin is a built-in serde with its type erased, so that one table serves all types, and programs compile no copy
-// of it.
+// A builtin is a built-in serde with its type erased. One table of them serves all types, so programs do not compile a
+// copy per type.
 type builtin struct {
 	t     reflect.Type   // the type that it encodes
 	serde unsafe.Pointer // to a Serde of that type
@@ -41,7 +41,7 @@ func exact(t reflect.Type) unsafe.Pointer {
 func byKind(t reflect.Type) unsafe.Pointer {
 	for _, b := range builtins {
 		switch {
-		case b.t == uuidType, b.t == timeType: // an array and a struct, no kind of their own
+		case b.t == uuidType, b.t == timeType: // these match only by exact type
 		case b.t.Kind() != t.Kind():
 		case t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
 		default:

@@ -65,7 +65,7 @@ func (u Untyped) At(p schemabinding.Place) Untyped {
 	return there
 }
 
-// Kept returns u as bound to the stores and internal topics of an application, and records that use.
+// Kept returns u bound to the stores and internal topics of an application, and records this use in by.
 func (u Untyped) Kept(by *schemabinding.Uses, key bool) Untyped {
 	if u.linked == nil || by == nil {
 		return u

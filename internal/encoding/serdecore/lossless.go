@@ -12,14 +12,15 @@ import (
 
 // A twin links the two variants of a serde: the plain one, whose bytes other programs read, and the lossless one.
 type twin struct {
-	of       funcs // of the variant that has the twin; a program may have changed the functions of its copy since
-	lossless bool  // which one that is
+	of       funcs // functions of the variant that holds this twin; a program may since have replaced them in its copy
+	lossless bool  // that variant is the lossless one
 	other    func() Untyped
 	copies   bool // both variants decode with this module's code, which retains nothing of its input
 }
 
-// Lossless returns the variant of u for stores and repartition topics. It also writes what the bytes of u would lose, such
-// as the zones of times, and it still reads the bytes of u. If a part of the type cannot be stored, Err names that part.
+// Lossless returns the variant of u for stores and repartition topics. It also encodes the information that u loses,
+// such as time zones, and can still decode the output of u. If a part of the type cannot be stored, Err names that
+// part.
 func (u Untyped) Lossless() Untyped { return u.variant(true) }
 
 func (u Untyped) variant(lossless bool) Untyped {
@@ -35,8 +36,8 @@ func (u Untyped) variant(lossless bool) Untyped {
 	return u
 }
 
-// Noted returns u with a lossless variant. That variant prefixes the bytes of u with notes, which record what those
-// bytes lose.
+// Noted returns u with a lossless variant. That variant prefixes the output of u with notes, which hold the information
+// that u loses.
 func (u Untyped) Noted(format *lossless.Format) Untyped {
 	plain := u
 	u.twin = &twin{of: plain.funcs, copies: true, other: func() Untyped {

@@ -35,7 +35,7 @@ func hiddenInPack(t reflect.Type) string {
 	for _, f := range written {
 		names = append(names, f.name)
 	}
-	for _, f := range embedded { // the library reads the later one of a name
+	for _, f := range embedded { // of two fields with the same name, the library decodes into the later one
 		if i := slices.IndexFunc(written, func(w packField) bool { return w.name == f.name }); i >= 0 && written[i].index <= f.index {
 			return f.name
 		}
@@ -70,7 +70,8 @@ var jsonReaders = []reflect.Type{
 	reflect.TypeFor[json.UnmarshalerFrom](), reflect.TypeFor[jsonv1.Unmarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
 }
 
-// keepsOwnJSON reports whether t writes and reads itself. A type that only writes itself is read by its fields.
+// keepsOwnJSON reports whether t has methods to both marshal and unmarshal itself. A type that only marshals itself is
+// decoded field by field.
 func keepsOwnJSON(t reflect.Type, addressable bool) (bool, error) {
 	if !ownJSON(t) {
 		return false, checkJSONKeys(t)
@@ -82,7 +83,7 @@ func keepsOwnJSON(t reflect.Type, addressable bool) (bool, error) {
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[jsonv1.Marshaler]()) {
 		promoted = promotedMarshalJSON
 	}
-	if err := whole(t, promoted); err != nil {
+	if err := checkNotPromoted(t, promoted); err != nil {
 		return false, err
 	}
 	if slices.ContainsFunc(jsonReaders, reflect.PointerTo(t).Implements) {
@@ -103,9 +104,9 @@ func checkJSONKeys(t reflect.Type) error {
 	return nil
 }
 
-// readsOwnJSON tries to read what the zero value of t writes.
+// readsOwnJSON checks that the JSON of t's zero value can be decoded again.
 func readsOwnJSON(t reflect.Type) (err error) {
-	defer func() { _ = recover() }() // a method need not work on a zero value
+	defer func() { _ = recover() }() // a method may panic on a zero value
 	if text, bad := json.Marshal(reflect.New(t).Interface(), writing); bad == nil && json.Unmarshal(text, reflect.New(t).Interface(), reading) != nil {
 		return fmt.Errorf("it writes itself as %.40s, and has no UnmarshalJSON or UnmarshalText to read that", text)
 	}

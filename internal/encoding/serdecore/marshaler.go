@@ -7,15 +7,15 @@ import (
 	"reflect"
 )
 
-// A marshaler encodes a type by methods that take a pointer to it: those of package encoding, or of Protobuf.
+// A marshaler encodes a type through its own pointer methods: the interfaces of package encoding, or Protobuf.
 type marshaler struct {
 	name      string
 	marshal   func(dst []byte, p any) ([]byte, error)
 	unmarshal func(src []byte, p any) error
-	fresh     func() any // returns a pointer to a zero value; nil if the serde's type is no pointer
+	fresh     func() any // returns a pointer to a new zero value; nil if the serde's type is not a pointer
 }
 
-// serde returns the serde of t by its marshaler.
+// serde returns a serde for t that uses m.
 func (m *marshaler) serde(t Type) Untyped {
 	if m.fresh == nil {
 		return codec{append: m.append, decode: m.decode, keeps: true}.serde(t, m.name)
@@ -54,7 +54,7 @@ func (m *marshaler) decodeFresh(p any, src []byte) error {
 	return m.decode(fresh, src)
 }
 
-// pointee returns what t points to, or t itself.
+// pointee returns the element type of a pointer type, and any other type unchanged.
 func pointee(t reflect.Type) reflect.Type {
 	if t.Kind() == reflect.Pointer {
 		return t.Elem()

@@ -48,14 +48,14 @@ func (p *packer) decode(at any, src []byte) error {
 type packer struct {
 	name    string
 	key     bool
-	pointer bool // the type is one, and nil is its null
+	pointer bool // the type is a pointer, and nil encodes as a Kafka null
 	shape   shape
 	plan    func() *quickpack.Plan
 }
 
 func newPacker(t reflect.Type, key bool) (*packer, error) {
 	if t.Kind() == reflect.Pointer && t.Elem().Kind() != reflect.Struct {
-		return nil, none(t, "a value that can be absent is an opt.V[%v]", t.Elem())
+		return nil, errNone(t, "a value that can be absent is an opt.V[%v]", t.Elem())
 	}
 	sh, err := shapeOf(t, key)
 	if err != nil {
@@ -63,7 +63,7 @@ func newPacker(t reflect.Type, key bool) (*packer, error) {
 	}
 	p := &packer{name: "msgpack(" + pointee(t).String() + ")", key: key, pointer: t.Kind() == reflect.Pointer, shape: sh}
 	if key {
-		// Without names in the bytes, the names and types are the encoding.
+		// Keys are encoded without field names, so the format depends on the struct's layout.
 		p.name = "msgpack-key(" + sh.layout + ")"
 	}
 	if err := p.try(t); err != nil {
@@ -77,7 +77,7 @@ func newPacker(t reflect.Type, key bool) (*packer, error) {
 func (p *packer) try(t reflect.Type) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = none(t, "%v", r)
+			err = errNone(t, "%v", r)
 		}
 	}()
 	t = pointee(t)
@@ -86,7 +86,7 @@ func (p *packer) try(t reflect.Type) (err error) {
 		err = p.readWhole(b, reflect.New(t).Interface())
 	}
 	if err != nil {
-		return none(t, "%v", err)
+		return errNone(t, "%v", err)
 	}
 	return nil
 }
@@ -121,20 +121,20 @@ func (o *output) WriteByte(c byte) error {
 	return nil
 }
 
-// appendAny appends v by the library.
+// appendAny encodes v with the library, and appends it to dst.
 func (p *packer) appendAny(dst []byte, v reflect.Value) ([]byte, error) {
 	e := encoders.Get().(*encoder)
 	e.out.b = dst
 	b, err := p.encode(e, v)
 	if err != nil {
-		return dst, err // an encoder that has met an error is not used again
+		return dst, err // do not reuse an encoder after an error
 	}
 	e.out.b = nil
 	encoders.Put(e)
 	return b, nil
 }
 
-// encode appends v to the buffer of e, which it returns.
+// encode appends v to the buffer of e, and returns that buffer.
 func (p *packer) encode(e *encoder, v reflect.Value) ([]byte, error) {
 	start := len(e.out.b)
 	e.enc.Reset(&e.out)
@@ -167,7 +167,7 @@ type decoder struct {
 	in  input
 }
 
-// readWhole reads all of src into what v points to, by the library.
+// readWhole decodes all of src into *v with the library.
 func (p *packer) readWhole(src []byte, v any) error {
 	n, err := skip(src)
 	if err != nil {
@@ -191,7 +191,7 @@ func (p *packer) checkRanges(src []byte, t reflect.Type) error {
 	return nil
 }
 
-// readAny reads the value at the start of src into v by the library, and returns the rest.
+// readAny decodes the first value of src into v with the library, and returns the remaining bytes.
 func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
 	n, err := skip(src)
 	if err != nil {
@@ -203,8 +203,8 @@ func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
 	return src[n:], p.checkRanges(src[:n], v.Type())
 }
 
-// run calls read with a decoder of src, which has passed skip. The library panics on some input, such as a nil in the
-// place of a time; so may the methods of a type that are called with it.
+// run calls read with a decoder for src, which skip must have validated. It turns panics into errors: the library
+// panics on some input, such as a nil where it expects a time, and so may the unmarshal methods of a type.
 func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -215,7 +215,7 @@ func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) 
 	d.in = input{src: src, guard: p.shape.maps}
 	d.dec.Reset(&d.in)
 	if err := read(d.dec); err != nil {
-		return fmt.Errorf("%s: %w", p.name, err) // d may be anywhere: it is not used again
+		return fmt.Errorf("%s: %w", p.name, err) // d is in an unknown state, so do not reuse it
 	}
 	d.in = input{}
 	if len(src) <= maxKept {
@@ -224,9 +224,8 @@ func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) 
 	return nil
 }
 
-// canonical returns an error if src is not how v is written here: numbers may
-// have more bytes than they need, and structs may be maps. As a key it would be
-// another than its equal.
+// canonical returns an error if src differs from this packer's encoding of v. MessagePack allows other encodings, such
+// as wider numbers or structs as maps, but with them equal keys would have different bytes.
 func (p *packer) canonical(src []byte, v any) error {
 	e := encoders.Get().(*encoder)
 	b, err := p.append(e.scratch[:0], v)

@@ -19,9 +19,9 @@ type packField struct {
 	index       int // of the field in the outermost struct
 }
 
-// packFields returns the fields that the library writes for a struct, in their order. An embedded struct is replaced by
-// its fields unless an earlier field has one of their names. Such structs are returned too: the library also reads them
-// under their own names.
+// packFields returns the fields that the library encodes for a struct, in order. An embedded struct is replaced by its
+// fields, unless an earlier field has one of their names. embedded lists the structs that were replaced, because the
+// library also decodes them under their own names.
 func packFields(t reflect.Type) (written, embedded []packField) {
 	taken := func(f packField) bool {
 		named := func(other packField) bool { return other.name == f.name }
@@ -53,7 +53,8 @@ func packFields(t reflect.Type) (written, embedded []packField) {
 	return written, embedded
 }
 
-// packsItself reports whether the methods of t, or functions that the program has registered for it, choose its bytes.
+// packsItself reports whether t has a custom encoding: its own methods, or functions that the program has registered
+// with the library.
 func packsItself(t reflect.Type) bool {
 	if t.Name() == "" && t.Kind() != reflect.Struct {
 		return false
@@ -62,7 +63,7 @@ func packsItself(t reflect.Type) bool {
 }
 
 func isExtension(t reflect.Type) bool {
-	defer func() { _ = recover() }() // a field's methods need not work on a zero value
+	defer func() { _ = recover() }() // a field's methods may panic on a zero value
 	b, err := msgpack.Marshal(reflect.New(t).Interface())
 	return err == nil && len(b) > 0 && msgpcode.IsExt(b[0])
 }

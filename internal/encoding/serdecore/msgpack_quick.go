@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/serdecore/quickpack"
 )
 
-// makePlan returns the plan of t, or nil. It is called at the first use: a topic that is a variable of a package is made
-// before an init function registers extensions with the library.
+// makePlan returns the fast-path plan of t, or nil. It runs at first use, because a topic in a package-level variable
+// is created before init functions register extensions with the library.
 func (p *packer) makePlan(t reflect.Type) *quickpack.Plan {
 	if p.shape.recursive {
 		return nil
@@ -25,7 +25,7 @@ func marshalsItself(t reflect.Type) bool {
 	return slices.ContainsFunc(marshallings[:], func(m marshalling) bool { return p.Implements(m.encode) || p.Implements(m.decode) })
 }
 
-// append appends what v points to.
+// append appends the encoding of *v.
 func (p *packer) append(dst []byte, v any) ([]byte, error) {
 	value := reflect.ValueOf(v).Elem()
 	if plan := p.plan(); plan != nil {
@@ -34,12 +34,12 @@ func (p *packer) append(dst []byte, v any) ([]byte, error) {
 		}
 	}
 	if value.Kind() != reflect.Pointer {
-		value = value.Addr() // the library chooses among the methods of the pointer
+		value = value.Addr() // so that the library finds pointer methods
 	}
 	return p.appendAny(dst, value)
 }
 
-// read reads all of src into the zero value that v points to.
+// read decodes all of src into the zero value that v points to.
 func (p *packer) read(src []byte, v any) error {
 	value := reflect.ValueOf(v).Elem()
 	if plan := p.plan(); plan != nil {

@@ -16,7 +16,7 @@ import (
 
 // A ranges describes the valid range of each integer in a type. The nil ranges allows all values.
 type ranges struct {
-	integer   reflect.Value // a zero one, if the type is an integer
+	integer   reflect.Value // a zero value of the type, if it is an integer
 	key, elem *ranges
 	byName    map[string]*ranges // of a struct
 	inOrder   []*ranges
@@ -66,8 +66,8 @@ func makeRanges(t reflect.Type, made map[reflect.Type]*ranges) *ranges {
 	return made[t]
 }
 
-// check returns the length of the value at the start of src, which has passed skip, or an error for an integer in it
-// that does not fit.
+// check returns the length of the first value in src, or an error if an integer in it overflows its Go type. skip must
+// have validated src.
 func (r *ranges) check(src []byte) (int, error) {
 	if r == nil {
 		return skip(src)
@@ -83,7 +83,7 @@ func (r *ranges) check(src []byte) (int, error) {
 		switch {
 		case it.isMap && i%2 == 0:
 			inner = r.key
-			name, _, _ = msgp.ReadMapKeyZC(src[pos:]) // only a struct needs it, and the library rejects what is no name
+			name, _, _ = msgp.ReadMapKeyZC(src[pos:]) // used only for structs, where the library has rejected non-string keys
 		case it.isMap && r.byName != nil:
 			inner = r.byName[string(name)]
 		case i < len(r.inOrder):

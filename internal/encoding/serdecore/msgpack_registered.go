@@ -12,12 +12,12 @@ import (
 )
 
 // registered reports whether the program may have registered its own functions for t with the library. The library has
-// no query for that, but such a function is on the call stack when the first byte is written or read. Later bytes may
-// belong to fields.
+// no API to ask this. So registered encodes and decodes a zero value, and looks for a non-library function on the call
+// stack at the first byte. Later bytes may belong to fields, which can have their own functions.
 func registered(t reflect.Type) (foreign bool) {
 	var out, in spy
 	defer func() {
-		_ = recover() // a field's methods need not work on a zero value
+		_ = recover() // a field's methods may panic on a zero value
 		foreign = !out.byLibrary || !in.byLibrary
 	}()
 	v := reflect.New(t).Elem()

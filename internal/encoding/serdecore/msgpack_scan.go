@@ -13,8 +13,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// maxDepth limits the nesting of MessagePack values, in both directions. The library recurses, and a stack overflow
-// would end the process.
+// maxDepth limits the nesting of MessagePack values, when encoding and decoding. The library recurses, and a stack
+// overflow would crash the process.
 const maxDepth = 1000
 
 var (
@@ -22,17 +22,16 @@ var (
 	errDeep  = fmt.Errorf("MessagePack value is nested more than %d deep", maxDepth)
 )
 
-// An item is the start of a MessagePack value: its head, and its payload if it
-// holds no other values.
+// An item is the header of a MessagePack value, plus its payload unless it is an array or a map.
 type item struct {
-	size    int  // bytes of head and payload
-	values  int  // number of the values that follow and belong to it
-	isMap   bool // they are pairs
-	payload int  // of an extension: where it begins, or 0
+	size    int  // bytes of header and payload
+	values  int  // number of child values that follow
+	isMap   bool // the children are key-value pairs
+	payload int  // offset of an extension's payload, or 0
 }
 
-// next reads the item at the start of src. It does not reach past src, and the
-// item claims no more values than src has bytes for.
+// next parses the item at the start of src. It returns an error if the item extends past src, or declares more children
+// than src has bytes left.
 func next(src []byte) (item, error) {
 	if len(src) == 0 {
 		return item{}, errShort
@@ -51,7 +50,7 @@ func next(src []byte) (item, error) {
 	return wide(src, c)
 }
 
-// wide is next for the codes that say little themselves.
+// wide is next for the type codes that do not embed a value or a length.
 func wide(src []byte, c byte) (item, error) {
 	switch c {
 	case msgpcode.Uint8, msgpcode.Int8:
@@ -88,8 +87,8 @@ func wide(src []byte, c byte) (item, error) {
 	return item{}, fmt.Errorf("MessagePack has no code %#02x", c)
 }
 
-// counted reads a length of width bytes that follows the code, and goes on with
-// then, to which it gives the length of the head so far.
+// counted reads the length of width bytes that follows the type code, and calls then with the header's size and that
+// length.
 func counted(src []byte, width int, then func(src []byte, head int, n uint64) (item, error)) (item, error) {
 	if len(src) < 1+width {
 		return item{}, errShort
@@ -130,7 +129,7 @@ func holding(src []byte, head int, n uint64, isMap bool) (item, error) {
 // length inside the value is known to be valid.
 func skip(src []byte) (int, error) {
 	var shallow [16]int
-	open := shallow[:0] // values that are still to come, of each value around
+	open := shallow[:0] // remaining children of each enclosing array or map
 	pos, left := 0, 1
 	for {
 		for left == 0 {
@@ -155,11 +154,9 @@ func skip(src []byte) (int, error) {
 	}
 }
 
-// sortMaps puts the entries of every map in the value at the start of src in
-// the order of the bytes of their keys, in place, and returns the length of the
-// value. The library writes most maps in the order in which Go hands them out,
-// which is another each time. What src holds has passed skip or was written
-// here, so that it ends.
+// sortMaps sorts the entries of every map in the first value of src by their encoded keys, in place. It returns the
+// length of the value. The library writes most maps in Go's random iteration order. src must have been validated by
+// skip or encoded by this package, which bounds the recursion.
 func sortMaps(src []byte) (int, error) {
 	it, err := next(src)
 	if err != nil {
@@ -189,10 +186,10 @@ func sortMaps(src []byte) (int, error) {
 	return pos, nil
 }
 
-// An entry is a key and its value in a map, as they are written.
+// An entry is an encoded key and value of a map.
 type entry struct{ key, value []byte }
 
-// addEntry adds the i-th value of a map: keys and values take turns.
+// addEntry adds the i-th child of a map. Even children are keys, and odd ones values.
 func addEntry(entries []entry, i int, b []byte) []entry {
 	if i%2 == 0 {
 		return append(entries, entry{key: b})
@@ -201,18 +198,18 @@ func addEntry(entries []entry, i int, b []byte) []entry {
 	return entries
 }
 
-// input is what a decoder reads: bytes that have passed skip. Where the library
-// wants a map and finds an extension, it takes the payload for the map (seen in
-// v5.4.1), and would so come to lengths that skip has not seen. With guard set,
-// a payload can only be read as a whole, which is how the library reads one that
-// it wanted.
+// input is the reader for a decoder. skip must have validated src.
+//
+// If the library expects a map and finds an extension, it parses the extension's payload as the map (seen in v5.4.1).
+// It would then trust lengths that skip has not checked. With guard set, ReadByte therefore fails inside a payload. The
+// library reads an expected extension as a whole, with Read, so that still works.
 type input struct {
 	src   []byte
 	pos   int
 	guard bool
 
-	seen  int // items before this are known
-	start int // of the payload of the last extension known
+	seen  int // offset up to which items have been parsed
+	start int // start and end delimit the payload of the last parsed extension
 	end   int
 }
 
@@ -244,13 +241,13 @@ func (in *input) UnreadByte() error {
 	return nil
 }
 
-// inPayload reports whether the next byte is in the payload of an extension. It walks along with the reads, an item at
-// a time.
+// inPayload reports whether the next byte is in the payload of an extension. It parses items incrementally as the read
+// position advances.
 func (in *input) inPayload() bool {
 	for in.seen <= in.pos && in.seen < len(in.src) {
 		it, err := next(in.src[in.seen:])
 		if err != nil {
-			return true // cannot be: src has passed skip
+			return true // unreachable: skip has validated src
 		}
 		if it.payload > 0 {
 			in.start, in.end = in.seen+it.payload, in.seen+it.size

@@ -7,10 +7,10 @@ import (
 	"reflect"
 )
 
-// An optional stands for the serde of an opt.V of a type.
+// An optional is a placeholder for the serde of an opt.V. of is the type of its Value.
 type optional struct{ of Type }
 
-// OptionalOf returns what an opt.V of a type provides in place of a Serde.
+// OptionalOf returns the placeholder that an opt.V[t] provides instead of a Serde. [Find] resolves it.
 func OptionalOf(t Type) any { return optional{t} }
 
 // find returns the serde of t, which is the opt.V.
@@ -45,7 +45,7 @@ func (u Untyped) Optional(t Type) Untyped {
 	})
 }
 
-// present returns the pointer to the Value of the opt.V that p points to, which it marks as present.
+// present marks the opt.V that p points to as present, and returns a pointer to its Value.
 func present(p any) any {
 	v := reflect.ValueOf(p).Elem()
 	v.Field(1).SetBool(true)

@@ -15,10 +15,10 @@ var (
 	unmarshalerType = reflect.TypeFor[encoding.BinaryUnmarshaler]()
 )
 
-// binaryOwn returns the marshaler of a type that marshals itself by the interfaces of
-// package encoding, with methods on t or on its pointer. It returns nil for other types.
+// binaryOwn returns the marshaler for a type that implements the binary interfaces of package encoding, with value or
+// pointer receivers. It returns nil for other types.
 func binaryOwn(t reflect.Type) (*marshaler, error) {
-	holder := t // the type with the methods of both receivers: always a pointer
+	holder := t // always a pointer type, which has the methods of both receivers
 	if t.Kind() != reflect.Pointer {
 		holder = reflect.PointerTo(t)
 	}
@@ -27,15 +27,15 @@ func binaryOwn(t reflect.Type) (*marshaler, error) {
 		return nil, nil
 	}
 	if !holder.Implements(unmarshalerType) {
-		return nil, none(t, "it has MarshalBinary or AppendBinary, but no UnmarshalBinary")
+		return nil, errNone(t, "it has MarshalBinary or AppendBinary, but no UnmarshalBinary")
 	}
 	m := &marshaler{name: "binary(" + pointee(t).String() + ")", marshal: marshalBinary, unmarshal: unmarshalBinary}
 	promoted := promotedMarshalBinary
 	if appends {
 		m.marshal, promoted = appendBinary, promotedAppendBinary
 	}
-	if err := whole(holder.Elem(), promoted); err != nil {
-		return nil, none(t, "%v", err)
+	if err := checkNotPromoted(holder.Elem(), promoted); err != nil {
+		return nil, errNone(t, "%v", err)
 	}
 	if t.Kind() == reflect.Pointer {
 		m.fresh = func() any { return reflect.New(t.Elem()).Interface() }
@@ -56,17 +56,17 @@ func unmarshalBinary(src []byte, p any) error {
 	return p.(encoding.BinaryUnmarshaler).UnmarshalBinary(src)
 }
 
-// whole rejects a struct that inherits its marshaling methods from an embedded field. These would silently lose the
-// other fields.
-func whole(t reflect.Type, promoted func(reflect.Type) bool) error {
+// checkNotPromoted rejects a struct that inherits its marshaling methods from an embedded field. These would silently
+// lose the other fields.
+func checkNotPromoted(t reflect.Type, promoted func(reflect.Type) bool) error {
 	if t.Kind() == reflect.Struct && t.NumField() > 1 && promoted(t) {
 		return errors.New("it is marshalled by a field embedded in it, without its other fields: give it methods of its own")
 	}
 	return nil
 }
 
-// The names below are constants on purpose: a MethodByName of any other name
-// makes the linker keep every method of the program.
+// The method names below are constants on purpose: MethodByName with a variable name makes the linker keep every method
+// of the program.
 
 func promotedAppendBinary(t reflect.Type) bool {
 	v, onValue := t.MethodByName("AppendBinary")
@@ -110,8 +110,9 @@ func promotedProto(t reflect.Type) bool {
 	return isPromoted(v, onValue, p)
 }
 
-// isPromoted reports whether a method is one that the compiler made for an embedded field: those alone have no place in
-// a file. It looks at the method of the value first, because that of the pointer is made from it in any case.
+// isPromoted reports whether the compiler generated a method for an embedded field, in which case the method has no
+// source position. It checks the value's method if there is one, because the pointer's method is then always a
+// generated wrapper.
 func isPromoted(onValue reflect.Method, has bool, onPointer reflect.Method) bool {
 	m := onPointer
 	if has {

@@ -10,13 +10,12 @@ import (
 
 var messageType = reflect.TypeFor[proto.Message]()
 
-// protobuf returns the marshaler of a pointer to a protobuf message, and nil for other types.
-// Equal messages have equal bytes as long as the program is the same; that
-// protobuf does not promise more is why a message cannot be a key.
+// protobuf returns the marshaler for a pointer to a protobuf message, and nil for other types. A message cannot be a
+// key, because protobuf guarantees equal bytes for equal messages only within one build of a program.
 func protobuf(t reflect.Type, key bool) (*marshaler, error) {
 	if t.Kind() != reflect.Pointer {
 		if t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(messageType) {
-			return nil, none(t, "a protobuf message is handled by its pointer: use *%v", t)
+			return nil, errNone(t, "a protobuf message is handled by its pointer: use *%v", t)
 		}
 		return nil, nil
 	}
@@ -24,10 +23,10 @@ func protobuf(t reflect.Type, key bool) (*marshaler, error) {
 		return nil, nil
 	}
 	if key {
-		return nil, none(t, "protobuf is not canonical as a key")
+		return nil, errNone(t, "protobuf is not canonical as a key")
 	}
-	if err := whole(t.Elem(), promotedProto); err != nil {
-		return nil, none(t, "%v", err)
+	if err := checkNotPromoted(t.Elem(), promotedProto); err != nil {
+		return nil, errNone(t, "%v", err)
 	}
 	zero := reflect.New(t.Elem()).Interface().(proto.Message)
 	messages := zero.ProtoReflect().Type()

@@ -23,7 +23,7 @@ func provided(t reflect.Type, key bool) (got any, ok bool, err error) {
 	case key && ofKeys:
 		got, err = keys.KeySerde()
 	case key && ofValues:
-		return nil, false, none(t, "it has a method Serde, but none named KeySerde")
+		return nil, false, errNone(t, "it has a method Serde, but none named KeySerde")
 	case ofValues:
 		got, err = values.Serde()
 	default:
@@ -35,5 +35,5 @@ func provided(t reflect.Type, key bool) (got any, ok bool, err error) {
 	return got, true, nil
 }
 
-// receiver returns a pointer to a zero value, which has all methods that a value of t can be called with.
+// receiver returns a pointer to a zero value. Its method set includes all methods of t.
 func receiver(t reflect.Type) any { return reflect.New(pointee(t)).Interface() }

@@ -46,8 +46,8 @@ func Convert(dst, src Pointer) {
 	}
 }
 
-// none is an ErrNone for the type named typ.
-func none(typ any, format string, args ...any) error {
+// errNone returns an error that wraps ErrNone and explains why typ has no serde.
+func errNone(typ any, format string, args ...any) error {
 	return fmt.Errorf("serde: %w for %v: %s", ErrNone, typ, fmt.Sprintf(format, args...))
 }
 

@@ -15,17 +15,16 @@ import (
 
 // A shape is the information that the MessagePack serde needs about a type.
 type shape struct {
-	layout    string // of a key: names and types of all fields, in order
-	maps      bool   // there is a map in it
-	unsorted  bool   // there is a map that the encoder does not sort
-	recursive bool   // it can be nested to any depth
-	methods   bool   // a type in it writes or reads itself
+	layout    string // for a key: names and types of all fields, in order
+	maps      bool   // the type contains a map
+	unsorted  bool   // it contains a map that the encoder does not sort
+	recursive bool   // it is recursive
+	methods   bool   // it contains a type with its own marshal methods
 }
 
-// shapeOf walks through t and returns its shape, or why MessagePack cannot
-// carry it, as a key or as a value.
+// shapeOf returns the shape of t, or an error if MessagePack cannot encode t as a key or as a value.
 func shapeOf(t reflect.Type, key bool) (shape, error) {
-	w := walker{key: key, state: map[place]visit{}}
+	w := walker{key: key, state: map[typeUse]visit{}}
 	if err := w.walk(t, t.String(), true); err != nil {
 		return shape{}, fmt.Errorf("serde: %w for %v: %w", ErrNone, t, err)
 	}
@@ -42,7 +41,7 @@ type visit int8
 
 const (
 	unseen visit = iota
-	within       // the walk is inside it
+	within       // the walk has entered the type and not left it yet
 	done
 )
 
@@ -50,16 +49,16 @@ type walker struct {
 	key    bool
 	shape  shape
 	layout strings.Builder
-	state  map[place]visit
+	state  map[typeUse]visit
 }
 
-// A place is a type where the encoder can call methods of its pointer, or not.
-type place struct {
+// A typeUse is a type together with its addressability, which decides whether the encoder can call its pointer methods.
+type typeUse struct {
 	t           reflect.Type
 	addressable bool
 }
 
-// walk checks t, found at path. addressable reports whether the encoder meets it where it can call methods of *t.
+// walk checks t, which is found at path. addressable reports whether the encoder can call the methods of *t there.
 func (w *walker) walk(t reflect.Type, path string, addressable bool) error {
 	if own, err := w.own(t, path, addressable); own || err != nil {
 		return err
@@ -79,18 +78,18 @@ func (w *walker) walk(t reflect.Type, path string, addressable bool) error {
 		if err := w.notInKey(path, "a slice"); err != nil {
 			return err
 		}
-		return w.nested(place{t, true}, func() error { return w.walk(t.Elem(), path+"[]", true) })
+		return w.nested(typeUse{t, true}, func() error { return w.walk(t.Elem(), path+"[]", true) })
 	case reflect.Map:
 		return w.mapping(t, path)
 	case reflect.Pointer:
 		return w.pointer(t, path)
 	case reflect.Struct:
-		return w.nested(place{t, addressable}, func() error { return w.structure(t, path, addressable) })
+		return w.nested(typeUse{t, addressable}, func() error { return w.structure(t, path, addressable) })
 	}
 	return fmt.Errorf("%s is of kind %v", path, t.Kind())
 }
 
-// notInKey is an error if the walk is for a key.
+// notInKey returns an error if the type being checked is a key.
 func (w *walker) notInKey(path, what string) error {
 	if w.key {
 		return fmt.Errorf("%s is %s, which is not canonical in a key", path, what)
@@ -98,14 +97,13 @@ func (w *walker) notInKey(path, what string) error {
 	return nil
 }
 
-// nested walks through the inside of a type once, and notes it if the type holds
-// itself.
-func (w *walker) nested(at place, inside func() error) error {
+// nested calls inside to check the contents of a type, unless they are already checked. It detects recursive types.
+func (w *walker) nested(at typeUse, inside func() error) error {
 	switch seen := w.state[at]; {
 	case seen == within:
 		w.shape.recursive = true
 		return nil
-	case seen == done && !w.key: // a key needs the layout of each
+	case seen == done && !w.key: // a key's layout needs every occurrence
 		return nil
 	}
 	w.state[at] = within
@@ -126,7 +124,7 @@ func (w *walker) mapping(t reflect.Type, path string) error {
 	if t.Key().Kind() == reflect.Pointer {
 		return fmt.Errorf("%s has pointers for keys", path)
 	}
-	return w.nested(place{t, false}, func() error {
+	return w.nested(typeUse{t, false}, func() error {
 		if err := w.walk(t.Key(), path+"[key]", false); err != nil {
 			return err
 		}
@@ -174,8 +172,7 @@ func (w *walker) structure(t reflect.Type, path string, addressable bool) error 
 	return nil
 }
 
-// field returns the name that f is written under, which is empty for a field
-// that is not written.
+// field returns the encoded name of f, or "" if f is not encoded.
 func (w *walker) field(t reflect.Type, f reflect.StructField, path string) (string, error) {
 	name, options, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
 	path += "." + f.Name
@@ -225,7 +222,7 @@ type marshalling struct {
 	promoted       func(reflect.Type) bool
 }
 
-// marshallings are in the order in which the encoder asks for them.
+// marshallings lists the interfaces in the order in which the encoder tries them.
 var marshallings = [...]marshalling{
 	{reflect.TypeFor[msgpack.CustomEncoder](), reflect.TypeFor[msgpack.CustomDecoder](), promotedEncodeMsgpack},
 	{reflect.TypeFor[msgpack.Marshaler](), reflect.TypeFor[msgpack.Unmarshaler](), promotedMarshalMsgpack},
@@ -241,7 +238,7 @@ func (w *walker) own(t reflect.Type, path string, addressable bool) (bool, error
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
-		return false, nil // the walk goes on to what it points to
+		return false, nil // the walk continues with the element type
 	case reflect.Interface:
 		return false, nil
 	}
@@ -260,7 +257,7 @@ func (w *walker) own(t reflect.Type, path string, addressable bool) (bool, error
 		case !addressable && !t.Implements(m.encode):
 			return false, fmt.Errorf("%s encodes itself by methods of its pointer, which cannot be called inside a map", path)
 		}
-		if err := whole(t, m.promoted); err != nil {
+		if err := checkNotPromoted(t, m.promoted); err != nil {
 			return false, fmt.Errorf("%s: %w", path, err)
 		}
 		w.layout.WriteString(t.String())

@@ -32,13 +32,13 @@ type Text struct {
 	encoding storeformat.Encoding
 }
 
-// Encoding returns the versions of the serde that t was made of.
+// Encoding returns the versions of the serde that t was created from.
 func (t Text) Encoding() storeformat.Encoding { return t.encoding }
 
-// Valid reports whether t is more than the zero Text.
+// Valid reports whether t is not the zero Text.
 func (t Text) Valid() bool { return t.ToJSON != nil }
 
-// Text returns the conversion of the bytes of u to JSON and back.
+// Text returns the functions that convert the encoded values of u to JSON and back.
 func (u Untyped) Text() Text {
 	if !u.Valid() {
 		return Text{}
@@ -74,7 +74,7 @@ func (s texter) text() Text {
 		})
 }
 
-// show marshals a pointer to v, so that the methods of pointers to its fields count, such as those of a big.Rat.
+// show marshals v through a pointer, so that the pointer methods of its fields are used, as big.Rat needs.
 func (s texter) show(v any) ([]byte, error) {
 	p := reflect.New(s.of)
 	if v != nil {
@@ -113,7 +113,7 @@ func (s texter) plainText() Text {
 	}
 }
 
-// textBy returns the Text of a type that marshal and unmarshal convert. They are nil if JSON cannot represent the type.
+// textBy returns a Text that converts with marshal and unmarshal. Both are nil if JSON cannot represent the type.
 func (s texter) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {
@@ -142,7 +142,7 @@ func (s texter) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte,
 			if err == nil {
 				return s.Encode(v)
 			}
-			if quoted, bad := jsontext.AppendQuote(nil, text); bad == nil { // a time, an id: the quotes may be missing
+			if quoted, bad := jsontext.AppendQuote(nil, text); bad == nil { // the user may have left out the quotes around a time or an ID
 				v := reflect.New(s.of).Interface()
 				if unmarshal(quoted, v) == nil {
 					return s.Encode(v)
@@ -162,14 +162,14 @@ func (s texter) decodeText(src []byte) (v any, null bool, err error) {
 	return reflect.ValueOf(p).Elem().Interface(), err == nil && s.IsNull(p), err
 }
 
-// inBytes is a value as its encoded bytes.
+// inBytes is the JSON wrapper for a value that is shown as its encoded bytes.
 type inBytes struct {
 	Bytes []byte `json:"$bytes"`
 }
 
 func bytesJSON(src []byte) jsontext.Value {
 	text, err := json.Marshal(inBytes{src})
-	if err != nil { // bytes can be marshalled
+	if err != nil { // marshaling bytes cannot fail
 		panic(err)
 	}
 	return text

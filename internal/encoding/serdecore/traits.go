@@ -4,8 +4,8 @@ package serdecore
 
 import "unsafe"
 
-// funcs identifies the two functions of a serde. A program may copy a serde and replace either, so whatever this package
-// knows about a serde holds only while its funcs are the same: its [Traits], its lossless variant, its link to a registry.
+// funcs identifies the Append and Decode functions of a serde. A program may copy a serde and replace either function.
+// The serde's [Traits], lossless variant and registry link are therefore valid only while its funcs are unchanged.
 type funcs struct{ append, decode unsafe.Pointer }
 
 // funcsOf reads the function values as pointers, since Go cannot compare them. The code pointers of package reflect would
@@ -18,13 +18,13 @@ var stringFuncs, bytesFuncs, borrowedFuncs = funcsOf(&String), funcsOf(&Bytes), 
 
 // Traits are the properties of a serde that let the engine skip a call or a copy.
 type Traits struct {
-	// AppendsVerbatim says that values are strings or byte slices, and that Append writes their bytes unchanged.
+	// AppendsVerbatim means that values are strings or byte slices, and that Append writes their bytes unchanged.
 	AppendsVerbatim bool
-	// DecodesVerbatim says that values are strings or byte slices, and that Decode returns a copy of its input.
+	// DecodesVerbatim means that values are strings or byte slices, and that Decode returns a copy of its input.
 	DecodesVerbatim bool
-	// Copies says that no decoded value points into the input of Decode.
+	// Copies means that no decoded value points into the input of Decode.
 	Copies bool
-	// Borrows says that Decode is that of [Borrowed].
+	// Borrows means that Decode returns its input without copying: see [Borrowed].
 	Borrows bool
 }
 
@@ -40,7 +40,8 @@ func (u Untyped) Traits() Traits {
 	}
 }
 
-// Borrowed returns [Bytes] with a Decode that returns its input, so a value is valid only as long as that.
+// Borrowed is like [Bytes], but its Decode returns the input without copying. A value is valid only as long as that
+// input.
 func Borrowed() Serde[[]byte] {
 	return Serde[[]byte]{Name: Bytes.Name, Append: appendBytes, Decode: borrowBytes}
 }

@@ -29,7 +29,7 @@ type Extras struct {
 	linked  *linked  // nil: the serde has no schema registry
 	upgrade *upgrade // nil: the type has no earlier versions
 	twin    *twin    // nil: stores and topics get the same bytes
-	codec   *codec   // nil: the functions were not made from one
+	codec   *codec   // nil: the functions do not wrap a codec
 }
 
 // Erase returns s without its type parameter. s is a [Serde] or a serde.Serde of t. For any other value, Erase returns a
@@ -90,9 +90,9 @@ func (u *Untyped) Encode(p any) ([]byte, error) {
 	return u.Append([]byte{}, p)
 }
 
-// Decode reads a value into *p. After an error that is zero.
+// Decode decodes src into *p. After an error, *p is zero.
 func (u *Untyped) Decode(p any, src []byte) (err error) {
-	if c := u.ownCodec(); c != nil && !c.keeps { // that saves a copy
+	if c := u.ownCodec(); c != nil && !c.keeps { // decoding in place saves a copy
 		u.Type.Clear(p)
 		err = c.decode(p, src)
 	} else {
@@ -115,14 +115,14 @@ func (u *Untyped) ownCodec() *codec {
 // A codec encodes values through pointers, as the formats that work by reflection do.
 type codec struct {
 	append func(dst []byte, p any) ([]byte, error) // may change *p, which is a copy
-	decode func(p any, src []byte) error           // *p is zero before
-	keeps  bool                                    // decode may keep p
+	decode func(p any, src []byte) error           // *p must be zero
+	keeps  bool                                    // decode may retain p
 
-	funcs  funcs      // that were made from it
-	places *sync.Pool // of pointers: a variable whose address the codec gets would be allocated for each record
+	funcs  funcs      // the serde functions that wrap this codec
+	places *sync.Pool // pool of *T; passing the address of a local variable would allocate for each record
 }
 
-// serde returns the serde of t with the functions of c. A pointer and an opt.V have a null.
+// serde returns a serde for t that wraps c. It is nullable if t is a pointer or an opt.V.
 func (c codec) serde(t Type, name string) Untyped {
 	c.places = &sync.Pool{New: t.New}
 	u := Erase(t, t.adapt(&c, nullable.TestOf(t.Reflect())))
@@ -182,7 +182,7 @@ func (*typeOf[T]) erase(u *Untyped, s unsafe.Pointer) {
 	u.append, u.decode, u.isNull = unlessNil(typed.Append), unlessNil(typed.Decode), unlessNil(typed.IsNull)
 }
 
-// unlessNil returns a function as it is, and nil for a nil one.
+// unlessNil turns a nil function into a nil interface, and returns other functions unchanged.
 func unlessNil(f any) any {
 	if reflect.ValueOf(f).IsNil() {
 		return nil

@@ -14,7 +14,7 @@ import (
 
 // Upgrade is serde.Serde.Then. It returns the upgrade from old to the serde that [Find] returns for t.
 func Upgrade(old Untyped, f func(b, a any), t Type) Untyped {
-	if _, own := receiver(t.Reflect()).(provider); own { // its method may be the caller
+	if _, own := receiver(t.Reflect()).(provider); own { // Find would call its Serde method, which may be our caller
 		return failed(t, fmt.Errorf("%v brings its own serde: name that with UpgradeWith", t.Reflect()))
 	}
 	return UpgradeWith(old, f, Found(t))
@@ -61,7 +61,8 @@ func UpgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 	return u.stored
 }
 
-// marked returns the serde that writes values of now behind the mark of their version, and upgrades those of old.
+// marked returns a serde that encodes with now and prefixes each value with its version mark. It decodes earlier
+// versions with old, and upgrades them with f.
 func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 	version, olds := byte(len(u.versions)), &sync.Pool{New: old.Type.New}
 	s := codec{
@@ -132,8 +133,8 @@ func failed(t Type, err error) Untyped {
 	return s
 }
 
-// Plain returns u as topics use it: without the marks and the earlier versions of an [Upgrade], and without
-// the notes of [Untyped.Lossless].
+// Plain returns the variant of u for topics: without the version marks and earlier versions of an [Upgrade], and
+// without the notes of [Untyped.Lossless].
 func (u Untyped) Plain() Untyped {
 	switch {
 	case storeformat.Upgrades(u.Name) == 0:

@@ -31,7 +31,8 @@ type check struct {
 // maxHops limits how many rules in a row may delegate one value, since a schema may refer to itself endlessly.
 const maxHops = 32
 
-// fits reports whether the value i fits r, which may be nil. hops counts the rules that have passed it on.
+// fits reports whether value i of the tape satisfies r. A nil r allows every value. hops counts the rules that have
+// delegated this value so far.
 func (c *check) fits(r *Rule, i, hops int) bool {
 	if r == nil {
 		return true
@@ -99,7 +100,8 @@ func within(n int, least, most *int) bool {
 // exactDigits is the number of digits up to which every integer is exact as a float64.
 const exactDigits = 15
 
-// holdsNumber reports whether a number is known to be within the limits, and whole if it must be.
+// holdsNumber reports whether a number is certainly within the rule's bounds, and is an integer if the rule requires
+// one.
 func (r *Rule) holdsNumber(written string) bool {
 	whole := !strings.ContainsFunc(written, func(c rune) bool { return c == '.' || c > '9' })
 	if r.whole && !whole {
@@ -132,7 +134,7 @@ func (c *check) fitsObject(r *Rule, i int) bool {
 		name := c.String(at)
 		m := r.members[name]
 		if !c.fitsMember(r, name, m.rule, at+1) {
-			c.unsure = c.unsure || c.comesAgain(name, c.Next(at+1), c.Next(i)) // the library reads only the last
+			c.unsure = c.unsure || c.comesAgain(name, c.Next(at+1), c.Next(i)) // of duplicate names, the library checks only the last
 			return false
 		}
 		if m.required > 0 && !seen[m.required] {
@@ -158,7 +160,7 @@ func (c *check) fitsMember(r *Rule, name string, named *Rule, i int) bool {
 	return c.fits(named, i, 0)
 }
 
-// comesAgain reports whether one of the members in [from, to) has a name.
+// comesAgain reports whether one of the members in [from, to) has the given name.
 func (c *check) comesAgain(name string, from, to int) bool {
 	for at := from; at < to; at = c.Next(at + 1) {
 		if c.String(at) == name {

@@ -14,17 +14,17 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// A Rule is a schema. Any goroutine may use it. The nil Rule accepts nothing.
+// A Rule is a schema prepared for fast validation. It is safe for concurrent use. The nil Rule accepts nothing.
 type Rule struct {
-	// own has the keywords that apply to the value itself and name no other schema. The library checks those that the
-	// fields below do not cover.
+	// own has the keywords that apply to the value itself and refer to no subschema. The library checks the keywords
+	// that the fields below do not cover.
 	own *jsonschema.Schema
-	// asksLibrary has the kinds of values for which own has such keywords.
+	// kinds are the allowed kinds of values. asksLibrary are the kinds that need the library's check of own.
 	kinds, asksLibrary kinds
 
-	whole       bool            // numbers are integers
-	least, most limit           // of numbers
-	choices     map[string]bool // of strings; nil: all
+	whole       bool            // numbers must be integers
+	least, most limit           // bounds for numbers
+	choices     map[string]bool // allowed strings; nil allows all
 
 	members    map[string]member
 	required   int // number of required members
@@ -46,10 +46,11 @@ type pattern struct {
 	rule  *Rule
 }
 
-// A limit is a bound as the nearest float64. Rounding keeps the order, so only a number with the same float64 is in doubt.
+// A limit is a bound, rounded to the nearest float64. Rounding preserves order, so a comparison is inconclusive only
+// for a number that rounds to the same float64.
 type limit struct {
 	at       float64
-	included bool // and a whole number
+	included bool // the bound is inclusive and an integer
 }
 
 // kinds is a set of kinds of JSON values.
@@ -73,7 +74,7 @@ var (
 	}
 )
 
-// Of returns the rule of s, or nil if s has a keyword that this package lacks.
+// Of returns the rule of s, or nil if s has a keyword that this package does not support.
 func Of(s *jsonschema.Schema) *Rule {
 	c := compiler{rules: map[*jsonschema.Schema]*Rule{}}
 	if r := c.rule(s); !c.lacks {
@@ -96,7 +97,7 @@ func (c *compiler) rule(s *jsonschema.Schema) *Rule {
 	r = new(Rule)
 	if c.rules[s] = r; s.Bool != nil {
 		s = &jsonschema.Schema{Bool: s.Bool}
-	} else if s.Ref != nil && s.DraftVersion < 2019 { // the library looks at no other keywords then
+	} else if s.Ref != nil && s.DraftVersion < 2019 { // older drafts ignore most keywords next to $ref
 		s = &jsonschema.Schema{Ref: s.Ref, Types: s.Types, Const: s.Const, Enum: s.Enum, Format: s.Format}
 	}
 	c.lacks = c.lacks || isRare(s)
@@ -190,7 +191,7 @@ func (r *Rule) setKinds(s *jsonschema.Schema) {
 	}
 }
 
-// choose allows no other values than these.
+// choose restricts the rule to the given values.
 func (r *Rule) choose(values []any) {
 	choices := map[string]bool{}
 	for _, v := range values {
@@ -201,7 +202,7 @@ func (r *Rule) choose(values []any) {
 	r.choices, r.asksLibrary = choices, r.asksLibrary|allKinds&^text
 }
 
-// limitOf returns the infinity of a sign for nil.
+// limitOf converts a bound. If bound is nil, it returns the infinity with the given sign.
 func limitOf(bound *big.Rat, included bool, sign int) limit {
 	if bound == nil {
 		return limit{at: math.Inf(sign)}

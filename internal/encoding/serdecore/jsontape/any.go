@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Any returns a value as package encoding/json reads it into an any, with numbers as [json.Number]. It shares no memory
+// Any decodes value i as encoding/json decodes into an any, with numbers as [json.Number]. The result shares no memory
 // with the text.
 func (t *Tape) Any(i int) any {
 	switch t.Kind(i) {
@@ -31,7 +31,7 @@ func (t *Tape) Any(i int) any {
 	}
 }
 
-// Members adds those of an object to a map, which may be nil. Of two with one name the last counts.
+// Members decodes the members of object i into a map, which may be nil. For duplicate names, the last value wins.
 func (t *Tape) Members(i int, to map[string]any) map[string]any {
 	if to == nil {
 		to = make(map[string]any, t.Len(i))

@@ -10,16 +10,17 @@ import (
 	"sync"
 )
 
-// A Tape has the values of a text in the order of their beginnings. They are named by their index, and 0 is the
-// whole. The parts of i are i+1, Next(i+1) and so on, up to Next(i). An object's parts are names and values in turn.
+// A Tape lists the values of a JSON text in the order in which they start. A value is identified by its index, and 0 is
+// the top-level value. The children of i are i+1, Next(i+1) and so on, up to but excluding Next(i). The children of an
+// object alternate between names and values.
 type Tape struct {
 	text   string
 	values []value
 }
 
 type value struct {
-	from, to int // in the text
-	next     int // the first value that is no part of this one
+	from, to int // byte offsets in the text
+	next     int // index of the first value after this one and its descendants
 	parts    int
 	escaped  bool // a string with a backslash
 }
@@ -37,19 +38,19 @@ func Of(text []byte) *Tape {
 	return t
 }
 
-// Free ends the use of t.
+// Free returns t to the pool. The caller must not use it afterwards.
 func (t *Tape) Free() {
 	if t.text = ""; cap(t.values) <= maxKept {
 		tapes.Put(t)
 	}
 }
 
-// between has the bytes that stand between values, and those that close one.
+// between marks whitespace, separators and closing brackets.
 var between = [256]bool{' ': true, '\t': true, '\n': true, '\r': true, ',': true, ':': true, ']': true, '}': true}
 
 func (t *Tape) scan() {
 	text, values := t.text, t.values[:0]
-	open := -1 // the innermost array or object; until it is closed, its next is the one around it
+	open := -1 // index of the innermost open container; while it is open, its next holds the index of its parent
 	for at := 0; at < len(text); {
 		c := text[at]
 		v := value{from: at, next: len(values) + 1}
@@ -79,7 +80,7 @@ func (t *Tape) scan() {
 	t.values = values
 }
 
-// endOfString returns the position behind the quote that closes a string.
+// endOfString returns the offset after a string's closing quote.
 func endOfString(text string, at int) (end int, escaped bool) {
 	for ; text[at] != '"'; at++ {
 		if text[at] == '\\' {
@@ -97,7 +98,7 @@ func (t *Tape) Kind(i int) jsontext.Kind {
 	return jsontext.KindNumber
 }
 
-// Next returns the value behind i and its parts.
+// Next returns the index of the first value after i and its descendants.
 func (t *Tape) Next(i int) int { return t.values[i].next }
 
 // Len returns the number of an array's elements or of an object's members.
@@ -108,20 +109,20 @@ func (t *Tape) Len(i int) int {
 	return t.values[i].parts
 }
 
-// Text returns a value as it is written. It is a part of the text.
+// Text returns the raw JSON of a value, as a substring of the text.
 func (t *Tape) Text(i int) string { return t.text[t.values[i].from:t.values[i].to] }
 
-// String returns the content of a string. It may be a part of the text.
+// String returns the unquoted content of a string. It may be a substring of the text.
 func (t *Tape) String(i int) string {
 	v := &t.values[i]
 	if !v.escaped {
 		return t.text[v.from+1 : v.to-1]
 	}
-	content, _ := jsontext.AppendUnquote(make([]byte, 0, v.to-v.from), t.Text(i)) // it is valid
+	content, _ := jsontext.AppendUnquote(make([]byte, 0, v.to-v.from), t.Text(i)) // the text is valid
 	return string(content)
 }
 
-// ownString is String in memory of its own.
+// ownString is like String, but the result shares no memory with the text.
 func (t *Tape) ownString(i int) string {
 	if t.values[i].escaped {
 		return t.String(i)

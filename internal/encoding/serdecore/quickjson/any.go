@@ -20,8 +20,9 @@ import (
 	"github.com/millrace/millrace/internal/encoding/serdecore/jsontape"
 )
 
-// The library has no option that keeps the digits of a number in an any, and would not call the standard library's methods
-// of a type in it. So these functions take an any, or a map of them, as a whole. The library checks their syntax.
+// goccy/go-json has no option to keep the digits of a number in an any. For a value inside an any, it also ignores
+// marshal methods written for the standard library. So these functions handle a whole any or map[string]any themselves.
+// goccy/go-json still checks the syntax.
 
 var (
 	anyReaders = json.JoinUnmarshalers(json.UnmarshalFunc(readAny), json.UnmarshalFunc(readMembers))
@@ -31,7 +32,7 @@ var (
 	)
 )
 
-var errRefused = errors.New("the value is for the standard library")
+var errFallback = errors.New("the value needs the standard library")
 
 func readAny(text []byte, v *any) error {
 	t := jsontape.Of(text)
@@ -49,7 +50,7 @@ func readMembers(text []byte, v *map[string]any) error {
 	case stdtext.KindNull:
 		*v = nil
 	default:
-		return errRefused
+		return errFallback
 	}
 	return nil
 }
@@ -58,8 +59,8 @@ func writeAny(e *jsontext.Encoder, v any) error {
 	switch v.(type) {
 	case map[string]any, []any:
 	default:
-		if verdictOn(v).taken {
-			return errors.ErrUnsupported // the library goes on with it
+		if supportOf(v).supported {
+			return errors.ErrUnsupported // goccy/go-json then encodes v itself
 		}
 	}
 	text, err := appendAny(e.AvailableBuffer(), v, maxDepth)
@@ -74,7 +75,7 @@ const maxDepth = 100
 
 func appendAny(dst []byte, v any, depth int) ([]byte, error) {
 	if depth == 0 {
-		return nil, errRefused
+		return nil, errFallback
 	}
 	switch v := v.(type) {
 	case nil:
@@ -106,7 +107,7 @@ func appendAny(dst []byte, v any, depth int) ([]byte, error) {
 	}
 	var text []byte
 	var err error
-	if verdictOn(v) == (verdict{taken: true}) { // a call that could come back here would miss a cycle
+	if supportOf(v) == (support{supported: true}) { // no nested any, which would re-enter appendAny and reset depth
 		text, err = json.Marshal(v, writing)
 	} else {
 		text, err = std.Marshal(v, Writing)
@@ -114,24 +115,25 @@ func appendAny(dst []byte, v any, depth int) ([]byte, error) {
 	return append(dst, text...), err
 }
 
-// A verdict says how the library may write a type that is met in an any.
-type verdict struct{ taken, hasAny bool }
+// A support describes a type found inside an any: whether goccy/go-json can encode it, and whether it contains another
+// any.
+type support struct{ supported, hasAny bool }
 
-// verdicts holds them by type.
-var verdicts sync.Map
+// supportByType caches the results of supportOf.
+var supportByType sync.Map
 
-func verdictOn(v any) verdict {
+func supportOf(v any) support {
 	t := reflect.TypeOf(v)
-	known, ok := verdicts.Load(t)
+	known, ok := supportByType.Load(t)
 	if !ok {
 		seen := map[reflect.Type]bool{}
-		taken := t != nil && takes(t, seen)
-		known, _ = verdicts.LoadOrStore(t, verdict{taken, seen[anyType]})
+		supported := t != nil && supports(t, seen)
+		known, _ = supportByType.LoadOrStore(t, support{supported, seen[anyType]})
 	}
-	return known.(verdict)
+	return known.(support)
 }
 
-// isOneNumber reports whether text is a number, if it is JSON at all.
+// isOneNumber reports whether text has only the characters of a number. The encoder checks its syntax later.
 func isOneNumber(text string) bool {
 	return text != "" && !strings.ContainsFunc(text, func(c rune) bool {
 		return (c < '0' || c > '9') && c != '-' && c != '+' && c != '.' && c != 'e' && c != 'E'

@@ -32,7 +32,7 @@ var Writing = std.JoinOptions(stdv1.DefaultOptionsV1(),
 	std.Deterministic(true), stdv1.ReportErrorsWithLegacySemantics(false), stdtext.AllowInvalidUTF8(false),
 	stdtext.EscapeForHTML(false), stdtext.EscapeForJS(false))
 
-// The options are those of package serde, in this library's types.
+// The same options as those of package serde, in the types of goccy/go-json.
 var (
 	writing = json.JoinOptions(jsonv1.DefaultOptionsV1(),
 		json.Deterministic(true), jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false),
@@ -41,34 +41,35 @@ var (
 		jsonv1.ReportErrorsWithLegacySemantics(false), jsontext.AllowInvalidUTF8(false), jsonv1.UnmarshalArrayFromAnyLength(false))
 )
 
-// A Codec writes and reads the values of one type. Any goroutine may use it. The nil Codec fails.
+// A Codec encodes and decodes the values of one type. It is safe for concurrent use. The methods of a nil Codec return
+// false.
 type Codec struct {
 	writing, reading json.Options
-	// exact reads only texts whose names are all those of fields, in the same case. That takes a third less time.
+	// exact accepts only JSON in which every member name matches a field, including case. That takes a third less time.
 	exact   json.Options
-	inexact atomic.Bool // a text had another name, so its producer will write more of them
+	inexact atomic.Bool // exact has failed once; the same producer will likely send more such records
 }
 
 // For returns the codec of t, or nil if the libraries may differ on t.
 func For(t reflect.Type, onlyKnownFields bool) *Codec {
 	seen := map[reflect.Type]bool{}
-	if !takes(t, seen) {
+	if !supports(t, seen) {
 		return nil
 	}
 	c := &Codec{writing: writing, reading: json.JoinOptions(reading, json.RejectUnknownMembers(onlyKnownFields))}
-	if seen[anyType] { // with functions, each call looks its type up
+	if seen[anyType] { // only if needed: custom functions cost a type lookup per call
 		c.writing, c.reading = json.JoinOptions(c.writing, json.WithMarshalers(anyWriters)), json.JoinOptions(c.reading, json.WithUnmarshalers(anyReaders))
 	}
 	c.exact = json.JoinOptions(c.reading, json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(false))
 	return c
 }
 
-// Write writes what p points to. After a failure, out may have a part of it.
+// Write encodes *p. After a failure, out may hold partial output.
 func (c *Codec) Write(out *bytes.Buffer, p any) (ok bool) {
 	return c != nil && json.MarshalWrite(out, p, c.writing) == nil
 }
 
-// Read reads text into the zero value that p points to. After a failure, that may have a part of it.
+// Read decodes text into the zero value that p points to. After a failure, *p may be partially set.
 func (c *Codec) Read(text []byte, p any) (ok bool) {
 	switch {
 	case c == nil:
@@ -86,7 +87,8 @@ func (c *Codec) Read(text []byte, p any) (ok bool) {
 }
 
 var (
-	// Each library calls only those of these methods that take its own encoder and decoder.
+	// streaming lists the interfaces that take an encoder or a decoder. Each library calls only its own, so their
+	// results would differ.
 	streaming = []reflect.Type{
 		reflect.TypeFor[std.MarshalerTo](), reflect.TypeFor[std.UnmarshalerFrom](),
 		reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[json.UnmarshalerFrom](),
@@ -95,7 +97,7 @@ var (
 	usualTag = regexp.MustCompile(`^[\pL\d_.@$-]*(,omitempty|,omitzero|,string)*$`)
 )
 
-func takes(t reflect.Type, seen map[reflect.Type]bool) bool {
+func supports(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
 	}
@@ -103,25 +105,25 @@ func takes(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if t == anyType || t == reflect.TypeFor[stdtext.Value]() {
 		return true
 	}
-	if nullable.IsOpt(t) { // this library calls its methods without options, which matter only inside other values
+	if nullable.IsOpt(t) { // goccy/go-json calls its methods without options, which is safe only for scalars
 		held := nullable.Present(t)
-		return held == reflect.TypeFor[time.Time]() || (held.Kind() <= reflect.Float64 || held.Kind() == reflect.String) && takes(held, seen)
+		return held == reflect.TypeFor[time.Time]() || (held.Kind() <= reflect.Float64 || held.Kind() == reflect.String) && supports(held, seen)
 	}
 	if t == reflect.TypeFor[stdv1.Number]() || slices.ContainsFunc(streaming, reflect.PointerTo(t).Implements) {
 		return false
 	}
 	switch t.Kind() {
-	case reflect.Interface: // only any has functions of its own
+	case reflect.Interface: // only the empty interface is handled, in any.go
 		return false
 	case reflect.Map:
-		return t.Key() != anyType && takes(t.Key(), seen) && takes(t.Elem(), seen)
+		return t.Key() != anyType && supports(t.Key(), seen) && supports(t.Elem(), seen)
 	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return takes(t.Elem(), seen)
+		return supports(t.Elem(), seen)
 	case reflect.Struct:
 		for f := range t.Fields() {
 			tag := f.Tag.Get("json")
 			written := tag != "-" && (f.IsExported() || f.Anonymous)
-			if !usualTag.MatchString(tag) || strings.Contains(tag, ",string") && hasParts(f.Type) || written && !takes(f.Type, seen) {
+			if !usualTag.MatchString(tag) || strings.Contains(tag, ",string") && hasParts(f.Type) || written && !supports(f.Type, seen) {
 				return false
 			}
 		}

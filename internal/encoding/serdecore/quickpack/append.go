@@ -9,9 +9,9 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// Append appends v, which is addressable.
+// Append appends the encoding of v, which must be addressable.
 func (p *Plan) Append(dst []byte, v reflect.Value) (_ []byte, ok bool) {
-	switch p.way {
+	switch p.mode {
 	case asBool:
 		return msgp.AppendBool(dst, v.Bool()), true
 	case asInt:
@@ -25,7 +25,7 @@ func (p *Plan) Append(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 	case asString:
 		return msgp.AppendString(dst, v.String()), true
 	case asTime:
-		if t, _ := reflect.TypeAssert[time.Time](v); t.Unix() != 0 { // the libraries choose different lengths for that
+		if t, _ := reflect.TypeAssert[time.Time](v); t.Unix() != 0 { // for second 0, msgp and the general library choose different lengths
 			return msgp.AppendTimeExt(dst, t), true
 		}
 	case asByteArray:
@@ -53,11 +53,11 @@ func (p *Plan) appendNilable(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 	switch {
 	case v.IsNil():
 		return msgp.AppendNil(dst), true
-	case p.way == asBytes:
+	case p.mode == asBytes:
 		return msgp.AppendBytes(dst, v.Bytes()), true
-	case p.way == asPointer:
+	case p.mode == asPointer:
 		return p.elem.Append(dst, v.Elem())
-	case p.way == asMap:
+	case p.mode == asMap:
 		return p.appendMap(dst, v)
 	}
 	return p.appendElements(dst, v)

@@ -10,39 +10,39 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// A mapRoom is the scratch memory for writing or reading one map at a time.
-type mapRoom struct {
+// A mapScratch is the scratch memory for encoding or decoding one map.
+type mapScratch struct {
 	key, value reflect.Value // addressable; zero between uses
-	bytes      []byte        // of the entries, in the order in which Go hands them out
+	bytes      []byte        // the encoded entries, in Go's iteration order
 	entries    []entry
 }
 
-// An entry is where a key and its value lie in a mapRoom.
+// An entry locates an encoded key and value in mapScratch.bytes.
 type entry struct {
 	from, to       int
-	order, orderTo int // the bytes that it is sorted by
+	order, orderTo int // range of the sort key
 }
 
-// mostKept is the maximum size, in bytes, of a mapRoom that is kept for reuse.
-const mostKept = 64 << 10
+// maxPooled is the maximum size, in bytes, of a mapScratch that is kept for reuse.
+const maxPooled = 64 << 10
 
 func (p *Plan) planMap(t reflect.Type) {
-	if p.key = p.rules.plan(t.Key()); p.key.way == asString || p.key.way == asInt || p.key.way == asUint || p.key.way == asByteArray {
+	if p.key = p.rules.plan(t.Key()); p.key.mode == asString || p.key.mode == asInt || p.key.mode == asUint || p.key.mode == asByteArray {
 		p.planAround(t.Elem(), asMap)
-		p.rooms.New = func() any { return &mapRoom{key: reflect.New(t.Key()).Elem(), value: reflect.New(t.Elem()).Elem()} }
+		p.scratch.New = func() any { return &mapScratch{key: reflect.New(t.Key()).Elem(), value: reflect.New(t.Elem()).Elem()} }
 	}
 }
 
-func (p *Plan) free(r *mapRoom) {
-	if cap(r.bytes) <= mostKept {
+func (p *Plan) free(r *mapScratch) {
+	if cap(r.bytes) <= maxPooled {
 		r.key.SetZero()
 		r.value.SetZero()
-		p.rooms.Put(r)
+		p.scratch.Put(r)
 	}
 }
 
 func (p *Plan) appendMap(dst []byte, v reflect.Value) (_ []byte, ok bool) {
-	r := p.rooms.Get().(*mapRoom)
+	r := p.scratch.Get().(*mapScratch)
 	b, entries := r.bytes[:0], r.entries[:0]
 	var all reflect.MapIter
 	for all.Reset(v); all.Next(); {
@@ -71,14 +71,14 @@ func (p *Plan) appendMap(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 
 func (p *Plan) readMap(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	n, rest, err := msgp.ReadMapHeaderBytes(src)
-	if ok = err == nil && n <= mostClaimed && 2*int(n) <= len(rest); !ok {
+	if ok = err == nil && n <= maxPrealloc && 2*int(n) <= len(rest); !ok {
 		return nil, false
 	}
 	v.Set(reflect.MakeMapWithSize(v.Type(), int(n)))
-	r := p.rooms.Get().(*mapRoom)
+	r := p.scratch.Get().(*mapScratch)
 	for i := 0; ok && i < int(n); i++ {
 		value := r.value
-		if p.elem.way == asStruct { // a method of a field may keep its address
+		if p.elem.mode == asStruct { // a method of a field may keep its address
 			value = reflect.New(value.Type()).Elem()
 		}
 		if rest, ok = p.key.Read(rest, r.key); ok {

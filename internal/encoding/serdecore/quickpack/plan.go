@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package quickpack writes and reads MessagePack by a plan that is made once per type. The general library looks up each
-// type and each field's name for every value, and takes each byte through an interface.
+// Package quickpack is a fast path for MessagePack. It encodes and decodes with a plan that is built once per type. The
+// general library (vmihailenco/msgpack) looks up types and field names for every value, and passes each byte through an
+// interface.
 //
-// That library defines the bytes. A plan writes the same, and leaves to it all parts but structs, slices, arrays, maps,
-// pointers, times, UUIDs and the basic kinds. It reads only structs with its own fields or some of them, in their order. It
-// has no errors of its own: after a failure, the caller asks the library.
+// The general library defines the format, and a plan produces the same bytes. A plan handles structs, slices, arrays,
+// maps, pointers, times, UUIDs and the basic kinds, and delegates all other types to the library. It decodes a struct
+// only if the input has no unknown fields and has the known ones in order. It returns no errors: after a failure, the
+// caller falls back to the library.
 package quickpack
 
 import (
@@ -17,10 +19,10 @@ import (
 	"github.com/google/uuid"
 )
 
-// Rules describe the general library, as it is set up for one type.
+// Rules describe how the general library is configured for one type.
 type Rules struct {
 	Arrays bool // structs are arrays of their fields, without names
-	Sorted bool // fields and the entries of maps are in the order of their encoded names
+	Sorted bool // struct fields and map entries are sorted by their encoded keys
 
 	Own        func(reflect.Type) bool                           // reports whether a type has methods to write or read itself
 	Registered func(reflect.Type) bool                           // reports whether the program has given the library functions for a type
@@ -32,20 +34,20 @@ type Rules struct {
 
 // A Plan writes and reads one type. It is safe for concurrent use.
 type Plan struct {
-	way    way
-	rules  *Rules
-	elem   *Plan     // of a pointer, a slice, an array or a map
-	key    *Plan     // of a map
-	rooms  sync.Pool // of a map: *mapRoom
-	fields []field   // of a struct
-	head   []byte    // of a struct with all its fields
-	omits  bool      // one of fields may be left out
+	mode    mode
+	rules   *Rules
+	elem    *Plan     // for a pointer, a slice, an array or a map
+	key     *Plan     // for a map
+	scratch sync.Pool // for a map: *mapScratch
+	fields  []field   // for a struct
+	head    []byte    // encoded header of a struct with no field omitted
+	omits   bool      // a field has omitempty
 }
 
-type way uint8
+type mode uint8
 
 const (
-	byLibrary way = iota
+	byLibrary mode = iota
 	asBool
 	asInt
 	asUint
@@ -63,20 +65,20 @@ const (
 )
 
 // ofType has the types whose encoding does not follow from their kind.
-var ofType = map[reflect.Type]way{
+var ofType = map[reflect.Type]mode{
 	reflect.TypeFor[[]byte](): asBytes, reflect.TypeFor[time.Time](): asTime, reflect.TypeFor[uuid.UUID](): asByteArray,
 }
 
-var ofKind = map[reflect.Kind]way{
+var ofKind = map[reflect.Kind]mode{
 	reflect.Bool: asBool, reflect.Float32: asFloat32, reflect.Float64: asFloat64, reflect.String: asString,
 	reflect.Int: asInt, reflect.Int8: asInt, reflect.Int16: asInt, reflect.Int32: asInt, reflect.Int64: asInt,
 	reflect.Uint: asUint, reflect.Uint8: asUint, reflect.Uint16: asUint, reflect.Uint32: asUint, reflect.Uint64: asUint,
 }
 
-// For returns the plan of a type that does not contain itself, or nil if the library would do all the work.
+// For returns the plan of a non-recursive type, or nil if the library would do all the work.
 func For(t reflect.Type, r *Rules) *Plan {
 	r.plans = map[reflect.Type]*Plan{}
-	if p := r.plan(t); p.way != byLibrary {
+	if p := r.plan(t); p.mode != byLibrary {
 		return p
 	}
 	return nil
@@ -86,10 +88,10 @@ func (r *Rules) plan(t reflect.Type) *Plan {
 	if p := r.plans[t]; p != nil {
 		return p
 	}
-	p := &Plan{way: ofType[t], rules: r}
+	p := &Plan{mode: ofType[t], rules: r}
 	r.plans[t] = p
 	switch kind := t.Kind(); {
-	case p.way != byLibrary || r.Own(t):
+	case p.mode != byLibrary || r.Own(t):
 	case kind == reflect.Struct:
 		p.planStruct(t)
 	case kind == reflect.Pointer && t.Name() == "":
@@ -99,27 +101,28 @@ func (r *Rules) plan(t reflect.Type) *Plan {
 	case kind == reflect.Array && t.Elem().Kind() != reflect.Uint8:
 		p.planAround(t.Elem(), asArray)
 	case kind == reflect.Array && t.Len() > 0 && t.Elem() == reflect.TypeFor[byte]():
-		p.way = asByteArray
+		p.mode = asByteArray
 	case kind == reflect.Map:
 		p.planMap(t)
 	default:
-		p.way = ofKind[kind]
+		p.mode = ofKind[kind]
 	}
-	if p.way != byLibrary && (!p.agrees(reflect.New(t).Elem()) || r.Registered(t) || r.Registered(reflect.PointerTo(t))) {
-		p.way = byLibrary
+	if p.mode != byLibrary && (!p.agrees(reflect.New(t).Elem()) || r.Registered(t) || r.Registered(reflect.PointerTo(t))) {
+		p.mode = byLibrary
 	}
 	return p
 }
 
-func (p *Plan) planAround(elem reflect.Type, w way) {
-	if p.elem = p.rules.plan(elem); p.elem.way != byLibrary {
-		p.way = w
+func (p *Plan) planAround(elem reflect.Type, w mode) {
+	if p.elem = p.rules.plan(elem); p.elem.mode != byLibrary {
+		p.mode = w
 	}
 }
 
-// agrees reports whether the library writes a zero value as p does. It does not if the type is registered as an extension.
+// agrees reports whether the library and p encode a zero value to the same bytes. They differ if the type is registered
+// as an extension.
 func (p *Plan) agrees(zero reflect.Value) (same bool) {
-	defer func() { same = recover() == nil && same }() // a field's methods need not work on a zero value
+	defer func() { same = recover() == nil && same }() // a field's methods may panic on a zero value
 	want, err := p.rules.Append(nil, zero)
 	got, ok := p.Append(nil, zero)
 	return err == nil && ok && bytes.Equal(got, want)

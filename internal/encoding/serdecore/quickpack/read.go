@@ -10,14 +10,14 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// mostClaimed limits how many entries of a map or a slice are allocated before they are read, as in the library,
+// maxPrealloc limits how many entries of a map or a slice are allocated before they are read, as in the library,
 // because the length may be corrupt.
-const mostClaimed = 1_000_000
+const maxPrealloc = 1_000_000
 
-// Read reads the value at the start of src into v, which is zero. It keeps nothing of src. After a failure, v may have a
-// part of the value.
+// Read decodes the first value of src into v, which must be zero. It does not retain src. After a failure, v may be
+// partially set.
 func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
-	switch p.way {
+	switch p.mode {
 	case asBool:
 		b, rest, err := msgp.ReadBoolBytes(src)
 		v.SetBool(b)
@@ -63,7 +63,8 @@ func (p *Plan) Read(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	return rest, err == nil
 }
 
-// The heads of the standard's times, of 4, 8 and 12 bytes. Package msgp also reads an extension of its own.
+// The headers of MessagePack's standard timestamps of 4, 8 and 12 bytes. readTime checks for them because package msgp
+// also accepts its own time extension.
 const time32, time64, time96 = "\xd6\xff", "\xd7\xff", "\xc7\x0c\xff"
 
 func readTime(src []byte, v reflect.Value) (rest []byte, ok bool) {
@@ -78,18 +79,18 @@ func (p *Plan) readNilable(src []byte, v reflect.Value) (rest []byte, ok bool) {
 	switch {
 	case msgp.IsNil(src):
 		return src[1:], true
-	case p.way == asBytes:
+	case p.mode == asBytes:
 		b, rest, err := msgp.ReadBytesZC(src)
 		v.SetBytes(bytes.Clone(b))
 		return rest, err == nil
-	case p.way == asPointer:
+	case p.mode == asPointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return p.elem.Read(src, v.Elem())
-	case p.way == asMap:
+	case p.mode == asMap:
 		return p.readMap(src, v)
 	}
 	n, rest, err := msgp.ReadArrayHeaderBytes(src)
-	if err != nil || n > mostClaimed || int(n) > len(rest) {
+	if err != nil || n > maxPrealloc || int(n) > len(rest) {
 		return nil, false
 	}
 	if n == 0 {

@@ -13,20 +13,20 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// A field is one of a struct, or of a struct that it embeds.
+// A field is a field of a struct, or of a struct that it embeds.
 type field struct {
 	name    string
-	encoded []byte // the name; empty in an array
-	within  []int  // the way to the embedded struct, or nil
+	encoded []byte // the encoded name; empty if structs are encoded as arrays
+	within  []int  // index path to the embedded struct, or nil
 	index   int
 	plan    *Plan
-	isEmpty func(reflect.Value) bool // nil: it is never left out
+	isEmpty func(reflect.Value) bool // nil without omitempty
 }
 
 var usualTag = regexp.MustCompile(`^[\w-]*(,omitempty)?$`)
 
 func (p *Plan) planStruct(t reflect.Type) {
-	var names []string // the library knows an embedded struct by its own name too
+	var names []string // includes embedded structs, which the library also decodes by their own names
 	for f := range t.Fields() {
 		tag := f.Tag.Get("msgpack")
 		name, omit := strings.CutSuffix(tag, ",omitempty")
@@ -47,10 +47,10 @@ func (p *Plan) planStruct(t reflect.Type) {
 	for _, f := range p.fields {
 		names, p.omits = append(names, f.name), p.omits || f.isEmpty != nil
 	}
-	if slices.Sort(names); len(slices.Compact(names)) < len(names) { // the library's result then depends on their order
+	if slices.Sort(names); len(slices.Compact(names)) < len(names) { // with duplicate names, the library's result depends on the field order
 		return
 	}
-	p.way, p.head = asStruct, msgp.AppendMapHeader(nil, uint32(len(p.fields)))
+	p.mode, p.head = asStruct, msgp.AppendMapHeader(nil, uint32(len(p.fields)))
 	if p.rules.Arrays {
 		p.head = msgp.AppendArrayHeader(nil, uint32(len(p.fields)))
 	}
@@ -59,17 +59,17 @@ func (p *Plan) planStruct(t reflect.Type) {
 	}
 }
 
-// embed adds the fields of an embedded struct. It reports whether that has a plan.
+// embed adds the fields of an embedded struct. It reports whether that struct has a plan.
 func (p *Plan) embed(f reflect.StructField) bool {
 	inner := p.rules.plan(f.Type)
 	for _, one := range inner.fields {
 		one.within = slices.Concat(f.Index, one.within)
 		p.fields = append(p.fields, one)
 	}
-	return inner.way == asStruct
+	return inner.mode == asStruct
 }
 
-// addField reports whether the field can be planned.
+// addField adds a field, and reports whether the plan supports it.
 func (p *Plan) addField(f reflect.StructField, name string, omit bool) bool {
 	if name == "" {
 		name = f.Name
@@ -85,7 +85,8 @@ func (p *Plan) addField(f reflect.StructField, name string, omit bool) bool {
 	return !omit || one.isEmpty != nil
 }
 
-// emptiness returns the library's test for omitempty, or nil if that calls a method or looks into fields.
+// emptiness returns the library's omitempty test for t, or nil if that test would call a method or inspect struct
+// fields.
 func emptiness(t reflect.Type) func(reflect.Value) bool {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]():
