@@ -21,10 +21,10 @@ type aheadList struct {
 
 type aheadRow struct {
 	key, body extent
-	read, ok  bool // the key has been read; it has a value
+	read, ok  bool // read: the key has been looked up; ok: it has a value
 }
 
-// An extent is a part of a list's data.
+// An extent is a range of aheadList.data.
 type extent struct{ from, to uint32 }
 
 const (
@@ -81,8 +81,8 @@ func (l *aheadList) find(hash uint64, key []byte) *aheadRow {
 // read reads the keys from the backing store in key order, until the list has limit bytes. It returns the number of
 // rows read. It stops silently at an error: the later lookup of that key reports it.
 func (l *aheadList) read(base BackingStore, limit int) (filled int) {
-	room := keysort.NewScratch()
-	defer room.Free()
+	scratch := keysort.NewScratch()
+	defer scratch.Free()
 	var some []keysort.Item
 	fill := func(i int, body []byte, ok bool) {
 		if l.size()+len(body) <= limit {
@@ -91,7 +91,7 @@ func (l *aheadList) read(base BackingStore, limit int) (filled int) {
 			filled++
 		}
 	}
-	for some = range slices.Chunk(keysort.Sort(keysort.Numbered(room.For(len(l.rows)), len(l.rows)), l.key), aheadBatch) {
+	for some = range slices.Chunk(keysort.Sort(keysort.Numbered(scratch.For(len(l.rows)), len(l.rows)), l.key), aheadBatch) {
 		l.batch = l.batch[:0]
 		for _, it := range some {
 			l.batch = append(l.batch, l.key(it.Index))
@@ -100,7 +100,7 @@ func (l *aheadList) read(base BackingStore, limit int) (filled int) {
 			break
 		}
 	}
-	clear(l.batch[:cap(l.batch)]) // data may have moved
+	clear(l.batch[:cap(l.batch)]) // do not retain old arrays of data
 	return filled
 }
 

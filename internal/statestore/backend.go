@@ -50,7 +50,7 @@ type Budgeted interface {
 // An Informed is a [Backend] that opens a DB faster if it knows the stores beforehand.
 type Informed interface {
 	Backend
-	// OpenFor is Open with the names of the stores that the DB will be asked for. It may be asked for others too.
+	// OpenFor is like Open, given the names of the stores that the DB will hold. The list need not be complete.
 	OpenFor(path string, stores []string) (DB, error)
 }
 

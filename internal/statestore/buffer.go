@@ -18,17 +18,17 @@ import (
 // is immutable and safe for concurrent use.
 type WriteBuffer struct {
 	records               // in key order, unless sorted is set
-	sorted  *sortedBuffer // nil: recs are in key order
+	sorted  *sortedBuffer // sorted copy, built on demand; nil if recs is already in key order
 	index   bufferIndex
 	keys    bufferKeys // only the store's worker uses it
 
-	gone     int       // number of tombstones in recs
-	layout   layout    // of the keys; nil: they are the same in the changelog
-	marks    marks     // if the store has a clock
-	keepFrom []byte    // all rows before this key have expired; nil: none have
-	rows     rowLayout // layout of the keys if the store has a clock; else nil
-	floor    int64     // rows up to this time have expired
-	fresh    []bool    // of each record: the key did not exist before the write buffer; nil: unknown
+	tombstones int       // number of tombstones in recs
+	layout     layout    // converts keys for the changelog; nil: they need no conversion
+	marks      marks     // time metadata, if the store's rows expire
+	keepFrom   []byte    // all rows before this key have expired; nil: none have
+	rows       rowLayout // layout of the keys if the store has a clock; else nil
+	floor      int64     // rows up to this time have expired
+	fresh      []bool    // of each record: the key did not exist before the write buffer; nil: unknown
 }
 
 // records are encoded changes.
@@ -51,7 +51,7 @@ const (
 	tombstone = int32(-1)
 	stampLen  = 8 // the timestamp before each value
 
-	placeBytes = int64(unsafe.Sizeof(bufferRec{})) + 1 // of a record in recs and fresh
+	placeBytes = int64(unsafe.Sizeof(bufferRec{})) + 1 // memory per record in recs and fresh
 )
 
 // Len returns the number of changed keys.
@@ -63,15 +63,16 @@ func (l *WriteBuffer) Times() (newest, gone int64, ok bool) {
 	return l.marks.reach, l.floor, l.rows != nil
 }
 
-// Each calls fn for every change, until fn fails. First come the keys that are set, in stored order, then the removed
-// keys in reverse order, and last the store's marks. In a store with duplicates, new rows may come in insertion order.
+// Each calls fn for every change, until fn fails. It passes the puts in stored order, then the deletions in reverse
+// order, and last the store's time metadata (see marks). In a store with duplicates, new rows may come in insertion
+// order.
 //
 // Without transactions, a changelog may end in the middle of a commit. This order then leaves too many rows rather than
 // too few, for example when sessions are merged.
 //
 // The slices in c never change. Retaining one retains the memory of the whole buffer.
 func (l *WriteBuffer) Each(fn func(c Change) error) error {
-	gone := make([]int, 0, l.gone)
+	gone := make([]int, 0, l.tombstones)
 	var keys []byte // the changelog keys, which are never longer than the stored keys
 	if l.layout != nil {
 		n := 0
@@ -157,7 +158,8 @@ func (l *records) body(i int) ([]byte, bool) {
 	return l.data[start:end:end], true
 }
 
-// firstRow returns the position of the first record that does not hold the store's marks.
+// firstRow returns the position of the first row: 1 if the buffer begins with the record of the store's time metadata
+// (see marks), else 0.
 func (l *WriteBuffer) firstRow() int {
 	if l.rows != nil && l.Len() > 0 && bytes.Equal(l.key(0), marksKey) {
 		return 1
@@ -199,4 +201,6 @@ func (l *WriteBuffer) bytes() int64 {
 }
 
 // hides reports whether the row under key has expired as of the write buffer.
-func (l *WriteBuffer) hides(key []byte) bool { return l.rows != nil && goneRow(l.rows, key, l.floor) }
+func (l *WriteBuffer) hides(key []byte) bool {
+	return l.rows != nil && expiredRow(l.rows, key, l.floor)
+}

@@ -15,8 +15,8 @@ import (
 // lookups use binary search at first, and the table is built once there have been many.
 type bufferIndex struct {
 	seed     *keyhash.Seed
-	size     int          // slots that the table has or will have; 0: the write buffer gets none
-	searches atomic.Int64 // so far
+	size     int          // size of the table, even before it is built; 0: the write buffer gets no table
+	searches atomic.Int64 // binary searches so far
 	// slots uses open addressing. A slot has the position in recs + 1 in its low bits, and bits of the hash in the
 	// others; 0 is free.
 	slots atomic.Pointer[[]uint32]
@@ -103,7 +103,7 @@ func prefetchBuffers(buffers []*WriteBuffer, hashes []uint64) (missing []uint64)
 		}
 		missing = hashes[:0]
 		for _, hash := range hashes {
-			if at := firstAlike(*slots, hash); at < 0 {
+			if at := firstMatch(*slots, hash); at < 0 {
 				missing = append(missing, hash)
 			} else {
 				prefetch.Value(&l.recs[at])
@@ -118,8 +118,8 @@ func prefetchBuffers(buffers []*WriteBuffer, hashes []uint64) (missing []uint64)
 	return hashes
 }
 
-// firstAlike returns the position of the first record whose slot matches hash, or -1.
-func firstAlike(slots []uint32, hash uint64) int {
+// firstMatch returns the position of the first record whose slot matches hash, or -1.
+func firstMatch(slots []uint32, hash uint64) int {
 	mask := uint32(len(slots) - 1)
 	at := uint32(hash) & mask
 	for slots[at] != 0 && slots[at]&^mask != uint32(hash>>32)&^mask {

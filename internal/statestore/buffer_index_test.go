@@ -60,8 +60,8 @@ func TestOnlyHintsThatNobodyLooksUpPauseWarm(t *testing.T) {
 	for key, pauses := range map[string]bool{"hinted": false, "another": true} {
 		s, _ := filled(t, 4*prefetchEntries)
 		s.Prefetcher()([][]byte{[]byte("hinted")}, nil)
-		if _, err := s.Cell(key); err != nil || (s.c.prefetching.rest > 0) != pauses {
-			t.Errorf("after a lookup of %s, %d hints are skipped: %v", key, s.c.prefetching.rest, err)
+		if _, err := s.Cell(key); err != nil || (s.c.prefetching.skips > 0) != pauses {
+			t.Errorf("after a lookup of %s, %d hints are skipped: %v", key, s.c.prefetching.skips, err)
 		}
 	}
 }

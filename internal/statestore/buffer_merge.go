@@ -19,7 +19,7 @@ type merged struct {
 	tombstones int // among them
 }
 
-// add picks the record r.
+// add appends the pick p, whose record is r.
 func (m *merged) add(p pick, r *bufferRec) {
 	m.picks = append(m.picks, p)
 	m.data += r.size()
@@ -28,7 +28,7 @@ func (m *merged) add(p pick, r *bufferRec) {
 	}
 }
 
-// A pick is a record of one of the write buffers.
+// A pick refers to a record in one of the write buffers.
 type pick struct {
 	at     uint32
 	buffer uint8
@@ -72,7 +72,7 @@ func mergeBuffers(buffers []*WriteBuffer, gone func(key []byte) bool) *merged {
 	return m
 }
 
-// allOf picks each record of a write buffer.
+// allOf returns a merge result with all records of one write buffer.
 func allOf(l *WriteBuffer) *merged {
 	m := &merged{buffers: []*WriteBuffer{l}, picks: make([]pick, 0, l.Len())}
 	for i := range l.recs {
@@ -81,7 +81,7 @@ func allOf(l *WriteBuffer) *merged {
 	return m
 }
 
-// marksOf merges buffers whose rows have all expired: it picks only the newest marks.
+// marksOf merges buffers whose rows have all expired. The result has only the newest time metadata (see marks).
 func marksOf(buffers []*WriteBuffer) *merged {
 	m := &merged{buffers: buffers}
 	for i, l := range slices.Backward(buffers) {
@@ -144,7 +144,7 @@ func (rs runs) settle() {
 	rs[at] = r
 }
 
-// bytes returns about the memory of the merged buffer.
+// bytes estimates the memory of the merged buffer.
 func (m *merged) bytes() int64 {
 	const index = 8 // per record, on average
 	return int64(m.data) + int64(len(m.picks))*(int64(unsafe.Sizeof(bufferRec{}))+index)

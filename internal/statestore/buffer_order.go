@@ -8,11 +8,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// The buffer of a journal has its rows in insertion order. That suits the changelog, and the key cache serves most
-// lookups. Only the remaining lookups and merges need key order, and the rows of a short join window expire before
-// either happens.
+// The write buffer of a join store (see journal) has its rows in insertion order. That suits the changelog, and the
+// per-key row cache serves most lookups. Only the remaining lookups and merges need key order, and the rows of a short
+// join window expire before either happens.
 
-// A sortedBuffer is the twin of such a buffer in key order, built on demand. The two share their data.
+// A sortedBuffer is a copy of such a buffer in key order, built on demand. The two share their data.
 type sortedBuffer struct {
 	once   sync.Once
 	buffer *WriteBuffer
@@ -23,30 +23,30 @@ func (l *WriteBuffer) inOrder() *WriteBuffer {
 	if l.sorted == nil {
 		return l
 	}
-	return l.twin()
+	return l.sortedCopy()
 }
 
-func (l *WriteBuffer) twin() *WriteBuffer {
+func (l *WriteBuffer) sortedCopy() *WriteBuffer {
 	l.sorted.once.Do(func() { l.sorted.buffer = l.sort() })
 	return l.sorted.buffer
 }
 
 func (l *WriteBuffer) sort() *WriteBuffer {
-	twin := &WriteBuffer{
+	sorted := &WriteBuffer{
 		recs: make([]bufferRec, l.Len()), fresh: make([]bool, l.Len()), data: l.data,
 		layout: l.layout, marks: l.marks, keepFrom: l.keepFrom, rows: l.rows, floor: l.floor,
 	}
-	first := copy(twin.recs, l.recs[:l.firstRow()]) // the marks share no prefix with the rows
-	room := keysort.NewScratch()
-	defer room.Free()
-	items := keysort.Numbered(room.For(l.Len()), l.Len()-first)
+	first := copy(sorted.recs, l.recs[:l.firstRow()]) // the time metadata stays first
+	scratch := keysort.NewScratch()
+	defer scratch.Free()
+	items := keysort.Numbered(scratch.For(l.Len()), l.Len()-first)
 	for i, it := range keysort.Sort(items, func(row uint32) []byte { return l.key(first + int(row)) }) {
-		twin.recs[first+i], twin.fresh[first+i] = l.recs[first+int(it.Index)], l.fresh[first+int(it.Index)]
+		sorted.recs[first+i], sorted.fresh[first+i] = l.recs[first+int(it.Index)], l.fresh[first+int(it.Index)]
 	}
-	return twin
+	return sorted
 }
 
-// sortedBytes returns the memory that the twin has or will have.
+// sortedBytes returns the memory of the sorted copy, even before it is built.
 func (l *WriteBuffer) sortedBytes() int64 {
 	if l.sorted == nil {
 		return 0

@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A Cell is the cache entry of a key. Callers read it and pass it back to the store that returned it. Only the store
-// writes it, except before [KeyValueStore.Update]. It is valid until the next call on the store, which may evict it or
-// reuse it for another key.
+// A Cell is the cache entry of a key. Callers read it and pass it back to the store that returned it. They must not
+// write to it, except to set Value for [KeyValueStore.Update]. It is valid until the next call on the store, which may
+// evict it or reuse it for another key.
 //
 // It has two promoted fields. OK reports whether the key has a value. Timestamp is the value's timestamp, in ms since
 // the Unix epoch.
@@ -35,7 +35,7 @@ type cellHead struct {
 	OK        bool
 
 	state    uint8
-	returned bool   // the key was set after it was dropped
+	returned bool   // the key was set again after a Drop
 	index    uint32 // in its generation
 	hash     uint64
 	removed  int64          // timestamp of the deletion, if dirty and not OK
@@ -229,8 +229,8 @@ func (g *generation) fillSlots(size int) {
 }
 
 // dropFirst drops the oldest entries until the generation's memory is at most target, and reports whether any are left.
-// Slots and long keys are freed only with the whole generation. An emptied chunk is passed to heir, unless heir has a
-// spare one.
+// Slots and long keys are freed only with the whole generation. An emptied chunk is handed to heir for reuse, unless
+// heir already has a spare one.
 func (g *generation) dropFirst(target int64, heir *generation) bool {
 	for ; g.bytes > target && int(g.first) < g.n; g.first++ {
 		e := g.at(g.first)

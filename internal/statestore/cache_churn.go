@@ -12,7 +12,7 @@ import "github.com/millrace/millrace/internal/debug/invariant"
 // A churn tracks the short-lived rows of a store.
 type churn struct {
 	expected bool
-	void     int // entries for which isVoid holds; 0 unless expected
+	void     int // number of entries for which isVoid is true; always 0 unless expected is set
 }
 
 // ExpectChurn is [KeyValueStore.ExpectChurn].

@@ -26,7 +26,7 @@ const (
 
 // A prefetchState is the state that prefetching keeps between calls.
 type prefetchState struct {
-	rest  int
+	skips int
 	probe uint64 // hash of the last key before the pause
 	sum   uint64 // of the words read, so that the compiler cannot remove the reads
 
@@ -34,19 +34,19 @@ type prefetchState struct {
 	// Lookups that come in this order need neither a hash nor a slot.
 	found   []uint32
 	next    uint     // position in found of the next lookup
-	nextSet uint     // the same for blind writes, since a record may make one after its lookup
+	nextSet uint     // the same for writes without a read, since a record may do one after its lookup
 	hashes  []uint64 // reused by hashesOf
 }
 
 // pause skips the next prefetches, because the last one found none of hashes.
 func (w *prefetchState) pause(hashes []uint64) {
-	w.rest, w.probe = prefetchPause, hashes[len(hashes)-1]
+	w.skips, w.probe = prefetchPause, hashes[len(hashes)-1]
 }
 
 // lookedUp ends a pause if a lookup shows that the hints were right: the keys were just new, or not cached.
 func (w *prefetchState) lookedUp(hash uint64) {
 	if hash == w.probe {
-		w.rest = 0
+		w.skips = 0
 	}
 }
 
@@ -64,12 +64,12 @@ func (r rowsOf) row(key []byte, n int) []byte {
 	return r.nth(key, n)
 }
 
-// rests reports whether this prefetch is skipped.
-func (w *prefetchState) rests() bool {
-	if w.rest == 0 {
+// paused reports whether this prefetch should be skipped, and counts it if so.
+func (w *prefetchState) paused() bool {
+	if w.skips == 0 {
 		return false
 	}
-	w.rest--
+	w.skips--
 	return true
 }
 
@@ -85,10 +85,10 @@ func (s *core) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
 	return hashes
 }
 
-// prefetchHints prepares the lookups of keys. It prefetches from memory only if the cache and the packed rows together
-// have at least least entries.
-func (s *core) prefetchHints(l *hintStream, keys [][]byte, later iter.Seq[[]byte], least int) {
-	if s.young.n+s.old.n+s.packed.rows.Len() >= least && len(keys) > 0 && !s.prefetching.rests() {
+// prefetchHints prepares the lookups of keys. It prefetches into the CPU cache only if the entry cache and the packed
+// rows together have minEntries entries or more.
+func (s *core) prefetchHints(l *hintStream, keys [][]byte, later iter.Seq[[]byte], minEntries int) {
+	if s.young.n+s.old.n+s.packed.rows.Len() >= minEntries && len(keys) > 0 && !s.prefetching.paused() {
 		s.prefetchMemory(l, keys)
 	}
 	s.readAhead(l, keys, later)
@@ -117,7 +117,7 @@ func (s *core) prefetchOnly(hashes []uint64) {
 // readTogether prefetches n rows, and reads the uncached ones from the backing store in one call. It returns how many
 // it has read. seek puts the key of row i into keyBuf.
 func (s *core) readTogether(n int, seek func(i int)) (read int, err error) {
-	var w wanted
+	var w readBatch
 	var hashes [prefetchKeys]uint64
 	var found [prefetchKeys]uint32
 	for from := 0; from < n; from += prefetchKeys {
@@ -180,7 +180,7 @@ func (s *core) prefetchPlaces(hashes []uint64, found []uint32) (cached int) {
 
 // prefetchKeyCache prefetches the entries of keys in the key cache, and their newest rows.
 func (s *core) prefetchKeyCache(keys [][]byte) {
-	if s.keyCache.young.n < prefetchEntries || len(keys) == 0 || s.prefetching.rests() {
+	if s.keyCache.young.n < prefetchEntries || len(keys) == 0 || s.prefetching.paused() {
 		return
 	}
 	var found, old [prefetchKeys]uint32

@@ -27,7 +27,7 @@ func (s *core) sweep() {
 	}
 	g := s.young
 	useless := func(e *entry) bool {
-		return e.state&(cellLoaded|cellDropped) != cellLoaded || s.clock != nil && s.clock.gone(g.key(e), s.clock.floor)
+		return e.state&(cellLoaded|cellDropped) != cellLoaded || s.clock != nil && s.clock.expired(g.key(e), s.clock.floor)
 	}
 	if g.mostly(useless) {
 		g.removeIf(useless)
@@ -42,7 +42,7 @@ func (s *core) sweep() {
 // Order ids in a join are an example: such a key never recurs, so no newer row ever displaces its expired rows.
 func (h *keyRowCache) sweep(floor int64) {
 	expired := func(e *entry) bool { return e.keyRows().newest() <= floor }
-	if h.completeAfter > floor || !h.young.mostly(expired) { // until then, a key without rows saves a read
+	if h.completeAfter > floor || !h.young.mostly(expired) { // a cached key without rows saves a read as long as uncached rows may exist
 		return
 	}
 	h.young.removeIf(func(e *entry) bool {

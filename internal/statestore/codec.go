@@ -33,7 +33,7 @@ type Codec struct {
 	name   string
 	serde  *serdecore.Untyped
 	decode func(p any, src []byte) error // the result does not point into src
-	plain  bool                          // a value is its own encoding
+	plain  bool                          // values are encoded verbatim
 	length func(slab.Ref) int            // memory of a value outside its cell, if that is cheap to compute; else nil
 }
 
@@ -84,7 +84,7 @@ func (c *Codec) decodeAlike(a, b []byte) bool {
 	return c.decode(x, a) != nil || c.decode(y, b) != nil || reflect.DeepEqual(x, y)
 }
 
-// order examines how the order of keys relates to that of their encodings.
+// order determines how the order of keys relates to the order of their encodings.
 func (c *Codec) order() keyorder.Encoding {
 	if c.serde.Link() != nil { // encoding a sample key would contact the registry
 		return keyorder.Of(c.name, c.Reflect(), c.serde.Suffix, nil)

@@ -56,7 +56,7 @@ type core struct {
 	keys, values Codec
 	public       any // see [Bind]
 	entries      entryType
-	rowType      *slab.Type               // element type of a rowList; nil: rows have no time
+	rowType      *slab.Type               // element type of a rowList; nil for a store whose rows have no time
 	keyOrder     func() keyorder.Encoding // of the keys
 	passed       slab.Ref                 // scratch: a value passed between the core and the typed store
 	moving       slab.Ref                 // scratch: a value that is moving to the young generation
@@ -69,13 +69,13 @@ type core struct {
 	rotations      uint64            // how often young has been replaced or swept
 	dirty          []uint32          // entries of young that the open buffer has changed, in order of their first change
 	dirtyBytes     int64             // memory of these entries
-	journal        journal           // replaces these entries in a store with duplicates
+	journal        journal           // holds the open buffer's rows instead of dirty, in a store with duplicates
 	order          dirtyOrder        // sorts the dirty entries or the journal for scans
 	keyCache       *keyRowCache      // the per-key row cache; nil if the store has none
 	live           *liveRows         // all rows in key order; nil unless scans have skipped many deleted keys
 	encodings      map[string][]byte // with -tags invariants: the encoding of each value when it was set
-	fold           *fold             // not nil during a restore
-	following      *following        // not nil during the restore of a standby
+	fold           *fold             // collects changelog records during a restore; otherwise nil
+	standby        *standbyState     // extra state during the restore of a standby; otherwise nil
 	reserved       int64             // see [KeyValueCore.Reserve]
 	shared         int               // length of the common prefix of the keys at the last Seal
 	churn          churn
@@ -86,7 +86,7 @@ type core struct {
 	keyScratch     []byte         // see EncodeKey
 	valBuf         []byte         // the last value read
 	keyCacheKeyBuf []byte         // see keyCacheKey
-	keyCacheLimit  int64          // cacheBytes as of the last call of the method memory
+	keyCacheLimit  int64          // cached result of cacheBytes, refreshed by the method memory
 }
 
 // A layout converts keys between the backing store and the changelog.
@@ -182,28 +182,28 @@ func (s *core) cellUnread(state uint8) (*entry, error) {
 	return e, nil
 }
 
-// wanted collects keys to read from the backing store in one call.
-type wanted struct {
+// A readBatch collects keys to read from the backing store in one call.
+type readBatch struct {
 	keys   [][]byte
 	hashes []uint64
 }
 
-// onlyBaseKnows reports whether a lookup of keyBuf would read the backing store, or fail because of a restore.
-func (s *core) onlyBaseKnows(hash uint64) bool {
+// needsRead reports whether a lookup of keyBuf would read the backing store, or fail because of a restore.
+func (s *core) needsRead(hash uint64) bool {
 	return s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf))
 }
 
 // want adds keyBuf to w if only the backing store can have it.
-func (s *core) want(w *wanted) {
+func (s *core) want(w *readBatch) {
 	hash := s.hash(s.keyBuf)
-	if s.onlyBaseKnows(hash) { // fetch returns the error during a restore
+	if s.needsRead(hash) { // fetch returns the error during a restore
 		w.keys = append(w.keys, append([]byte(nil), s.keyBuf...))
 		w.hashes = append(w.hashes, hash)
 	}
 }
 
 // fetch reads w into the cache.
-func (s *core) fetch(w *wanted) error {
+func (s *core) fetch(w *readBatch) error {
 	if len(w.keys) == 0 {
 		return nil
 	}

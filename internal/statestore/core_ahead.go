@@ -7,17 +7,18 @@ import (
 	"slices"
 )
 
-// An ahead reads the keys of upcoming lookups from the backing store in batches. Keys that are read together and in
-// order share filters, indexes and blocks, so the larger the batch, the less each key costs.
+// An ahead is the read-ahead state of a store. It reads the keys of upcoming lookups from the backing store in batches.
+// Keys that are read together and in order share filters, indexes and blocks, so the larger the batch, the less each
+// key costs.
 type ahead struct {
 	streams []*hintStream // the streams that have a list
 	bytes   int64         // memory of their lists
 	lookups int64         // lookups that no write buffer could serve
 }
 
-// A hintStream tracks one sequence of hints, such as the keys of one input. Sequences advance at different speeds, and
-// one may predict badly. So its keys are read ahead only if most of its last list was looked up, and a list has at most
-// twice as many keys as were looked up in the last one.
+// A hintStream tracks one sequence of hints, which are the keys that a [Prefetcher] announces, such as the keys of one
+// input. Sequences advance at different speeds, and some predict badly. So a stream's keys are read ahead only if most
+// of its last list was looked up, and the next list has at most twice as many keys as were looked up.
 type hintStream struct {
 	rows rowsOf
 	cold func(row []byte) (key []byte, hash uint64, ok bool) // returns the key that a lookup of row would read from the backing store
@@ -58,24 +59,24 @@ func (s *core) readAhead(l *hintStream, next [][]byte, later iter.Seq[[]byte]) {
 	}
 	busy := (a.lookups-l.began)*minAhead >= int64(max(l.hinted, prefetchKeys))
 	right := l.guessed > 0 && 4*l.guessed >= 3*len(l.list.rows)
-	most := min(2*l.guessed, l.fit, maxAhead)
+	maxKeys := min(2*l.guessed, l.fit, maxAhead)
 	l.span, l.hinted, l.began, l.guessed = 0, len(next), a.lookups, 0
 	if a.leave(l); !busy || len(a.streams) == maxStreams {
 		l.list.free()
 		return
 	}
-	l.list.reset(most + prefetchKeys*(l.rows.more+1))
+	l.list.reset(maxKeys + prefetchKeys*(l.rows.more+1))
 	if l.add(next); right {
 		limit := min(max(s.share.Beside(s.opt.CacheBytes)/4, minAheadBytes), maxAheadBytes)
-		s.readList(l, later, most, int(max(limit-a.bytes, limit/int64(len(a.streams)+1))))
+		s.readList(l, later, maxKeys, int(max(limit-a.bytes, limit/int64(len(a.streams)+1))))
 	}
 	a.streams, a.bytes = append(a.streams, l), a.bytes+l.list.memory()
 }
 
-// readList extends the list of a stream to most keys, and reads as many of them as fit in limit bytes.
-func (s *core) readList(l *hintStream, later iter.Seq[[]byte], most, limit int) {
-	if later != nil && len(l.list.rows) < most {
-		s.listLater(l, later, most, limit)
+// readList extends the list of a stream to maxKeys keys, and reads as many of them as fit in limit bytes.
+func (s *core) readList(l *hintStream, later iter.Seq[[]byte], maxKeys, limit int) {
+	if later != nil && len(l.list.rows) < maxKeys {
+		s.listLater(l, later, maxKeys, limit)
 	}
 	keys := l.list.size()
 	filled := l.list.read(s.base, limit)
@@ -96,9 +97,9 @@ func (l *hintStream) add(hints [][]byte) {
 	}
 }
 
-// listLater consumes hints until the list has most keys or limit bytes, or until too few of the hints need the backing
-// store.
-func (s *core) listLater(l *hintStream, later iter.Seq[[]byte], most, limit int) {
+// listLater consumes hints until the list has maxKeys keys or limit bytes, or until too few of the hints need the
+// backing store.
+func (s *core) listLater(l *hintStream, later iter.Seq[[]byte], maxKeys, limit int) {
 	hints := make([][]byte, 0, prefetchKeys)
 	for hint := range later {
 		if hints = append(hints, hint); len(hints) < prefetchKeys {
@@ -106,7 +107,7 @@ func (s *core) listLater(l *hintStream, later iter.Seq[[]byte], most, limit int)
 		}
 		s.prefetchCold(hints, l.rows)
 		l.add(hints)
-		if hints = hints[:0]; len(l.list.rows) >= most || l.list.size() >= limit || l.span >= most*minAhead {
+		if hints = hints[:0]; len(l.list.rows) >= maxKeys || l.list.size() >= limit || l.span >= maxKeys*minAhead {
 			return
 		}
 	}
@@ -140,8 +141,8 @@ func (a *ahead) find(hash uint64, key []byte) (body []byte, ok, read bool) {
 	return body, ok, read
 }
 
-// outdate is called before a key changes in the backing store.
-func (a *ahead) outdate(hash uint64, key []byte) {
+// invalidate discards the value that was read ahead for a key. Call it before the key changes in the backing store.
+func (a *ahead) invalidate(hash uint64, key []byte) {
 	for _, l := range a.streams {
 		if r := l.list.find(hash, key); r != nil {
 			r.read = false
@@ -149,7 +150,7 @@ func (a *ahead) outdate(hash uint64, key []byte) {
 	}
 }
 
-// forget empties all lists. It is called before any change of the backing store that outdate does not cover.
+// forget empties all lists. Call it before any change of the backing store that invalidate does not cover.
 func (a *ahead) forget() {
 	for _, l := range a.streams {
 		l.forget()

@@ -15,7 +15,7 @@ import (
 // and in the changelog.
 type marks struct {
 	observed int64  // highest time seen; NoTime at first
-	reach    int64  // no row has a later time; NoTime if there never was a row
+	reach    int64  // upper bound of the times of all rows; NoTime if there never was a row
 	seq      uint32 // number of the next row, in stores where rows may share key and start
 }
 
@@ -102,14 +102,14 @@ type clock struct {
 
 	loaded    bool // now has been read from the store
 	now       marks
-	sealed    marks    // as of the last Seal
-	committed marks    // as of the last Commit
-	released  int64    // later rows do not expire; math.MaxInt64 if no row waits for Release
-	waiting   *waiting // index of the rows that wait for Release; nil: none do
-	written   marks    // as in the committed part of the changelog
-	floor     int64    // rows up to and including this time have expired, as of now
-	refused   int64    // number of changes rejected because their row had expired
-	err       error    // error of a read in a method without an error result; Seal returns it
+	sealed    marks         // as of the last Seal
+	committed marks         // as of the last Commit
+	released  int64         // later rows do not expire; math.MaxInt64 if no row waits for Release
+	waiting   *releaseIndex // index of the rows that wait for Release; nil: none do
+	written   marks         // as in the committed part of the changelog
+	floor     int64         // rows up to and including this time have expired, as of now
+	refused   int64         // number of changes rejected because their row had expired
+	err       error         // error of a read in a method without an error result; Seal returns it
 
 	restored  marks // of the rows seen during a restore
 	discarded int64 // see keyRowCache.discardedUpTo
@@ -139,8 +139,8 @@ func (k *clock) floorOf(observed int64) int64 {
 	return min(observed-k.retention, k.released)
 }
 
-// unneeded returns the time up to which rows have expired, or are kept only for queries. It allows 1.5 times needed,
-// because the most delayed records of sliding windows look back that far.
+// unneeded returns the time up to which rows have expired, or are kept only for queries. It keeps rows for 1.5 times
+// k.needed, because the most delayed records of sliding windows look back that far.
 func (k *clock) unneeded() int64 {
 	span := k.needed + k.needed/2
 	if span <= 0 || k.now.observed < NoTime+span {
@@ -212,7 +212,7 @@ func (s *core) readClock() error {
 		return s.failed(err)
 	}
 	m = m.withObserved()
-	early := k.now.observed // from an Observe whose read failed
+	early := k.now.observed // set by an Observe that failed to read the marks
 	k.sealed, k.committed, k.written, k.inherited = m, m, m, m.reach
 	k.set(m)
 	k.observe(early)
@@ -258,9 +258,9 @@ func (k *clock) segments(lo, hi int64) ([]int64, bool) {
 	return list, true
 }
 
-// gone reports whether the row with the stored key has expired, given floor.
-func (k *clock) gone(key []byte, floor int64) bool { return goneRow(k.rows, key, floor) }
+// expired reports whether the row with the stored key has expired, given floor.
+func (k *clock) expired(key []byte, floor int64) bool { return expiredRow(k.rows, key, floor) }
 
-func goneRow(rows rowLayout, key []byte, floor int64) bool {
+func expiredRow(rows rowLayout, key []byte, floor int64) bool {
 	return !bytes.Equal(key, marksKey) && (len(key) < rows.Least() || rows.Time(key) <= floor)
 }

@@ -15,17 +15,17 @@ import (
 // order. It appends records as they come and sorts at the end, because a changelog consists of one sorted run per
 // commit, and a hash table would cost a CPU cache miss per record.
 type fold struct {
-	rows  WriteBuffer // only recs and data
-	tidy  int         // length of the prefix of rows that is sorted and has no duplicate keys
-	marks []byte      // the value for marksKey, with its timestamp; nil: none
-	added int64       // bytes of all records added, including replaced ones
+	rows      WriteBuffer // only recs and data
+	sortedLen int         // length of the prefix of rows that is sorted and has no duplicate keys
+	marks     []byte      // the value for marksKey, with its timestamp; nil: none
+	added     int64       // bytes of all records added, including replaced ones
 }
 
 // add appends a record. It keeps none of its slices.
 func (f *fold) add(c Change) {
 	l := &f.rows
-	if n := l.Len(); f.tidy == n && (n == 0 || bytes.Compare(l.key(n-1), c.Key) < 0) {
-		f.tidy++
+	if n := l.Len(); f.sortedLen == n && (n == 0 || bytes.Compare(l.key(n-1), c.Key) < 0) {
+		f.sortedLen++
 	}
 	r := bufferRec{off: len(l.data), klen: uint32(len(c.Key)), vlen: tombstone}
 	if c.Value != nil {
@@ -54,7 +54,7 @@ func (f *fold) size() int64 {
 
 // sort leaves the last record of each key, in key order.
 func (f *fold) sort() {
-	if f.tidy < f.rows.Len() {
+	if f.sortedLen < f.rows.Len() {
 		f.sortWithout(nil)
 	}
 }
@@ -76,14 +76,14 @@ func (f *fold) sortWithout(needless func(key []byte, removed bool) bool) {
 	for _, it := range last {
 		sorted.add(l, int(it.Index))
 	}
-	l.recs, l.data, f.tidy = sorted.recs, sorted.data, sorted.Len()
+	l.recs, l.data, f.sortedLen = sorted.recs, sorted.data, sorted.Len()
 }
 
-// write buffer returns the folded records and empties the fold.
+// buffer returns the folded records as a write buffer, and empties the fold.
 func (f *fold) buffer() *WriteBuffer {
 	f.sort()
 	l := &WriteBuffer{recs: f.rows.recs, data: f.rows.data}
-	if f.marks != nil { // they sort before all rows
+	if f.marks != nil { // the time metadata sorts before all rows
 		l.recs = slices.Insert(l.recs, 0, bufferRec{
 			off: len(l.data), klen: uint32(len(marksKey)), vlen: int32(len(f.marks) - stampLen),
 		})

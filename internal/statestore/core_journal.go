@@ -15,7 +15,8 @@ import (
 
 // A join store only adds rows, so its open buffer needs no cache entries. Each row is encoded when it is put, while its
 // value is still in the CPU cache, and Seal copies the rows block by block. The resulting buffer stays in insertion
-// order (buffer_order.go). A call that needs entries, such as Delete, converts the rows to entries until the next Seal.
+// order (buffer_order.go). A call that needs cache entries, such as Delete, converts the rows to entries, and the store
+// then uses entries until the next Seal.
 
 // A journal is the open buffer of a store with duplicates. It has rows only while the store has no dirty entries.
 type journal struct {
@@ -33,15 +34,15 @@ func (j *journal) len() int { return j.values.Len() }
 
 // bytes returns the memory of the open buffer, and the spare capacity left from earlier buffers.
 func (j *journal) bytes() (open, spare int64) {
-	room := j.values.Cap()
-	if room == 0 {
+	capacity := j.values.Cap()
+	if capacity == 0 {
 		return int64(j.rows.held), 0
 	}
-	perRow, rows := placeBytes+j.values.Bytes()/int64(room), j.len()
-	if room > j.kept {
-		rows = room
+	perRow, rows := placeBytes+j.values.Bytes()/int64(capacity), j.len()
+	if capacity > j.kept {
+		rows = capacity
 	}
-	return int64(rows)*perRow + int64(j.rows.held) + j.uncached, int64(room-rows) * perRow
+	return int64(rows)*perRow + int64(j.rows.held) + j.uncached, int64(capacity-rows) * perRow
 }
 
 // reset removes all rows. It keeps the capacity of the slices, unless little of it was used.
@@ -69,7 +70,7 @@ func (s *core) appendRow(layout keyenc.Window, key []byte, time int64, v slab.Re
 		return false
 	}
 	j, number := &s.journal, s.clock.now.seq
-	data := layout.Append(j.rows.room(), key, time, number)
+	data := layout.Append(j.rows.available(), key, time, number)
 	klen := len(data)
 	data, err := s.values.append(binary.BigEndian.AppendUint64(data, uint64(timestamp)), v)
 	if err != nil || len(data) > math.MaxInt32 {
@@ -112,7 +113,7 @@ func (s *core) readJournal(r *cachedRow) bool {
 }
 
 // sealJournal returns the write buffer of the journal's rows that have not expired.
-func (s *core) sealJournal(ticked bool) (*WriteBuffer, error) {
+func (s *core) sealJournal(marksChanged bool) (*WriteBuffer, error) {
 	j := &s.journal
 	if invariant.Enabled {
 		if err := s.checkJournal(); err != nil {
@@ -120,9 +121,9 @@ func (s *core) sealJournal(ticked bool) (*WriteBuffer, error) {
 		}
 	}
 	if j.earliest <= s.clock.floor {
-		return s.sealUnexpired(ticked), nil
+		return s.sealUnexpired(marksChanged), nil
 	}
-	l := s.newBuffer(j.len(), nil, ticked)
+	l := s.newBuffer(j.len(), nil, marksChanged)
 	j.rows.appendAllTo(&l.records)
 	l.fresh = append(l.fresh, j.fresh...)
 	l.sorted = new(sortedBuffer)
@@ -144,16 +145,16 @@ func (s *core) checkJournal() error {
 }
 
 // sealUnexpired is sealJournal for a journal in which some rows have expired.
-func (s *core) sealUnexpired(ticked bool) *WriteBuffer {
+func (s *core) sealUnexpired(marksChanged bool) *WriteBuffer {
 	j, live, size := &s.journal, 0, marksBytes
 	for i, r := range j.rows.recs {
-		if !s.clock.gone(j.rows.key(i), s.clock.floor) {
+		if !s.clock.expired(j.rows.key(i), s.clock.floor) {
 			live, size = live+1, size+r.size()
 		}
 	}
-	l := s.newBuffer(live, make([]byte, 0, size), ticked)
+	l := s.newBuffer(live, make([]byte, 0, size), marksChanged)
 	for i, fresh := range j.fresh {
-		if !s.clock.gone(j.rows.key(i), s.clock.floor) {
+		if !s.clock.expired(j.rows.key(i), s.clock.floor) {
 			j.rows.appendTo(&l.records, i)
 			l.fresh = append(l.fresh, fresh)
 		}

@@ -25,30 +25,31 @@ const (
 	costOfOpening  = 32 // opening a scan of the write buffers and the backing store
 )
 
-// The range of the waste after which a store tries to build the tree. The threshold doubles with each try.
-const minPatience, maxPatience = 1 << 12, 1 << 26
+// The threshold of wasted work at which a store tries to build the tree. It starts at the minimum, and doubles with
+// each try.
+const minWasteLimit, maxWasteLimit = 1 << 12, 1 << 26
 
 // A scanWaste counts the work that scans have wasted since the last try to build the tree.
 type scanWaste struct {
-	counts   bool         // false: the store never builds the tree
-	keys     atomic.Int64 // added when a scan ends
-	scans    int64
-	patience int64
+	counts bool         // if false, the store never builds the tree
+	keys   atomic.Int64 // added when a scan ends
+	scans  int64
+	limit  int64
 }
 
 // take returns the total waste and its average per scan, and resets the count. ok is false while the waste is below the
 // threshold.
 func (w *scanWaste) take() (all, each int64, ok bool) {
-	least := int64(minPatience)
+	least := int64(minWasteLimit)
 	if invariant.Enabled { // so that all tests of scans use the tree
 		least = 16
 	}
-	if all = w.keys.Load(); all < max(w.patience, least) {
+	if all = w.keys.Load(); all < max(w.limit, least) {
 		return 0, 0, false
 	}
 	each = all / max(w.scans, 1)
 	w.keys.Add(-all)
-	w.scans, w.patience = 0, min(2*max(w.patience, least), maxPatience)
+	w.scans, w.limit = 0, min(2*max(w.limit, least), maxWasteLimit)
 	return all, each, true
 }
 
@@ -119,7 +120,7 @@ func (s *core) openRange(sp span, o Order) *rowScan {
 	}
 	if l := s.live; l != nil {
 		l.credit = min(l.credit+l.gain, l.maxCredit)
-		return &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows, liveValues: l.values}
+		return &rowScan{name: s.name, values: &s.values, accept: sp.accept, maxRows: sp.maxRows, live: openLiveScans(l.tree, &sp, o), liveRows: l.rows, liveValues: l.values}
 	}
 	s.waste.scans++
 	sc := s.openScan(sp, o)

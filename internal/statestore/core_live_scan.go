@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// The range of the number of keys that a scan reads from the tree at once. A scan begins with few, since it may end
-// early.
+// The minimum and maximum number of keys that a scan reads from the tree at once. A scan begins with few, since it may
+// end early.
 const minFound, maxFound = 12, 256
 
 // A liveScan reads a snapshot of the live rows of a store.
@@ -21,7 +21,7 @@ type liveScan struct {
 	found []dirtyKey // read from the tree
 	at    int        // next position in found
 	first [minFound]dirtyKey
-	then  *liveScan // of the next range
+	then  *liveScan // the scan of the next range
 }
 
 // openLiveScans returns a linked list of scans, one for each range of the span, or nil if it has none.
@@ -48,23 +48,23 @@ func (sc *liveScan) next() *dirtyKey {
 		if sc.tree == nil {
 			return nil
 		}
-		room := sc.found[:0]
-		if cap(room) < maxFound {
-			room = make([]dirtyKey, 0, min(4*cap(room), maxFound))
+		buf := sc.found[:0]
+		if cap(buf) < maxFound {
+			buf = make([]dirtyKey, 0, min(4*cap(buf), maxFound))
 		}
-		sc.find(room)
+		sc.find(buf)
 	}
 	sc.at++
 	return &sc.found[sc.at-1]
 }
 
-// find reads the next keys from the tree into room, up to its capacity.
-func (sc *liveScan) find(room []dirtyKey) {
+// find reads the next keys from the tree into buf, up to its capacity.
+func (sc *liveScan) find(buf []dirtyKey) {
 	tree, from := sc.tree, sc.left.lower
 	if sc.order == Backward {
 		from = sc.left.upper
 	}
-	sc.tree, sc.found, sc.at = nil, room, 0
+	sc.tree, sc.found, sc.at = nil, buf, 0
 	tree.walk(liveKey(from, 0), sc.order, func(d dirtyKey) bool {
 		switch {
 		case !sc.left.has(d.key):
@@ -89,7 +89,7 @@ func (sc *rowScan) nextLive() bool {
 			sc.live = sc.live.then
 		} else if sc.accept == nil || sc.accept(d.key) {
 			sc.key, sc.value, sc.timestamp = d.key, sc.liveValues.At(d.pos), sc.liveRows[d.pos].timestamp
-			sc.given++
+			sc.returned++
 			return true
 		}
 	}

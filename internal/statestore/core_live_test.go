@@ -235,8 +235,8 @@ func TestScansOfLiveRowsSeeTheStoreAsItWas(t *testing.T) {
 				b.commit()
 			case dice < 50:
 				if step%8 == 0 { // as if many scans had gone before
-					b.c.waste.keys.Add(4 * minPatience)
-					b.c.waste.patience = 0
+					b.c.waste.keys.Add(4 * minWasteLimit)
+					b.c.waste.limit = 0
 				}
 				if b.c.live != nil {
 					live++

@@ -72,7 +72,7 @@ func (s *core) memory() (dirty, cached int64) {
 	if s.clock != nil && s.clock.waiting != nil {
 		cached += s.clock.waiting.keys.Bytes()
 	}
-	if s.following != nil {
+	if s.standby != nil {
 		s.laggingBytes = s.fold.rows.bytes()
 		dirty += s.laggingBytes
 	} else if s.fold != nil {

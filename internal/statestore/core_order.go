@@ -54,9 +54,9 @@ func (s *core) eachUnsorted(fn func(dirtyKey)) {
 // sortDirty inserts all dirty keys into the tree. It sorts them first, so that the insertions need few comparisons.
 func (s *core) sortDirty() {
 	o := &s.order
-	room := keysort.NewScratch()
-	defer room.Free()
-	items := room.For(s.changed() - o.sorted)
+	scratch := keysort.NewScratch()
+	defer scratch.Free()
+	items := scratch.For(s.changed() - o.sorted)
 	s.eachUnsorted(func(d dirtyKey) { items = append(items, keysort.Item{Index: uint32(d.pos)}) })
 	key := func(pos uint32) []byte { return s.young.key(s.young.at(s.dirty[pos])) }
 	if s.journal.len() > 0 {
@@ -76,7 +76,7 @@ func (s *core) sortDirty() {
 }
 
 // dirtyKeys returns the dirty keys in r, in scan order, valid until its next call. It may omit the keys after the first
-// sp.most rows.
+// sp.maxRows rows.
 func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o, whole := &s.order, r
 	unsorted := s.changed() - o.sorted
@@ -97,7 +97,7 @@ func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 		}
 	})
 	switch found := len(keys) - sorted; {
-	case sp.most > 0 && found > max(sp.most, unsorted/4): // the tree avoids copying keys that the scan does not reach
+	case sp.maxRows > 0 && found > max(sp.maxRows, unsorted/4): // the tree avoids copying keys that the scan does not reach
 		s.sortDirty()
 		keys, _ = s.sortedKeys(whole, sp, order)
 	case found > 0:
@@ -118,10 +118,10 @@ func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRan
 			return order == Backward && bytes.Equal(d.key, r.upper)
 		}
 		keys = append(keys, d)
-		if sp.most > 0 && s.young.at(s.dirty[d.pos]).OK && (sp.accept == nil || sp.accept(d.key)) {
+		if sp.maxRows > 0 && s.young.at(s.dirty[d.pos]).OK && (sp.accept == nil || sp.accept(d.key)) {
 			rows++
 		}
-		return rows == 0 || rows < sp.most
+		return rows == 0 || rows < sp.maxRows
 	}
 	first := r.lower
 	if order == Backward {
@@ -129,7 +129,7 @@ func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRan
 	}
 	s.order.tree.walk(s.order.inTree(first, 0), order, take)
 	switch {
-	case rows == 0 || rows < sp.most:
+	case rows == 0 || rows < sp.maxRows:
 	case order == Forward:
 		r.upper = keys[len(keys)-1].key
 	default:

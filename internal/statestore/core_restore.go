@@ -22,9 +22,9 @@ func (s *core) Restore(recs []Change, h Header) error {
 	s.header, s.headerPending = h, true
 	s.memory()
 	limit := s.opt.Budget.RestoreLimit(s.opt.RestoreBytes)
-	if s.following != nil {
+	if s.standby != nil {
 		defer s.memory()
-		return s.boundFollowed(limit)
+		return s.boundStandby(limit)
 	}
 	if s.fold.size() < limit {
 		return nil
@@ -67,7 +67,7 @@ func (s *core) Restored() error {
 		return err
 	}
 	l := s.fold.buffer()
-	s.fold, s.following, s.laggingBytes = nil, nil, 0
+	s.fold, s.standby, s.laggingBytes = nil, nil, 0
 	s.share.Restoring(false)
 	if err := s.addRestored(l); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (s *core) endFold() error {
 	if s.fold == nil {
 		return nil
 	}
-	defer func() { s.fold, s.following, s.laggingBytes, s.headerPending = nil, nil, 0, false }()
+	defer func() { s.fold, s.standby, s.laggingBytes, s.headerPending = nil, nil, 0, false }()
 	return s.applyFold()
 }
 
@@ -94,8 +94,8 @@ func (s *core) applyFold() error {
 	if s.fold == nil || !s.headerPending {
 		return nil
 	}
-	if s.following != nil {
-		if err := s.thinFollowed(); err != nil {
+	if s.standby != nil {
+		if err := s.compactStandby(); err != nil {
 			return err
 		}
 	}
@@ -137,8 +137,8 @@ func (s *core) loadFold() error {
 	}
 	s.forgetKeys()
 	err := load(s.base, s.fold.buffer(), s.header)
-	if err == nil && s.following != nil && s.clock != nil {
-		err = s.applyAndPrune(nil, s.header, s.followedClock().keepFrom(s.following.observed))
+	if err == nil && s.standby != nil && s.clock != nil {
+		err = s.applyAndPrune(nil, s.header, s.standbyClock().keepFrom(s.standby.observed))
 	}
 	if err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, err)

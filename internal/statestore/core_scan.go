@@ -18,12 +18,12 @@ import (
 // A span describes the key ranges of a scan.
 type span struct {
 	ranges    []keyRange            // in key order
-	keys      keyorder.Order        // in a key-value store: of the keys within a range
+	keys      keyorder.Order        // key-value stores only: the order of the keys within a range
 	sorter    *keyorder.Sorter      // in a key-value store: sorts windowed keys; nil: they are stored in order
-	only      []byte                // replaces ranges in a RawView: the key of the only row that the span can have
+	only      []byte                // RawView only: replaces ranges if the span can have just this one key
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
-	most      int                   // maximum number of rows; 0: no limit
-	few       bool                  // readRows fails if there are more rows than copyCached accepts
+	maxRows   int                   // maximum number of rows; 0: no limit
+	few       bool                  // readRows fails if there are too many rows to copy: see maxCopiedRows
 	unchanged bool                  // the open buffer has none of the rows
 	unwritten bool                  // the backing store has none of the rows
 }
@@ -82,7 +82,7 @@ func successor(prefix []byte) []byte {
 // A part is one range of a scan.
 type part struct {
 	merge
-	open *snapshot // the source of age 0; nil: the open buffer has no key of the range
+	open *snapshot // the open buffer's changes in the range, merged as the newest source; nil if there are none
 }
 
 // A rowScan reads encoded keys and decoded values.
@@ -99,8 +99,8 @@ type rowScan struct {
 	liveRows   []liveRow
 	liveValues slab.Slice
 
-	given, most int // rows returned so far, and the span's limit
-	sorted      sortedRows
+	returned, maxRows int // rows returned so far, and the span's limit
+	sorted            sortedRows
 
 	key       []byte   // valid until next
 	value     slab.Ref // the same
@@ -126,7 +126,7 @@ func (s *core) openScan(sp span, o Order) *rowScan {
 
 // openScanOf is openScan for a span whose rows can only be in the given buffers or in the backing store.
 func (s *core) openScanOf(buffers []*WriteBuffer, sp span, o Order) *rowScan {
-	sc := &rowScan{name: s.name, values: &s.values, accept: sp.accept, most: sp.most}
+	sc := &rowScan{name: s.name, values: &s.values, accept: sp.accept, maxRows: sp.maxRows}
 	if s.fold != nil {
 		sc.fail(ErrRestoring)
 		return sc
@@ -149,8 +149,8 @@ func (s *core) openScanOf(buffers []*WriteBuffer, sp span, o Order) *rowScan {
 	return sc
 }
 
-// openView opens a scan of the committed data. It is safe for concurrent use. where gets the marks of the commit, if
-// the store has a clock.
+// openView opens a scan of the committed data. It is safe for concurrent use. where computes the span from the commit's
+// time metadata, if the store's rows expire.
 func (s *core) openView(o Order, where func(marks) (span, error)) *rowScan {
 	sc := &rowScan{name: s.name, values: &s.values}
 	sc.fail(s.openCommitted(func(seen committedBuffers) error { return s.openBuffers(sc, seen, o, where) }, sc.close))
@@ -206,7 +206,7 @@ func ordered(ranges []keyRange, o Order) []keyRange {
 
 // next moves to the next row. At the end, or after an error, it frees all resources.
 func (sc *rowScan) next() bool {
-	if sc.most > 0 && sc.given == sc.most && sc.err == nil {
+	if sc.maxRows > 0 && sc.returned == sc.maxRows && sc.err == nil {
 		sc.err = sc.close()
 	}
 	if sc.live != nil {
@@ -225,7 +225,7 @@ func (sc *rowScan) next() bool {
 			continue
 		}
 		if sc.accept == nil || sc.accept(c.key) {
-			sc.given++
+			sc.returned++
 			return sc.read(c)
 		}
 	}
@@ -329,7 +329,7 @@ func (sc *rowScan) close() error {
 func (sc *rowScan) closePart(p *part) error {
 	wasted := p.removed
 	if p.open != nil {
-		wasted += max(p.open.values.Len()-sc.given, 0)
+		wasted += max(p.open.values.Len()-sc.returned, 0)
 	}
 	if sc.waste != nil && wasted > 0 {
 		sc.waste.Add(int64(wasted))

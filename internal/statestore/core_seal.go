@@ -21,11 +21,11 @@ func (s *core) Seal() (*WriteBuffer, error) {
 		return nil, s.failed(fmt.Errorf("seal: %w", s.clock.err))
 	}
 	// A store without an observed time has no rows of its own, so the marks in the changelog need no update.
-	ticked := s.clock != nil && s.clock.loaded && s.clock.now != s.clock.sealed && s.clock.now.observed != NoTime
-	if s.changed() == 0 && !ticked {
+	marksChanged := s.clock != nil && s.clock.loaded && s.clock.now != s.clock.sealed && s.clock.now.observed != NoTime
+	if s.changed() == 0 && !marksChanged {
 		return nil, nil
 	}
-	l, gone, err := s.encodeOpen(ticked)
+	l, gone, err := s.encodeOpen(marksChanged)
 	if err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", err))
 	}
@@ -40,7 +40,7 @@ func (s *core) Seal() (*WriteBuffer, error) {
 		s.cachedBuffers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {
-				s.young.unload(e) // Discard may turn the clock back
+				s.young.unload(e) // unload it, because Discard may reset the observed time and revive the row
 			} else {
 				e.state &^= cellDirty | cellFresh
 			}
@@ -56,25 +56,25 @@ func (s *core) Seal() (*WriteBuffer, error) {
 }
 
 // encodeOpen encodes the open buffer. It also returns the dirty entries that it has left out.
-func (s *core) encodeOpen(ticked bool) (l *WriteBuffer, gone []uint32, err error) {
+func (s *core) encodeOpen(marksChanged bool) (l *WriteBuffer, gone []uint32, err error) {
 	if s.journal.len() > 0 {
-		l, err = s.sealJournal(ticked)
+		l, err = s.sealJournal(marksChanged)
 		return l, nil, err
 	}
-	room := keysort.NewScratch()
-	defer room.Free()
-	live, gone, size := s.changes(room.For(len(s.dirty)))
-	l = s.newBuffer(len(live), make([]byte, 0, size), ticked)
+	scratch := keysort.NewScratch()
+	defer scratch.Free()
+	live, gone, size := s.changes(scratch.For(len(s.dirty)))
+	l = s.newBuffer(len(live), make([]byte, 0, size), marksChanged)
 	return l, gone, s.encodeAll(l, live)
 }
 
 // newBuffer returns a write buffer with capacity for the given number of rows. If the marks have changed, it appends
 // them to data as the first record.
-func (s *core) newBuffer(rows int, data []byte, ticked bool) *WriteBuffer {
+func (s *core) newBuffer(rows int, data []byte, marksChanged bool) *WriteBuffer {
 	l := &WriteBuffer{recs: make([]bufferRec, 0, rows+1), data: data, layout: s.layout}
 	if s.clock != nil {
 		l.rows, l.floor = s.clock.rows, s.clock.floor
-		s.encodeMarks(l, ticked)
+		s.encodeMarks(l, marksChanged)
 	}
 	if s.keyCache != nil || s.clock == nil { // only these stores track cellFresh
 		l.fresh = make([]bool, len(l.recs), cap(l.recs))
@@ -109,13 +109,13 @@ func (s *core) encodeMarks(l *WriteBuffer, changed bool) {
 }
 
 // changes returns the dirty entries to seal, in key order, and those to leave out because they were added and removed,
-// or have expired. size estimates the bytes of the live entries and the marks. room has capacity for twice the dirty
+// or have expired. size estimates the bytes of the live entries and the marks. scratch has capacity for twice the dirty
 // entries.
 //
 // Each pass over the entries of a large table misses the CPU cache, so this pass also sets the key heads for the sort.
 // It guesses that the keys have a common prefix of the same length as at the last Seal.
-func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
-	live, size = room, marksBytes
+func (s *core) changes(scratch []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
+	live, size = scratch, marksBytes
 	var prefix []byte
 	values := 0 // bytes
 	for i, index := range s.dirty {
@@ -128,7 +128,7 @@ func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32,
 		e := s.young.at(index)
 		key := s.young.key(e)
 		addedAndRemoved := !e.OK && e.state&cellFresh != 0
-		if addedAndRemoved || s.clock != nil && s.clock.gone(key, s.clock.floor) {
+		if addedAndRemoved || s.clock != nil && s.clock.expired(key, s.clock.floor) {
 			gone = append(gone, index)
 			continue
 		}
@@ -142,7 +142,7 @@ func (s *core) changes(room []keysort.Item) (live []keysort.Item, gone []uint32,
 		}
 	}
 	if size += values; s.values.length == nil {
-		size += values / 16 // they may have grown
+		size += values / 16 // values may have grown since they were last encoded
 	}
 	key := func(index uint32) []byte { return s.young.key(s.young.at(index)) }
 	if len(prefix) != s.shared {
@@ -189,7 +189,7 @@ func (s *core) encode(l *WriteBuffer, e *entry) error {
 	key := s.young.key(e)
 	l.data = append(l.data, key...)
 	if !e.OK {
-		l.gone++
+		l.tombstones++
 		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.removed))
 	} else {
 		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.Timestamp))
@@ -291,7 +291,7 @@ func (s *core) oldOf(c *entry) (v slab.Ref, timestamp int64, ok bool, err error)
 	return s.decoded(s.buffers, s.hash(key), key) // a loose entry has no hash
 }
 
-// decoded returns the value of key in write buffers or backing store, valid until the next call on the store.
+// decoded returns the value of key from the write buffers or the backing store, valid until the next call on the store.
 func (s *core) decoded(buffers []*WriteBuffer, hash uint64, key []byte) (v slab.Ref, timestamp int64, ok bool, err error) {
 	body, ok, err := s.lookup(s.valBuf[:0], buffers, hash, key)
 	if err != nil || !ok {

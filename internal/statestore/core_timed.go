@@ -76,8 +76,9 @@ func (s *timedCore) Resume(observed int64) {
 	s.publish()
 }
 
-// Outlived reports whether all rows, in the backing store and restored since, have expired at the observed time. Call
-// it before Restored. If it is true, the store has lost nothing by the deletion of the changelog's oldest records.
+// Outlived reports whether all rows have expired at the observed time, both those in the backing store and those
+// restored so far. Call it before Restored. If it returns true, the deletion of the changelog's oldest records has lost
+// no data that the store needs.
 func (s *timedCore) Outlived(observed int64) (bool, error) {
 	k := s.clock.at(marks{observed: observed})
 	inBase, err := s.readMarks(nil)
@@ -99,7 +100,7 @@ func (s *timedCore) rowCell(t int64) (*entry, error) {
 }
 
 // putRow sets the row of keyBuf to s.passed, without reading the old value. If ok is false, it removes the row. key, t
-// and rest are the parts of keyBuf.
+// and rest are the parts of keyBuf: see [rowLayout].
 func (s *timedCore) putRow(key []byte, t, rest int64, ok bool, timestamp int64) (bool, error) {
 	if !s.clock.admit(t) {
 		return false, nil

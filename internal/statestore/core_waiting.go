@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
-// A waiting is the index of the rows that wait for Release, sorted by the time at which Release must check them. To
-// bound its memory, it may omit later rows. A scan of the store finds those when they are due.
-type waiting struct {
+// A releaseIndex lists the rows that wait for Release, sorted by the time at which Release must check them. To bound
+// its memory, it may omit later rows. A scan of the store finds those when they are due.
+type releaseIndex struct {
 	keys         expiryqueue.Queue
 	completeUpTo int64 // keys has all waiting rows up to this time, and no others
 	limit        func() int64
@@ -23,7 +23,7 @@ type waiting struct {
 	given        int                 // number of rows of ended that have been returned
 }
 
-// A waitingRow is an entry of the index. A session may have a later end by now.
+// A waitingRow is an entry of the index. If it is a session, its end may have moved past time since it was added.
 type waitingRow struct {
 	time int64
 	key  []byte // encoded
@@ -35,7 +35,7 @@ const (
 )
 
 // add adds a row of a key.
-func (w *waiting) add(time int64, key []byte) {
+func (w *releaseIndex) add(time int64, key []byte) {
 	if time > w.completeUpTo {
 		return
 	}
@@ -46,19 +46,19 @@ func (w *waiting) add(time int64, key []byte) {
 }
 
 // dropLater drops the later half of the rows, or more.
-func (w *waiting) dropLater() {
+func (w *releaseIndex) dropLater() {
 	if from, ok := w.keys.Cut(w.keys.Bytes() / 2); ok {
 		w.completeUpTo = from - 1
 	}
 }
 
 // due reports whether the index has a row to check by the time to.
-func (w *waiting) due(to int64) bool { return w.given < len(w.ended) || w.keys.Due(to) }
+func (w *releaseIndex) due(to int64) bool { return w.given < len(w.ended) || w.keys.Due(to) }
 
-// takeDue moves the rows that have ended by the time to from keys to ended. It sorts them by segment, key and time,
-// like a scan of the store. has reports whether a row has ended; if not, has must add it again with a later time. If
-// the rows exceed the memory limit, takeDue leaves them all to the scan.
-func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error)) (failed error) {
+// takeDue moves the rows that have ended at or before to from w.keys to w.ended. It sorts them by segment, key and
+// time, like a scan of the store. hasEnded reports whether a row has ended; if not, it must add the row again with a
+// later time. If the rows exceed the memory limit, takeDue leaves them all to the scan.
+func (w *releaseIndex) takeDue(to, segment int64, hasEnded func(waitingRow) (bool, error)) (failed error) {
 	w.ended, w.given = w.ended[:0], 0
 	n := w.keys.Count(to)
 	if int64(n)*endedBytes > w.limit() {
@@ -69,7 +69,7 @@ func (w *waiting) takeDue(to, segment int64, has func(waitingRow) (bool, error))
 	w.ended = slices.Grow(w.ended, n)
 	for w.keys.Due(to) {
 		w.keys.Take(w.soon, func(time int64, key []byte) {
-			ok, err := has(waitingRow{time, key})
+			ok, err := hasEnded(waitingRow{time, key})
 			if failed = cmp.Or(failed, err); ok && err == nil {
 				w.ended = append(w.ended, waitingRow{time, key})
 			}
@@ -90,8 +90,8 @@ func sortAsScanned(rows []waitingRow, segment int64) {
 	})
 }
 
-// giveEnded calls give for each row of ended that has not been returned yet. It passes each chunk to prepare first.
-func (w *waiting) giveEnded(prepare func([]waitingRow), give func(waitingRow) error) error {
+// giveEnded calls give for each row of w.ended that has not been returned yet. It passes each chunk to prepare first.
+func (w *releaseIndex) giveEnded(prepare func([]waitingRow), give func(waitingRow) error) error {
 	for some := range slices.Chunk(w.ended[w.given:], prefetchKeys) {
 		prepare(some)
 		for _, r := range some {
@@ -107,10 +107,10 @@ func (w *waiting) giveEnded(prepare func([]waitingRow), give func(waitingRow) er
 	return nil
 }
 
-// reset prepares the index of a store in which no row up to released waits. empty says that the store
+// reset prepares the index of a store in which all rows up to released have been released. empty means that the store
 // has no rows at all.
-func (w *waiting) reset(released int64, empty bool) {
-	*w = waiting{completeUpTo: released, limit: w.limit, soon: w.soon}
+func (w *releaseIndex) reset(released int64, empty bool) {
+	*w = releaseIndex{completeUpTo: released, limit: w.limit, soon: w.soon}
 	if empty {
 		w.completeUpTo = math.MaxInt64
 	}
@@ -119,7 +119,7 @@ func (w *waiting) reset(released int64, empty bool) {
 // hold keeps all rows from expiring until Release has returned them.
 func (s *core) hold() {
 	s.clock.released = NoTime
-	s.clock.waiting = &waiting{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.prefetchDue}
+	s.clock.waiting = &releaseIndex{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.prefetchDue}
 }
 
 // waitingBytes returns the memory limit of the index: half of the cache's.
@@ -141,13 +141,13 @@ func (k *clock) releaseIfNoneDue(to int64) bool {
 	return true
 }
 
-// releaseAll calls give for each row of the index that has ended by the time to. It then calls scan for the rows that
+// releaseAll calls give for each row of the index that has ended at or before to. It then calls scan for the rows that
 // the index omits. If give fails or panics, the next call continues with the following row.
-func (k *clock) releaseAll(to int64, has func(waitingRow) (bool, error), prepare func([]waitingRow), give func(waitingRow) error, scan func(after int64) error) error {
+func (k *clock) releaseAll(to int64, hasEnded func(waitingRow) (bool, error), prepare func([]waitingRow), give func(waitingRow) error, scan func(after int64) error) error {
 	w := k.waiting
 	for w.due(to) {
 		if w.given == len(w.ended) {
-			if err := w.takeDue(to, k.segment, has); err != nil {
+			if err := w.takeDue(to, k.segment, hasEnded); err != nil {
 				return err
 			}
 		}

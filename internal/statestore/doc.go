@@ -50,7 +50,7 @@
 //
 // Committed buffers are merged in memory, so a key is written once per many commits, usually in a finished table. With
 // a key cache, the newer half of the buffers waits longer, since most of its rows are deleted or expire first
-// (stack_lag.go). The records of a standby wait in the same way (core_follow.go). A buffer is freed once all its rows
+// (stack_lag.go). The records of a standby wait in the same way (core_standby.go). A buffer is freed once all its rows
 // have expired, and gets a hash table only if many lookups reach it (buffer_index.go). Lookups skip the buffers whose
 // keys are all still cached.
 //

@@ -18,7 +18,7 @@ import (
 type Definition struct {
 	Name               string
 	KeyType, ValueType *Type
-	Keys, Values       serdecore.Untyped // not valid: the default serde of the type applies
+	Keys, Values       serdecore.Untyped // if not valid, the default serde of the type applies
 	History            time.Duration     // of a versioned store
 
 	// New opens the store with the given serdes, and attaches its public form: see [Bind].

@@ -44,8 +44,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Append appends the encoded header to dst. Strings longer than 65535 bytes are
-// cut: no name in Kafka is.
+// Append appends the encoded header to dst. Strings are truncated to 65535 bytes, which no name in Kafka exceeds.
 //
 //	version byte | id [16]byte | partition int32 | position int64 | epoch int32 |
 //	applied at int64 | format int32 | cluster, changelog, kind, serdes: each
@@ -74,8 +73,7 @@ func (h Header) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
-// ParseHeader reads what Append wrote. It keeps nothing of b. Errors satisfy
-// errors.Is(err, ErrDamaged).
+// ParseHeader decodes the output of Append. It does not retain b. Its errors wrap ErrDamaged.
 func ParseHeader(b []byte) (Header, error) {
 	const fixed = 1 + 16 + 4 + 8 + 4 + 8 + 4
 	if len(b) < fixed+4 {

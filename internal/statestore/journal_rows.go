@@ -36,8 +36,8 @@ const (
 	journalBlock = 128 << 10 // bytes of a block, unless the journal is shorter or its rows are long
 )
 
-// room returns the memory in which to encode the next row. It is large enough for a row like the last one.
-func (j *journalRows) room() []byte {
+// available returns an empty slice in which to encode the next row. Its capacity suffices for a row like the last one.
+func (j *journalRows) available() []byte {
 	if need := max(j.recent+j.recent/4, journalRoom); cap(j.free) < need {
 		j.addBlock(need)
 	}
@@ -49,8 +49,8 @@ func (j *journalRows) addBlock(need int) {
 	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
 }
 
-// add adds a row that was appended to the result of room. It needs unsafe to check whether two possibly empty slices
-// begin at the same address.
+// add adds a row that was appended to the result of available. It needs unsafe to check whether two possibly empty
+// slices begin at the same address.
 func (j *journalRows) add(row []byte, klen int) {
 	if unsafe.SliceData(row) != unsafe.SliceData(j.free) {
 		if cap(j.free) < len(row) {

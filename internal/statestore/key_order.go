@@ -14,7 +14,7 @@ import (
 // JSON.
 var ErrUnordered = keyorder.ErrUnordered
 
-// keySpan returns the span of the keys from first to last in a key-value store. suffix is that of [Span].
+// keySpan returns the span of the keys from first to last in a key-value store. For suffix, see [Span.Suffix].
 func keySpan(o keyorder.Order, suffix int, first, last []byte) span {
 	sp := span{keys: o}
 	if suffix > 0 && (first != nil || last != nil) {

@@ -30,7 +30,7 @@ func lessKey(a, b dirtyKey) bool {
 	return a.head < b.head || a.head == b.head && bytes.Compare(a.key, b.key) < 0
 }
 
-// set reports whether the key is new.
+// set inserts or replaces a key, and reports whether it is new.
 //
 //go:noinline
 func (t *keyTree) set(d dirtyKey) bool {
@@ -49,7 +49,7 @@ func (t *keyTree) len() int { return t.hidden.(*dirtyTree).Len() }
 //go:noinline
 func (t *keyTree) copy() *keyTree { return &keyTree{t.hidden.(*dirtyTree).Copy()} }
 
-// load is set for a key that is probably the greatest.
+// load is like set, but faster for a key that is greater than all others.
 //
 //go:noinline
 func (t *keyTree) load(d dirtyKey) { t.hidden.(*dirtyTree).Load(d) }

@@ -19,10 +19,10 @@ type keyRowCache struct {
 	young, old           *generation // the value of an entry is a keyRows
 	rowType, valueType   *slab.Type
 	youngBytes, oldBytes int64 // memory of the rows in the young and in the old generation
-	sessions             bool  // a row's rest is the start of its session
-	numbered             bool  // a row's rest is its sequence number, which is unique in the store
+	sessions             bool  // cachedRow.rest is the start of the session
+	numbered             bool  // cachedRow.rest is a sequence number, which is unique in the store
 	long                 longKeys
-	scanRest             int64 // number of coming scans, of any key, that bypass the cache: keys with over maxCopiedRows rows are too many to track
+	bypassScans          int64 // number of coming scans, of any key, that bypass the cache: keys with over maxCopiedRows rows are too many to track
 	evictions
 	// discardedUpTo is the latest time of any row that was discarded before its commit. The changelog may still have
 	// such a row, so its deletion must be written.
@@ -53,7 +53,9 @@ var keyCacheEntries = entryType{slab.TypeOf[Cell[keyRows]](), slab.TypeOf[keyRow
 // keyRows returns the value of an entry of a key cache.
 func (e *entry) keyRows() *keyRows { return slab.As[keyRows](e.value()) }
 
-// A cachedRow is a row without its value, which follows it in a [rowList]. For time and rest, see [rowLayout].
+// A cachedRow is a row without its value, which follows it in a [rowList]. time is the start of a window or the end of
+// a session. rest orders rows with the same key and time: it is the sequence number of a duplicate, or the start of a
+// session.
 type cachedRow struct {
 	time, rest int64
 	timestamp  int64
@@ -123,7 +125,7 @@ func (h *keyRowCache) rotate() {
 	h.oldBytes, h.youngBytes, h.needsIndex = h.youngBytes, 0, true
 }
 
-// find returns the rows of a key, or nil if the key is not here. They move to the young generation.
+// find returns the rows of a key, or nil if the key is not cached. It moves them to the young generation.
 func (h *keyRowCache) find(hash uint64, key []byte) *keyRows {
 	e := h.young.find(hash, key)
 	if e != nil {
@@ -161,8 +163,8 @@ type rowPosition struct {
 	rowStatus
 }
 
-// A rowStatus is what the key cache knows about a row. It is a separate struct because the compiler keeps a struct in
-// registers only if it has at most four fields.
+// A rowStatus describes a row's presence in the key cache. It is a separate struct because the compiler keeps a struct
+// in registers only if it has at most four fields.
 type rowStatus struct {
 	found bool
 	known bool // the cache has all rows of this time, so a row that is not found does not exist
@@ -214,12 +216,12 @@ func (h *keyRowCache) set(p rowPosition, hash uint64, key []byte, r *cachedRow, 
 	if p.found {
 		g.bytes -= int64(g.rows.at(p.at).vlen)
 	} else {
-		room := g.rows.Cap()
-		if g.rows.Len() == room {
+		capacity := g.rows.Cap()
+		if g.rows.Len() == capacity {
 			p.at -= g.makeRoom(floor)
 		}
 		g.rows.Insert(p.at)
-		g.bytes += int64(g.rows.Cap()-room) * h.rowType.Size()
+		g.bytes += int64(g.rows.Cap()-capacity) * h.rowType.Size()
 	}
 	row := g.rows.at(p.at)
 	*row, g.bytes = *r, g.bytes+int64(r.vlen)
@@ -345,9 +347,9 @@ func (g *keyRows) makeRoom(floor int64) int {
 	return dropped
 }
 
-// drop removes the rows up to floor if they are more than least, and returns how many it has removed.
-func (g *keyRows) drop(floor int64, least int) int {
-	if least >= g.rows.Len() || g.rows.at(least).time > floor {
+// drop removes the rows up to floor if there are more than threshold of them, and returns how many it has removed.
+func (g *keyRows) drop(floor int64, threshold int) int {
+	if threshold >= g.rows.Len() || g.rows.at(threshold).time > floor {
 		return 0
 	}
 	n := 0

@@ -41,7 +41,7 @@ func (v *evictions) dropTimes() {
 	v.completeAfter, v.times = max(v.completeAfter, v.times.Newest()), latest.Table{}
 }
 
-// expire notes that the rows up to floor have expired, or are not needed any more.
+// expire records that the rows up to floor have expired, or are not needed any more.
 func (v *evictions) expire(floor int64) {
 	if v.unneededUpTo = floor; v.times.Newest() <= floor {
 		v.dropTimes()
@@ -82,8 +82,8 @@ func (h *keyRowCache) evict(g *generation) {
 	}
 }
 
-// noteOf returns the note of a key's only row after completeAfter, or 0 if the key may have more. With the row's time,
-// a note is enough to rebuild the row's stored key.
+// noteOf returns a number, called a note, that identifies a key's only row after completeAfter. It returns 0 if the key
+// may have more rows. The note and the row's time are enough to rebuild the row's stored key.
 func (h *keyRowCache) noteOf(g *keyRows) uint32 {
 	n := g.rows.Len()
 	if g.since > h.completeAfter || n == 0 || n > 1 && g.rows.at(n-2).time > h.completeAfter {
@@ -92,7 +92,7 @@ func (h *keyRowCache) noteOf(g *keyRows) uint32 {
 	return h.note(g.rows.at(n-1).time, g.rows.at(n-1).rest)
 }
 
-// note returns the shortRest of a row + 1, or 0 if that is too large.
+// note returns the note of a row: its shortRest + 1, or 0 if that is too large.
 func (h *keyRowCache) note(time, rest int64) uint32 {
 	if short := h.shortRest(time, rest); uint64(short) < math.MaxUint32 {
 		return uint32(short) + 1
@@ -100,7 +100,8 @@ func (h *keyRowCache) note(time, rest int64) uint32 {
 	return 0
 }
 
-// shortRest converts the rest of a row to a small number, and back: the start of a session becomes its length.
+// shortRest converts cachedRow.rest to a small number: the start of a session becomes its length. It is its own
+// inverse.
 func (h *keyRowCache) shortRest(time, rest int64) int64 {
 	if h.sessions {
 		return time - rest
@@ -154,7 +155,7 @@ func (s *core) encodeRow(key []byte, time, rest int64) {
 	}
 }
 
-// readRow reads the row of a key that has the time and the rest of r, and reports whether it exists.
+// readRow looks up the row of key that r.time and r.rest identify, fills in r, and reports whether the row exists.
 func (s *core) readRow(key []byte, r *cachedRow) (ok bool, err error) {
 	s.encodeRow(key, r.time, r.rest)
 	if s.readJournal(r) {

@@ -33,14 +33,14 @@ func (l *longKeys) add(hash uint64, bytes int64) {
 
 func (l *longKeys) has(hash uint64) bool { return l.credit[hash] > 0 }
 
-// spend counts a lookup of a long key.
+// spend charges a lookup of a long key to its credit.
 func (l *longKeys) spend(hash uint64, bytes int64) {
 	if l.credit[hash] -= scanBytes + bytes; l.credit[hash] <= 0 {
 		delete(l.credit, hash)
 	}
 }
 
-// list counts a lookup of any key.
+// list records how many rows a lookup of any key has returned.
 func (l *longKeys) list(rows int) { l.listed = max(rows, l.listed-1) }
 
 // shorten drops the older rows of a key, if an insertion at position at would move too many rows. It reports whether it

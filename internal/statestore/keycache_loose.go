@@ -10,8 +10,8 @@ import (
 )
 
 // setRow sets the row of keyBuf to s.passed, or removes it if ok is false, without reading its old value. It is for
-// stores with a key cache: the cached row points to the entry, so most rows get a loose entry. key, time and rest are
-// the parts of keyBuf.
+// stores with a key cache. The cached row points to its entry, so most entries can be loose: not in the entry cache's
+// hash table. key, time and rest are the parts of keyBuf.
 func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) error {
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
@@ -62,13 +62,13 @@ func (s *core) positionOf(key []byte, time, rest int64) (hash uint64, p rowPosit
 	return hash, h.seek(hash, key, time, rest)
 }
 
-// isFresh reports whether the row of a time at p certainly does not exist, not even in the changelog.
+// isFresh reports whether the row at p, which has the given time, certainly does not exist, not even in the changelog.
 func (h *keyRowCache) isFresh(p rowPosition, time int64) bool {
 	return p.known && !p.found && time > h.discardedUpTo
 }
 
-// rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh reports that the row is
-// put, and did not exist before the open buffer.
+// rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh means that the row is
+// being put, and did not exist before the open buffer.
 func (s *core) rowEntry(p rowPosition, time int64, fresh bool) *entry {
 	if p.found {
 		if e := s.entryOf(p.held.rows.at(p.at).cell); e != nil {

@@ -56,7 +56,7 @@ func (l rowList) bytes() int64 {
 	return n
 }
 
-// useKeyCache enables the key cache. needed is for how many ms rows are read.
+// useKeyCache enables the key cache. needed is how far back lookups reach, in ms.
 func (s *core) useKeyCache(needed int64) {
 	s.clock.needed = needed
 	s.keyCache, s.maxCommitted, s.keepNewer = newKeyCache(s.rowType, s.values.slab), maxCommittedWithKeyCache, true
@@ -143,7 +143,7 @@ func (s *core) cachedRows(key []byte, lo, hi int64, upTo func(hi int64) (span, e
 	}
 	hash := s.hash(key)
 	s.prefetching.lookedUp(hash)
-	lo = max(lo, never+1) // no row has that time, and fill needs the one before
+	lo = max(lo, never+1) // no row has the time never, and fill needs lo-1
 	newer, since := s.keyCache.rowsFrom(hash, key, lo)
 	if lo > since {
 		if newer.Len() == 0 && lo <= s.keyCache.times.Newest() {

@@ -26,10 +26,10 @@ func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, 
 	if h == nil || s.fold != nil {
 		return rowList{}, false
 	}
-	resting := h.scanRest > 0
+	resting := h.bypassScans > 0
 	rows, end, err := s.cachedRows(key, lo, hi, func(since int64) (span, error) {
 		if resting {
-			h.scanRest--
+			h.bypassScans--
 			return span{}, errMany
 		}
 		sp, err := upTo(lo, since)
@@ -37,7 +37,7 @@ func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, 
 		return sp, err
 	})
 	if errors.Is(err, errMany) && !resting {
-		h.scanRest = bypassScans
+		h.bypassScans = bypassScans
 	}
 	return rows, err == nil && end >= hi
 }

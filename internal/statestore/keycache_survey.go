@@ -37,7 +37,7 @@ func (s *core) countFutile(lo int64) {
 func (s *core) survey(after int64) (known evictions, ok bool) {
 	h, layout := s.keyCache, s.clock.rows
 	sc := s.openScan(span{ranges: []keyRange{{lower: layout.Head(nil, after+1)}}}, Forward)
-	defer sc.close() //nolint:errcheck // it has only read
+	defer sc.close() //nolint:errcheck // a read-only scan
 	if sc.err != nil {
 		return known, false
 	}

@@ -71,7 +71,7 @@ func (s *KeyValueStore[K, V]) Get(key K) (v V, timestamp int64, ok bool, err err
 
 // Put sets key to v without reading its old value.
 func (s *KeyValueStore[K, V]) Put(key K, v V, timestamp int64) error {
-	e, err := s.c.blind(s.keys.encode(key))
+	e, err := s.c.cellForWrite(s.keys.encode(key))
 	if err == nil {
 		cellAt[V](e).Value = v
 		s.c.set(e, timestamp)
@@ -126,8 +126,8 @@ func (s *KeyValueStore[K, V]) Bookmark(c *Cell[V]) Bookmark {
 	return Bookmark{s.c.rotations, c.index + 1}
 }
 
-// Bookmarked returns what Cell would return for the key of b, which is a bookmark of this store. It
-// returns nil if the key may have left the cache since.
+// Bookmarked returns the cell of the key of b, which must be a bookmark of this store. It returns nil if the key may
+// have left the cache since.
 func (s *KeyValueStore[K, V]) Bookmarked(b Bookmark) *Cell[V] { return cellAt[V](s.c.bookmarked(b)) }
 
 // Update is Set for a cell that already has a value, after the caller has assigned to c.Value or its fields. That
@@ -162,7 +162,7 @@ func (s *KeyValueStore[K, V]) DeleteIfAny(key K, timestamp int64) error {
 
 // Prefetch reads the keys that are not in the cache, in one call of the backing store.
 func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
-	var w wanted
+	var w readBatch
 	for _, key := range keys {
 		if err := s.c.seek(s.keys.encode(key)); err != nil {
 			return err

@@ -92,8 +92,8 @@ func (s *KeyValueCore) get(key []byte, err error) (v slab.Ref, timestamp int64, 
 	return e.lend(), e.Timestamp, e.OK, nil
 }
 
-// blind returns the entry of a key without reading write buffers or backing store.
-func (s *KeyValueCore) blind(key []byte, err error) (*entry, error) {
+// cellForWrite returns the entry of a key without reading write buffers or backing store.
+func (s *KeyValueCore) cellForWrite(key []byte, err error) (*entry, error) {
 	if err := s.seek(key, err); err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (s *KeyValueCore) removeKey(err error, timestamp int64, drop bool) error {
 // removeIfAny is removeKey, unless the store knows without a read of the backing store that the key has no value.
 func (s *KeyValueCore) removeIfAny(err error, timestamp int64) error {
 	hash := s.hash(s.keyBuf)
-	if err != nil || s.onlyBaseKnows(hash) {
+	if err != nil || s.needsRead(hash) {
 		return s.removeKey(err, timestamp, false)
 	}
 	e, err := s.load(hash)
@@ -143,19 +143,19 @@ func (s *KeyValueCore) bookmarked(b Bookmark) *entry {
 	return nil
 }
 
-// scan opens a scan of at most most rows between bounds. 0 means no limit.
-func (s *KeyValueCore) scan(most int, b bounds, o Order) *rowScan {
+// scan opens a scan of up to maxRows rows between bounds. 0 means no limit.
+func (s *KeyValueCore) scan(maxRows int, b bounds, o Order) *rowScan {
 	sp, err := s.span(b, o)
 	if err != nil {
 		rows := &rowScan{name: s.name}
 		rows.fail(err)
 		return rows
 	}
-	if sp.most = most; most > 0 && sp.sorter != nil {
-		sp.most = min(most, math.MaxInt-keyorder.MaxHeld) + keyorder.MaxHeld
+	if sp.maxRows = maxRows; maxRows > 0 && sp.sorter != nil {
+		sp.maxRows = min(maxRows, math.MaxInt-keyorder.MaxHeld) + keyorder.MaxHeld
 	}
 	rows := s.openRange(sp, o)
-	if rows.sortBy(sp.sorter, cmp.Or(most, math.MaxInt)); sp.sorter != nil {
+	if rows.sortBy(sp.sorter, cmp.Or(maxRows, math.MaxInt)); sp.sorter != nil {
 		sp.sorter.Rescan = rescan(func(sp span) *rowScan { return s.openScan(sp, o) })
 	}
 	return rows

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/pack"
 )
 
-// A packedView holds [packed] rows for the readers of the committed view. Readers take no lock, so the rows are
-// immutable once they are published. A commit marks its keys as changed instead, and readers look those keys up in the
-// write buffers and the backing store.
+// A packedView is an in-memory copy of the encoded rows (see [packed]) for the readers of the committed view. Readers
+// take no lock, so the rows are immutable once they are published. A commit marks its keys as changed instead, and
+// readers look those keys up in the write buffers and the backing store.
 type packedView struct {
 	rows     *markedRows                // nil: there are none
 	ready    atomic.Pointer[markedRows] // the same, once the scan has ended
@@ -47,18 +47,19 @@ func (s *KeyValueCore) PackEarly() bool {
 	return true
 }
 
-// PackView is for a store whose readers often call [RawView.Get]. If the committed rows fit in most bytes and in the
-// store's share of memory, it packs them for [RawView.Packed], about 250,000 per call. It returns true while more calls
-// are needed. A later call packs the rows again if many have changed and Get has been called often since. If the
-// backing store fails, there are no packed rows, and its next read or write returns the error.
-func (s *KeyValueCore) PackView(most int64) (more bool) {
+// PackView copies the committed rows into memory for [RawView.Packed], for a store whose readers often call
+// [RawView.Get]. It does so only if the rows fit in maxBytes and in the store's share of memory. It copies about
+// 250,000 rows per call, and returns true while more calls are needed. A later call packs the rows again if many have
+// changed and Get has been called often since. If the backing store fails, there are no packed rows, and its next read
+// or write returns the error.
+func (s *KeyValueCore) PackView(maxBytes int64) (more bool) {
 	defer s.memory()
 	if s.packedView.filling {
 		s.endEarly()
 		return false
 	}
-	most = min(most, s.packCeiling()) // the estimate may be too high
-	return s.beginView(most) && s.scanView(most)
+	maxBytes = min(maxBytes, s.packCeiling()) // the estimate may be too high
+	return s.beginView(maxBytes) && s.scanView(maxBytes)
 }
 
 // Packed is [RawView.Get] for the rows of [KeyValueCore.PackView]. known is false if the caller must use Get. The
@@ -96,7 +97,7 @@ func (s *stack) endEarly() {
 }
 
 // beginView starts a scan if that is worthwhile, and reports whether a scan is in progress.
-func (s *stack) beginView(most int64) bool {
+func (s *stack) beginView(maxBytes int64) bool {
 	v := &s.packedView
 	if v.rows != nil && (v.rows.scanning || v.rows.marked*viewStaleShare < v.rows.expected) {
 		return v.rows.scanning
@@ -106,7 +107,7 @@ func (s *stack) beginView(most int64) bool {
 	}
 	s.dropView()
 	base, counted := s.base.(Counted)
-	if !counted || s.packing.entryBytes == 0 || !v.fit(base.About(), most) || s.apply() != nil {
+	if !counted || s.packing.entryBytes == 0 || !v.fit(base.About(), maxBytes) || s.apply() != nil {
 		return false
 	}
 	v.rows = &markedRows{packed: packed{rows: pack.New(s.seed), scanning: true}}
@@ -118,16 +119,18 @@ func (r *markedRows) expect(rows int64) {
 	r.expected, r.marks = rows, make([]atomic.Uint32, rows*viewMarkBits/32+1)
 }
 
-// fit reports whether the given number of rows would take at most most bytes.
-func (v *packedView) fit(rows, most int64) bool { return rows*(v.rowBytes+pack.RowBytes) <= most }
+// fit reports whether the given number of rows would fit in maxBytes.
+func (v *packedView) fit(rows, maxBytes int64) bool {
+	return rows*(v.rowBytes+pack.RowBytes) <= maxBytes
+}
 
 // scanView takes the next steps of the scan, and reports whether it goes on.
-func (s *stack) scanView(most int64) bool {
+func (s *stack) scanView(maxBytes int64) bool {
 	v := &s.packedView
 	for i := 0; i < viewSteps && v.rows.scanning; i++ {
 		err := v.rows.scan(s.base, s.seed, s.packLimit())
 		v.unpaid.Store(v.rows.scanned / viewRowsPerGet)
-		if v.rowBytes = v.rows.scannedBytes / max(v.rows.scanned, 1); err != nil || !v.fit(v.rows.expected, most) {
+		if v.rowBytes = v.rows.scannedBytes / max(v.rows.scanned, 1); err != nil || !v.fit(v.rows.expected, maxBytes) {
 			s.dropView()
 			return false
 		}

@@ -48,7 +48,7 @@ func (s *KeyValueCore) Set(e *Entry, value any, timestamp int64) {
 
 // Put is [KeyValueStore.Put], or Delete if value is nil.
 func (s *KeyValueCore) Put(key, value any, timestamp int64) error {
-	e, err := s.blind(s.EncodeKey(key))
+	e, err := s.cellForWrite(s.EncodeKey(key))
 	if err == nil {
 		s.Set(e, value, timestamp)
 	}

@@ -39,11 +39,11 @@ func (s *listCore) Serdes() string { return s.keys.name + "," + s.values.name }
 // listRow is a row of a list store: a value, or the ends of a list.
 type listRow[V any] struct {
 	value      V
-	head, tail uint64 // numbers of the first value and after the last one; 0 in the row of a value
+	head, tail uint64 // the list has the row numbers [head, tail); both are 0 in the row of a value
 }
 
-// listLast is the number of the row with the ends: a commit writes it after the values, and removes it
-// before them.
+// listLast is the number of the row that holds a list's head and tail. It sorts last, so a commit writes it after the
+// values, and deletes it before them.
 const listLast = math.MaxUint64
 
 // OpenList opens the store with the given name on base, like [NewKeyValueCore].

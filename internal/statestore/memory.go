@@ -141,7 +141,7 @@ func (b *memoryBase) Iterate(lower, upper []byte, o Order) (Iterator, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer b.gate.Leave() // the table stays as it is, also after Close
+	defer b.gate.Leave() // the table is immutable, so the iterator stays valid after Close
 	return &memoryIterator{
 		scan: now.table.Scan(), order: o, lower: bytes.Clone(lower), upper: bytes.Clone(upper),
 	}, nil

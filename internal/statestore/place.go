@@ -4,8 +4,9 @@ package statestore
 
 import "fmt"
 
-// The methods in this file encode and decode the bytes of a [RawView]. They use only the store's serdes, so they are
-// safe for concurrent use, and work on a store that is never filled.
+// The methods in this file encode and decode the bytes of a [RawView]. A place identifies a row: it is the encoded key
+// with the times of the row's window or session. The methods use only the store's serdes, so they are safe for
+// concurrent use, and work on an empty store.
 
 // EncodeKey returns the bytes of a key.
 func (s *KeyValueStore[K, V]) EncodeKey(key K) ([]byte, error) {

@@ -59,11 +59,11 @@ const maxPrefetchedWindows = 64
 // Prefetcher returns a new [Prefetcher].
 func (s *SessionCore) Prefetcher() Prefetcher { return s.keyCachePrefetcher() }
 
-// newPrefetcher returns a Prefetcher for lookups that mostly come in the order of the hints. For least, see
+// newPrefetcher returns a Prefetcher for lookups that mostly come in the order of the hints. For minEntries, see
 // prefetchHints.
-func (s *core) newPrefetcher(least int, rows rowsOf) Prefetcher {
+func (s *core) newPrefetcher(minEntries int, rows rowsOf) Prefetcher {
 	l := s.newHintStream(rows)
-	return func(keys [][]byte, later iter.Seq[[]byte]) { s.prefetchHints(l, keys, later, least) }
+	return func(keys [][]byte, later iter.Seq[[]byte]) { s.prefetchHints(l, keys, later, minEntries) }
 }
 
 func (s *core) keyCachePrefetcher() Prefetcher {

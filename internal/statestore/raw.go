@@ -28,7 +28,7 @@ type RawView struct {
 	ranges func(k *clock, s Span) (sp span, before int)
 }
 
-// Readable is the [Core] of a store whose rows can be read in bytes.
+// Readable is the [Core] of a store whose rows can be read as bytes.
 type Readable interface {
 	Core
 	// Raw returns the view of the store in bytes. It is safe for concurrent use.

@@ -17,7 +17,7 @@ func (s *WindowCore) release(to int64, fn releaser) error {
 	if s.clock.releaseIfNoneDue(to) {
 		return nil
 	}
-	has := func(waitingRow) (bool, error) { return true, nil }
+	hasEnded := func(waitingRow) (bool, error) { return true, nil }
 	give := func(r waitingRow) error {
 		if row := s.inKeyCache(r); row != nil {
 			return fn(r.key, r.time, 0, row.value(), row.timestamp)
@@ -28,14 +28,14 @@ func (s *WindowCore) release(to int64, fn releaser) error {
 		}
 		return fn(r.key, r.time, 0, e.lend(), e.Timestamp)
 	}
-	return s.clock.releaseAll(to, has, s.prepare, give, func(after int64) error {
+	return s.clock.releaseAll(to, hasEnded, s.prepare, give, func(after int64) error {
 		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
 	})
 }
 
 // releaseScanned releases the rows of a scan up to a time, and adds the later ones to the index.
 func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
-	defer rows.close() //nolint:errcheck // rows.err has told
+	defer rows.close() //nolint:errcheck // rows.err is returned
 	for at := (timedScan{store: s}); ; {
 		key, _, ok := at.next(rows)
 		switch {
@@ -79,7 +79,7 @@ func (s *SessionCore) release(to int64, fn releaser) error {
 	if s.clock.releaseIfNoneDue(to) {
 		return nil
 	}
-	has := func(r waitingRow) (ended bool, err error) {
+	hasEnded := func(r waitingRow) (ended bool, err error) {
 		err = s.findEnded(r)
 		for i := range s.ended.Len() {
 			if end := s.ended.at(i).time; end > r.time { // the session has grown
@@ -99,7 +99,7 @@ func (s *SessionCore) release(to int64, fn releaser) error {
 		}
 		return err
 	}
-	return s.clock.releaseAll(to, has, s.prefetchEnded, give, func(after int64) error {
+	return s.clock.releaseAll(to, hasEnded, s.prefetchEnded, give, func(after int64) error {
 		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
 	})
 }

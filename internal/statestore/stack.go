@@ -43,7 +43,7 @@ type stack struct {
 	filter        keyFilter
 	ahead         ahead
 	resumed       *marks // marks set by Resume, until the next commit
-	// loading is the last part of a restore until the backing store has it. It is the first of write buffers.
+	// loading is the last batch of a restore, until the backing store has it. Its buffer is buffers[0].
 	loading *loading
 	// view is read by other goroutines; nil: everything committed is in the backing store.
 	view atomic.Pointer[committedBuffers]
@@ -57,7 +57,7 @@ type committedBuffers struct {
 
 // A commit describes a committed write buffer that has not been written yet.
 type commit struct {
-	header Header // of the last commit that the write buffer has
+	header Header // of the last commit that the write buffer includes
 	logged int64  // bytes in the changelog; a merged buffer has fewer
 }
 

@@ -23,8 +23,8 @@ type keyFilter struct {
 	unscanned []byte        // otherwise bits has the keys below this one
 	scanned   int64         // keys so far
 	minKeys   int64         // lower bound on the number of keys, after the backing store's estimate proved too low
-	rest      int64         // steps until the next call of About, which may visit every table
-	onTrial   bool          // built for a first write, and no step has followed
+	rest      int64         // steps to wait before the next call of About, which may visit every table
+	onTrial   bool          // built from the first write, and not yet shown to be needed
 
 	lookups, absent int64 // since the last step: lookups that missed the buffers, and how many of them found nothing
 }

@@ -23,10 +23,10 @@ func (s *stack) boundLag(limit int64) error {
 	s.mergeScanned()
 	many := s.committed >= s.maxCommitted
 	if s.laggingBytes >= limit && (many || s.loading == nil) {
-		return s.makeRoom(limit)
+		return s.freeMemory(limit)
 	}
 	if many {
-		from := s.alikeFrom()
+		from := s.mergeStart()
 		s.keepMerged(from, s.committed, s.merge(from, s.committed))
 	}
 	return nil
@@ -66,9 +66,9 @@ func (s *stack) dropExpired() {
 	}
 }
 
-// alikeFrom returns the first of the newest committed buffers that are worth merging: none is larger than all newer
+// mergeStart returns the first of the newest committed buffers that are worth merging: none is larger than all newer
 // ones together. A key is therefore copied a logarithmic number of times.
-func (s *stack) alikeFrom() int {
+func (s *stack) mergeStart() int {
 	first := 0
 	if s.loading != nil {
 		first = 1
@@ -84,9 +84,10 @@ func (s *stack) alikeFrom() int {
 	return from
 }
 
-// makeRoom frees a quarter of limit by merging, if it can, and otherwise writes to the backing store. With keepNewer it
-// leaves the newer half alone: those rows may still expire or be deleted, and then need never be written.
-func (s *stack) makeRoom(limit int64) error {
+// freeMemory merges the committed buffers if that brings them below three quarters of limit, and otherwise writes them
+// to the backing store. With keepNewer it leaves the newer half alone: those rows may still expire or be deleted, and
+// then need never be written.
+func (s *stack) freeMemory(limit int64) error {
 	if err := s.waitLoaded(); err != nil {
 		return err
 	}
@@ -221,7 +222,7 @@ func (s *stack) noteWritten(m *merged) {
 		for i, p := range picks {
 			c := m.write(p)
 			hashes[i] = s.hash(c.Key)
-			if s.ahead.outdate(hashes[i], c.Key); !c.Delete {
+			if s.ahead.invalidate(hashes[i], c.Key); !c.Delete {
 				set = append(set, hashes[i])
 			}
 		}

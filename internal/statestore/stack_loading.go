@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A loading is the last part of a restore, which is not in the backing store yet. It is also the store's oldest write
+// A loading is the last batch of a restore, which is not in the backing store yet. It is also the store's oldest write
 // buffer, so the store is usable during the bulk load.
 type loading struct {
 	buffer *WriteBuffer

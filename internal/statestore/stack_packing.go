@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/pack"
 )
 
-// A packing decides when a key-value store has [packed] rows. Packing begins once it would cost less than the reads of
-// the backing store, and at least half of the rows fit. It ends if too many reads remain, or if the entry cache could
-// hold all keys in use.
+// A packing decides when a key-value store keeps an in-memory copy of its encoded rows (see [packed]). Packing begins
+// once it would cost less than the reads of the backing store, and at least half of the rows fit. It ends if too many
+// reads remain, or if the entry cache could hold all keys in use.
 type packing struct {
 	entryBytes int64 // size of a decoded row in the cache; 0: the store never packs
 	outside    bool  // values take memory outside their entries
@@ -136,13 +136,13 @@ func (s *stack) countPacked(hash uint64) {
 	if p.lookups++; p.lookups < packSample*max(p.rows.Len(), packStepRows) {
 		return
 	}
-	if s.fitDecoded(p.inUse.About() / 3 * 4) { // with room for the estimate's error
+	if s.fitDecoded(p.inUse.About() / 3 * 4) { // allow for the estimate's error
 		s.endPacking()
 	}
 	p.lookups, p.inUse = 0, distinct.Counter{}
 }
 
-// endPacking drops packed rows that did not pay.
+// endPacking drops packed rows that did not pay off, and delays the next try.
 func (s *stack) endPacking() {
 	s.packing.rest = packRest * int64(max(s.packed.rows.Len(), packStepRows)) / packPeriodReads
 	s.packed.drop()

@@ -12,7 +12,7 @@ import (
 type keyBound struct {
 	key    []byte
 	empty  bool  // the backing store has no key
-	passed int64 // lookups that ended here
+	passed int64 // lookups that the bound has saved
 	known  bool  // false until the first lookup, and after a restore has written
 }
 
@@ -38,7 +38,7 @@ func (s *stack) emptyBase() bool {
 	return s.top.known && s.top.empty
 }
 
-// raise notes a key that is written to the backing store.
+// raise extends the bound to a key that is written to the backing store.
 func (t *keyBound) raise(key []byte) {
 	if t.empty = false; bytes.Compare(key, t.key) > 0 {
 		t.key = append(t.key[:0], key...)

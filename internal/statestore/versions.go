@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// A Past is the handle of the earlier values of a versioned store.
+// A Past defines the store that holds the earlier values of a versioned store.
 type Past struct {
 	name         string
 	keys, values Codec
@@ -42,8 +42,9 @@ type VersionedStore[K, V any] struct {
 	value, old V
 }
 
-// VersionsIn returns the versioned store that consists of a store of the latest values and the store of a [Past]. For
-// each rejected value it calls refused, if not nil, with how many ms the value is older than the history.
+// VersionsIn returns a versioned store built from two stores: latest has the latest values, and past, opened by
+// [Past.Open], the earlier ones. For each rejected value it calls refused, if not nil, with the number of ms by which
+// the value is too old.
 func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
 	c := NewVersionedCore(latest, past, refused)
 	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {

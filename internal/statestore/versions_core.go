@@ -102,7 +102,7 @@ func (s *VersionedCore) Write(k, value any, from int64, old any) (w Replaced, er
 	return w, err
 }
 
-// write gives the key of an entry a value from a time on. It returns when that value ends.
+// write sets the value of a key, whose entry is e, starting at the time from. It returns when that value ends.
 func (s *VersionedCore) write(key []byte, e *entry, value any, from int64) (to int64, err error) {
 	latest, since := s.latest, sinceOf(e)
 	to = Latest

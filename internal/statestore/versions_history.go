@@ -14,26 +14,26 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A history has the earlier values of a versioned store, by encoded key. It has no type parameters, and is an interface,
+// A history holds the earlier values of a versioned store, by encoded key. It is an interface without type parameters,
 // so that programs do not compile a window store for each type of table.
 type history interface {
-	// admit observes the time of a change. It returns by how many ms that is older than the history, if it is.
+	// admit observes the time of a change. A positive result is the number of ms by which the change is too old.
 	admit(at int64) (late int64)
 	// covers reports whether a time is within the history.
 	covers(at int64) bool
-	// endsAfter returns the first earlier value of key that ended after a time, and when. since is as for insert,
-	// and after that time.
+	// endsAfter returns the first earlier value of key that ended after at, and its end. since is as for insert, and
+	// must be after at.
 	endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error)
-	// keep adds a value that ended at the time to.
+	// keep adds a value that was valid until to.
 	keep(key []byte, p pastValue, to int64) error
-	// insert adds a value before the next one of key, and returns when that begins. since is when the latest value began,
-	// or Latest if there is none. Nothing is added if the result is Latest.
+	// insert adds a value, and returns when the next value of key begins. since is when the latest value began, or
+	// Latest if there is none. Nothing is added if the result is Latest.
 	insert(key []byte, p pastValue, since int64) (to int64, err error)
-	// end notes that key has no value from a time on.
+	// end records that key was deleted at the given time.
 	end(key []byte, at int64) error
 }
 
-// A pastValue was the value of a key from a time on.
+// A pastValue is an earlier value of a key, and the time at which it became valid.
 type pastValue struct {
 	from  int64
 	ok    bool // false: the key had no value
@@ -46,7 +46,7 @@ type pastStore struct {
 	typed   *WindowStore[[]byte, pastValue]
 	of      Past
 	deleted int64  // time of the latest deletion since the store was opened
-	room    []byte // spare memory for the next values, which saves an allocation for each
+	spare   []byte // spare memory for the next values, which saves an allocation for each
 }
 
 // openPast opens a history.
@@ -151,10 +151,10 @@ func (s *pastStore) listedAfter(key []byte, at int64) (p pastValue, to int64, ok
 }
 
 func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok bool, err error) {
-	s.listing.fetches++
+	s.usage.fetches++
 	sc := s.typed.scan(s.openTimed(Forward, func(k *clock) (span, error) {
 		sp, err := s.span(k, oneKeyOnly(key), at+1, math.MaxInt64)
-		sp.most = 1
+		sp.maxRows = 1
 		return sp, err
 	}))
 	defer sc.Close()
@@ -166,11 +166,11 @@ func (s *pastStore) scanAfter(key []byte, at int64) (p pastValue, to int64, ok b
 
 func (s *pastStore) keep(key []byte, p pastValue, to int64) error {
 	n := len(p.value)
-	if n >= len(s.room) {
-		s.room = make([]byte, max(n, 4<<10))
+	if n >= len(s.spare) {
+		s.spare = make([]byte, max(n, 4<<10))
 	}
-	copy(s.room, p.value)
-	p.value, s.room = s.room[:n:n], s.room[n:]
+	copy(s.spare, p.value)
+	p.value, s.spare = s.spare[:n:n], s.spare[n:]
 	_, err := s.typed.Put(key, to, p, to)
 	return err
 }
@@ -184,7 +184,7 @@ func (s *pastStore) insert(key []byte, p pastValue, since int64) (int64, error) 
 		to = since
 	case next.from > p.from:
 		to = next.from
-	case next.from < p.from: // it ends earlier now
+	case next.from < p.from: // the existing value ends where p begins
 		if err := s.keep(key, next, p.from); err != nil {
 			return 0, err
 		}

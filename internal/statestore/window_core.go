@@ -60,8 +60,8 @@ type WindowCore struct {
 	options WindowOptions
 	rows    keyenc.Window
 
-	lastStart int64 // of the last call of Cell
-	listing   listing
+	lastStart int64 // window start in the last call of Cell
+	usage     usage
 }
 
 var _ interface {
@@ -197,7 +197,7 @@ func (s *WindowCore) delete(key []byte, err error, start, timestamp int64) (bool
 
 // fetchKey is scan for the bounds of one key, whose rows may come from the key cache.
 func (s *WindowCore) fetchKey(key bounds, from, to int64, o Order) *rowScan {
-	if s.listing.fetches++; key.err == nil {
+	if s.usage.fetches++; key.err == nil {
 		if held := s.copyCached(key.first, from, to, math.MaxInt64, o, func(lo, hi int64) (span, error) { return s.span(s.clock, key, lo, hi) }); held != nil {
 			return held
 		}
@@ -215,7 +215,7 @@ func (s *WindowCore) scanCommitted(keys bounds, from, to int64, o Order) *rowSca
 
 // firstRows returns the rows of a key that start in [from, end], valid until the next call. end is at most to.
 func (s *WindowCore) firstRows(key []byte, err error, from, to int64) (rows rowList, end int64, _ error) {
-	s.listing.fetches++
+	s.usage.fetches++
 	if err := s.ready(err); err != nil {
 		return rowList{}, to, err
 	}

@@ -2,23 +2,23 @@
 
 package statestore
 
-// A Fetch through the write buffers costs as much as about fifty lookups, while a key cache makes each lookup and
-// change only a little more expensive. So a window store that is not Listed enables its key cache once it is fetched
-// often, and keeps it.
+// A Fetch through the write buffers costs as much as about fifty lookups, while the per-key row cache (the key cache)
+// makes each lookup and change only a little more expensive. So a window store without [WindowOptions.Listed] enables
+// its key cache once it is fetched often, and keeps it.
 
 const (
 	minFetches   = 64 // fetches before a store enables the key cache
 	usesPerFetch = 16 // with more lookups and changes per Fetch, it does not
 )
 
-// A listing counts the operations of a window store since it was opened.
-type listing struct{ fetches, changes int64 }
+// A usage counts the operations of a window store since it was opened.
+type usage struct{ fetches, changes int64 }
 
 // Seal implements [Core].
 func (s *WindowCore) Seal() (*WriteBuffer, error) {
-	s.listing.changes += int64(s.changed())
+	s.usage.changes += int64(s.changed())
 	l, err := s.core.Seal()
-	if n := s.listing.fetches; err == nil && s.keyCache == nil && n >= minFetches && n*usesPerFetch >= s.listing.changes+s.lookups {
+	if n := s.usage.fetches; err == nil && s.keyCache == nil && n >= minFetches && n*usesPerFetch >= s.usage.changes+s.lookups {
 		s.takeKeyCache(s.options.Needed)
 	}
 	return l, err

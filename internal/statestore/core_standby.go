@@ -4,13 +4,14 @@ package statestore
 
 import "fmt"
 
-// The restore of a standby never ends. Its fold stays in memory like committed write buffers, and within their limit,
-// because a new table for each second of the changelog would keep the backing store compacting. A standby has no
-// commits that remove expired rows, so each write to the backing store does that.
+// The restore of a standby never ends. The changelog records that it has collected (see fold) stay in memory like
+// committed write buffers, and within their limit, because a new table for each second of the changelog would keep the
+// backing store compacting. A standby has no commits that remove expired rows, so each write to the backing store does
+// that.
 
-// A following is the extra restore state of a standby.
-type following struct {
-	observed int64 // observed time by which rows expire for good
+// A standbyState is the extra restore state of a standby.
+type standbyState struct {
+	observed int64 // rows that have expired at this observed time are deleted
 	sortAt   int64 // size of the fold at which replaced records are dropped
 }
 
@@ -26,22 +27,22 @@ func (s *core) Follow(observed int64) {
 	if s.fold == nil {
 		s.fold = &fold{}
 	}
-	if s.following == nil {
-		s.following = &following{observed: observed, sortAt: minSort}
+	if s.standby == nil {
+		s.standby = &standbyState{observed: observed, sortAt: minSort}
 	}
-	s.following.observed = max(s.following.observed, observed)
+	s.standby.observed = max(s.standby.observed, observed)
 	s.share.Restoring(false) // nothing waits for the end of this restore
 }
 
-// boundFollowed keeps the fold of a standby within limit bytes, and within the store's share for committed buffers.
-func (s *core) boundFollowed(limit int64) error {
-	f := s.following
+// boundStandby keeps the fold of a standby within limit bytes, and within the store's share for committed buffers.
+func (s *core) boundStandby(limit int64) error {
+	f := s.standby
 	limit = min(limit, s.share.LeastLag(s.opt.ApplyBytes, s.laggingBytes)/2) // the capacity of a fold may double
 	size := s.fold.size()
 	if size < min(limit, f.sortAt) {
 		return nil
 	}
-	if err := s.thinFollowed(); err != nil {
+	if err := s.compactStandby(); err != nil {
 		return err
 	}
 	if size < limit || s.fold.size() < limit/2 {
@@ -51,9 +52,9 @@ func (s *core) boundFollowed(limit int64) error {
 	return s.loadFold()
 }
 
-// thinFollowed sorts the fold and drops expired rows. It also drops the tombstones of rows that are later than every
+// compactStandby sorts the fold and drops expired rows. It also drops the tombstones of rows that are later than every
 // row in the backing store: a session leaves such a tombstone with each record.
-func (s *core) thinFollowed() error {
+func (s *core) compactStandby() error {
 	if s.clock == nil {
 		s.fold.sort()
 		return nil
@@ -62,7 +63,7 @@ func (s *core) thinFollowed() error {
 	if err != nil {
 		return fmt.Errorf("restore store %s: %w", s.name, err)
 	}
-	k := s.followedClock()
+	k := s.standbyClock()
 	s.fold.sortWithout(func(key []byte, removed bool) bool {
 		t := k.rows.Time(key)
 		return t <= k.floor || removed && t > inBase.reach
@@ -70,5 +71,5 @@ func (s *core) thinFollowed() error {
 	return nil
 }
 
-// followedClock returns the clock of a standby, in which no row waits for Release.
-func (s *core) followedClock() *clock { return s.clock.at(marks{observed: s.following.observed}) }
+// standbyClock returns the clock of a standby, in which no row waits for Release.
+func (s *core) standbyClock() *clock { return s.clock.at(marks{observed: s.standby.observed}) }
