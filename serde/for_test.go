@@ -301,8 +301,8 @@ func TestForKeyRefuses(t *testing.T) {
 	refused(t, serde.ForKey[withFloat], "withFloat.Rate is a float")
 	refused(t, serde.ForKey[withPointer], "withPointer.P is a pointer")
 	refused(t, serde.ForKey[[3]withMap], "[3]serde_test.withMap[].Tags is a map")
-	refused(t, serde.ForKey[unexportedPart], "unexportedPart.age is not written")
-	refused(t, serde.ForKey[skipping], "skipping.Age is not written")
+	refused(t, serde.ForKey[unexportedPart], "unexportedPart.age is not encoded")
+	refused(t, serde.ForKey[skipping], "skipping.Age is not encoded")
 	refused(t, serde.ForKey[*wrapperspb.StringValue], "protobuf is not canonical")
 }
 

@@ -45,12 +45,12 @@ func TestUpgradesThatFail(t *testing.T) {
 	v2 := serde.Upgrade(strings.ToUpper)
 	later, _ := v2.Then(strings.ToLower).Encode("a")
 	for says, err := range map[string]error{
-		"it has version 3":  errOf(v2.Decode(later)),
-		"panicked: no":      errOf(serde.Upgrade(func(string) string { panic("no") }).Decode([]byte{})),
-		"returned a null":   errOf(serde.Upgrade(func(string) *struct{ N int } { return nil }).Decode([]byte{})),
-		"needs a function":  serde.Upgrade[string, string](nil).Err,
-		"no encoding":       serde.Upgrade(func(chan int) string { return "" }).Err,
-		"an upgrade itself": serde.UpgradeWith(serde.String, strings.ToLower, v2).Err,
+		"it has version 3":       errOf(v2.Decode(later)),
+		"panicked: no":           errOf(serde.Upgrade(func(string) string { panic("no") }).Decode([]byte{})),
+		"returned a null":        errOf(serde.Upgrade(func(string) *struct{ N int } { return nil }).Decode([]byte{})),
+		"needs a function":       serde.Upgrade[string, string](nil).Err,
+		"no encoding":            serde.Upgrade(func(chan int) string { return "" }).Err,
+		"already has an upgrade": serde.UpgradeWith(serde.String, strings.ToLower, v2).Err,
 	} {
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)

@@ -174,7 +174,7 @@ func (b *memoryBase) Load(w *Writes, h Header) error {
 	return b.Apply(w, h)
 }
 
-var errRange = fmt.Errorf("load with a range that is deleted: %w", errors.ErrUnsupported)
+var errRange = fmt.Errorf("bulk load with a range deletion: %w", errors.ErrUnsupported)
 
 func (b *memoryBase) Header() (Header, bool, error) {
 	now, err := b.enter()

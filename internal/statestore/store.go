@@ -51,7 +51,7 @@ func Typed[S Store](c Core) S {
 }
 
 func otherTypes(c Core) string {
-	return fmt.Sprintf("state: store %s is used with another kind or other types than it has", c.Name())
+	return fmt.Sprintf("state: store %s is accessed as the wrong kind of store, or with the wrong key or value type", c.Name())
 }
 
 // A Core is a store without its types, as the engine drives it. It belongs to one worker. Other goroutines may read

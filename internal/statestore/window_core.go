@@ -107,7 +107,7 @@ func (s *WindowCore) Serdes() string {
 // Options returns the options that the store was opened with.
 func (s *WindowCore) Options() WindowOptions { return s.options }
 
-var errDuplicates = errors.New("state: not for a store that keeps duplicates")
+var errDuplicates = errors.New("state: the operation is not supported by a store that keeps duplicates")
 
 // The methods below that take a key and an error take the results of [typedKeys.encode], and return that error.
 

@@ -23,5 +23,5 @@ func ExampleTopic() {
 	fmt.Println(err)
 	// Output:
 	// "\x00\x00\x00\x00\x01{\"stars\":4}"
-	// json(Review): the value breaks its schema: at '/stars': maximum: got 6, want 5
+	// json(Review): the value does not match its schema: at '/stars': maximum: got 6, want 5
 }

@@ -185,7 +185,7 @@ func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	}
 	defer b.db.gate.Leave()
 	if w.Ranges() {
-		return fmt.Errorf("pebble load with a range that is deleted: %w", errors.ErrUnsupported)
+		return fmt.Errorf("pebble bulk load with a range deletion: %w", errors.ErrUnsupported)
 	}
 	if w.Bytes() < ingestBytes || b.db.measure() >= maxNewTables {
 		return b.apply(w, h)

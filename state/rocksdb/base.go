@@ -155,7 +155,7 @@ func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	defer b.db.gate.Leave()
 	defer b.spare.writing()()
 	if w.Ranges() {
-		return fmt.Errorf("rocksdb load with a range that is deleted: %w", errors.ErrUnsupported)
+		return fmt.Errorf("rocksdb bulk load with a range deletion: %w", errors.ErrUnsupported)
 	}
 	if w.Bytes() < ingestBytes || b.newTables() >= maxNewTables {
 		return b.apply(w, h)

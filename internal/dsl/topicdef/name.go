@@ -23,7 +23,7 @@ func CheckName(name string) error {
 	}
 	for _, r := range name {
 		if !inName(r) {
-			return fmt.Errorf("topic %q: the name has %q, allowed are a-z, A-Z, 0-9, '.', '_' and '-'", name, r)
+			return fmt.Errorf("topic %q: the name has %q, but only a-z, A-Z, 0-9, '.', '_' and '-' are allowed", name, r)
 		}
 	}
 	return nil

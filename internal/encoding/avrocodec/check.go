@@ -20,7 +20,7 @@ import (
 
 // These checks reject types and schemas that the library would accept, but whose data it would silently lose or change.
 
-var errOptField = errors.New("a field that may be null is a pointer, not an opt.V")
+var errOptField = errors.New("a nullable field must be a pointer, not an opt.V")
 
 // stored describes which parts of a value a schema loses, so that stores can keep them.
 func stored(root *avro.SchemaNode) *lossless.Format {

@@ -99,7 +99,7 @@ func validate(s *jsonschema.Schema, text []byte) error {
 	}
 	if err := s.Validate(v); err != nil {
 		_, causes, _ := strings.Cut(err.Error(), "\n- ")
-		return errors.New("the value breaks its schema: " + strings.Join(strings.Fields(cmp.Or(causes, err.Error())), " "))
+		return errors.New("the value does not match its schema: " + strings.Join(strings.Fields(cmp.Or(causes, err.Error())), " "))
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ import (
 // Format returns the encoding of T with the given options.
 func Format[T proto.Message](o *schemaclient.Options) (f schemaclient.Format[T], err error) {
 	if o.Given != nil || o.Name != "" {
-		return f, errors.New("schema.Text and schema.Name are not for Protobuf: the message has both")
+		return f, errors.New("schema.Text and schema.Name do not apply to Protobuf: the message type defines both")
 	}
 	if t := reflect.TypeFor[T](); t.Kind() != reflect.Pointer || t == reflect.TypeFor[*dynamicpb.Message]() {
 		return f, errors.New("want a pointer to a generated message")

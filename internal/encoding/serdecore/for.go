@@ -79,7 +79,7 @@ func pointerKind(t reflect.Type) error {
 	}
 	e := t.Elem()
 	if e == timeType || e == uuidType {
-		return errNone(t, "a value that can be absent is an opt.V[%v]", e)
+		return errNone(t, "for a value that can be absent, use opt.V[%v]", e)
 	}
 	return nil
 }

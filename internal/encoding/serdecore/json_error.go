@@ -51,7 +51,7 @@ func describeMismatch(e *json.SemanticError) string {
 	case e.Err != nil:
 		return plain(e.Err)
 	case e.JSONKind == 0:
-		return fmt.Sprintf("a %v has no form in JSON", e.GoType)
+		return fmt.Sprintf("a %v cannot be represented in JSON", e.GoType)
 	case value == "":
 		value = "a JSON " + kindNames[e.JSONKind]
 	}

@@ -63,7 +63,7 @@ func (w jsonWalker) structure(t reflect.Type, path string) error {
 				}
 			}
 		case w.key:
-			return fmt.Errorf("%s.%s is left out, and a key needs all of it", path, f.Name)
+			return fmt.Errorf("%s.%s is not encoded, but a key must include all its fields", path, f.Name)
 		}
 	}
 	return nil

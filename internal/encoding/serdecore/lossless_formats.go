@@ -77,7 +77,7 @@ func keepsOwnJSON(t reflect.Type, addressable bool) (bool, error) {
 		return false, checkJSONKeys(t)
 	}
 	if !addressable && !slices.ContainsFunc(jsonWriters, t.Implements) {
-		return false, fmt.Errorf("it encodes itself by methods of its pointer, which are not called inside a map: use *%v", t)
+		return false, fmt.Errorf("its marshaling methods have pointer receivers, and are not called inside a map: use *%v", t)
 	}
 	promoted := promotedMarshalText
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[jsonv1.Marshaler]()) {
@@ -108,7 +108,7 @@ func checkJSONKeys(t reflect.Type) error {
 func readsOwnJSON(t reflect.Type) (err error) {
 	defer func() { _ = recover() }() // a method may panic on a zero value
 	if text, bad := json.Marshal(reflect.New(t).Interface(), writing); bad == nil && json.Unmarshal(text, reflect.New(t).Interface(), reading) != nil {
-		return fmt.Errorf("it writes itself as %.40s, and has no UnmarshalJSON or UnmarshalText to read that", text)
+		return fmt.Errorf("it marshals itself as %.40s, but has no UnmarshalJSON or UnmarshalText method to decode that", text)
 	}
 	return nil
 }

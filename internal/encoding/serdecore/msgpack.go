@@ -55,7 +55,7 @@ type packer struct {
 
 func newPacker(t reflect.Type, key bool) (*packer, error) {
 	if t.Kind() == reflect.Pointer && t.Elem().Kind() != reflect.Struct {
-		return nil, errNone(t, "a value that can be absent is an opt.V[%v]", t.Elem())
+		return nil, errNone(t, "for a value that can be absent, use opt.V[%v]", t.Elem())
 	}
 	sh, err := shapeOf(t, key)
 	if err != nil {

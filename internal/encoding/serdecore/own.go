@@ -60,7 +60,7 @@ func unmarshalBinary(src []byte, p any) error {
 // lose the other fields.
 func checkNotPromoted(t reflect.Type, promoted func(reflect.Type) bool) error {
 	if t.Kind() == reflect.Struct && t.NumField() > 1 && promoted(t) {
-		return errors.New("it is marshalled by a field embedded in it, without its other fields: give it methods of its own")
+		return errors.New("it is marshalled by a field embedded in it, without its other fields: implement the marshaling methods on the struct itself")
 	}
 	return nil
 }

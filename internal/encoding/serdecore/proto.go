@@ -15,7 +15,7 @@ var messageType = reflect.TypeFor[proto.Message]()
 func protobuf(t reflect.Type, key bool) (*marshaler, error) {
 	if t.Kind() != reflect.Pointer {
 		if t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(messageType) {
-			return nil, errNone(t, "a protobuf message is handled by its pointer: use *%v", t)
+			return nil, errNone(t, "a protobuf message must be a pointer: use *%v", t)
 		}
 		return nil, nil
 	}

@@ -16,7 +16,7 @@ import (
 var ErrNone = errors.New("no encoding")
 
 // ErrNull is serde.ErrNull.
-var ErrNull = errors.New("null for a type that has none")
+var ErrNull = errors.New("the type cannot represent null")
 
 // A Serde has the fields of a serde.Serde, which this package cannot import. [Convert] copies one to the other.
 type Serde[T any] struct {
@@ -57,7 +57,7 @@ func badLength(name string, src []byte, want int) error {
 		return fmt.Errorf("%s: %w", name, ErrNull)
 	}
 	if len(src) > 0 && strings.Trim(string(src), "+-.0123456789") == "" {
-		return fmt.Errorf("%s: length %d, want %d: it looks like a number as text, which the type string reads", name, len(src), want)
+		return fmt.Errorf("%s: length %d, want %d: it looks like a number as text: read it as a string", name, len(src), want)
 	}
 	return fmt.Errorf("%s: length %d, want %d", name, len(src), want)
 }

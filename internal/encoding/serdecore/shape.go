@@ -181,13 +181,13 @@ func (w *walker) field(t reflect.Type, f reflect.StructField, path string) (stri
 		return "", nil // options for the struct, or padding
 	case name == "-" || !f.IsExported() && !f.Anonymous:
 		if w.key {
-			return "", fmt.Errorf("%s is not written, so that keys with different ones would be the same", path)
+			return "", fmt.Errorf("%s is not encoded, so keys that differ only in this field would be equal", path)
 		}
 		return "", nil
 	case strings.Contains(options, "intern"):
 		return "", fmt.Errorf("%s is tagged as interned, which is not supported", path)
 	case !f.IsExported() && f.Type.Kind() != reflect.Struct:
-		return "", fmt.Errorf("%s is embedded and not exported, so that it could not be read back", path)
+		return "", fmt.Errorf("%s is embedded and not exported, so it cannot be decoded", path)
 	case f.Anonymous && embeds(f.Type, t, map[reflect.Type]bool{}):
 		return "", fmt.Errorf("%s embeds the struct that it is in", path)
 	case name == "":
@@ -253,9 +253,9 @@ func (w *walker) own(t reflect.Type, path string, addressable bool) (bool, error
 		}
 		switch {
 		case !p.Implements(m.decode):
-			return false, fmt.Errorf("%s encodes itself by %v, but has no %v", path, m.encode, m.decode)
+			return false, fmt.Errorf("%s implements %v, but not %v", path, m.encode, m.decode)
 		case !addressable && !t.Implements(m.encode):
-			return false, fmt.Errorf("%s encodes itself by methods of its pointer, which cannot be called inside a map", path)
+			return false, fmt.Errorf("%s has marshaling methods with pointer receivers, which cannot be called inside a map", path)
 		}
 		if err := checkNotPromoted(t, m.promoted); err != nil {
 			return false, fmt.Errorf("%s: %w", path, err)

@@ -135,7 +135,7 @@ func (s texter) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte,
 				return b, nil
 			}
 			if unmarshal == nil {
-				return nil, fmt.Errorf(`%s has no JSON: write its bytes as {"$bytes": "..."}, in Base64`, s.Name)
+				return nil, fmt.Errorf(`%s cannot be represented in JSON: write its bytes as {"$bytes": "..."}, in Base64`, s.Name)
 			}
 			v := reflect.New(s.of).Interface()
 			err := unmarshal([]byte(text), v)

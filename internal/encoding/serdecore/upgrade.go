@@ -15,7 +15,7 @@ import (
 // Upgrade is serde.Serde.Then. It returns the upgrade from old to the serde that [Find] returns for t.
 func Upgrade(old Untyped, f func(b, a any), t Type) Untyped {
 	if _, own := receiver(t.Reflect()).(provider); own { // Find would call its Serde method, which may be our caller
-		return failed(t, fmt.Errorf("%v brings its own serde: name that with UpgradeWith", t.Reflect()))
+		return failed(t, fmt.Errorf("%v provides its own serde: pass that serde to UpgradeWith", t.Reflect()))
 	}
 	return UpgradeWith(old, f, Found(t))
 }
@@ -39,7 +39,7 @@ func UpgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 	case !old.Valid() || !now.Valid() || f == nil:
 		return failed(now.Type, errors.New("it needs a function and two valid serdes"))
 	case now.upgrade != nil:
-		return failed(now.Type, errors.New("the new serde has an upgrade itself: earlier upgrades belong to the old one"))
+		return failed(now.Type, errors.New("the new serde already has an upgrade: put earlier upgrades into the old serde"))
 	case len(versions) > storeformat.MaxVersions:
 		return failed(now.Type, fmt.Errorf("more than %d versions", storeformat.MaxVersions))
 	}
@@ -72,7 +72,7 @@ func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 			case has == version:
 				return now.Decode(p, src[len(mark)+1:])
 			case has > version:
-				return fmt.Errorf("%s: a later program has written the value: it has version %d, and this one knows %d", now.Name, has, version)
+				return fmt.Errorf("%s: the value was written by a newer program: it has version %d, but this program supports only up to %d", now.Name, has, version)
 			case src == nil && now.Nullable():
 				return now.Decode(p, nil)
 			}
@@ -140,7 +140,7 @@ func (u Untyped) Plain() Untyped {
 	case storeformat.Upgrades(u.Name) == 0:
 		return u.variant(false)
 	case u.upgrade == nil || u.Name != u.upgrade.stored.Name:
-		return failed(u.Type, fmt.Errorf("%s would put marks into a topic: wrap the old and the new serde, and give those to UpgradeWith", u.Name))
+		return failed(u.Type, fmt.Errorf("%s would write version markers to a topic: wrap the old and the new serde separately, and pass the results to UpgradeWith", u.Name))
 	}
 	return u.upgrade.plain
 }

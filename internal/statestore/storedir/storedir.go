@@ -166,7 +166,7 @@ func (r *Root) SetAside(path, cause string) error {
 
 func (r *Root) join(path string) (string, error) {
 	if !filepath.IsLocal(path) || filepath.Clean(path) == "." {
-		return "", fmt.Errorf("path %q leads out of the root", path)
+		return "", fmt.Errorf("path %q is not inside the state directory", path)
 	}
 	return filepath.Join(r.dir, path), nil
 }
