@@ -276,7 +276,7 @@ func TestForRefuses(t *testing.T) {
 	refused(t, serde.For[stamped], "marshalled by a field embedded in it")
 	refused(t, serde.For[[]stamped], "marshalled by a field embedded in it")
 	refused(t, serde.For[onlyOut], "no UnmarshalBinary")
-	refused(t, serde.For[[]onlyOut], "has no encoding.BinaryUnmarshaler")
+	refused(t, serde.For[[]onlyOut], "but not encoding.BinaryUnmarshaler")
 	refused(t, serde.For[Itself], "embeds the struct that it is in")
 	refused(t, serde.For[twins], `two fields named "n"`)
 	refused(t, serde.For[interned], "tagged as interned")
