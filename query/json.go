@@ -23,7 +23,8 @@ import (
 // ErrNoStore means that the application has no queryable store with the given name.
 var ErrNoStore = errors.New("there is no such store")
 
-// JSONRows queries a store by name, without its Go types. Keys and values are JSON, see [serdecore.Text]. It is safe for
+// JSONRows queries a store by name, without its Go types. Keys and values are JSON. A value that JSON cannot represent,
+// such as NaN or invalid UTF-8, becomes {"$bytes": "..."} with its encoding in Base64. A JSONRows is safe for
 // concurrent use.
 type JSONRows struct {
 	source       *source
@@ -72,7 +73,7 @@ func JSON(app *processor.App, store string) (JSONRows, error) {
 	return JSONRows{s, codec, keys, values}, nil
 }
 
-// Kind returns the kind of store, such as [statestore.KindWindow].
+// Kind returns the kind of store: "keyvalue", "window", "session" or "list".
 func (r JSONRows) Kind() string { return r.codec.Kind() }
 
 // Topology returns the name of the store's topology, or "" if [processor.Topology.AddTopology] did not create it.

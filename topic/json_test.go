@@ -62,7 +62,7 @@ func TestTopicsWithoutAnEncodingInJSON(t *testing.T) {
 		want string
 	}{
 		{topic.JSON[string, chan int]("jobs").Err(), `topic "jobs": values: serde: no encoding for chan int: chan int is of kind chan`},
-		{topic.JSON[secret, int]("jobs").Err(), `topic "jobs": keys: serde: no encoding for topic_test.secret: topic_test.secret.Token is left out, and a key needs all of it`},
+		{topic.JSON[secret, int]("jobs").Err(), `topic "jobs": keys: serde: no encoding for topic_test.secret: topic_test.secret.Token is not encoded, but a key must include all its fields`},
 		{topic.JSON[map[string]int, int]("jobs").Err(), `topic "jobs": keys: serde: no encoding for map[string]int: a map is not canonical as a key`},
 	} {
 		if tt.err == nil || tt.err.Error() != tt.want {

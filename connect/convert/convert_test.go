@@ -215,7 +215,7 @@ func TestFormatsOfARegistry(t *testing.T) {
 			{"Protobuf", "proto", `{"z":1}`, "error: unknown field"},
 			{"Protobuf message=Order", "proto", `{}`, "error: no message with the full name"},
 			{"JSONSchema", "json", `{"z":1.10}`, `{"z":1.10}`},
-			{"JSONSchema", "json", `{}`, "error: the value breaks its schema"},
+			{"JSONSchema", "json", `{}`, "error: the value does not match its schema"},
 		} {
 			decode, encode := steps(t, c.converter+access)
 			got := apply(encode, c.topic, c.in)

@@ -102,10 +102,10 @@ func TestMistakesAreNamed(t *testing.T) {
 	for want, err := range map[string]error{
 		`avro:"must"`:            avro.Serde[Order](r, schema.Text(broken)).Err,
 		`lacks the field "n"`:    avro.Serde[Order](r, schema.Text(`{"type":"record","name":"O","fields":[]}`)).Err,
-		"is a pointer":           avro.Serde[optional](r).Err,
+		"must be a pointer":      avro.Serde[optional](r).Err,
 		"needs a registry":       avro.Serde[Order](nil).Err,
 		"two options":            avro.Serde[Order](r, schema.Latest(), schema.LookUpOnly()).Err,
-		"not for Protobuf":       protobuf.Serde[*shop.Money](r, schema.Name("x")).Err,
+		"apply to Protobuf":      protobuf.Serde[*shop.Money](r, schema.Name("x")).Err,
 		`property "n"`:           jsonschema.Serde[Order](r, schema.Text(`{"properties":{"n":{"type":"string"}}}`)).Err,
 		"among the references":   jsonschema.Serde[Order](r, schema.Text(`{"$ref":"other.json"}`)).Err,
 		"not for keys":           orders.Keys(avro.Serde[Order](r, schema.Latest())).Err(),
