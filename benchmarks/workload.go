@@ -51,7 +51,8 @@ type input struct {
 	topics   int           // number of topics; with more than one, the records go to them in turn
 	settings producerSettings
 
-	// If events is set, the input is NEXMark's events of one kind. Of the fields above, only records is then set.
+	// If events is set, the input consists of the NEXMark benchmark's events of the given kind, not of the uniform
+	// records described above. All fields above except records are then left unset.
 	events nexmark.Generator
 	kind   nexmark.Kind
 }
@@ -191,7 +192,7 @@ func workloads(scale float64) []workload {
 	hot := input{records: n(2_000_000), keys: 10_000, every: 10, step: time.Millisecond}
 	warm := input{records: n(1_000_000), keys: 10_000, every: 10, step: time.Millisecond}
 	million := input{records: n(1_500_000), keys: n(1_000_000), every: 10, step: time.Millisecond}
-	// 100 records of a key in a window of 10 s: a result is an update of a hot row.
+	// Each key has about 100 records in a window of 10 s, so nearly every record updates a row that was used recently.
 	windows := input{records: n(500_000), keys: 1_000, every: 10, step: time.Millisecond}
 	batches := hot // 20,000 windows
 	batches.keys = 100

@@ -62,8 +62,9 @@ func maxHops(path []*plan.Sub) int {
 	return n
 }
 
-// downstreamEnds returns the end offsets of the next topics on the path after the partitions in done. For a topic at
-// the end of the path, it includes only the queried partitions.
+// downstreamEnds takes one step along the path towards the store. done holds input partitions that have been processed
+// far enough. downstreamEnds finds the topics on the path that their tasks write to, and returns the end offsets of
+// those topics' partitions. For a topic at the end of the path, it includes only the queried partitions.
 func (s *source) downstreamEnds(ctx context.Context, path []*plan.Sub, done offsets, queried []int32) (offsets, error) {
 	topics := map[string]bool{}
 	for p := range done {
@@ -82,7 +83,10 @@ func (s *source) downstreamEnds(ctx context.Context, path []*plan.Sub, done offs
 	if len(next) == 0 {
 		return nil, nil
 	}
-	var queue assign.Partition // an open transaction in one partition must not hold up the lookups in others
+	// Lookups in the same queue are sent as one request, which may wait for open transactions to end. A lookup of a
+	// single partition uses that partition's own queue, so that a transaction in another partition cannot delay it.
+	// Lookups of several partitions share the queue with the zero key.
+	var queue assign.Partition
 	if len(next) == 1 {
 		queue = next[0]
 	}

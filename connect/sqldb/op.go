@@ -43,10 +43,14 @@ type op struct {
 
 	event    bool
 	debezium bool
-	snapshot bool   // a snapshot's first event or row, or its end if the source rejected no row
-	source   string // the event's table; for a tombstone, the previous event's table
-	shape    *shape // nil if the event has no columns
-	time     int64  // ms since the Unix epoch
+	// snapshot is set for the event that begins a snapshot and for each of the snapshot's rows. It is set for the event
+	// that ends the snapshot only if the snapshot is complete, that is, if the source rejected none of its rows.
+	snapshot bool
+	// source is the table that the event comes from in the source database. A tombstone names no table, so it takes the
+	// table of the event before it.
+	source string
+	shape  *shape // nil if the event has no columns
+	time   int64  // ms since the Unix epoch
 }
 
 func (o op) unreadable() bool { return o.parseErr != nil }

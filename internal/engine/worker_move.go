@@ -17,8 +17,9 @@ const (
 	inTransit           // its new worker has yet to take it
 )
 
-// worker returns the task's current worker. That changes under App.mu and the old worker's mutex, and only in the phase
-// running.
+// worker returns the worker that the task currently runs on. Only handOver moves a task to another worker. It does so
+// while it holds both App.mu and the old worker's mutex, so holding either lock keeps the result valid. A task moves
+// only while its phase is running.
 func (t *assignedTask) worker() *worker { return t.runsOn.Load() }
 
 // do runs fn on the goroutine of the task's worker. During a move, fn waits for the move to end.
@@ -75,7 +76,10 @@ func (w *worker) moveTasks() {
 // handOver gives a committed task to another worker. It reports false if the task is about to end here.
 func (w *worker) handOver(t *assignedTask, to *worker) bool {
 	a := w.app
-	a.mu.Lock() // a message that ends the task is sent under this lock, and so arrives after adopt
+	// taskTable.end holds App.mu when it tells a task's worker to end the task. If it ran before this point, the check
+	// below sees that and the task stays here. If it runs later, its message goes to the new worker and is queued
+	// behind the call of adopt, so that worker already has the task.
+	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t.phase != running || a.tasks.byID[t.id] != t {
 		return false
@@ -109,7 +113,10 @@ func (w *worker) adopt(t *assignedTask, demands []*commitDemand, watched int64) 
 	w.add(t)
 	w.demands = append(w.demands, demands...)
 	w.watched.Store(max(watched, w.watched.Load()))
-	if w.out.txn != nil { // a replaced producer may not be initialized yet; a failure arrives as a message
+	// If this worker has replaced its transactional producer, the new producer may not be initialized yet, so
+	// initialize it in the background. The error can be ignored here, because awaitTransaction also reports a failure
+	// to the worker's goroutine.
+	if w.out.txn != nil {
 		w.app.wg.Go(func() { _ = w.awaitTransaction(w.app.hard) })
 	}
 	w.app.stats.moves.Add(1)

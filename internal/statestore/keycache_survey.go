@@ -2,9 +2,14 @@
 
 package statestore
 
-// A store that is opened with existing rows does not know their keys. For a whole join window, each new key would cost
-// a scan that finds nothing. Once these futile scans have cost about as much as one pass over the rows, the store makes
-// that pass, the survey, and records each key as if the key cache had evicted it.
+// When the key cache evicts a key, it remembers the time of that key's newest row (keycache_evicted.go). So it can
+// usually tell that a key has no row in a time range, without scanning the backing store.
+//
+// A store that is opened with existing rows has no such times for them, so any key might have one of those rows. Until
+// the rows have left the join window, the first lookup of each key must scan the backing store, and for a new key that
+// scan is futile: it finds nothing. Once the futile scans have cost about as much as reading all rows once, the store
+// does read them all. This pass is the survey. It records the time of each key's newest row, just as eviction does, so
+// that later lookups of new keys need no scan.
 
 const (
 	surveyRowsPerScan = 32   // surveyed rows that cost as much as one scan

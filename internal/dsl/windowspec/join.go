@@ -43,12 +43,14 @@ func (s Join) AfterMs() int64 { return s.after.Milliseconds() }
 // GraceMs is the grace period in ms.
 func (s Join) GraceMs() int64 { return s.grace.Milliseconds() }
 
-// KeepMs is how long the records of a stream stay in its store, in ms before the store's highest timestamp. It is at
-// least 1, so that records of the same millisecond match. Kafka Streams 4.3 keeps no records for a window and grace
-// period of 0 ms, so that none match.
+// KeepMs is how long the join keeps a stream's records, in ms: a record stays in its store until the highest timestamp
+// in the store is that far ahead of it. The result is at least 1, so that two records of the same millisecond can match
+// even if the window and the grace period are both 0 ms. In that case Kafka Streams 4.3 keeps no records, and so finds
+// no matches.
 func (s Join) KeepMs() int64 { return max(1, s.BeforeMs()+s.AfterMs()+s.GraceMs()) }
 
-// DefaultGraceMs is GraceMs if no grace period was set, and otherwise 0.
+// DefaultGraceMs is the part of GraceMs that the user did not ask for: the default grace period in ms, or 0 if Grace
+// was called. Callers subtract it from a store's retention, so that the store's layout does not depend on the default.
 func (s Join) DefaultGraceMs() int64 { return defaultMs(s.graceGiven) }
 
 // Check returns an error if s is invalid.

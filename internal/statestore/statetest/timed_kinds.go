@@ -73,7 +73,9 @@ func parseSession(b []byte) row {
 
 type windowStore struct {
 	*statestore.WindowStore[string, string]
-	often bool // make the store cache its rows per key; if false, keep it from starting to
+	// often tells skewUsage which way to steer the store. If true, the store is made to cache its rows per key. If
+	// false, it is kept from doing so.
+	often bool
 }
 
 // skewUsage makes extra calls before a fetch, to steer the store's decision whether to cache its rows per key.
@@ -103,7 +105,9 @@ func (s windowStore) eachDirty(fn func(r row, c *statestore.Cell[string]) error)
 
 func (s windowStore) scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan {
 	switch {
-	case first.OK && first == last && from%4 != 0: // Fetch may bypass the write buffers
+	// A single key can be read with Fetch, which may answer from the key cache without reading the write buffers, or
+	// with FetchRange. To test both, from%4 sends about a quarter of the single-key scans to FetchRange.
+	case first.OK && first == last && from%4 != 0:
 		s.skewUsage()
 		return windowScan{s.Fetch(first.Value, from, to, o)}
 	case !first.OK && !last.OK:
@@ -151,7 +155,9 @@ func (s sessionStore) eachDirty(fn func(r row, c *statestore.Cell[string]) error
 }
 
 func (s sessionStore) scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan {
-	if first.OK && first == last && from%4 != 0 { // FindSessions may bypass the write buffers
+	// A single key can be read with FindSessions, which may answer from the key cache without reading the write
+	// buffers, or with FindRange. To test both, from%4 sends about a quarter of the single-key scans to FindRange.
+	if first.OK && first == last && from%4 != 0 {
 		return sessionScan{s.FindSessions(first.Value, from, to, o)}
 	}
 	return sessionScan{s.FindRange(first, last, from, to, o)}

@@ -25,8 +25,10 @@ import (
 const Via = "millrace.mirror.via"
 
 const (
-	// Batches below these sizes, in bytes, are merged if a fetch has more than fewBatches. Merging compressed batches
-	// costs more than the requests it saves, unless they are tiny.
+	// Small batches are merged to save produce requests, but only if the fetch returned more than fewBatches batches.
+	// An uncompressed batch is merged if it has fewer than small bytes. A compressed batch is merged only if it has
+	// fewer than tiny bytes, because compressing a larger one again costs more than the saved request. With
+	// Rules.Hurry, the limit is small for both.
 	small, tiny = 128 << 10, 4 << 10
 	fewBatches  = 4
 
@@ -39,7 +41,10 @@ const (
 // Rules say how batches are made.
 type Rules struct {
 	Limit int // maximum bytes of a batch; only a single record may exceed it
-	// If From is not nil, it is added to each record as the header [Via], and records that have come through To are left out.
+	// From and To are the ids of the source topic and the target topic. They keep records from circling forever between
+	// topics of the same name that are mirrored to each other. Each copied record gets a [Via] header with the value
+	// From. A record that already has a Via header with the value To has been in the target topic before, and is left
+	// out. If From is nil, no header is added and no record is left out.
 	From, To []byte
 	// Hurry merges small batches even if they must be compressed again.
 	Hurry bool

@@ -61,8 +61,9 @@ func (t *tracker) done() bool {
 	return t.assigned && len(t.left) == 0
 }
 
-// groupOptions returns client options that track a group member's assigned partitions, each from its committed offset,
-// or else the start of its span, to the end of its span.
+// groupOptions returns client options that keep t up to date as the group assigns and revokes partitions. An assigned
+// partition is tracked from the group's committed offset to the end of the partition's span. If the group has no
+// committed offset for it, tracking begins at the start of the span.
 func (t *tracker) groupOptions(group string, spans map[topicPartition]span) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, assigned map[string][]int32) {

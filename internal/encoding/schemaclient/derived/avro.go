@@ -28,7 +28,8 @@ var avroTypes = map[Kind]avroType{
 	Timestamp: {"long", "local-timestamp-micros"}, Instant: {"long", "timestamp-micros"},
 }
 
-// wrappers are the names of the records and messages that hold JSON text in their one field.
+// wrappers lists the kinds that have no matching schema type. Such a value is stored as JSON text in an Avro record or
+// Protobuf message with a single field. The map gives the name of that record or message.
 var wrappers = map[Kind]string{Digits: "Decimal", Verbatim: "JSON"}
 
 const wrapped = "value"
@@ -193,13 +194,15 @@ func integerOf(c cell) int64 {
 }
 
 func bitsOf(v jsondoc.Value) uint64 {
-	f, _ := strconv.ParseFloat(string(v), 64) // holds has checked it
+	// Parsing cannot fail: Type.holds has already checked that v fits a double.
+	f, _ := strconv.ParseFloat(string(v), 64)
 	return math.Float64bits(f)
 }
 
 // unscaled returns the digits of a decimal as an integer in two's complement, big endian.
 func unscaled(v jsondoc.Value) []byte {
-	n, _ := new(big.Int).SetString(strings.Replace(string(v), ".", "", 1), 10) // holds has checked it
+	// Parsing cannot fail: Type.holds has already checked that v fits the decimal type.
+	n, _ := new(big.Int).SetString(strings.Replace(string(v), ".", "", 1), 10)
 	size := n.BitLen()/8 + 1
 	if n.Sign() < 0 {
 		n.Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))

@@ -24,7 +24,8 @@ const (
 	Fetch
 )
 
-// A Request is a request to send to a broker. Its memory is reused by the second next fetch on its connection.
+// A Request is a request to send to a broker. The fetches of a connection take turns using two buffers for their items.
+// So the items of a fetch stay valid during the next fetch on that connection, and the one after that overwrites them.
 type Request struct {
 	Kind Kind
 	Conn Conn
@@ -39,8 +40,10 @@ type Request struct {
 	backlog      bool // some partition at this broker has a backlog
 }
 
-// Long polls on the second connection are kept short, because a resumed partition has no free connection until one
-// ends.
+// A member has two connections to each broker, and each carries one request at a time (see [Conn]). While a fetch on
+// the first connection waits at the broker for records, the second fetches the partitions that have become ready since,
+// such as one that was paused and has been resumed. If the second connection also waited for long, the next partition
+// to become ready would find both connections occupied. So its fetches get these short waits.
 const (
 	secondWait  = 100 * time.Millisecond // doubles with each empty fetch
 	backlogWait = 2 * time.Millisecond   // used instead while there is a backlog; each empty fetch adds the same again
@@ -63,8 +66,10 @@ type Item struct {
 	Offset    int64
 	Epoch     int32 // leader epoch of the record before Offset, -1 if unknown
 
-	cursor      *cursor
-	term        uint64 // of the cursor
+	cursor *cursor
+	// term is the value of cursor.term when the item was made. That number changes when the partition is repositioned
+	// or dropped. If the two differ when the response arrives, the response is out of date and is ignored.
+	term        uint64
 	id          [16]byte
 	leaderEpoch int32
 	batchBytes  int32 // the least number of bytes to request
@@ -144,8 +149,9 @@ func (s *Set) free(c *cursor) {
 	}
 }
 
-// hasBacklog reports whether the broker has more records of a partition, or may get more while the partition's task is
-// busy.
+// hasBacklog reports whether the partition is likely to have records waiting at the broker. That is so if its offset is
+// below the end offset last seen. It is also assumed for a partition that has delivered records and is now paused
+// because its task is busy, since more records may arrive during the pause.
 func (c *cursor) hasBacklog() bool { return c.offset < c.end || c.paused && c.moved }
 
 func (c *cursor) item() Item {
