@@ -36,7 +36,7 @@ type Record struct {
 // Origin returns the partition that a sink's record was read from, and to which its Offset refers.
 func (r *Record) Origin() Partition { return Partition{cmp.Or(r.OriginalTopic, r.Topic), r.Partition} }
 
-// Everywhere, as the Partition of a source's record, sends the record to every partition of its topic.
+// Everywhere is the Partition with which a source sends a record to every partition of its topic.
 const Everywhere int32 = -1
 
 // A Header is one header of a record. A nil Value means null.

@@ -31,7 +31,7 @@ type Cluster struct {
 	ClientOptions []kgo.Opt // for TLS and SASL; hooks do not see the byte counts of batches. Default: none.
 }
 
-// Off, as an interval, disables checkpoints or heartbeats.
+// Off is the interval that disables checkpoints or heartbeats.
 const Off time.Duration = -1
 
 // Transactions says whether a flow writes in transactions.

@@ -164,7 +164,7 @@ func TestATopicThatWasCreatedAnewTakesNoChange(t *testing.T) {
 		ask(r, `POST /subjects/s/versions {$a}`)
 		must(kadm.NewClient(client(t, cfg)).DeleteTopic(t.Context(), cfg.Topic))
 		ask(open(t, cfg), `POST /subjects/s/versions {$int}`)
-		expect(t, r, `POST /subjects/s/versions {$ab?} => !50001 created anew`)
+		expect(t, r, `POST /subjects/s/versions {$ab?} => !50001 recreated`)
 		expect(t, r, `GET /schemas => [{$a}]`)
 		if r.Health() == nil {
 			t.Error("Health = nil, want an error")

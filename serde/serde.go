@@ -52,10 +52,10 @@ type Serde[T any] struct {
 	// a topology reports it, and Append and Decode return it. Default: nil.
 	Err error
 
-	extras
+	extras //nolint:unused // serdecore.Convert reaches it through an interface
 }
 
-type extras = serdecore.Extras
+type extras = serdecore.Extras //nolint:unused // see the field
 
 // Valid reports whether s has a Name, an Append and a Decode.
 func (s Serde[T]) Valid() bool {

@@ -355,7 +355,7 @@ func TestATaskThatMovesIsReleasedFirst(t *testing.T) {
 	first := assign.Balance(w.input())
 	want := []assign.Share{
 		{
-			ID: "m1", Active: []assign.TaskID{{"a", 0}, {"a", 1}}, Release: true, Layout: assign.LayoutHash(w.subs),
+			ID: "m1", Active: []assign.TaskID{{Sub: "a", Partition: 0}, {Sub: "a", Partition: 1}}, Release: true, Layout: assign.LayoutHash(w.subs),
 			Partitions: []assign.Partition{part("a", 0), part("a", 1), part("b", 0), part("b", 1)},
 		},
 		{ID: "m2", Layout: assign.LayoutHash(w.subs)},
@@ -366,7 +366,7 @@ func TestATaskThatMovesIsReleasedFirst(t *testing.T) {
 	w.adopt(first)
 	second := assign.Balance(w.input())
 	want[0].Release = false
-	want[1].Active = []assign.TaskID{{"a", 2}, {"a", 3}}
+	want[1].Active = []assign.TaskID{{Sub: "a", Partition: 2}, {Sub: "a", Partition: 3}}
 	want[1].Partitions = []assign.Partition{part("a", 2), part("a", 3)}
 	if d := cmp.Diff(want, second.Shares); d != "" || second.FollowUp {
 		t.Fatalf("second round, another due: %v (-want +got):\n%s", second.FollowUp, d)

@@ -208,7 +208,7 @@ func (r *reader) tasks(name func(r *reader) string) []TaskID {
 		}
 		read[sub] = true
 		for _, n := range r.readSet() {
-			tasks = append(tasks, TaskID{sub, n})
+			tasks = append(tasks, TaskID{Sub: sub, Partition: n})
 		}
 	}
 	return tasks

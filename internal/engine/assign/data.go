@@ -259,7 +259,7 @@ func (r *reader) copies(subs []Sub) []Copy {
 			set = nil
 		}
 		for _, n := range set {
-			c := Copy{Task: TaskID{subs[sub].Name, n}, Role: Role(min(role, uint64(Active))), Position: -1}
+			c := Copy{Task: TaskID{Sub: subs[sub].Name, Partition: n}, Role: Role(min(role, uint64(Active))), Position: -1}
 			if d := e.uvarint(); d > 0 {
 				pos := base + d - 1
 				if base > math.MaxInt64 || pos < base || pos > math.MaxInt64 {

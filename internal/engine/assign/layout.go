@@ -174,7 +174,7 @@ func (p *problem) makeTasks(sub int, counts map[string]int32) {
 	}
 	l.first = len(p.tasks)
 	for num := range n {
-		t := task{id: TaskID{l.Name, num}, sub: sub, owner: -1, home: -1, active: -1, warmup: -1}
+		t := task{id: TaskID{Sub: l.Name, Partition: num}, sub: sub, owner: -1, home: -1, active: -1, warmup: -1}
 		for _, name := range l.Topics {
 			if num < counts[name] {
 				t.parts = append(t.parts, Partition{name, num})

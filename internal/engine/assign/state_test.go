@@ -55,7 +55,7 @@ func TestATaskMovesWhenItsStateIsCopied(t *testing.T) {
 		}
 		w.members[0].Owned, w.members[1].Owned = a.Partitions, b.Partitions
 	}
-	both := []assign.TaskID{task(0), task(1)}
+	both := []assign.TaskID{Sub: task(0), Partition: task(1)}
 	check("nothing is copied", both, both[1:], false, true)
 	w.members[1].Data.Copies = []assign.Copy{{Task: task(1), Role: assign.Standby, Position: 4899}}
 	check("101 records are missing", both, both[1:], false, true)
@@ -218,25 +218,25 @@ func TestMembersOfTwoVersions(t *testing.T) {
 		{
 			"a sub-topology that is new goes to who knows it",
 			[]assign.Member{member("m1", v1), member("m2", v2)},
-			map[assign.TaskID]string{{"a", 0}: "m1", {"a", 1}: "m2", {"new", 0}: "m2", {"new", 1}: "m2"},
+			map[assign.TaskID]string{{Sub: "a", Partition: 0}: "m1", {Sub: "a", Partition: 1}: "m2", {Sub: "new", Partition: 0}: "m2", {Sub: "new", Partition: 1}: "m2"},
 			nil,
 		},
 		{
 			"one that differs is that of the majority",
 			[]assign.Member{member("m1", v1), member("m2", v3), member("m3", v1)},
-			map[assign.TaskID]string{{"a", 0}: "m1", {"a", 1}: "m3"},
+			map[assign.TaskID]string{{Sub: "a", Partition: 0}: "m1", {Sub: "a", Partition: 1}: "m3"},
 			[]string{"new"},
 		},
 		{
 			"of two that are level the one that runs counts",
 			[]assign.Member{member("m1", v1), member("m2", v3, append(owned("a", 0, 1), owned("new", 0, 1)...)...)},
-			map[assign.TaskID]string{{"a", 0}: "m2", {"a", 1}: "m2"},
+			map[assign.TaskID]string{{Sub: "a", Partition: 0}: "m2", {Sub: "a", Partition: 1}: "m2"},
 			nil,
 		},
 		{
 			"a member that says nothing gets nothing",
 			[]assign.Member{member("m1", v1), {ID: "m2", Topics: []string{"a"}}},
-			map[assign.TaskID]string{{"a", 0}: "m1", {"a", 1}: "m1"},
+			map[assign.TaskID]string{{Sub: "a", Partition: 0}: "m1", {Sub: "a", Partition: 1}: "m1"},
 			nil,
 		},
 	}

@@ -70,7 +70,7 @@ type Config struct {
 	ByRecord bool
 }
 
-// NoLinger, as the value of Linger, sends each record immediately.
+// NoLinger is the value of Linger that sends each record immediately.
 const NoLinger time.Duration = -1
 
 // Check returns all errors in the configuration.
