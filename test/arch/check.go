@@ -108,7 +108,7 @@ func (c *checker) goFile(name string, text []byte) {
 			c.breach(name, "a package called %q does not say what it holds", word)
 		}
 	}
-	from, ok := roomOf(pkg)
+	from, ok := layerOf(pkg)
 	if !ok {
 		c.breach(name, "package %s has no layer: give it one in test/arch/layers.go", pkg)
 	}
@@ -120,25 +120,25 @@ func (c *checker) goFile(name string, text []byte) {
 		}
 		c.cgo(name, pkg, imported)
 		if ok && !strings.HasSuffix(name, "_test.go") {
-			c.arrow(name, from, imported)
+			c.checkImport(name, from, imported)
 		}
 	}
 }
 
 func (c *checker) cgo(name, pkg, imported string) {
-	if !slices.Contains(cgoRooms, pkg) && slices.Contains(cgoModules, imported) {
-		c.breach(name, "imports %s: cgo is for %s alone", imported, strings.Join(cgoRooms, " and "))
+	if !slices.Contains(cgoLayers, pkg) && slices.Contains(cgoModules, imported) {
+		c.breach(name, "imports %s: cgo is for %s alone", imported, strings.Join(cgoLayers, " and "))
 	}
 }
 
-// arrow checks one import of a file that is no test.
-func (c *checker) arrow(name string, from room, imported string) {
+// checkImport checks one import of a file that is not a test.
+func (c *checker) checkImport(name string, from layer, imported string) {
 	target, ours := strings.CutPrefix(imported+"/", c.module+"/")
 	if !ours {
 		return
 	}
 	target = strings.TrimSuffix(target, "/")
-	to, ok := roomOf(target)
+	to, ok := layerOf(target)
 	if !ok {
 		c.breach(name, "imports %s, which has no layer", imported)
 		return

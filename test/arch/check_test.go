@@ -46,7 +46,7 @@ func TestCheck(t *testing.T) {
 		want  []string
 	}{
 		{
-			name: "downwards, level, seams, programs and tests",
+			name: "downwards, level, common, programs and tests",
 			files: map[string]string{
 				"millrace.go":                      src("millrace", "./broker", "./processor", "./state/rocksdb"),
 				"cmd/millrace/main.go":             src("main", "./", "./broker"),
@@ -68,7 +68,7 @@ func TestCheck(t *testing.T) {
 			want:  []string{"internal/stray/s.go: package internal/stray has no layer: give it one in test/arch/layers.go"},
 		},
 		{
-			name:  "a name that begins like a room's",
+			name:  "a name that begins like a layer's",
 			files: map[string]string{"brokers/s.go": src("brokers")},
 			want:  []string{"brokers/s.go: package brokers has no layer: give it one in test/arch/layers.go"},
 		},
@@ -116,9 +116,9 @@ func TestCheck(t *testing.T) {
 			},
 		},
 		{
-			name:  "a seam that knows a half",
+			name:  "a seam that knows a subsystem",
 			files: map[string]string{"internal/sys/vfs/a.go": src("vfs", "./state")},
-			want:  []string{"internal/sys/vfs/a.go: imports " + module + "/state: a seam knows neither half"},
+			want:  []string{"internal/sys/vfs/a.go: imports " + module + "/state: common code imports neither subsystem"},
 		},
 		{
 			name: "a program as a library",
@@ -137,7 +137,7 @@ func TestCheck(t *testing.T) {
 			want:  []string{"examples/wordcount/main.go: imports " + module + "/internal/testkit/kafkatest: only tests may import it"},
 		},
 		{
-			name: "cgo outside its room, in a test as well",
+			name: "cgo outside its layer, in a test as well",
 			files: map[string]string{
 				"state/a.go":        src("state", "github.com/linxGnu/grocksdb"),
 				"broker/b_test.go":  src("broker", "C"),

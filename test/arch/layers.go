@@ -4,35 +4,35 @@ package arch
 
 import "strings"
 
-// A half is one of the two halves that meet on the wire only, or what stands
-// below or above both.
-type half int
+// A subsystem is the streams library or the broker, which meet only in the Kafka protocol, or the code below or above
+// both.
+type subsystem int
 
 const (
-	seams    half = iota // below both: files, network, checks
-	streams              // the framework
-	bundled              // the broker
-	programs             // above both
-	support              // imported by tests alone
+	common   subsystem = iota // below both: files, network, checks
+	streams                   // the framework
+	bundled                   // the broker
+	programs                  // above both
+	support                   // imported by tests alone
 )
 
-// A room is a package with all below it: its half, and within the streams half
-// its level. A room imports rooms of its own level or a lower one.
-type room struct {
-	path  string // from the module's root; "" is the root package alone
-	half  half
-	level int
+// A layer is a package with its subpackages. Within the streams library, a layer may import only layers of the same or
+// a lower level.
+type layer struct {
+	path      string // from the module's root; "" is the root package alone
+	subsystem subsystem
+	level     int
 }
 
-// rooms is the architecture as a table, lowest first. A package that no row
-// covers has no place: give it a row here, with the level of its neighbours.
-var rooms = []room{
-	{"internal/sys", seams, 0},
-	{"internal/debug", seams, 0},
-	{"internal/kafka", seams, 0},
-	{"internal/encoding", seams, 0},
-	{"internal/app", seams, 0},
-	{"internal/testkit/kafkanode", seams, 0},
+// layers is the architecture as a table, lowest first. A package that no row covers is an error: add a row with the
+// level of its neighbours.
+var layers = []layer{
+	{"internal/sys", common, 0},
+	{"internal/debug", common, 0},
+	{"internal/kafka", common, 0},
+	{"internal/encoding", common, 0},
+	{"internal/app", common, 0},
+	{"internal/testkit/kafkanode", common, 0},
 
 	{"opt", streams, 0},
 	{"serde", streams, 0},
@@ -99,20 +99,19 @@ var rooms = []room{
 	{"internal/statestore/statetest", support, 0},
 }
 
-// cgoRooms are the only packages that may use cgo: a store, and what keeps the C
-// library's memory small where there is cgo. cgoModules need it.
+// cgoLayers are the only packages that may use cgo, and cgoModules are the imports that need it.
 var (
-	cgoRooms   = []string{"state/rocksdb", "internal/app/malloc"}
+	cgoLayers  = []string{"state/rocksdb", "internal/app/malloc"}
 	cgoModules = []string{"C", "github.com/linxGnu/grocksdb"}
 )
 
 // refusedNames say nothing about what a package holds.
 var refusedNames = []string{"base", "common", "helper", "helpers", "misc", "shared", "types", "util", "utils"}
 
-// roomOf finds the row that covers a package, the longest one.
-func roomOf(pkg string) (room, bool) {
-	best, found := room{}, false
-	for _, r := range rooms {
+// layerOf returns the row with the longest path that covers a package.
+func layerOf(pkg string) (layer, bool) {
+	best, found := layer{}, false
+	for _, r := range layers {
 		covers := r.path == pkg || r.path != "" && strings.HasPrefix(pkg, r.path+"/")
 		if covers && (!found || len(r.path) > len(best.path)) {
 			best, found = r, true
@@ -121,20 +120,20 @@ func roomOf(pkg string) (room, bool) {
 	return best, found
 }
 
-// objection says why from may not import to outside of tests, or "".
-func objection(from, to room) string {
+// objection returns the reason why from may not import to outside of tests, or "".
+func objection(from, to layer) string {
 	switch {
-	case to.half == support && from.half != support:
+	case to.subsystem == support && from.subsystem != support:
 		return "only tests may import it"
-	case from.half == support || to.half == seams:
+	case from.subsystem == support || to.subsystem == common:
 		return ""
-	case from.half == seams:
-		return "a seam knows neither half"
-	case from.half == programs && to.half != programs:
+	case from.subsystem == common:
+		return "common code imports neither subsystem"
+	case from.subsystem == programs && to.subsystem != programs:
 		return ""
-	case to.half == programs && from.half != programs:
+	case to.subsystem == programs && from.subsystem != programs:
 		return "nothing imports programs"
-	case from.half != to.half:
+	case from.subsystem != to.subsystem:
 		return "streams and broker meet on the wire only"
 	case to.level > from.level:
 		return "imports go downwards only"

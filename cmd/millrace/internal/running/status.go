@@ -121,7 +121,7 @@ func (r rawJSON) MarshalJSON() ([]byte, error) { return r, nil }
 
 func (o *Overview) write(w io.Writer) error {
 	instances := cli.NewTable("ADDRESS", "INSTANCE", "STATE", "#TASKS", "#RECORDS", "#LAG")
-	tasks := cli.NewTable("TASK", "INSTANCE", "STATE", "#RECORDS", "#LAG", "STREAM TIME", "#STATE")
+	tasks := cli.NewTable("TASK", "INSTANCE", "STATE", "#RECORDS", "#LAG", "STREAM TIME", "#SIZE")
 	for _, i := range o.Instances {
 		state := i.State
 		if i.Paused {
