@@ -55,7 +55,7 @@ func TestATaskMovesWhenItsStateIsCopied(t *testing.T) {
 		}
 		w.members[0].Owned, w.members[1].Owned = a.Partitions, b.Partitions
 	}
-	both := []assign.TaskID{Sub: task(0), Partition: task(1)}
+	both := []assign.TaskID{task(0), task(1)}
 	check("nothing is copied", both, both[1:], false, true)
 	w.members[1].Data.Copies = []assign.Copy{{Task: task(1), Role: assign.Standby, Position: 4899}}
 	check("101 records are missing", both, both[1:], false, true)
