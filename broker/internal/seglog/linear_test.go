@@ -417,9 +417,11 @@ func TestLinearizableAtEachCrashPoint(t *testing.T) {
 		h.begin(rng, effects)
 		clients := h.clients(2)
 		h.work(clients, 25)
+		h.mu.RLock()    // a segment that is finalized in the background can still crash the run
 		if h.run != 0 { // else it was over before, which depends on how the clients took turns
 			crashes++
 		}
+		h.mu.RUnlock()
 		h.restart(rng, 1+effects%9)
 		h.work(clients, 5)
 		h.restart(rng, 0)
