@@ -22,17 +22,17 @@ import (
 	"github.com/millrace/millrace/internal/app/monitor"
 )
 
-// brokerFlags are the flags that are not fields of broker.Config as they are.
+// brokerFlags are the flags of "millrace broker" that do not map directly to a field of broker.Config.
 type brokerFlags struct {
 	flush    string
 	logLevel string
 	metrics  string
 	pprof    bool
-	config   string   // a file
-	set      []string // name=value
-	ignored  []string // configs of the file that have no meaning here
+	config   string   // path of a properties file
+	set      []string // each is name=value
+	ignored  []string // configs in that file that have no effect on this broker
 
-	memoryLimit int64 // bytes; 0: see heapLimit; below 0: none
+	memoryLimit int64 // in bytes; 0 lets heapLimit choose, and a negative value means no limit
 
 	cluster      clusterFlags
 	security     securityFlags
@@ -133,7 +133,7 @@ func (flags *brokerFlags) register(f *pflag.FlagSet, cfg *broker.Config) {
 	flags.registry.register(f, inBroker)
 }
 
-// apply turns flags into what cfg holds.
+// apply sets the flush mode and the logger in cfg from the flags.
 func (flags *brokerFlags) apply(cfg *broker.Config, logs io.Writer) error {
 	modes := map[string]broker.FlushMode{"auto": broker.FlushAuto, "os": broker.FlushOS, "batch": broker.FlushBatch, "interval": broker.FlushInterval}
 	mode, ok := modes[flags.flush]
@@ -149,13 +149,12 @@ func (flags *brokerFlags) apply(cfg *broker.Config, logs io.Writer) error {
 	return nil
 }
 
-// heapBase is what a broker may take besides requests and long answers: partitions,
-// connections, groups, and the table of keys while it compacts.
+// heapBase is the heap that a broker may use besides requests and large responses. It covers partitions, connections,
+// groups, and the key table of log compaction.
 const heapBase = 256 << 20
 
-// heapLimit is what debug.SetMemoryLimit is given: from below, the collector runs when
-// the heap has doubled; near it, as often as it must. 0 leaves it as it is: what has no
-// --data is in the heap, and who has set GOMEMLIMIT knows.
+// heapLimit returns the limit to pass to debug.SetMemoryLimit, or 0 to leave the limit unchanged. It chooses no default
+// limit if the user has set GOMEMLIMIT, or if the broker has no --data and so keeps all records in the heap.
 func (flags *brokerFlags) heapLimit(cfg *broker.Config) int64 {
 	switch {
 	case flags.memoryLimit < 0:

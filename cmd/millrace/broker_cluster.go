@@ -21,7 +21,8 @@ import (
 
 const envClusterSecret = "MILLRACE_CLUSTER_SECRET"
 
-// onClusterHost is a placeholder for the default of --listen in a cluster, until this broker's host is known.
+// onClusterHost is a placeholder for the default of --listen in a cluster. settleCluster replaces it once this broker's
+// host is known.
 const onClusterHost = "cluster-host.invalid:9092"
 
 // clusterFlags are the flags that make a broker join a cluster.
@@ -38,7 +39,8 @@ func (c *clusterFlags) register(f *pflag.FlagSet, cfg *broker.Cluster) {
 	f.StringVar(&cfg.Rack, "rack", "", "`name` of this broker's rack or zone in a cluster")
 }
 
-// begin sets the peers and the secret. It runs before the configs are applied, because some configs depend on them.
+// begin sets the peers and the secret in cfg. It must run before the broker configs of --config and --set are applied,
+// because some of those configs depend on these cluster settings.
 func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 	if !f.Changed("cluster") {
 		for _, name := range []string{"cluster-secret-file", "cluster-addr", "cluster-listen", "rack"} {
@@ -71,8 +73,8 @@ func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 	return nil
 }
 
-// settleCluster runs after the configs are applied. Unless a flag or a config sets the address for clients, it uses the
-// same host as the listener for other brokers.
+// settleCluster completes cfg after the broker configs are applied. If no flag or config has set the address for
+// clients, that address gets the same host as the listener for other brokers.
 func settleCluster(ctx context.Context, cfg *broker.Config) error {
 	if len(cfg.Cluster.Peers) > 0 && cfg.Dir == "" {
 		return cli.Usagef("--cluster needs --data: without it this broker would replace the one that ran here before, and lose all data on exit")
@@ -92,8 +94,8 @@ func settleCluster(ctx context.Context, cfg *broker.Config) error {
 	return nil
 }
 
-// openRegistry opens the broker's schema registry. In a cluster it retries until the registry's topic has a leader: the
-// broker must keep running, since the election may need it.
+// openRegistry opens the broker's schema registry. In a cluster it retries until the registry's topic has a leader.
+// Giving up would stop this broker, which may be needed to elect that leader.
 func (flags *brokerFlags) openRegistry(ctx context.Context, b *broker.Broker, cfg broker.Config) (*registry.Registry, error) {
 	for {
 		r, err := flags.registry.openOn(ctx, b, cfg)

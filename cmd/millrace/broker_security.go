@@ -95,8 +95,9 @@ func (s *securityFlags) adminPassword() (string, error) {
 	return cli.ReadPassword(f, os.Stderr)
 }
 
-// guardHTTP checks that the registry and the metrics do not bypass the listeners' authentication. It returns the
-// function that authorizes requests to metricsAddr, or nil if anyone may read the metrics.
+// guardHTTP checks that the HTTP servers of the schema registry and the metrics do not bypass the authentication of the
+// Kafka listeners. It returns the function that authorizes requests to metricsAddr, or nil if anyone may read the
+// metrics.
 func (flags *brokerFlags) guardHTTP(listeners []broker.Endpoint, metricsAddr string) (func(*http.Request) bool, error) {
 	if !slices.ContainsFunc(listeners, func(e broker.Endpoint) bool { return e.Authenticates }) {
 		if flags.security.admin != "" {

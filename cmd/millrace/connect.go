@@ -48,7 +48,7 @@ func bundledPlugins() connect.Plugins {
 	)
 }
 
-// connectFlags are the flags of a worker with the REST API.
+// connectFlags are the flags of "millrace connect", which runs a connector worker with a REST API.
 type connectFlags struct {
 	worker          connect.Config
 	http            httpFlags

@@ -17,7 +17,7 @@ import (
 type httpFlags struct {
 	user, password string
 	tls            clientconfig.TLS
-	server         *tls.Config // set by complete; nil: not encrypted
+	server         *tls.Config // set by the method complete; nil means no TLS
 }
 
 // register adds the flags of an API to f, with a prefix before each name.

@@ -63,8 +63,7 @@ func main() {
 	}
 }
 
-// newRoot is the whole program. f is what the commands that talk to a cluster
-// begin with.
+// newRoot returns the root command with all subcommands. f holds the connection flags that the subcommands share.
 func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
 		newBroker(), newConsole(f), newRegistry(f), newConnect(f),

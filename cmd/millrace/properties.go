@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// configure fills cfg from the file, then from the given flags, then from --set, so that the more specific source wins.
+// configure fills cfg from the --config file, then from the flags on the command line, then from --set. A later source
+// overrides an earlier one.
 func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *pflag.FlagSet) error {
 	if err := flags.cluster.begin(cfg, f); err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/registry"
 )
 
-// registryFlags are the flags of a schema registry, alone or in a broker's process.
+// registryFlags are the flags of a schema registry, which runs either alone or in a broker's process.
 type registryFlags struct {
 	cfg  registry.Config
 	http httpFlags

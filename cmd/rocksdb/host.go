@@ -22,7 +22,7 @@ type host struct {
 	cc       string // C compiler; "" if there is none or cgo is disabled
 }
 
-// name returns the host's part of a cache directory's name.
+// name returns the text that identifies the host in the name of a cache directory.
 func (h host) name() string {
 	n := h.os + "-" + h.arch
 	if h.musl {
@@ -78,7 +78,8 @@ func thisHost(ctx context.Context, run runner) host {
 	return h
 }
 
-// member returns the name of h's library in the jar, and the file name that the linker expects.
+// member returns the name of the host's RocksDB library inside the rocksdbjni jar, and the file name that the linker
+// expects.
 func (h host) member() (member, library string, err error) {
 	if h.os == "darwin" {
 		arch := map[string]string{"amd64": "x86_64", "arm64": "arm64"}[h.arch]

@@ -7,14 +7,15 @@
 //	eval "$(go run github.com/millrace/millrace/cmd/rocksdb)"
 //	go build .
 //
-// The built program looks for the library, librocksdb.so or librocksdb.dylib, first in its own directory and then at
-// the build's location. To run the program on another machine, put the file named by $ROCKSDB_LIBRARY next to it.
+// The built program looks for the library, librocksdb.so or librocksdb.dylib, first in its own directory and then where
+// the library was at build time. To run the program on another machine, put the file named by $ROCKSDB_LIBRARY next to
+// it.
 //
 // The command uses the system's RocksDB 11.1 if there is one. Otherwise it uses the release build in the Maven artifact
 // org.rocksdb:rocksdbjni, which it verifies and unpacks once into a cache directory. If neither is available, it
 // reports the reason in one line and prints the environment for a build without RocksDB. With CI=true it fails instead.
 //
-// In both cases it sets the build tag pebblegozstd, which avoids a minute of compiling zstd's C code.
+// With or without RocksDB, it sets the build tag pebblegozstd, which avoids a minute of compiling zstd's C code.
 //
 // The command imports only the standard library, so it runs before any module has been downloaded.
 package main
@@ -80,8 +81,8 @@ type flags struct {
 // pureZstd is the build tag that makes Pebble use the Go implementation of zstd.
 const pureZstd = "pebblegozstd"
 
-// shell returns f as shell export lines. The user's flags from the environment are kept, after ours, so that our header
-// is found before another version's.
+// shell returns f as shell export lines. It keeps the user's flags from the environment, but puts ours first, so that
+// the compiler finds our RocksDB header before that of another version.
 func (f flags) shell(getenv func(string) string) string {
 	if !f.ok {
 		return exports("TAGS", pureZstd, "GOFLAGS", withTags(getenv("GOFLAGS"), pureZstd))
@@ -136,7 +137,8 @@ func originRpath() string {
 	return "-Wl,-rpath,$ORIGIN"
 }
 
-// before prepends ours to flags, unless an earlier run has done so: different flags would trigger a rebuild.
+// before puts our flags in front of the user's flags. It does not add them again if an earlier run has done so, because
+// changed flags would trigger a rebuild.
 func before(ours, flags string) string {
 	if strings.HasPrefix(flags, ours) {
 		return flags

@@ -23,7 +23,7 @@ type pins struct {
 	header   string // Go module that carries the C header as c.h, at the version that go.mod has
 }
 
-// released is the RocksDB that the latest grocksdb is written for.
+// released pins the RocksDB release that the latest version of the Go binding grocksdb is written for.
 var released = pins{
 	version:  "11.1.2",
 	artifact: "org.rocksdb:rocksdbjni:11.1.2",
@@ -86,8 +86,8 @@ func (s *setup) ready(dir string) bool {
 	return err == nil && bytes.Equal(got, s.stamp())
 }
 
-// build creates dir. It works in a sibling directory, and renames that once a test program has linked and run.
-// Concurrent builds are safe: only one result is kept.
+// build creates the cache directory dir. It works in a sibling directory, which it renames to dir once a test program
+// has linked and run. Concurrent builds are safe: only one result is kept.
 func (s *setup) build(ctx context.Context, dir, member, library string) error {
 	if err := os.MkdirAll(s.cache, 0o755); err != nil {
 		return fmt.Errorf("create the cache directory: %w", err)
@@ -129,7 +129,8 @@ func (s *setup) build(ctx context.Context, dir, member, library string) error {
 	return s.place(made, dir, filepath.Join(tmp, "old"))
 }
 
-// place renames made to dir. An existing dir, built from other pins, is moved to old.
+// place moves the newly built directory to dir. If dir already exists, built from other pins, place first moves it to
+// the path old.
 func (s *setup) place(made, dir, old string) error {
 	if err := os.Rename(dir, old); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("replace %s: %w", dir, err)
@@ -140,7 +141,7 @@ func (s *setup) place(made, dir, old string) error {
 	return nil
 }
 
-// fetch has the Maven client copy the artifact into tmp, and returns its path.
+// fetch runs Maven to copy the artifact into tmp, and returns the jar's path.
 func (s *setup) fetch(ctx context.Context, tmp string) (string, error) {
 	if err := s.needMaven(ctx); err != nil {
 		return "", err

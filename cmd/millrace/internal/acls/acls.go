@@ -58,7 +58,7 @@ func ordered(acls []acl.ACL) []acl.ACL {
 	}))
 }
 
-// report prints each ACL after an event such as "added".
+// report prints each ACL, preceded by the word in event, such as "added".
 func report(f *cli.Flags, w io.Writer, event string, acls []acl.ACL) error {
 	return f.Print(w, rowsOf(acls), func(w io.Writer) error {
 		for _, a := range ordered(acls) {
@@ -87,8 +87,8 @@ func errorOf(code int16, text *string) error {
 	return cli.Explain(kerr.ErrorForCode(code), *cmp.Or(text, new(string)))
 }
 
-// typed matches a principal that begins with its type, or with a misspelt "User:". A colon alone is not enough, because
-// OAuth subject names often contain colons.
+// typed matches a principal that begins with a type, such as "User:" or the misspelt "user:". It does not match every
+// name with a colon, because OAuth subject names often contain colons.
 var typed = regexp.MustCompile(`^([A-Z][A-Za-z]*|user):`)
 
 // principalOf prefixes a user name with "User:", unless it already has a type.

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// A policy holds the broker configs that affect authorization in addition to the ACLs.
+// A policy holds the broker configs that, besides the ACLs, affect authorization.
 type policy struct {
 	superUsers []string
 	ifNoACL    bool

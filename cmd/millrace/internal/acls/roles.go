@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// rolePermissions returns the permissions for --producer, --consumer and --application. The first two match kafka-acls,
-// so each tool can remove the ACLs that the other has added.
+// rolePermissions returns the permissions for --producer, --consumer and --application. The first two flags grant the
+// same permissions as in kafka-acls, so each tool can remove the ACLs that the other has added.
 func (s *selection) rolePermissions() (all []acl.ACL, _ error) {
 	ops := map[acl.Type][]acl.Operation{}
 	if s.producer {

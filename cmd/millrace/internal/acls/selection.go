@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// resourceFlags name resources.
+// resourceFlags are the flags that name the resources of ACLs.
 type resourceFlags struct {
 	topics, groups, transactionalIDs []string
 	cluster                          bool
@@ -105,8 +105,8 @@ func (s *selection) check() error {
 	return nil
 }
 
-// acls returns an ACL for each combination of permission, user and host. If the flags name no resource, operation or
-// host, the ACLs have AnyType, AnyOperation or "" there.
+// acls returns an ACL for each combination of permission, user and host. A resource, operation or host that the flags
+// omit becomes AnyType, AnyOperation or "", respectively.
 func (s *selection) acls() (all []acl.ACL, _ error) {
 	permissions, err := s.permissions()
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/internal/rescale"
 )
 
-// NewApp returns the command "millrace app", with more as additional subcommands.
+// NewApp returns the command "millrace app". It adds the commands in more to its own subcommands.
 func NewApp(f *cli.Flags, more ...*cobra.Command) *cobra.Command {
 	cmd := cli.Group("app", "Inspect, reset or rescale a streaming application", append(more, newAppReset(f), newAppRescale(f))...)
 	f.Add(cmd)
@@ -37,7 +37,7 @@ type reset struct {
 	conn          kafkaio.Config
 	inputs        []string
 	internals     []string
-	layout        []string // the topic that describes the internal topics, if it is deleted with them
+	layout        []string // the topic that describes the internal topics; nil unless the reset deletes it too
 	to            target
 	state         string
 	dryRun, force bool
@@ -152,7 +152,8 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 	return report, r.execute(ctx, adm, cl, report, members, committed, cluster)
 }
 
-// checkRewind fails if the offsets would move back to before a rescale, unless --force is set.
+// checkRewind fails if the reset would move offsets back to before the application's partition count was changed ("app
+// rescale"). --force skips the check.
 func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 	if r.force || r.layout == nil {
 		return nil
@@ -167,8 +168,8 @@ func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 	return nil
 }
 
-// execute applies the report. It deletes the local state first, because a failure halfway would otherwise leave state
-// that does not match the topics.
+// execute makes the changes that the report lists. It deletes the local state first, so that a failure halfway cannot
+// leave state that does not match the topics.
 func (r *reset) execute(ctx context.Context, adm *kadm.Client, cl *kgo.Client, report *appReport, members []groups.Member, committed kadm.OffsetResponses, cluster string) error {
 	if err := removeMembers(ctx, cl, r.app, members); err != nil {
 		return err
@@ -249,7 +250,7 @@ func (r *reset) internalTopics(ctx context.Context, adm *kadm.Client) ([]string,
 }
 
 // isInternal reports whether topic is named like an internal topic of app. It follows Kafka's StreamsResetter, and also
-// matches plan.Replays.
+// matches <app>-replays, the topic that records replayed dead letters.
 func isInternal(app, topic string) bool {
 	name, ok := strings.CutPrefix(topic, app+"-")
 	return ok && (strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition") || name == "replays")
@@ -289,8 +290,8 @@ func clusterID(ctx context.Context, adm *kadm.Client) (string, error) {
 	return meta.Cluster, nil
 }
 
-// dropTopics deletes topics and waits until the cluster stops listing them. An application that started earlier would
-// try to use them.
+// dropTopics deletes topics and waits until the cluster stops listing them. An application that is started while they
+// are still listed would try to use them.
 func dropTopics(ctx context.Context, adm *kadm.Client, topics []string) error {
 	if len(topics) == 0 {
 		return nil

@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/rescale"
 )
 
-// checkWindows fails if the reset would delete a window store and skip some of that store's input.
+// checkWindows fails if the reset would delete a window store and also skip some of that store's input. The store would
+// then be rebuilt with incomplete windows.
 func (r *reset) checkWindows(ctx context.Context, adm *kadm.Client, report *appReport, committed kadm.OffsetResponses) error {
 	if r.allowPartial || len(report.Deleted) == 0 {
 		return nil

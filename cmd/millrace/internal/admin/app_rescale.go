@@ -98,8 +98,8 @@ func (r *rescaling) run(cmd *cobra.Command, f *cli.Flags, app string) error {
 	return f.Print(cmd.OutOrStdout(), report, func(w io.Writer) error { return writeRescale(w, report) })
 }
 
-// stopped fails if the application has members. With --force, the first call removes them instead; live members rejoin,
-// and the next call finds them.
+// stopped fails if the application's group has members. With --force, the first call removes the members and does not
+// fail. A member that is still alive then rejoins, and makes the next call fail.
 func (r *rescaling) stopped(ctx context.Context, cl *kgo.Client, app string) error {
 	members, err := membersOf(ctx, cl, app)
 	force := r.force

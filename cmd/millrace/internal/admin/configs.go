@@ -37,7 +37,8 @@ func resourceType(name string) (kmsg.ConfigResourceType, error) {
 // unknownBroker is the text of kgo's error for a node id that is not in the metadata. kgo does not export the error.
 const unknownBroker = "unknown broker"
 
-// failedShard returns the subject and the error to report for a request shard that got no response.
+// failedShard returns what to report when one broker's part of a request got no response: a description of what failed,
+// and the error.
 func failedShard(doing string, shard *kgo.ResponseShard) (string, error) {
 	if shard.Err.Error() == unknownBroker {
 		switch req := shard.Req.(type) {
@@ -50,7 +51,7 @@ func failedShard(doing string, shard *kgo.ResponseShard) (string, error) {
 	return doing, shard.Err
 }
 
-// completeResources completes the resource type, then names of that type.
+// completeResources returns the shell completion for a resource type, followed by names of that type.
 func completeResources(f *cli.Flags) cli.Completion {
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		switch {

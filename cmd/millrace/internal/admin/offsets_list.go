@@ -21,7 +21,7 @@ type offsetRange struct {
 	Start   int64  `json:"start"`
 	End     int64  `json:"end"`
 	At      *int64 `json:"at,omitempty"` // with --at: the first offset at or after that time
-	Records int64  `json:"records"`      // End - Start; compaction and transactions may have left fewer
+	Records int64  `json:"records"`      // End - Start; compaction and transactions can make this too high
 	Error   string `json:"error,omitempty"`
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// setStartOffsets is commit for a share group.
+// setStartOffsets applies moves to a share group, which has start offsets instead of committed offsets.
 func setStartOffsets(ctx context.Context, adm *kadm.Client, group string, moves []move) error {
 	var offsets kadm.Offsets
 	for _, m := range moves {
@@ -20,8 +20,8 @@ func setStartOffsets(ctx context.Context, adm *kadm.Client, group string, moves 
 	return cmp.Or(err, resps.Error())
 }
 
-// deleteStartOffsets deletes a share group's start offsets. For each topic that it names, of must include every
-// partition for which the group has an offset.
+// deleteStartOffsets deletes a share group's start offsets for the given partitions. Only whole topics can be deleted,
+// so it fails if the group has an offset for another partition of one of their topics.
 func deleteStartOffsets(ctx context.Context, adm *kadm.Client, group string, of []topicPartition, has kadm.OffsetResponses, execute bool) error {
 	named := make(map[string]int)
 	for _, tp := range of {

@@ -60,8 +60,8 @@ func (t *target) check(cmd *cobra.Command, s *selection) error {
 	return nil
 }
 
-// checkAlone determines which target flag is set, and parses its value. otherwise names the default flag; if it is "",
-// a flag is required.
+// checkAlone determines which target flag is set, and parses its value. If none is set, it uses the flag that the
+// parameter otherwise names, or fails if that parameter is "".
 func (t *target) checkAlone(cmd *cobra.Command, otherwise string) error {
 	n := 0
 	for _, name := range targets {
@@ -162,8 +162,8 @@ func (t *target) listed() []topicPartition {
 	return all
 }
 
-// offset returns a partition's new offset, which may be outside the log's range. after is the first offset at or after
-// the requested time, or -1 if there is none.
+// offset returns a partition's new offset, which may be outside the log's range. The parameter after is the first
+// offset at or after the requested time, or -1 if there is none.
 func (t *target) offset(m move, start, end, after int64) (int64, error) {
 	switch t.kind {
 	case "to-earliest":

@@ -42,7 +42,7 @@ func NewQuotas(f *cli.Flags) *cobra.Command {
 // A quotaAction is the work of a command. It returns the quotas to print.
 type quotaAction func(context.Context, *kadm.Client) ([]quotas.Quota, error)
 
-// quotaCommand returns a quotas subcommand. plan validates the arguments before any broker is contacted.
+// quotaCommand returns a quotas subcommand. The function plan validates the arguments before any broker is contacted.
 func quotaCommand(f *cli.Flags, use, short, example string, plan func(kadm.ClientQuotaEntity, []string) (quotaAction, error)) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Long: short + ".\n\n" + quotasHelp, Example: "  millrace quotas " + example,

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// sampleTime bounds how long keyed looks for records.
+// sampleTime bounds how long the function keyed waits for records.
 const sampleTime = 5 * time.Second
 
 // keyed returns the topics in which the last record of at least one partition has a key. A partition that cannot be

@@ -37,7 +37,7 @@ type txnInfo struct {
 	Started         int64            `json:"started,omitempty"` // start of the open transaction, in ms since the Unix epoch
 	TimeoutMs       int32            `json:"timeout_ms"`
 	Coordinator     int32            `json:"coordinator"`
-	Partitions      []topicPartition `json:"partitions"` // that the open transaction writes to
+	Partitions      []topicPartition `json:"partitions"` // the open transaction writes to these
 }
 
 func txnInfoOf(d *kadm.DescribedTransaction) txnInfo {
@@ -140,7 +140,7 @@ func describeTxns(ctx context.Context, f *cli.Flags, adm *kadm.Client, ids []str
 	}
 	all := []txnDetail{}
 	var failures cli.Failures
-	var topics []string // that the open transactions write to
+	var topics []string // the topics that the open transactions write to
 	for _, d := range described.Sorted() {
 		if failures.Add("transactional id "+d.TxnID, d.Err); d.Err == nil {
 			all = append(all, txnDetail{txnInfoOf(&d), []txns.Open{}})

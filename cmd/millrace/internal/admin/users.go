@@ -97,10 +97,11 @@ func newUsersDelete(f *cli.Flags) *cobra.Command {
 	})
 }
 
-// A credentialChange is the request for one mechanism: a request may name a user only once.
+// A credentialChange sends the request that changes a user's credential for one mechanism. Each mechanism needs its own
+// request, because a request may name a user only once.
 type credentialChange func(context.Context, *kadm.Client, kadm.ScramMechanism) (kadm.AlteredUserSCRAMs, error)
 
-// changesUser sets up cmd to apply the change that plan returns, once for each mechanism.
+// changesUser sets up cmd to call the function plan, and to apply the resulting change once for each mechanism.
 func changesUser(cmd *cobra.Command, f *cli.Flags, verb string, plan func(user string) (credentialChange, error)) *cobra.Command {
 	only := cmd.Flags().String("mechanism", "", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)")
 	cmd.Args, cmd.ValidArgsFunction = cli.Args(cobra.ExactArgs(1)), cobra.NoFileCompletions

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package balance plans on which brokers the replicas of partitions belong. Its functions are pure: the same
-// arguments give the same plan. It counts replicas and does not weigh them by size or traffic.
+// Package balance plans the assignment of partition replicas to brokers. Its functions are pure: the same arguments
+// give the same plan. It counts replicas and does not weigh them by size or traffic.
 package balance
 
 import (
@@ -15,8 +15,8 @@ type Broker struct {
 	Rack string
 }
 
-// A Partition lists its current replicas; the first is the preferred leader. They may be on brokers that are not
-// eligible for replicas.
+// A Partition lists its current replicas, of which the first is the preferred leader. A current replica may be on a
+// broker that is not eligible, which means that the broker may not be assigned replicas.
 type Partition struct {
 	Topic    string
 	Replicas []int32
@@ -26,7 +26,7 @@ type Partition struct {
 // Even returns a balanced replica assignment for each partition, and moves few replicas. These rules hold, in order of
 // priority:
 //
-//   - A replica stays on a broker that is not in brokers only if the replication factor leaves no choice.
+//   - A replica stays on an ineligible broker (one not in brokers) only if the replication factor leaves no choice.
 //   - Each partition spans as many racks as possible.
 //   - The brokers' replica counts differ by at most one, per topic and in total.
 //   - The brokers' preferred leader counts differ by at most one. This rule only reorders replicas.
@@ -45,9 +45,10 @@ func Even(brokers []Broker, partitions []Partition) [][]int32 {
 	return l.plan()
 }
 
-// Evacuate moves all replicas off the broker gone, which must not be in brokers, and returns the new assignment of each
-// partition. The least loaded brokers replace it, if possible in a rack that the partition lacks, and no other replica
-// moves. If no broker is left for a partition, it gets fewer replicas than its replication factor.
+// Evacuate moves all replicas off the broker with the id gone, and returns the new assignment of each partition. That
+// broker must not be in brokers. Each of its replicas goes to the least loaded broker, if possible in a rack that the
+// partition does not use yet. No other replica moves. If no broker is left for a partition, the partition gets fewer
+// replicas than its replication factor.
 func Evacuate(brokers []Broker, partitions []Partition, gone int32) [][]int32 {
 	l := newLayout(brokers, partitions)
 	leaders := l.countLeaders()
@@ -88,7 +89,7 @@ func (l *layout) release(p, factor int) {
 	}
 }
 
-// fill adds replicas to a partition until it has factor of them, or is on all brokers.
+// fill adds replicas to a partition until it reaches the replication factor, or is on all brokers.
 func (l *layout) fill(p, factor int) {
 	for len(l.replicas[p]) < factor {
 		best, bestShared := -1, 0
@@ -109,13 +110,13 @@ func (l *layout) fill(p, factor int) {
 	}
 }
 
-// levelReplicas evens out each topic, and then the totals by moves that make no topic less even.
+// levelReplicas evens out the brokers' replica counts, first within each topic and then in total.
 func (l *layout) levelReplicas() {
 	for l.levelTopics(&l.load, l.replicaTransfer()) {
 	}
 }
 
-// replicaTransfer moves a replica unless its partition would be in fewer racks.
+// replicaTransfer returns the transfer of replicas. It allows no move that leaves a partition in fewer racks.
 func (l *layout) replicaTransfer() transfer {
 	return transfer{
 		holders: l.onEligible,
@@ -131,8 +132,9 @@ func (l *layout) replicaTransfer() transfer {
 	}
 }
 
-// levelLeaders evens out the preferred leaders. Even totals take priority over even topics, so the second step of a
-// round may undo part of the first. A round is kept only if it reduces the skew, which makes planning idempotent.
+// levelLeaders evens out the brokers' counts of preferred leaders, in rounds. A round first evens out each topic, and
+// then the totals. The totals take priority, so the second step may undo part of the first. A round is kept only if it
+// makes the counts more even, which makes planning idempotent.
 func (l *layout) levelLeaders() {
 	for p := range l.replicas {
 		if fit := l.onEligible(p); len(fit) > 0 {
@@ -163,8 +165,8 @@ func (l *layout) levelLeaders() {
 	}
 }
 
-// levelTopics evens out c in each topic, and then its totals as far as no topic becomes less even. It reports whether
-// anything has moved.
+// levelTopics evens out the counts c within each topic. It then evens out the totals, using only moves that make no
+// topic less even. It reports whether anything has moved.
 func (l *layout) levelTopics(c *counts, move transfer) (moved bool) {
 	for t, partitions := range l.ofTopic {
 		moved = level(partitions, c.ofTopic[t], c.total, move) || moved

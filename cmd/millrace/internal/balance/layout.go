@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// A layout is a plan under construction. Brokers, racks, topics and partitions are numbered from 0. The eligible
-// brokers, which may be assigned replicas, come first.
+// A layout is a replica assignment under construction. Brokers, racks, topics and partitions are numbered from 0. The
+// eligible brokers, which may be assigned replicas, have the lowest numbers.
 type layout struct {
 	before   []Partition
 	replicas [][]int // by partition
@@ -19,7 +19,7 @@ type layout struct {
 	ids             []int32 // by broker
 	rack            []int   // by eligible broker
 	eligible, racks int
-	load            counts // of replicas
+	load            counts // the number of replicas on each broker
 }
 
 func newLayout(brokers []Broker, partitions []Partition) *layout {
@@ -54,7 +54,7 @@ func newLayout(brokers []Broker, partitions []Partition) *layout {
 	return l
 }
 
-// number returns the number of a key, which is the next free one if the key is new.
+// number returns the number that numbers holds for key. A new key gets the next free number.
 func number[K comparable](numbers map[K]int, key K) int {
 	n, ok := numbers[key]
 	if !ok {
@@ -80,7 +80,7 @@ func (l *layout) onEligible(p int) []int {
 	return slices.DeleteFunc(slices.Clone(l.replicas[p]), func(b int) bool { return b >= l.eligible })
 }
 
-// inRack counts the replicas of a partition in the rack of a broker.
+// inRack counts the replicas of partition p that are in the same rack as broker.
 func (l *layout) inRack(p, broker int) (n int) {
 	for _, b := range l.replicas[p] {
 		if b < l.eligible && l.rack[b] == l.rack[broker] {
@@ -105,7 +105,7 @@ func (l *layout) drop(p, broker int) {
 	l.load.add(l.topic[p], broker, -1)
 }
 
-// prefer makes a replica the first of its partition.
+// prefer makes broker the preferred leader of partition p, by moving its replica to the front.
 func (l *layout) prefer(p, broker int) {
 	on := l.replicas[p]
 	i := slices.Index(on, broker)

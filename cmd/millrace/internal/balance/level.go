@@ -10,14 +10,15 @@ import (
 // A transfer moves a replica, or preferred leadership, from one broker to another.
 type transfer struct {
 	holders func(p int) []int
-	cheap   func(p, from int) bool // the plan moves it anyway
+	cheap   func(p, from int) bool // the plan already moves this replica, so moving it again is free
 	allowed func(p, from, to int) bool
 	apply   func(p, from, to int)
 }
 
-// level applies transfers to partitions until no broker can pass a partition to a broker whose count is at least two
-// lower, either directly or along a chain of brokers. move.apply keeps count up to date, and tie orders brokers of
-// equal count. It reports whether anything has moved.
+// level evens out count, which holds each broker's number of replicas or leaders. It transfers partitions until no
+// broker can pass one to a broker whose count is at least two lower, either directly or along a chain of brokers.
+// move.apply must keep count up to date. Brokers with equal counts are ordered by their values in tie. level reports
+// whether anything has moved.
 func level(partitions, count, tie []int, move transfer) (moved bool) {
 	for len(count) > 0 && slices.Max(count)-slices.Min(count) > 1 && newPass(partitions, count, tie, move).run() {
 		moved = true
@@ -25,13 +26,13 @@ func level(partitions, count, tie []int, move transfer) (moved bool) {
 	return moved
 }
 
-// A pass tries each partition once per pair of brokers, which keeps its cost linear. A transfer that only a later one
-// makes possible is left to the next pass.
+// A pass is one round of the function level. It tries each partition once per pair of brokers, which keeps its cost
+// linear. If a partition becomes transferable after it was tried, the next pass moves it.
 type pass struct {
 	transfer
 	count, tie []int
 	held       [][]int        // partitions by broker, cheap ones first; transferred partitions stay in the list
-	tried      map[[2]int]int // by (from, to): length of the prefix of held[from] that can't be transferred
+	tried      map[[2]int]int // for each (from, to), how many leading partitions of held[from] can't be transferred
 }
 
 func newPass(partitions, count, tie []int, move transfer) *pass {
@@ -86,8 +87,9 @@ func (s *pass) next(from, to int) (p int, ok bool) {
 	return held[i], true
 }
 
-// chain returns a shortest path of transfers from a broker to one whose count is at least two lower, or nil. The path
-// lists the last broker first. order lists the brokers by ascending count.
+// chain returns a shortest path of transfers that starts at the broker from and ends at a broker whose count is at
+// least two lower. The path is in reverse order, and is nil if there is none. The parameter order lists the brokers by
+// ascending count.
 func (s *pass) chain(from int, order []int) []int {
 	previous := slices.Repeat([]int{-1}, len(order))
 	previous[from] = from
@@ -112,7 +114,8 @@ func (s *pass) chain(from int, order []int) []int {
 	return nil
 }
 
-// shift makes the transfers along a chain. If one of them rules out another, it makes none and returns false.
+// shift makes the transfers along a path that chain has returned. If one transfer makes another impossible, shift
+// undoes them all and returns false.
 func (s *pass) shift(path []int) bool {
 	if len(path) < 2 {
 		return len(path) == 1

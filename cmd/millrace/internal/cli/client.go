@@ -34,7 +34,7 @@ func (f *Flags) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error
 	return cl, nil
 }
 
-// Consumer is Client for polling records.
+// Consumer is like [Flags.Client], but returns a client for polling records.
 func (f *Flags) Consumer(ctx context.Context, opts ...kgo.Opt) (*decompress.Consumer, error) {
 	cl, err := decompress.Open(f.open, opts...)
 	if err != nil {
@@ -112,7 +112,9 @@ func (f *Flags) Options() ([]kgo.Opt, error) {
 	if f.Timeout <= 0 {
 		return nil, Usagef("--timeout %v: must be above 0", f.Timeout)
 	}
-	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(seeds...), decompress.Limit(), kgo.AlwaysRetryEOF()} // an isolated broker closes connections; Client detects wrong logins
+	// Retry on EOF, because a broker that is cut off from its cluster closes connections. A wrong login causes EOF too,
+	// but the method Client detects that case.
+	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(seeds...), decompress.Limit(), kgo.AlwaysRetryEOF()}
 	security, err := f.TLSConfig()
 	switch {
 	case err != nil:

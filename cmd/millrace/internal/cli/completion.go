@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// completionTimeout is how long a user's TAB waits for the cluster.
+// completionTimeout is how long shell completion waits for the cluster.
 const completionTimeout = 2 * time.Second
 
 // A Completion has the signature of cobra's ValidArgsFunction.
@@ -42,7 +42,7 @@ func (f *Flags) TransactionalIDs() Completion {
 	})
 }
 
-// First completes the first argument only.
+// First restricts c to a command's first argument.
 func First(c Completion) Completion {
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {

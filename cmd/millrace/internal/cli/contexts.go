@@ -25,13 +25,14 @@ const (
 	noContext      = "none"
 )
 
-// A setting is a value that a context can store. It has the name of its flag.
+// A setting is one value of a context, and has the name of the corresponding flag. A context is a named set of
+// connection settings, as in kubectl, which is stored in the user's config directory.
 type setting struct {
 	name, env string
 	file      bool // the value is a file path
 }
 
-// clusterSettings are flags of all commands.
+// clusterSettings are the settings for the flags that all commands share.
 var clusterSettings = []setting{
 	{"brokers", envBrokers, false},
 	{"tls", envTLS, false},
@@ -48,7 +49,7 @@ var clusterSettings = []setting{
 	{"token-extensions", envExtensions, false},
 }
 
-// registrySettings are the variables that clients of a schema registry read.
+// registrySettings are the settings that reach the schema registry's client through environment variables.
 var registrySettings = []setting{
 	{"registry", envRegistry, false},
 	{"registry-user", "MILLRACE_REGISTRY_USER", false},
@@ -60,7 +61,7 @@ var registrySettings = []setting{
 	{"registry-key", "MILLRACE_REGISTRY_KEY", true},
 }
 
-// contexts is the file of named clusters.
+// contexts holds the contents of the file that stores all contexts.
 type contexts struct {
 	Current string                       `json:"current,omitempty"`
 	Named   map[string]map[string]string `json:"contexts"`
@@ -123,9 +124,10 @@ func (c *contexts) find(name string) (map[string]string, error) {
 	return values, nil
 }
 
-// applyContext sets from the context every setting that no flag or environment variable gives. shared holds the flags
-// of all commands, and own the flags of the running command. The current context applies only to its own brokers and
-// registry, so its credentials are never sent to another address unless the user names the context explicitly.
+// applyContext takes each setting from the context, unless a flag or an environment variable sets it. The parameter
+// shared holds the flags of all commands, and the parameter own holds those of the running command. If the user gives a
+// broker or registry address without naming a context, the current context is not used for that address. This keeps the
+// context's credentials from being sent to another server.
 func applyContext(shared, own *pflag.FlagSet) error {
 	given := func(flags *pflag.FlagSet, s setting) bool { return flags.Changed(s.name) || os.Getenv(s.env) != "" }
 	name := shared.Lookup("context").Value.String()
@@ -152,7 +154,8 @@ func applyContext(shared, own *pflag.FlagSet) error {
 		return nil
 	}
 	if url := values["registry"]; url != "" && !other && own.Lookup("registry") != nil {
-		err = own.Lookup("registry").Value.Set(url) // as a default: produce rejects the flag without --schema
+		// Set the value without marking the flag as given, because produce rejects --registry without --schema.
+		err = own.Lookup("registry").Value.Set(url)
 	}
 	for _, s := range registrySettings {
 		if v := values[s.name]; v != "" && os.Getenv(s.env) == "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// NewContexts returns the command "contexts".
+// NewContexts returns the command "millrace contexts", which manages named sets of connection settings.
 func NewContexts() *cobra.Command {
 	return Group("contexts", "Save the addresses and credentials of clusters as named contexts",
 		newContextsSet(), newContextsList(),
@@ -34,7 +34,8 @@ func NewContexts() *cobra.Command {
 		}))
 }
 
-// changeContexts returns a command that changes the file, and prints what change returns.
+// changeContexts returns a command that edits the file of contexts with the function change, and prints the message
+// that the function returns.
 func changeContexts(use, short string, change func(c *contexts, name string) (string, error)) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: Args(cobra.ExactArgs(1)), ValidArgsFunction: First(contextNames),

@@ -66,13 +66,14 @@ func Explain(err error, text string) error {
 	if err == nil || text == "" || strings.Contains(err.Error(), text) {
 		return err
 	}
-	if errors.Is(err, kerr.InvalidRequest) { // its general description blames the client library
+	if errors.Is(err, kerr.InvalidRequest) { // the standard text of this error blames the client library
 		return fmt.Errorf("%s: %s", kerr.InvalidRequest.Message, Clean(text))
 	}
 	return fmt.Errorf("%w (%s)", err, Clean(text))
 }
 
-// OffsetsErr returns err if it is not nil, and otherwise an error from the offset listing, with the topic's name.
+// OffsetsErr returns err if it is not nil. Otherwise it returns the error of a partition in offsets, with the topic's
+// name added, or nil if no partition has one.
 func OffsetsErr(offsets kadm.ListedOffsets, err error) error {
 	offsets.Each(func(o kadm.ListedOffset) {
 		switch {
@@ -89,7 +90,7 @@ func OffsetsErr(offsets kadm.ListedOffsets, err error) error {
 // Failures collects the errors of a command that continues after an error.
 type Failures struct{ all []error }
 
-// Add records err, prefixed with thing. It ignores a nil error.
+// Add records err, prefixed with the name of the thing that failed. It ignores a nil error.
 func (f *Failures) Add(thing string, err error) {
 	if err != nil {
 		f.all = append(f.all, fmt.Errorf("%s: %w", thing, err))

@@ -31,8 +31,8 @@ type Flags struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// Environment variables that provide flag defaults. They suit values that are set once per shell, and secrets that must
-// not appear in the process list.
+// Environment variables that provide flag defaults. They are useful for values that are set once per shell, and for
+// secrets that must not appear in the process list.
 const (
 	envBrokers    = "MILLRACE_BROKERS"
 	envTLS        = "MILLRACE_TLS"

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// Link converts the flags to the engine's Kafka connection config for a group.
+// Link converts the flags to the config with which the stream-processing engine connects to Kafka for a group.
 func (f *Flags) Link(group string) (kafkaio.Config, error) {
 	cfg := kafkaio.Config{Brokers: clientconfig.Addresses(f.Brokers), Group: group, ClientID: "millrace", Dialer: f.Dial}
 	var err error
@@ -23,8 +23,8 @@ func (f *Flags) Link(group string) (kafkaio.Config, error) {
 	return cfg, err
 }
 
-// GiveUpWhenAway returns a callback for kafkaio.Config.OnUnreachable. It calls stop once the cluster has been unreachable for
-// --timeout, which ends a long-running command.
+// GiveUpWhenAway returns a callback for kafkaio.Config.OnUnreachable. Once the cluster has been unreachable for
+// --timeout, the callback calls stop to end a long-running command.
 func (f *Flags) GiveUpWhenAway(stop context.CancelCauseFunc) func(cause error) {
 	var away atomic.Pointer[time.Timer]
 	return func(cause error) {

@@ -14,8 +14,8 @@ import (
 
 const maxPasswordBytes = 16 << 10
 
-// ReadPassword reads a password from in, which must hold exactly one non-empty line. If in is a terminal, it writes a
-// prompt to prompts and reads the password twice, without echo.
+// ReadPassword reads a password from the input, which must hold exactly one non-empty line. If the input is a terminal,
+// ReadPassword writes a prompt to prompts and reads the password twice, without echo.
 func ReadPassword(in io.Reader, prompts io.Writer) (string, error) {
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return askPassword(f, prompts)

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Producing has the flags of commands that produce.
+// Producing holds the flags of the commands that produce records.
 type Producing struct {
 	Codec, Acks string
 	Linger      time.Duration

@@ -7,8 +7,8 @@ import (
 	"net/http/pprof"
 )
 
-// Profiles returns the handlers of --pprof by their patterns, none if it is off. They belong to the command:
-// importing net/http/pprof changes http.DefaultServeMux, which a library must not do to a program.
+// Profiles returns the HTTP handlers for --pprof, keyed by URL pattern, or nil if the flag is off. They are here and
+// not in a library package, because importing net/http/pprof changes the whole program's http.DefaultServeMux.
 func Profiles(on bool) map[string]http.Handler {
 	if !on {
 		return nil

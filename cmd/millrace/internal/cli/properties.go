@@ -14,8 +14,8 @@ import (
 
 var endsOfLines = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// ReadProperties calls set for each property of a Java properties file, and reports all invalid lines. Values still
-// have their escapes: see [Unescape].
+// ReadProperties calls the function set for each property of a Java properties file, and reports all invalid lines.
+// Values still have their escapes: see [Unescape].
 func ReadProperties(file string, set func(name, value string) error) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -65,7 +65,7 @@ func unescape(escape string) (text string) {
 	return text
 }
 
-// CutProperty splits "name=value". As in Java, a colon or a blank may stand for the equals sign.
+// CutProperty splits "name=value". As in Java, a colon or a space may replace the equals sign.
 func CutProperty(s string) (name, value string, ok bool) {
 	s = strings.TrimSpace(s)
 	i := strings.IndexAny(s, "=: \t")

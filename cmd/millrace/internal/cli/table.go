@@ -76,7 +76,7 @@ func (t *Table) Write(w io.Writer) error {
 	return err
 }
 
-// Print writes v as JSON if --json is set, and otherwise calls text.
+// Print writes v as JSON if --json is set, and otherwise calls the function text.
 func (f *Flags) Print(w io.Writer, v any, text func(w io.Writer) error) error {
 	if !f.JSON {
 		return text(w)

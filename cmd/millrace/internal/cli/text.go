@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// Text returns the text of r as UTF-8, without a byte-order mark. Zero bytes in its first line are an error.
+// Text returns the text of r as UTF-8, without a byte-order mark. A NUL byte in the first line is an error.
 func Text(r io.Reader) io.Reader { return &textReader{text: charset.NewReader(r)} }
 
 type textReader struct {

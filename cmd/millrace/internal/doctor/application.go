@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
 )
 
-// remedies maps each drop reason that an application reports to advice.
+// remedies holds the advice for each reason for which an application drops records.
 var remedies = map[string]string{
 	"late":                         "the records arrived after the window's grace period: raise Grace, or keep them with Late. The log shows how late they were. Possible causes: out-of-order input, a lagging producer, or a record with a future timestamp",
 	"null key":                     "the producer sends records without keys: add keys there, or derive one with GroupBy or SelectKey",
@@ -22,16 +22,16 @@ var remedies = map[string]string{
 	"partial match over the limit": "a key has more partial matches than the pattern may keep: bound the pattern with Within, or raise its Limit",
 }
 
-// stallRemedy is the advice for an instance that has input but does not commit. An application serves no profiles, so
-// the goroutine stacks have to come from the Go runtime's handling of SIGQUIT.
+// stallRemedy is the advice for an instance that has input but does not commit. It recommends SIGQUIT for the goroutine
+// stacks, because an application serves no pprof endpoint.
 const stallRemedy = "check the instance's log for an unresponsive broker, and the cluster with millrace brokers list. " +
 	"To see where an operator is blocked, run kill -QUIT PID: the process prints all goroutine stacks to standard error and exits"
 
 // maxClockSkew is how far a task's stream time may be ahead of the wall clock without being reported.
 const maxClockSkew = 5 * time.Second
 
-// diagnoseApplication returns the problems of an application's instances. It compares drop counts with the earlier
-// overview to distinguish ongoing drops from past ones.
+// diagnoseApplication returns the problems of an application's instances. It compares the counts of dropped records in
+// the two overviews, to distinguish ongoing drops from past ones.
 func diagnoseApplication(before, now *running.Overview) []Finding {
 	var all []Finding
 	report := func(remedy, format string, args ...any) {

@@ -24,14 +24,14 @@ type Finding struct {
 type sample struct {
 	at    time.Time
 	group groups.Progress
-	// stable holds each partition's last stable offset, the end for read_committed consumers.
+	// stable holds each partition's last stable offset, up to which read_committed consumers can read.
 	stable map[groups.TopicPartition]int64
 }
 
 // A trend is the change of one partition between the first and the last sample.
 type trend struct {
 	now           groups.Lag
-	in, out       float64 // records per second: produced, and committed by the group
+	in, out       float64 // records per second that were produced (in) and that the group committed (out)
 	blocked       bool    // an open transaction blocks the consumer
 	alwaysLagging bool    // every sample had lag
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package links implements the command line for mirror topics: the flags of "millrace broker" that name the source
-// cluster, and the command "millrace mirrors".
+// Package links implements the command line for mirror topics, which a broker copies from another cluster. It has the
+// flags of "millrace broker" that name that source cluster, and the command "millrace mirrors".
 package links
 
 import (

@@ -22,8 +22,9 @@ const (
 	envPassword = "MILLRACE_MIRROR_PASSWORD" //nolint:gosec // the name of a variable
 )
 
-// Source holds the broker flags that name the source cluster of its mirror topics. It never uses the credentials that
-// other commands read from the environment, because those belong to the local cluster.
+// Source holds the flags of "millrace broker" that name the cluster from which the broker copies its mirror topics.
+// Source never uses the credentials that other commands read from the environment, because those belong to the local
+// cluster.
 type Source struct {
 	mirror       broker.Mirror
 	from         string
@@ -84,7 +85,7 @@ func (s *Source) Apply(m *broker.Mirror, f *pflag.FlagSet) (err error) {
 	return nil
 }
 
-// mechanism returns nil if the flags ask for no login.
+// mechanism returns the SASL mechanism for the source cluster, or nil if the flags ask for no login.
 func (s *Source) mechanism() (_ sasl.Mechanism, err error) {
 	login := s.login
 	if login.Password, err = s.password(); err != nil {

@@ -58,8 +58,8 @@ open transactions are aborted.`,
 	})
 }
 
-// forTopics sets up cmd to call do on the mirror topics that its arguments name, or on all with --all. Afterwards it
-// prints the topics, labelled with done.
+// forTopics sets up cmd to call the function do on the mirror topics that the command's arguments name, or on all
+// mirror topics with --all. The command then prints the topics' names after the word in done, such as "promoted".
 func forTopics(f *cli.Flags, cmd *cobra.Command, done string, do func(context.Context, *kgo.Client, []mirrors.Topic) error) *cobra.Command {
 	var everything bool
 	cmd.Use += " TOPIC...|--all"
@@ -88,7 +88,8 @@ func forTopics(f *cli.Flags, cmd *cobra.Command, done string, do func(context.Co
 	return cmd
 }
 
-// set changes the state of topics. A topic that is already being promoted is not set back to draining.
+// set changes the state of mirror topics. Promotion turns a mirror topic into an ordinary topic, in the state Draining
+// and then Promoting. A topic that has reached Promoting is not set back to Draining.
 func set(ctx context.Context, cl *kgo.Client, all []mirrors.Topic, state mirrors.State) (err error) {
 	for _, t := range all {
 		if t.State != mirrors.Promoting || state == mirrors.Following || state == mirrors.Stopped {

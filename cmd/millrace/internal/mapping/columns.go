@@ -17,9 +17,10 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// An output is a column of the rows that a mapping produces. Its name, type and inputs depend only on the expression
-// and the table. So they are known even for an event without a row, and a column whose inputs are unchanged need not be
-// computed.
+// An output is one column of the rows that a mapping's expression produces from the rows of a database table. The
+// column's name, type and inputs depend only on the expression and the table, not on a row. They are therefore known
+// even for a change event without a row. They also show when a column need not be computed, because an update has not
+// changed its inputs.
 type output struct {
 	change.Column
 	copyOf string         // the input column that it copies, or ""
@@ -153,8 +154,9 @@ func (s shaper) evaluator(e ast.Expr) (func() ref.Val, error) {
 	}, err
 }
 
-// choice returns the columns of a conditional: the union of both branches. A column that the chosen branch lacks is
-// null. A condition that reads only the topic is evaluated once, for the whole table.
+// choice returns the columns of a conditional expression, which are the union of the columns of both branches. In each
+// row, a column that the chosen branch lacks is null. A condition that reads only the topic is evaluated once for the
+// whole table, and only the chosen branch's columns are returned.
 func (s shaper) choice(condition, then, otherwise ast.Expr) ([]output, error) {
 	test, err := s.evaluator(condition)
 	if err != nil {
@@ -300,8 +302,9 @@ func common(a, b change.Type) change.Type {
 	return change.Text
 }
 
-// markKey marks the outputs that correspond to the table's key columns. They may differ from those columns only if the
-// record key is mapped too, because a tombstone has nothing but its key.
+// markKey marks the outputs that correspond to the table's key columns. Such an output may rename or change its column
+// only if the mapping also rewrites the record's key (keyMapped), because a tombstone identifies its row by the
+// record's key alone.
 func markKey(all []output, t envelope.Table, keyMapped bool) error {
 	for _, c := range t.Columns {
 		if !c.Key {

@@ -16,8 +16,9 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// digits maps each double read from the current record to its original text. A double found here is written with that
-// text, so a decimal of any length keeps its precision however an expression copies it.
+// digits maps each double that was decoded from the current record to its original JSON text. When a result is encoded,
+// a double that is in the map is written as that text. So a decimal of any length keeps its precision, in whatever way
+// an expression copies it.
 type digits map[float64]jsondoc.Value
 
 // decodeData decodes a key or value: JSON to its value, other text to a string, and anything else to bytes.
@@ -46,7 +47,7 @@ func decodeHeaders(headers connect.Headers) ref.Val {
 	return o
 }
 
-// decode leaves the fields of an object as text until they are read.
+// decode converts JSON to a CEL value. The fields of an object stay JSON text until an expression reads them.
 func (d digits) decode(v jsondoc.Value) ref.Val {
 	switch v.Kind() {
 	case jsondoc.KindObject:
@@ -75,7 +76,7 @@ func (d digits) decode(v jsondoc.Value) ref.Val {
 	}
 }
 
-// maxNeighbours bounds the search for an unused double, per number.
+// maxNeighbours limits how many neighbouring doubles decodeNumber tries for one number.
 const maxNeighbours = 1000
 
 func (d digits) decodeNumber(v jsondoc.Value) ref.Val {
@@ -87,8 +88,9 @@ func (d digits) decodeNumber(v jsondoc.Value) ref.Val {
 			return types.Uint(n)
 		}
 	}
-	f, _ := strconv.ParseFloat(string(v), 64) // too large: infinite
-	// Numbers that differ only beyond the digits of a double get neighbouring doubles.
+	f, _ := strconv.ParseFloat(string(v), 64) // a number that is too large becomes infinite
+	// Two different numbers may round to the same double. The later one then gets the nearest unused double, so that
+	// each keeps its own text in d.
 	for side, tries := 0, 0; tries < maxNeighbours; tries++ {
 		other, taken := d[f]
 		if !taken {

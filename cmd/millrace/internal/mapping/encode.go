@@ -16,7 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// maxResult limits the size of a result's JSON. A list can repeat one large value many times at little CEL cost.
+// maxResult limits the size of the JSON that an expression's result encodes to. CEL's cost limit does not bound that
+// size, because a list can cheaply repeat one large value many times.
 const maxResult = 64 << 20
 
 var errTooLarge = errors.New("the result is larger than 64 MiB")
@@ -36,7 +37,7 @@ func (d digits) data(v ref.Val) ([]byte, error) {
 	return jsondoc.Value(text).Text(), err
 }
 
-// present unwraps an optional. An absent one is null.
+// present unwraps a CEL optional. An absent optional becomes null.
 func present(v ref.Val) (_ ref.Val, ok bool) {
 	switch o, optional := v.(*types.Optional); {
 	case !optional:

@@ -61,7 +61,8 @@ var baseEnv = sync.OnceValues(func() (*cel.Env, error) {
 	})...)
 })
 
-// newEnv extends baseEnv with the functions that use d, the number texts of a task's current record.
+// newEnv extends baseEnv with the functions that need d, which holds the original text of the numbers in a task's
+// current record.
 func newEnv(d digits) (*cel.Env, error) {
 	env, err := baseEnv()
 	if err != nil {
@@ -181,8 +182,8 @@ func compile(env *cel.Env, d digits, text string, want *cel.Type) (x *expression
 	return x, err
 }
 
-// sizeCost charges this package's functions by the size of the data they handle. CEL knows the costs of its own
-// functions.
+// sizeCost computes the CEL cost of this package's functions from the size of the data that they handle. CEL already
+// knows the costs of its own functions.
 type sizeCost struct{}
 
 // CallCost implements CEL's ActualCostEstimator.

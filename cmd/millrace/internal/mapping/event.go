@@ -15,13 +15,15 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A tablePlan describes how a mapping treats the change events of one table.
+// A tablePlan describes how a mapping treats the change events of one database table. A change event is an envelope
+// around the old and the new row. Each rule of the mapping is one CEL expression, such as "filter" or "value". In a
+// rule, the CEL variable value stands either for the row or for the whole envelope.
 type tablePlan struct {
 	envelope.Table
-	onRow   map[string]bool // by rule name: whether the variable value is the row, not the envelope
-	outputs []output        // of the rule "value", if it works on the row
+	onRow   map[string]bool // the names of the rules in which the variable value is the row
+	outputs []output        // the columns that the rule "value" produces, if it works on the row
 	columns jsondoc.Value
-	added   []change.Column // columns that a "value" rule on the envelope has added so far
+	added   []change.Column // the columns that the rule "value" has added so far, if it works on the envelope
 }
 
 func (s *scope) planTable(e *envelope.Event, t envelope.Table) (*tablePlan, error) {
@@ -70,7 +72,8 @@ func (p *tablePlan) keyOf(row jsondoc.Object) jsondoc.Object {
 	return slices.DeleteFunc(slices.Clone(row), func(f jsondoc.Field) bool { return !p.IsKey(string(f.Name)) })
 }
 
-// unchanged returns the columns that a row omits or marks as unchanged.
+// unchanged returns the columns whose values a row lacks. A source may omit a value that an update did not change, or
+// replace it with a placeholder.
 func (p *tablePlan) unchanged(row jsondoc.Object) (names []string) {
 	for i, c := range p.Columns {
 		if i < len(row) && string(row[i].Name) == c.Name && !envelope.Unchanged(row[i].Value) {
@@ -83,8 +86,8 @@ func (p *tablePlan) unchanged(row jsondoc.Object) (names []string) {
 	return names
 }
 
-// rowObject returns row as an object. Reading a column in unknown is an error, even with has or ?, because the column
-// exists in the table and only its value is missing.
+// rowObject returns row as a CEL object. Reading a column that is listed in unknown is an error, even with CEL's has()
+// or .? syntax, because the column exists in the table and only its value is missing.
 func (s *scope) rowObject(row jsondoc.Object, unknown []string) *object {
 	o := &object{fields: make([]field, 0, len(row)+len(unknown)), digits: s.digits}
 	for _, f := range row {
@@ -98,7 +101,7 @@ func (s *scope) rowObject(row jsondoc.Object, unknown []string) *object {
 	return o
 }
 
-// bind sets the variables value and event for a rule.
+// bind sets the CEL variables "value" and "event" for a rule.
 func (s *scope) bind(e *envelope.Event, p *tablePlan, r *rule) {
 	if s.value, s.event = nil, nil; !p.onRow[r.name] {
 		return
@@ -120,7 +123,7 @@ func (s *scope) bindRow(e *envelope.Event, p *tablePlan, r *rule, row jsondoc.Ob
 	}
 }
 
-// applyToEvent is apply for a change event.
+// applyToEvent runs all rules on a change event.
 func (s *scope) applyToEvent(e *envelope.Event) error {
 	p, err := s.plans.For(&s.in, e, s.planTable)
 	if err != nil {
@@ -161,7 +164,8 @@ func (s *scope) applyToEvent(e *envelope.Event) error {
 	return p.checkWhole(e)
 }
 
-// checkWhole returns an error if the mapped row lacks a column.
+// checkWhole returns an error if the mapped row needs a value that the event lacks. It is called for a row that may
+// have just begun to match the filter, so that consumers do not have its earlier values.
 func (p *tablePlan) checkWhole(e *envelope.Event) error {
 	for _, name := range p.unchanged(e.After) {
 		needs := func(o output) bool { return slices.Contains(o.reads, read{variable: "value", field: name}) }
@@ -190,8 +194,9 @@ func (s *scope) mapRows(e envelope.Event, p *tablePlan) (err error) {
 	return nil
 }
 
-// mapRow maps one row, and omits the unchanged columns. An old row only serves to identify the row, so it also omits
-// the columns that depend on the event and, if the table has a key, non-key columns that fail to evaluate.
+// mapRow maps one row. It does not compute a column whose inputs are unchanged. An old row (old is true) only serves to
+// identify the row. For an old row, mapRow therefore omits the columns that depend on the event. If the table has a
+// key, it also omits the non-key columns that fail to evaluate.
 func (s *scope) mapRow(row jsondoc.Object, p *tablePlan, old bool) (jsondoc.Object, error) {
 	unchanged := p.unchanged(row)
 	s.value = s.rowObject(row, unchanged)
@@ -217,8 +222,8 @@ func (s *scope) mapRow(row jsondoc.Object, p *tablePlan, old bool) (jsondoc.Obje
 	return mapped, nil
 }
 
-// same reports whether an output depends only on unchanged columns and the key. mark is the row's placeholder for those
-// unchanged columns.
+// same reports whether the output column o depends only on unchanged columns and the key. If so, the result mark is the
+// placeholder that the row has for those unchanged columns.
 func (p *tablePlan) same(o output, row jsondoc.Object, unchanged []string) (mark jsondoc.Value, same bool) {
 	for _, r := range o.reads {
 		switch {
@@ -243,8 +248,9 @@ func (s *scope) cell(v ref.Val, t change.Type) (jsondoc.Value, error) {
 	return text, err
 }
 
-// mapEnvelope evaluates a rule on the whole event. If the rule needs a row and there is none, a deletion becomes a
-// tombstone. Any other event then passes without its column list, which would not describe the mapped rows.
+// mapEnvelope evaluates the rule "value" on the whole event. The rule may fail because the event has no new row. A
+// deletion then becomes a tombstone. An event without any row passes on, but loses its list of columns, because that
+// list would not describe the mapped rows.
 func (s *scope) mapEnvelope(r *rule, e *envelope.Event, p *tablePlan) error {
 	s.bind(e, p, r)
 	switch err := s.run(r); {
@@ -262,7 +268,8 @@ func (s *scope) mapEnvelope(r *rule, e *envelope.Event, p *tablePlan) error {
 	return nil
 }
 
-// redeclare updates the column list of a result that is still a change event, to match its new row.
+// redeclare updates the list of columns in the rule's result to match the result's new row. It does nothing if the
+// result is no longer a change event.
 func (s *scope) redeclare(in *envelope.Event, p *tablePlan) {
 	out := envelope.Parse(s.out.Value)
 	if out == nil || !p.Typed || string(out.Fields.Get("columns")) != string(in.Fields.Get("columns")) {

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A verdict is a filter's decision about an event.
+// A verdict is a filter's decision about a change event of a database table. Consumers build a downstream copy of the
+// table from the events that pass, and that copy must hold exactly the rows that match the filter.
 type verdict uint8
 
 const (
@@ -21,8 +22,9 @@ const (
 	enters // the row matches, and the downstream copy may lack it
 )
 
-// judge returns the verdict on an update, from the filter's results for the new row (now) and the old row (was).
-// unknown is the error from evaluating the old row. It is common, since an event may carry only the old row's key.
+// judge returns the verdict on an update. The parameters now and was say whether the new row and the old row match the
+// filter. The parameter unknown is the error from evaluating the filter on the old row. Such an error is common, since
+// an event may carry only the old row's key.
 func judge(now, was bool, unknown error) verdict {
 	switch {
 	case unknown == nil && now && was:
@@ -35,8 +37,8 @@ func judge(now, was bool, unknown error) verdict {
 	return leaves
 }
 
-// filter decides about an event so that a downstream copy of the table holds exactly the matching rows. It may change
-// the event.
+// filter returns the verdict on an event. It may change the event: for example, an update becomes a deletion if the row
+// has stopped matching.
 func (s *scope) filter(r *rule, e *envelope.Event, p *tablePlan) (verdict, error) {
 	holds := func(row jsondoc.Object) (bool, error) {
 		s.bindRow(e, p, r, row)
@@ -57,8 +59,9 @@ func (s *scope) filter(r *rule, e *envelope.Event, p *tablePlan) (verdict, error
 		if keep, err := holds(key); err == nil && !keep {
 			return dropped, nil
 		}
-		// Debezium fills the non-key columns with defaults, so they can't decide whether to drop the deletion. They are
-		// removed if they don't match, since they may belong to a row that the filter hides.
+		// In a deletion, Debezium fills the non-key columns with defaults, so these columns can't decide whether to
+		// drop the event. If they don't match the filter they are removed, since they may belong to a row that the
+		// filter hides.
 		if keep, _ := holds(e.Before); !keep {
 			e.Before = key
 		}
@@ -99,7 +102,8 @@ func (r *rule) readsChange(onRow bool) bool {
 	})
 }
 
-// filterUnwrapped is filter for the row that ExtractNewRecordState has taken out of an update.
+// filterUnwrapped is like filter, for a record that the transform ExtractNewRecordState has reduced to its new row. e
+// is the original update.
 func (s *scope) filterUnwrapped(r *rule, e *envelope.Event) (verdict, error) {
 	t, err := e.Table(&s.in)
 	if err != nil {
@@ -115,7 +119,7 @@ func (s *scope) filterUnwrapped(r *rule, e *envelope.Event) (verdict, error) {
 		return dropped, err
 	}
 	// Transforms may have changed the row since it was unwrapped. The event's old values are valid only for the columns
-	// that they left unchanged.
+	// that no transform has changed.
 	old, unknown := jsondoc.Object{}, slices.Clone(missing)
 	for _, f := range row {
 		switch name := string(f.Name); {

@@ -19,7 +19,8 @@ import (
 	"cel.dev/cel-go/interpreter"
 )
 
-// text formats a number with its original digits, or else with the fewest digits that identify it.
+// text formats a number with the digits that it had in the input record. A computed number gets the fewest digits that
+// identify it.
 func (d digits) text(v ref.Val) string {
 	f, ok := v.(types.Double)
 	if !ok {
@@ -41,7 +42,7 @@ func exact(text string) (*big.Rat, bool) {
 	return new(big.Rat).SetString(text)
 }
 
-// sum adds the decimal digits of a list's numbers, so 0.1 and 0.2 give 0.3. Like SQL, it skips nulls.
+// sum adds a list's numbers in decimal arithmetic, so 0.1 and 0.2 give 0.3. Like SQL, it skips nulls.
 func (d digits) sum(list ref.Val) ref.Val {
 	total, whole := new(big.Rat), true
 	for it := list.(traits.Lister).Iterator(); it.HasNext() == types.True; {
@@ -90,7 +91,7 @@ func parseTimestamp(v ref.Val) ref.Val {
 	return types.NewErr("timestamp: %.60q is not in the format 2024-02-29, 2024-02-29T12:00:00 or 2024-02-29T12:00:00Z", v)
 }
 
-// equal is CEL's equality, except that a number equals the text that spells it.
+// equal is CEL's equality, except that a number also equals its text: 7 == "7".
 func (d digits) equal(a, b ref.Val) bool {
 	if b.Type() == types.StringType {
 		a, b = b, a
@@ -119,7 +120,8 @@ func (d digits) contains(v, in ref.Val) ref.Val {
 	return mismatch(v, "in", in)
 }
 
-// mixEquality replaces ==, != and in, which CEL does not let an environment redefine.
+// mixEquality makes the operators ==, != and "in" use the method equal. It replaces them in the compiled program,
+// because CEL does not let an environment redefine them.
 func (d digits) mixEquality(i interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 	call, ok := i.(interpreter.InterpretableCall)
 	if !ok {

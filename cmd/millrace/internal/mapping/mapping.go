@@ -5,8 +5,9 @@
 // It departs from standard CEL to suit JSON: numbers of all types mix (operators.go), a number that is only copied
 // keeps its digits (decode.go), and maps keep the order of their fields (object.go).
 //
-// For a change event, expressions see the row (event.go). A filter keeps a downstream copy of the table equal to the
-// matching rows (filter.go), and the columns of the result are derived from the expression (columns.go).
+// For a database change event, expressions see the changed row (event.go). A filter rewrites such events so that a
+// consumer's copy of the table holds exactly the matching rows (filter.go). The columns of the result are derived from
+// the expression (columns.go).
 //
 // docs/guide/pipelines.md is the manual.
 package mapping
@@ -26,7 +27,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// A Mapping is a transform. Each expression sees the original record; a part without an expression stays unchanged.
+// A Mapping is a connector transform with one expression for each part of a record. Each expression sees the original
+// record. A part without an expression stays unchanged.
 //
 // A tombstone stays a tombstone: Value is not evaluated for it, and any other expression that fails on it is skipped.
 type Mapping struct {
@@ -68,7 +70,7 @@ func (m Mapping) Step() (connect.Step, error) {
 func (m Mapping) Conceals() (key, value []string) {
 	s, err := m.compile()
 	if err != nil {
-		return nil, nil // Step reports it
+		return nil, nil // the method Step reports the error
 	}
 	for _, r := range s.rules {
 		if r.name == "value" {
@@ -102,7 +104,7 @@ func (m Mapping) compile() (*scope, error) {
 	return s, nil
 }
 
-// A scope runs the rules of a task.
+// A scope runs the rules of one connector task.
 type scope struct {
 	rules  []rule
 	digits digits
@@ -110,7 +112,7 @@ type scope struct {
 	record
 }
 
-// A record holds the variables of one record. Each is decoded when an expression first names it.
+// A record holds the CEL variables of the current record. Each variable is decoded when an expression first uses it.
 type record struct {
 	in                         connect.Record
 	out                        result
@@ -159,7 +161,8 @@ func (s *scope) applyToPlain() error {
 	return nil
 }
 
-// unwrappedUpdate returns the update that the record was, if a tombstone can delete its row.
+// unwrappedUpdate returns the original update event if an earlier transform has reduced the record to its new row. It
+// returns nil for a record without a key, because no tombstone could delete that row.
 func (s *scope) unwrappedUpdate() *envelope.Event {
 	if e := envelope.Parse(s.in.Event); e != nil && e.Op == change.Update && s.in.Key != nil && s.in.Value != nil {
 		return e
@@ -185,8 +188,8 @@ func (s *scope) test(r *rule) (bool, error) {
 	return err == nil && !out.dropped, err
 }
 
-// explain adds the likely cause to CEL's error about a missing field. It does not quote the value, which may have a
-// field to conceal.
+// explain adds the likely cause to CEL's error about a missing field. It does not quote the record's value, which may
+// contain a secret.
 func (s *scope) explain(err error) error {
 	if !strings.Contains(err.Error(), "no such key") {
 		return err

@@ -21,7 +21,7 @@ import (
 // If two fields have the same name, the last one wins.
 type object struct {
 	fields []field
-	digits digits         // for fields that are still JSON
+	digits digits         // decodes the fields that are still JSON text
 	index  map[string]int // only for a large object; built on the first search
 }
 

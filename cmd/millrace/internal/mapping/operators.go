@@ -13,8 +13,8 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 )
 
-// binaryOperators replace CEL's operators, which reject 2 * 1.5 and truncate 7 / 2 to 3. In JSON, 7 and 7.0 are the
-// same number.
+// binaryOperators replace CEL's own operators, which reject 2 * 1.5 and truncate 7 / 2 to 3. That strictness does not
+// suit JSON, where 7 and 7.0 are the same number.
 var binaryOperators = []struct {
 	name   string
 	result *cel.Type
@@ -31,13 +31,14 @@ var binaryOperators = []struct {
 	{operators.GreaterEquals, cel.BoolType, compare(">=", func(c types.Int) bool { return c >= 0 })},
 }
 
-// An arithmetic is an operator whose result is exact for two whole numbers, or an error if it needs more than 64 bits.
+// An arithmetic is an arithmetic operator. For two whole numbers its result is exact, or an error if the result needs
+// more than 64 bits.
 type arithmetic struct {
 	sign   string
 	ints   func(types.Int, ref.Val) ref.Val
 	wide   func(z, a, b *big.Int) *big.Int
 	floats func(a, b float64) float64
-	others func(a, b ref.Val) ref.Val // for non-numbers; nil, or a nil result: not supported
+	others func(a, b ref.Val) ref.Val // handles non-numbers; if it is nil or returns nil, they are not supported
 }
 
 func (op arithmetic) do(a, b ref.Val) ref.Val {
@@ -79,7 +80,7 @@ func subtract(a, b ref.Val) ref.Val {
 	return nil
 }
 
-// divide returns a double, except for a whole quotient that a double can't hold.
+// divide returns the quotient as a double. A whole quotient that a double can't hold exactly stays an integer.
 func divide(a, b ref.Val) ref.Val {
 	x, isNumber := toFloat(a)
 	y, isNumberToo := toFloat(b)

@@ -12,10 +12,10 @@ import (
 
 var variables = []string{"value", "event", "key", "headers", "text", "topic", "timestamp"}
 
-// A read is a use of one field of a variable, or of the whole variable if field is "".
+// A read is a CEL expression's use of one field of a variable, or of the whole variable if field is "".
 type read struct {
 	variable, field string
-	removed         bool // the field is an argument of without
+	removed         bool // the expression removes the field, by calling without()
 }
 
 type reads []read
@@ -24,7 +24,7 @@ func (all reads) of(variable string) bool {
 	return slices.ContainsFunc(all, func(r read) bool { return r.variable == variable })
 }
 
-// only reports whether no other variable is read.
+// only reports whether the reads use no variables but the given ones.
 func (all reads) only(variables ...string) bool {
 	return !slices.ContainsFunc(all, func(r read) bool { return !slices.Contains(variables, r.variable) })
 }
@@ -115,7 +115,7 @@ func isVariable(e ast.Expr, name string) bool {
 	return e.Kind() == ast.IdentKind && e.AsIdent() == name
 }
 
-// concealed returns the fields that an expression removes by without, or hashes.
+// concealed returns the fields that an expression hashes, or removes by calling without().
 func concealed(root ast.NavigableExpr) (names []string) {
 	for _, e := range ast.MatchDescendants(root, ast.FunctionMatcher("without")) {
 		_, removed, _ := removal(e)

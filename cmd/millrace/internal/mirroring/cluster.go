@@ -73,7 +73,8 @@ func (s scope) tls() *tls.Config {
 // has lost.
 var pemLine = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
-// store returns the contents of the file that a property names, or else the PEM text of other properties, or nil.
+// store returns a trust store or key store. It reads the file that the property location names. If that property is not
+// set, it returns the PEM text of the properties listed in texts, or nil.
 func (s scope) store(location string, texts ...string) (data []byte) {
 	if file := s.text(location); file != "" {
 		data, err := os.ReadFile(file)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mirroring is "millrace mirror": the command line and the mm2.properties file of package mirror.
+// Package mirroring implements "millrace mirror". It turns the command line and a MirrorMaker 2 file (mm2.properties)
+// into the configuration of package mirror.
 package mirroring
 
 import (
@@ -73,6 +74,7 @@ func run(cmd *cobra.Command, cfg mirror.Config, metrics string, profiles bool) e
 		cfg.Metrics = collectors
 		cfg.Logger.Info("metrics", "url", m.URL()+"metrics")
 	}
-	m.Serve(monitor.Checks{Healthy: func() error { return nil }, Handlers: cli.Profiles(profiles)}) // a restart fixes nothing that the flows' own retries don't
+	// Always healthy: the mirror retries by itself, so a restart would fix nothing.
+	m.Serve(monitor.Checks{Healthy: func() error { return nil }, Handlers: cli.Profiles(profiles)})
 	return errors.Join(mirror.Run(cmd.Context(), cfg), m.Close())
 }

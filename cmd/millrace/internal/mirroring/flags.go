@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/mirror"
 )
 
-// flags define the flows. Each flag is shorthand for some MirrorMaker 2 properties.
+// flags define the replication flows, each from a source cluster to a target cluster. Each flag is shorthand for some
+// MirrorMaker 2 properties.
 type flags struct {
 	shared *cli.Flags
 
@@ -35,8 +36,8 @@ func (f *flags) register(cmd *cobra.Command) {
 	p.StringArrayVar(&f.set, "set", nil, "set a MirrorMaker 2 property, as `name=value`")
 }
 
-// flows returns the validated flows from the flags and from the file in args, if any, and the names of the ignored
-// properties.
+// flows returns the validated flows that the flags and the optional properties file in args define. It also returns the
+// names of the properties that it has ignored.
 func (f *flags) flows(args []string) (_ []mirror.Flow, ignored []string, err error) {
 	props := properties{}
 	if len(args) > 0 {

@@ -25,8 +25,9 @@ const (
 	identityPolicy = "org.apache.kafka.connect.mirror.IdentityReplicationPolicy"
 )
 
-// properties holds an mm2.properties file. A name without a prefix applies to all flows and clusters, a name after
-// "west->east." to one flow, and a name after "west." to one cluster.
+// properties holds a MirrorMaker 2 file (mm2.properties). A name with a prefix such as "west->east." applies to one
+// replication flow, and a name with a prefix such as "west." applies to one cluster. A name without a prefix applies to
+// all flows and clusters.
 type properties map[string]string
 
 type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -70,8 +71,8 @@ type propertyReader struct {
 	errs []error
 }
 
-// plainName matches the names that a warning may safely quote. Any other name may be a line of a private key, after a
-// missing backslash.
+// plainName matches the names that a warning may safely quote. Any other name may really be a line of a private key, if
+// the line before it lacks the backslash that continues a value.
 var plainName = regexp.MustCompile(`^[\w>-]+(\.[\w-]+)+$|^[a-z]{1,20}$`)
 
 // unused returns the name of an unread property if it deserves a warning. It records an error instead if ignoring the
@@ -196,7 +197,8 @@ func (s scope) number(name string, bits int) int64 {
 	return n
 }
 
-// interval reads NAME.enabled and NAME.interval.seconds. As in MirrorMaker 2, a negative interval means disabled.
+// interval reads the properties NAME.enabled and NAME.interval.seconds. As in MirrorMaker 2, a negative interval means
+// disabled.
 func (s scope) interval(name string) time.Duration {
 	seconds := s.number(name+".interval.seconds", 32)
 	if !s.is(name+".enabled", true) || seconds < 0 {
@@ -206,7 +208,8 @@ func (s scope) interval(name string) time.Duration {
 }
 
 func (s scope) flow(source, target mirror.Cluster) mirror.Flow {
-	// MirrorMaker 2 sets this property on the target cluster. "preparing" is its migration step before "enabled".
+	// MirrorMaker 2 expects this property on the target cluster. The value "preparing" is an intermediate step in a
+	// migration to "enabled".
 	once := s.of(target.Alias).oneOf("exactly.once.source.support", "preparing", "enabled", "disabled")
 	return mirror.Flow{
 		Source: source, Target: target,

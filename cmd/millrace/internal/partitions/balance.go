@@ -65,7 +65,8 @@ func eligibleBrokers(state *replicas.State) (all []balance.Broker) {
 	return all
 }
 
-// planned returns the partitions as they will be after the moves in progress. Plans start from that state.
+// planned returns the partitions as they will be once the reassignments in progress have finished. A new plan starts
+// from that state.
 func planned(partitions []*replicas.Partition) []balance.Partition {
 	all := make([]balance.Partition, len(partitions))
 	for i, p := range partitions {

@@ -22,7 +22,7 @@ import (
 type removal struct {
 	moveFlags
 	id        int32
-	minFactor int // 0: no partition may lose a replica
+	minFactor int // the fewest replicas that a partition may shrink to; 0 forbids shrinking
 }
 
 // A removalReport is the JSON of "brokers remove".
@@ -78,7 +78,7 @@ func (rm *removal) run(ctx context.Context, s *session, state *replicas.State) e
 	return errors.Join(err, s.finish(r))
 }
 
-// plan returns the job that takes the replicas off the broker. Its scope is empty if the broker has none.
+// plan returns the job that moves all replicas off the broker. The job's scope is empty if the broker has no replicas.
 func (rm *removal) plan(state *replicas.State) (*job, error) {
 	var down []int32
 	for _, b := range state.Brokers {
@@ -127,7 +127,8 @@ func (rm *removal) plan(state *replicas.State) (*job, error) {
 
 func (rm *removal) isLiveOther(b replicas.Broker) bool { return b.ID != rm.id && !b.Fenced }
 
-// cordon keeps new partitions off a live broker (KIP-1066). The request must go to that broker itself.
+// cordon stops the cluster from placing new partitions on a live broker (KIP-1066). The request must go to that broker
+// itself.
 func (rm *removal) cordon(ctx context.Context, s *session, b *replicas.Broker) error {
 	if b.Fenced || b.Cordoned {
 		return nil
@@ -148,7 +149,8 @@ func (rm *removal) evacuate(ctx context.Context, s *session, r *report) error {
 			return err
 		}
 		j, err := rm.plan(state)
-		if err == nil && len(j.scope) == 0 && rm.throttle > 0 && !r.Executed { // the moves of an interrupted run have ended
+		// An interrupted earlier run may have left its throttle behind.
+		if err == nil && len(j.scope) == 0 && rm.throttle > 0 && !r.Executed {
 			return s.removeIdleThrottle(ctx)
 		}
 		if err != nil || len(j.scope) == 0 {

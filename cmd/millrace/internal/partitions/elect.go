@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 )
 
-// An election is the result for a partition that needed one.
+// An election is the result of a leader election in one partition.
 type election struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

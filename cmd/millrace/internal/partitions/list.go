@@ -66,7 +66,8 @@ func writePartitions(w io.Writer, all []*replicas.Partition) error {
 	return table.Write(w)
 }
 
-// copied returns ": 1.0 MiB of 4.0 MiB", or nothing if there is nothing to copy or the total is not known.
+// copied formats the progress of a reassignment as ": 1.0 MiB of 4.0 MiB". It returns "" if there is nothing to copy or
+// the total is not known.
 func copied(bytes, total int64) string {
 	if total <= 0 {
 		return ""

@@ -24,7 +24,7 @@ type move struct {
 	Error     string  `json:"error,omitempty"`
 }
 
-// appendMove adds a move of p to the replicas to, unless p already has them or is moving to them.
+// appendMove appends a move of p to the given replicas, unless p already has them or is moving to them.
 func appendMove(all []move, p *replicas.Partition, to []int32) []move {
 	if slices.Equal(p.Target(), to) {
 		return all
@@ -155,8 +155,8 @@ func (s *session) printDryRun(moves []move) {
 	s.printf("\n%s to copy\nnothing was changed: leave out --dry-run to do it", cli.Count(copies, "replica"))
 }
 
-// alter starts the moves or, with cancel, cancels the reassignments of their partitions. It sets Error on each move
-// that failed.
+// alter starts the moves. If cancel is true, it cancels the reassignments of their partitions instead. It sets Error on
+// each move that failed.
 func (s *session) alter(ctx context.Context, moves []move, cancel bool) error {
 	var req kadm.AlterPartitionAssignmentsReq
 	for _, m := range moves {

@@ -34,7 +34,8 @@ func NewBrokers(f *cli.Flags) *cobra.Command {
 	return cmd
 }
 
-// A session is one run of a command. Moves can take hours, so --timeout bounds each step and not the whole.
+// A session is one run of a command. Moving replicas can take hours, so --timeout bounds each step and not the whole
+// run.
 type session struct {
 	flags      *cli.Flags
 	client     *kgo.Client
@@ -42,7 +43,7 @@ type session struct {
 	out, notes io.Writer
 	throttled  map[string]bool // the topics that this session has throttled
 	rate       rate            // the throttle rate that this session has set
-	unrated    []int32         // brokers that were down when the rate was set, and still lack it
+	unrated    []int32         // brokers that still lack that rate, because they were down when it was set
 }
 
 // connect runs fn with a session and the state of the cluster.
@@ -97,12 +98,12 @@ func (s *session) finish(result any) error {
 	return s.flags.Print(s.out, result, func(io.Writer) error { return nil })
 }
 
-// name returns "orders:3".
+// name formats a partition as "orders:3".
 func name(topic string, partition int32) string {
 	return fmt.Sprintf("%s:%d", cli.Clean(topic), partition)
 }
 
-// some returns "orders:3", or "orders:3 and 4 more".
+// some formats a list of partitions as "orders:3", or as "orders:3 and 4 more".
 func some(all []*replicas.Partition) string {
 	first := name(all[0].Topic, all[0].Partition)
 	if len(all) == 1 {
@@ -111,7 +112,7 @@ func some(all []*replicas.Partition) string {
 	return fmt.Sprintf("%s and %d more", first, len(all)-1)
 }
 
-// ids returns "1,2,3".
+// ids formats broker ids as "1,2,3".
 func ids(all []int32) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(all), " ", ","), "[]")
 }

@@ -127,8 +127,8 @@ func (f *reassignFlags) targets(cmd *cobra.Command, args []string) (sel selectio
 	return sel, all, err
 }
 
-// movesTo returns the moves that reach targets. It rejects a move that could not finish because a broker is unknown or
-// down.
+// movesTo returns the reassignments that give the partitions their target replicas. It rejects a reassignment that
+// could not finish because a broker is unknown or down.
 func movesTo(state *replicas.State, targets []target) (moves []move, err error) {
 	wanted := make(map[selector][]int32, len(targets))
 	for _, t := range targets {
@@ -181,7 +181,7 @@ func (s *session) run(ctx context.Context, state *replicas.State, j *job) error 
 	return errors.Join(err, s.finish(r))
 }
 
-// cancel returns the selected partitions that are moving to their original replicas.
+// cancel cancels the reassignments of the selected partitions, which restores their original replicas.
 func (s *session) cancel(ctx context.Context, state *replicas.State, sel selection, dryRun bool) error {
 	r := newReport()
 	for _, p := range sel.where(state, (*replicas.Partition).Moving) {

@@ -141,7 +141,8 @@ func (s *session) setThrottle(ctx context.Context, state *replicas.State, moves 
 	return nil
 }
 
-// throttleReturned sets the rate on brokers that have come back up. If that fails for a broker, the next call retries.
+// throttleReturned sets the throttle rate on brokers that were down when it was first set, and are now back. If that
+// fails for a broker, the next call retries.
 func (s *session) throttleReturned(ctx context.Context, state *replicas.State) {
 	s.unrated = slices.DeleteFunc(s.unrated, func(id int32) bool {
 		b := state.Broker(id)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// staleTime is how long a broker may take to learn of a move that the controller has accepted.
+	// staleTime is how long a broker may take to learn of a reassignment (a move) that the controller has accepted.
 	staleTime = 5 * time.Second
 	// logEvery is the interval between progress lines when standard error is not a terminal.
 	logEvery = 10 * time.Second
@@ -22,8 +22,8 @@ const (
 
 var pollBackoff = backoff.Exponential{First: 25 * time.Millisecond, Max: time.Second}
 
-// await waits until none of the selected partitions is moving, and the cluster shows the result of the started moves.
-// It returns the state at that time.
+// await waits until none of the selected partitions is moving, and until the cluster shows the result of the moves in
+// started. It returns the cluster's state at that time.
 func (s *session) await(ctx context.Context, sel selection, started []move) (*replicas.State, error) {
 	line := cli.NewProgress(s.notes)
 	defer line.Clear()
@@ -62,7 +62,7 @@ func offTarget(state *replicas.State, moves []move) []move {
 	})
 }
 
-// progress describes how far the moves are, and names a possible blocker.
+// progress describes how far the moves have got, and what may be blocking them.
 func progress(state *replicas.State, moving []*replicas.Partition) string {
 	var bytes, total int64
 	blocked := ""

@@ -73,10 +73,10 @@ func (v *values) stamped(run uint64, ns int64) []byte {
 	return b
 }
 
-// stampBytes is the size of a stamp.
+// stampBytes is the size of the run id and the time at the start of a stamped value.
 const stampBytes = 16
 
-// unstamp reads the run id and the time that stamped wrote.
+// unstamp reads the run id and the time from a stamped value.
 func unstamp(b []byte) (run uint64, ns int64, ok bool) {
 	if len(b) < stampBytes {
 		return 0, 0, false

@@ -16,7 +16,7 @@ type meter struct {
 	start time.Time
 	all   window
 	last  window
-	lines io.Writer // receives progress lines; nil: quiet
+	lines io.Writer // receives progress lines, unless it is nil
 	next  time.Time
 }
 
@@ -107,7 +107,7 @@ func latencyOf(h *Histogram) *latency {
 
 func ms(v float64) string { return fmt.Sprintf("%.2f ms", v) }
 
-// write prints the result as text. what labels the latency line.
+// write prints the result as text. The parameter what is the label of the latency line.
 func (r *result) write(w io.Writer, what string) error {
 	fmt.Fprintf(w, "records     %d in %.2f s\n", r.Records, r.Seconds)
 	if r.Errors > 0 {

@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/app/gctune"
 )
 
-// Commands returns the commands run, test, source, sink and plugins. Their parent must have the flags f. The mapping
-// transform is added to plugins if it is missing.
+// Commands returns the subcommands run, test, source, sink and plugins of "millrace connect". The flags f must be
+// registered on their parent command. Commands adds the Mapping transform to plugins if it is missing.
 func Commands(f *cli.Flags, plugins connect.Plugins) []*cobra.Command {
 	plugins = withMapping(plugins)
 	return []*cobra.Command{
@@ -46,7 +46,7 @@ type session struct {
 	reset                     string // the value of --reset-offsets
 	limit                     int
 	metrics                   string
-	data                      string // "": there is no bundled broker
+	data                      string // the data directory of the bundled broker, or "" if none is used
 }
 
 func newSession(f *cli.Flags, cmd *cobra.Command) *session {

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// differences has one line per mismatch, with its location, the actual value and the expected value.
+// differences lists the mismatches that a pipeline's test has found. Each line has the location, the actual value and
+// the expected value.
 type differences []string
 
 func (d *differences) add(place string, got, want any) {

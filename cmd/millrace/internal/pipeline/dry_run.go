@@ -32,7 +32,7 @@ type previewer interface {
 	Preview(context.Context, *connect.Task, connect.Output) error
 }
 
-// A preview is the output of a source in a dry run. It neither loads nor stores positions.
+// A preview receives the records of a source in a dry run. It neither loads nor stores the source's positions.
 type preview struct {
 	out, notes io.Writer
 	step       connect.Step

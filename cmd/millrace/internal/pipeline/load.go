@@ -120,8 +120,9 @@ func (l *loader) options(c config, side, prefix string, n *yaml.Node) {
 	}
 }
 
-// checkTopicEnd validates the options of an end that is a topic. A source topic accepts the options common to all
-// sinks, and a sink topic the options common to all sources.
+// checkTopicEnd validates the options of a pipeline's source or sink that is a topic, not a connector. A source topic
+// is read as a sink connector would read it, so it accepts the options common to all sink connectors. Likewise, a sink
+// topic accepts the options common to all source connectors.
 func (l *loader) checkTopicEnd(c config, kind connect.Kind) {
 	common := connect.KindSource
 	if kind == connect.KindSource {
@@ -142,7 +143,7 @@ func (l *loader) checkTopicEnd(c config, kind connect.Kind) {
 	}
 }
 
-// checkTopics checks that records reach the sink, and don't come back.
+// checkTopics checks that records can reach the sink, and that the pipeline does not read its own output.
 func (l *loader) checkTopics(source, sink *yaml.Node) {
 	p := l.p
 	read := topicsOf(p.source.options)
@@ -169,8 +170,8 @@ func (l *loader) checkTopics(source, sink *yaml.Node) {
 	}
 }
 
-// checkClashes rejects options and transform names that would overwrite each other when the options of both ends are
-// merged.
+// checkClashes rejects options and transform names that would overwrite each other when the options of the source and
+// the sink are merged.
 func (l *loader) checkClashes() {
 	p, taken := l.p, []string{"mapping", "guard", "sink-topic"}
 	for _, side := range []struct {
@@ -204,7 +205,8 @@ func (l *loader) mapping(n *yaml.Node) config {
 	return c
 }
 
-// expression returns the CEL text of a node: a scalar as it is, and a map or list of expressions as a CEL literal.
+// expression returns the CEL text of a node. A scalar is returned as it is. A map or list of expressions becomes a CEL
+// literal.
 func (l *loader) expression(n *yaml.Node, what string) string {
 	var parts []string
 	switch {

@@ -18,18 +18,21 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// A marker is a change event for a truncation or for the end of a snapshot. Every partition of the input topic has a
-// copy, and every partition of the output topic needs one, at the same position among the rows. So an input partition
-// waits at a marker until the others have reached it. One of them then sends it to all output partitions, and the
-// others skip their copies.
+// A marker is a database change event that concerns a whole table: a truncation, or the end of a snapshot. Every
+// partition of the input topic has a copy of the marker. Every partition of the output topic needs a copy too, after
+// all earlier rows and before all later ones. So each input partition's reader (its cursor) pauses at a marker until
+// the other cursors have reached it. One cursor then sends the marker to all output partitions, and the others skip
+// their copies.
 type marker struct {
 	record connect.Record
 	event  *envelope.Event
 	id     uint64 // the same for all copies
 	time   int64
 
-	rest []*kgo.Record      // records already fetched after the marker
-	ends kadm.ListedOffsets // end offsets, listed after the marker was fetched: a partition that reaches its end has no copy
+	rest []*kgo.Record // records already fetched after the marker
+	// ends holds the end offsets, listed after the marker was fetched. A partition that reaches its end offset without
+	// meeting the marker has no copy of it.
+	ends kadm.ListedOffsets
 }
 
 // markerOf returns the marker in r. It returns nil for other records, and for Debezium's truncations, which are in only
@@ -58,7 +61,7 @@ func (r *sourceRun) cursorsOf(topic string) (found []*cursor) {
 	return found
 }
 
-// reachMarker pauses a cursor at a marker. If another cursor has already sent the marker, c skips it.
+// reachMarker pauses the cursor c at a marker. If another cursor has already sent the marker, c skips it instead.
 func (r *sourceRun) reachMarker(c *cursor, m *marker, rest []*kgo.Record) {
 	if slices.ContainsFunc(r.cursorsOf(c.at.Topic), func(other *cursor) bool { return other != c && other.Marker == m.id }) {
 		c.pass(m)
@@ -120,8 +123,8 @@ func (r *sourceRun) due(ctx context.Context, c *cursor) (bool, error) {
 	return true, nil
 }
 
-// release sends a cursor's marker, and resumes all cursors that wait at it. The sender's position is marked first, so
-// that the others skip their copies even after a crash.
+// release sends a cursor's marker, and resumes all cursors that wait at it. The sender's position is saved first, so
+// that the other cursors skip their copies even after a crash.
 func (r *sourceRun) release(sender *cursor) error {
 	m, all := sender.waiting, r.cursorsOf(sender.at.Topic)
 	if m.event.Op == change.SnapshotEnd && slices.ContainsFunc(all, func(c *cursor) bool { return c.Rejected }) {

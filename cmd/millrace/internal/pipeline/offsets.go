@@ -19,7 +19,7 @@ import (
 // onlyConnector is the value of --reset-offsets when the flag is given without a value.
 const onlyConnector = "all"
 
-// An offset is a connector's position in a part of its source, or in a topic partition.
+// An offset is a connector's position in a topic partition, or in one part of an external source, such as one file.
 type offset struct {
 	Connector string          `json:"connector"`
 	Part      json.RawMessage `json:"part"`
@@ -83,9 +83,10 @@ func (p *pipeline) toReset(which string) (name string, part connect.Part, _ erro
 	return "", "", fmt.Errorf("--reset-offsets: %s has no offsets of a %s: give the flag without a value", p.name, which)
 }
 
-// resetOffsets deletes the offsets of one of the pipeline's connectors, or of one source part, so that it starts over.
+// resetOffsets deletes the offsets of one of the pipeline's connectors, or of one source part, so that the connector or
+// the part starts over.
 func (p *pipeline) resetOffsets(ctx context.Context, s *session, cfg connect.Config) error {
-	name, part, _ := p.toReset(s.reset) // start has checked it
+	name, part, _ := p.toReset(s.reset) // the value was validated at the start
 	store, err := connect.OpenOffsets(ctx, cfg)
 	if err != nil {
 		return err

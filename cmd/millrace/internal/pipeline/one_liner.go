@@ -98,15 +98,17 @@ func parseEnd(plugins connect.Plugins, kind connect.Kind, args []string) (e end,
 
 var optionName = regexp.MustCompile(`^[\w.$-]+$`)
 
-// identifying lists the options that determine which data a connector moves, and where to. Other options may change
-// between runs without making the connector start over.
+// identifying lists the options that determine which data a connector moves, and where to. A connector's default name
+// is derived from them, and its offsets are stored under that name. Other options may therefore change between runs
+// without making the connector start over.
 var identifying = []string{
 	"topic", "topics", "topics.regex", "path", "url", "table.name.format", "index", "prefix", "endpoint",
 	"database.hostname", "database.port", "database.dbname", "slot.name",
 }
 
-// identifies reports whether an option is part of a connector's identity: the identifying options, required options
-// other than passwords, and the key that a sink writes to. A source's "key" only names a field.
+// identifies reports whether an option is part of a connector's identity. That is true for the options listed in
+// identifying, for required options other than passwords, and for a sink's option "key", which says where the sink
+// writes. A source's option "key" only names a field, so it does not count.
 func identifies(p connect.Plugin, o connect.Option) bool {
 	return slices.Contains(identifying, o.Name) || o.Required && o.Type != "PASSWORD" || o.Name == "key" && p.Kind() == connect.KindSink
 }

@@ -22,7 +22,8 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A pipeline takes records from a source through a mapping to a sink.
+// A pipeline takes records from a source to a sink. On the way, a mapping filters and rewrites them with CEL
+// expressions.
 type pipeline struct {
 	name         string
 	source, sink end
@@ -30,13 +31,13 @@ type pipeline struct {
 	tests        []test
 
 	plugins connect.Plugins
-	where   map[string]string // file location by name, such as "source", "source.path" or "mapping"
+	where   map[string]string // where each part is in the file, by a name such as "source.path"
 }
 
 // A config maps option names to values.
 type config = map[string]string
 
-// An end is the source or the sink of a pipeline: a connector, or a topic if it has no plugin.
+// An end is the source or the sink of a pipeline. It is a connector if it has a plugin, and otherwise a topic.
 type end struct {
 	plugin  connect.Plugin
 	options config
@@ -55,18 +56,18 @@ func (e end) option(name string) (text string, exists bool) {
 	return "", false
 }
 
-// namesTopics reports whether a source has a topic for each table.
+// namesTopics reports whether a source connector chooses topics itself, one for each database table.
 func (e end) namesTopics() bool {
 	_, exists := e.option("topic.prefix")
 	return exists
 }
 
-// connectors returns the configs of the pipeline's connectors, by name.
+// connectors returns the configs of the pipeline's connectors, by name. The connectors depend on the two ends:
 //
-//	connector to connector   a source with the mapping, a topic, a sink
-//	connector to topic       a source with the mapping
-//	topic to connector       a sink with the mapping
-//	topic to topic           a topicSource with the mapping, whose positions commit with its records
+//	connector to connector   a source connector that applies the mapping, and a sink connector, with a topic between
+//	connector to topic       a source connector that applies the mapping
+//	topic to connector       a sink connector that applies the mapping
+//	topic to topic           a topicSource (topic_source.go) that applies the mapping
 func (p *pipeline) connectors() map[string]config {
 	source, sink := maps.Clone(p.source.options), maps.Clone(p.sink.options)
 	switch {
@@ -94,7 +95,7 @@ func (p *pipeline) connectors() map[string]config {
 
 func classOf(p connect.Plugin) config { return config{"connector.class": p.Class()} }
 
-// firstTopic returns the topic for records to which the source assigns none.
+// firstTopic returns the topic for the records that the source connector emits without a topic.
 func (p *pipeline) firstTopic() string {
 	if p.sink.isTopic() {
 		return cmp.Or(p.source.options["topic"], p.source.options["kafka.topic"], p.sink.options["topic"])
@@ -185,7 +186,8 @@ func isBelow(key string, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(key+".", name+".") })
 }
 
-// steps returns all transforms and the mapping as one step, without connectors and converters.
+// steps returns one function that applies all transforms and the mapping to a record. It involves no connectors or
+// converters.
 func (p *pipeline) steps(ctx context.Context) (connect.Step, error) {
 	var steps []connect.Step
 	for _, part := range []config{p.source.options, p.middle(), p.sink.options} {
@@ -244,7 +246,7 @@ func (p *pipeline) check() error {
 	return errors.Join(errs...)
 }
 
-// configs returns the configs of the connectors and, for a topicSource, of its reader.
+// configs returns the configs of the connectors. For a topicSource it adds the config that says which topics to read.
 func (p *pipeline) configs() (all []config) {
 	connectors := p.connectors()
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(connectors))) { // the source first
@@ -258,7 +260,8 @@ func (p *pipeline) configs() (all []config) {
 
 var reference = regexp.MustCompile(`\$\{(env|file):`)
 
-// checkWithoutSecrets is check for a machine that lacks the secrets. It skips connectors that refer to a secret.
+// checkWithoutSecrets is like the method check, for a machine that lacks the pipeline's secrets. It skips connectors
+// that refer to a secret.
 func (p *pipeline) checkWithoutSecrets() error {
 	var errs []error
 	for _, c := range p.configs() {

@@ -17,7 +17,8 @@ type statusLine interface {
 	Clear()
 }
 
-// A progress lets the log and a status line with the run's counts share one terminal. The log is written to it.
+// A progress lets the log share one terminal with a status line that shows the run's record counts. The logger must
+// write through the progress.
 type progress struct {
 	mu   sync.Mutex
 	w    io.Writer
@@ -31,7 +32,7 @@ func (g *progress) Write(text []byte) (int, error) {
 	return g.w.Write(text)
 }
 
-// follow shows the counts every second. The returned function stops that and clears the line.
+// follow shows the counts every second. The returned function stops the updates and clears the line.
 func (g *progress) follow(ctx context.Context, p *pipeline, statuses func(context.Context) ([]connect.Status, error)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -42,7 +43,7 @@ func (g *progress) follow(ctx context.Context, p *pipeline, statuses func(contex
 				return
 			case <-tick:
 			}
-			if all, err := statuses(ctx); err == nil { // the watcher reports failures
+			if all, err := statuses(ctx); err == nil { // the watcher in run.go reports failures
 				g.mu.Lock()
 				g.line.Show("%s in %s", sum(all).progress(p), time.Since(began).Truncate(time.Second))
 				g.mu.Unlock()

@@ -28,7 +28,7 @@ func (p *pipeline) with(source topicSource) connect.Plugins {
 	})
 }
 
-// route sends all records to one topic.
+// route is a transform that sends all records to one topic.
 type route struct {
 	To string `connect:"to"`
 }
@@ -40,7 +40,8 @@ func (t route) Step() (connect.Step, error) {
 	}, nil
 }
 
-// guard rejects a record whose topic the sink does not read or, with Refuse, a record whose topic the source reads.
+// guard is a transform that rejects a record whose topic does not match Regex, because the sink would never read the
+// record. With Refuse it rejects a record whose topic does match, because the pipeline would read its own output.
 type guard struct {
 	Regex  string `connect:"regex"`
 	Refuse bool   `connect:"refuse"`

@@ -23,7 +23,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
-// run runs the pipeline until it finishes or ctx ends. With --show-offsets or --reset-offsets, it does only that.
+// run runs the pipeline until it finishes or ctx ends. With --show-offsets or --reset-offsets, it only shows or resets
+// the offsets.
 func (p *pipeline) run(ctx context.Context, s *session) (err error) {
 	terminal, bar := cli.IsTerminal(s.notes), &progress{w: s.notes, line: cli.NewProgress(s.notes)}
 	s.notes = bar
@@ -82,7 +83,8 @@ func (p *pipeline) run(ctx context.Context, s *session) (err error) {
 	return err
 }
 
-// isFinite reports whether the pipeline is known to end by itself, so that a signal leaves it unfinished.
+// isFinite reports whether the pipeline is known to end by itself. If a signal stops such a pipeline, the run counts as
+// unfinished.
 func (p *pipeline) isFinite(s *session) bool {
 	text, exists := p.source.option("follow")
 	follows, _ := strconv.ParseBool(text) // check has rejected invalid values
@@ -156,17 +158,17 @@ type watcher struct {
 	w        *connect.Worker
 	log      *slog.Logger
 	ends     bool   // the run ends when the sources are exhausted and the sinks have caught up
-	unused   string // suffix of Drain's error if the source has never sent a record
+	unused   string // the end of the error text from Worker.Drain that means that the source never sent a record
 	began    time.Time
 	restarts map[string]int64 // restart count that was last logged, by task
 }
 
-// deadLetters is the option that names the dead-letter topic. It appears in the failure of a task that met a bad record
-// and tolerates none, as advice.
+// deadLetters is the option that names the dead-letter topic. When a task fails at a bad record, its error message
+// recommends this option, so the name also identifies such failures.
 const deadLetters = "errors.deadletterqueue.topic.name"
 
-// settleTime is how long a task without records must have run before its failure counts as an outage, and not as a
-// configuration mistake.
+// settleTime applies to a task that has not handled any record yet. A failure within this time counts as a
+// configuration mistake, and a later failure counts as an outage.
 const settleTime = 2 * time.Minute
 
 func (r *watcher) wait(ctx context.Context) (summary, error) {
@@ -197,8 +199,8 @@ func (r *watcher) wait(ctx context.Context) (summary, error) {
 	}
 }
 
-// fatal returns a task failure that no retry can fix: the task has never worked, or it failed at a bad record or at a
-// gap. It logs other failures.
+// fatal returns a task failure that no retry can fix: the task has never worked, it failed at a bad record, or its
+// input was deleted before it was read. fatal logs all other failures.
 func (r *watcher) fatal(all []connect.Status) error {
 	for _, s := range all {
 		for _, t := range s.Tasks {
@@ -252,8 +254,8 @@ func sum(all []connect.Status) (total summary) {
 	return total
 }
 
-// quietFailures drops the worker's log line that a task will be restarted. The watcher makes that decision, and logs
-// it.
+// quietFailures is a log handler that drops the worker's message that a task will be restarted. The watcher decides
+// whether the run continues, and logs its own message.
 type quietFailures struct{ slog.Handler }
 
 func (h quietFailures) Handle(ctx context.Context, r slog.Record) error {

@@ -17,7 +17,8 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A test holds input records for the transforms and the mapping, and the records that the sink should receive.
+// A test is a test case in a pipeline file. It holds input records for the pipeline's transforms and mapping, and the
+// records that the sink should receive.
 type test struct {
 	name, where   string
 	input, output []example

@@ -21,15 +21,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 )
 
-// A topicSource reads topics as a source. The worker commits its offsets in the transaction that writes its records,
-// so each record takes effect once.
+// A topicSource is a source connector that reads Kafka topics. The worker commits the source's offsets in the same
+// transaction as its output records, so each record takes effect once.
 type topicSource struct {
 	pipeline *pipeline
 	flags    *cli.Flags
 	untilEnd bool // stop at the end offsets as of the start of the run
 }
 
-// reader is a placeholder sink. Its config holds the topics and converters of a topicSource.
+// reader is a sink connector that never runs. It exists so that the topics and converters of a topicSource can be given
+// as a sink connector's config.
 type reader struct {
 	Regex string `connect:"topics.regex"`
 	Reset string `connect:"consumer.override.auto.offset.reset"`
@@ -44,7 +45,8 @@ var readerOptions = []string{"topics", "key.converter", "value.converter", "cons
 
 func isOfReader(key string) bool { return isBelow(key, readerOptions...) }
 
-// readerConfig takes the options from both ends if the sink is a connector, which then reads the topics.
+// readerConfig returns the config of the reader, from the options of the pipeline's source. If the pipeline's sink is a
+// connector, that connector reads the topics, so its options are included too.
 func (p *pipeline) readerConfig() config {
 	c := chain(config{"connector.class": topicSinkClass}, only(p.source.options, readerOptions...))
 	if !p.sink.isTopic() {
@@ -57,14 +59,16 @@ func (p *pipeline) readerConfig() config {
 const discoveryInterval = 5 * time.Second
 
 // A position is the stored read position of a partition. TopicID distinguishes the topic from an earlier topic of the
-// same name. If the cluster has no topic ids, Witness, a record that was read, does that instead.
+// same name. On a cluster without topic ids, Witness serves that purpose: it identifies a record that was read, which a
+// re-created topic would not have.
 type position struct {
 	Offset  int64                `json:"offset"`
 	TopicID string               `json:"topic_id,omitempty"`
 	Witness topicidentity.Record `json:"witness,omitzero"`
-	// Rejected is set if a record was rejected since the last truncation, which makes a snapshot incomplete.
+	// Rejected is set if a record was rejected since the last event that truncated the database table. A snapshot of
+	// the table is then incomplete.
 	Rejected bool `json:"rejected,omitempty"`
-	// Marker identifies the last [marker] that the partition has passed.
+	// Marker identifies the last truncation or end of a snapshot (see [marker]) that the partition has passed.
 	Marker uint64 `json:"marker,string,omitempty"`
 }
 
@@ -72,9 +76,11 @@ type position struct {
 type cursor struct {
 	part connect.Part
 	position
-	end     int64
-	noID    bool                 // the topic has no id
-	checked topicidentity.Record // an earlier Witness, since a newer one may come from a topic that has replaced this one
+	end  int64
+	noID bool // the topic has no id
+	// checked is the Witness that checkSame looks up next. It is an older one, because the newest may already come from
+	// a re-created topic.
+	checked topicidentity.Record
 	at      connect.Partition
 	split   bool    // another task reads a partition of the topic
 	waiting *marker // the marker at Offset that the cursor waits at, or nil
@@ -216,7 +222,8 @@ func (r *sourceRun) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDet
 		c.Offset = max(c.Offset, start)
 		r.cursors[at], c.checked = c, c.Witness
 		r.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.Topic: {n: kgo.NewOffset().At(c.Offset)}})
-		if next == gaps.New && start > 0 { // with a stored position, the next run would not check the first record
+		// Store no position yet, or the next run would skip the check of the first record for lost data.
+		if next == gaps.New && start > 0 {
 			continue
 		}
 		if err := r.out.Mark(c.part, c.position); err != nil {

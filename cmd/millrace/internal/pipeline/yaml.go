@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// Limits of a file. An alias counts with the size of the node that it refers to.
+// The limits on a pipeline's YAML file. A YAML alias counts with the size of the node that it refers to.
 const (
 	maxFileBytes = 16 << 20
 	maxNodes     = 1 << 20
@@ -72,7 +72,8 @@ func (d *document) syntaxError(err error) error {
 	return fmt.Errorf("%s: %s", d.path, cause)
 }
 
-// inspect replaces aliases, and rejects input that YAML would silently misread. It reports whether the limits hold.
+// inspect replaces aliases, and rejects input that YAML would silently misread. It reports whether the document is
+// within the limits.
 func (d *document) inspect(n *yaml.Node, depth int) bool {
 	if d.nodes, d.bytes = d.nodes+1, d.bytes+len(n.Value); d.nodes > maxNodes || d.bytes > maxFileBytes || depth > maxDepth {
 		d.fail(n, "it nests deeper than %d levels, or is too large with its aliases", maxDepth)
@@ -100,8 +101,8 @@ func (d *document) inspect(n *yaml.Node, depth int) bool {
 	return true
 }
 
-// isNegated reports whether a scalar begins with a single "!". The parser reads the "!" of "! x" as a tag, and silently
-// drops it.
+// isNegated reports whether a scalar begins with a single "!". The user means a negation, but the YAML parser reads the
+// "!" of "! x" as a tag and silently drops it.
 func (d *document) isNegated(n *yaml.Node) bool {
 	if n.Kind != yaml.ScalarNode || n.Line < 1 || n.Line > len(d.lines) {
 		return false
@@ -148,7 +149,7 @@ func (d *document) pairs(n *yaml.Node, what string) iter.Seq2[*yaml.Node, *yaml.
 	}
 }
 
-// fields returns the values of a map that may have only the known keys.
+// fields returns the values of a map by key. A key that is not in known is a mistake.
 func (d *document) fields(n *yaml.Node, what string, known ...string) map[string]*yaml.Node {
 	all := map[string]*yaml.Node{}
 	for key, value := range d.pairs(n, what) {

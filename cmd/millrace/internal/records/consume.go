@@ -183,8 +183,8 @@ type printer struct {
 	line    []byte
 }
 
-// pollFor is how long a poll waits before the printer checks whether it is done. The group may have assigned it no
-// partitions.
+// pollFor is how long a poll waits before the printer checks whether it is done. Without a limit, a poll would never
+// return if the group has assigned this consumer no partitions.
 const pollFor = 500 * time.Millisecond
 
 // run prints until it is done. Without --exit or --count, an interrupt is the normal way to stop, and not an error.
@@ -200,7 +200,8 @@ func (p *printer) run(ctx context.Context) error {
 		if p.c.group != "" {
 			p.cl.AllowRebalance()
 		}
-		if flushed := p.out.Flush(); err == nil { // the records before a failure are committed, too
+		// Flush even after a failure, because the printed records are committed.
+		if flushed := p.out.Flush(); err == nil {
 			err = flushed
 		}
 		if done || err != nil {
@@ -214,7 +215,7 @@ func (p *printer) run(ctx context.Context) error {
 	return nil
 }
 
-// all prints the fetched records. done reports that the command should stop.
+// all prints the fetched records. The result done is true if the command should stop.
 func (p *printer) all(fetches kgo.Fetches) (done bool, err error) {
 	for _, e := range fetches.Errors() {
 		switch {

@@ -36,7 +36,7 @@ func (s *schemaFlags) add(cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("schema", cobra.FixedCompletions(schemaParts, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// encoders returns the encoders for keys and values. An encoder is nil if its part has no schema.
+// encoders returns the encoders for keys and values. An encoder is nil if no schema is selected for it.
 func (s *schemaFlags) encoders(cmd *cobra.Command, topic string) (key, value byteType, _ error) {
 	switch ofValues := s.parts == "value" || s.parts == "both"; {
 	case s.parts != "" && !slices.Contains(schemaParts, s.parts):

@@ -81,7 +81,7 @@ func (in *input) check() error {
 func (in *input) manual() bool { return in.partition >= 0 || in.kind == "json" }
 
 // checkFile validates all lines of a regular file in advance, so that an invalid line is found before anything is sent.
-// Lines from a pipe or a terminal are sent as they arrive.
+// It does nothing for a pipe or a terminal, whose lines are sent as they arrive.
 func (in *input) checkFile(ctx context.Context, r io.Reader) error {
 	f, ok := r.(*os.File)
 	if !ok || in.kind != "json" && len(in.separator) == 0 && in.encodeValue == nil {
@@ -106,8 +106,9 @@ func (in *input) checkFile(ctx context.Context, r io.Reader) error {
 	return fmt.Errorf("nothing was sent: %w", err)
 }
 
-// A reader turns lines into records. Its own goroutine reads one line ahead, because a blocked read from a terminal
-// can't be interrupted. The goroutine ends on close, at the end of the input, or else with the process.
+// A reader turns lines into records. A separate goroutine reads the lines, one line ahead, because a blocked read from
+// a terminal can't be interrupted. The goroutine ends when the reader is closed or the input ends. If it is blocked in
+// a read, it may last until the process exits.
 type reader struct {
 	in   *input
 	read chan line // unbuffered: one line ahead
@@ -177,7 +178,8 @@ func (rd *reader) give(l line) bool {
 	}
 }
 
-// skips reports whether a line is blank and can't be a record: the input is JSON, or the line lacks the key separator.
+// skips reports whether a line is ignored. A blank line is ignored if it can't be a record, because the input is JSON
+// or the line lacks the key separator.
 func (in *input) skips(line []byte) bool {
 	if len(bytes.TrimSpace(line)) > 0 {
 		return false

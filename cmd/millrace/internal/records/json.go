@@ -16,8 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A jsonRecord is one line of "consume --json"; jsonInput is the form that is read. Data that is not valid UTF-8 goes
-// into the Base64 fields.
+// A jsonRecord is one line of the output of "consume --json". Data that is not valid UTF-8 goes into the Base64 fields.
 type jsonRecord struct {
 	Topic       string       `json:"topic,omitempty"`
 	Partition   *int32       `json:"partition,omitempty"`
@@ -49,7 +48,7 @@ func split(b []byte) (text *string, raw []byte) {
 	}
 }
 
-// appendJSON appends a line.
+// appendJSON appends r to dst as one line of JSON.
 func appendJSON(dst []byte, r *kgo.Record) []byte {
 	ms := r.Timestamp.UnixMilli()
 	j := jsonRecord{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: &ms}
@@ -67,8 +66,8 @@ func appendJSON(dst []byte, r *kgo.Record) []byte {
 	return append(append(dst, line...), '\n')
 }
 
-// jsonInput is a jsonRecord as it is read. A key or value that is not a string, such as an object, is taken as its JSON
-// text.
+// jsonInput is one line of the JSON input of "produce", with the same fields as a jsonRecord. A key or value that is
+// not a string, such as an object, is taken as its JSON text.
 type jsonInput struct {
 	Topic       any             `json:"topic"`
 	Partition   *int32          `json:"partition"`
@@ -155,8 +154,8 @@ func checkFields(line []byte) error {
 	return nil
 }
 
-// bytesOf returns the bytes of a field: the contents of a string, the text of other JSON, or raw if the field is null
-// or absent.
+// bytesOf returns the bytes of a key or value. For a JSON string they are its contents, and for other JSON they are its
+// text. If the field is null or absent, bytesOf returns the parameter raw.
 func bytesOf(name string, text json.RawMessage, raw []byte) ([]byte, error) {
 	switch {
 	case text == nil || string(text) == "null":

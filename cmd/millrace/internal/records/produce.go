@@ -74,7 +74,7 @@ subject: Avro, Protobuf or JSON Schema.`,
 	return cmd
 }
 
-// sendLines produces the lines of standard input and prints the report. in must have been checked.
+// sendLines produces the lines of standard input and prints the report. The caller must have validated the input flags.
 func sendLines(cmd *cobra.Command, f *cli.Flags, topic string, in *input, how *cli.Producing, rate float64) error {
 	opts, err := how.Options()
 	if err != nil {
@@ -137,7 +137,7 @@ type producer struct {
 	err   error           // the first error
 }
 
-// run sends the records that next returns until io.EOF, and waits for the acknowledgements.
+// run sends the records that the function next returns until io.EOF, and waits for the acknowledgements.
 func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Record, error)) error {
 	failed, stop := context.WithCancel(ctx)
 	defer stop()
@@ -182,9 +182,9 @@ func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Rec
 	}
 }
 
-// delivery returns the context that limits a record's delivery time. It ignores interrupts, because a record that was
-// read must be delivered. kgo's own timeout counts from the record's timestamp, so it works only for records that are
-// stamped with the current time.
+// delivery returns the context that limits a record's delivery time. The context ignores interrupts, because a record
+// that was read must be delivered. kgo's own delivery timeout is not enough: it counts from the record's timestamp, so
+// it works only for records that are stamped with the current time.
 func (p *producer) delivery(ctx context.Context, r *kgo.Record) (context.Context, context.CancelFunc) {
 	ctx = context.WithoutCancel(ctx)
 	if r.Timestamp.IsZero() {
@@ -238,7 +238,8 @@ func (p *producer) report(f *cli.Flags, w io.Writer, topic string, err error) er
 		Topic   string `json:"topic"`
 		Records int64  `json:"records"`
 		Bytes   int64  `json:"bytes"` // of keys and values
-		// Last names the last record of each partition, in the format of a query's "after" parameter.
+		// Last names the last record of each partition, in the format that the "after" parameter of an interactive
+		// query takes.
 		Last  []string `json:"last,omitempty"`
 		Error string   `json:"error,omitempty"`
 	}{Topic: topic, Records: p.acked, Bytes: p.bytes}

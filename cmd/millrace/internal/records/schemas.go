@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 )
 
-// A schemaReader turns keys and values that name a schema into JSON.
+// A schemaReader decodes keys and values to JSON, using the registry's schemas that the records refer to.
 type schemaReader struct {
 	library  *schemaclient.Library[[]byte]
 	rawBytes bool
@@ -39,7 +39,8 @@ func newSchemaReader(url string, rawBytes bool) (*schemaReader, error) {
 	}), rawBytes}, nil
 }
 
-// types returns the decoders for a record's key and value. Types that the user has named take precedence.
+// types returns the decoders for a record's key and value. A decoder that is passed in, because the user has named a
+// type, takes precedence over the schema.
 func (s *schemaReader) types(r *kgo.Record, key, value byteType) (_, _ byteType) {
 	if s != nil && key == nil {
 		key = func(b []byte) ([]byte, error) {
@@ -81,8 +82,8 @@ func (s *schemaReader) read(r *kgo.Record, header string, b []byte) ([]byte, err
 	return line.Bytes(), nil
 }
 
-// namesSchema reports whether a value appears to have a schema. Small integers look like the schema id 0, which no
-// schema has.
+// namesSchema reports whether a record's value appears to refer to a schema. It excludes the schema id 0, which no
+// schema has, because a small binary integer begins with the same bytes.
 func namesSchema(r *kgo.Record) bool {
 	return len(r.Value) > 5 && r.Value[0] == 0 && schemaclient.Framed(r.Value) && !bytes.HasPrefix(r.Value, make([]byte, 5)) ||
 		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == schemabinding.ValueHeader })

@@ -22,7 +22,7 @@ import (
 // A start is the position at which a consumer begins.
 type start struct {
 	kind startKind
-	n    int64 // an offset, or records before the end
+	n    int64 // an offset, or a number of records before the end
 	at   time.Time
 }
 
@@ -162,8 +162,8 @@ func (s start) listSpans(ctx context.Context, adm *kadm.Client, topics []string,
 	return all, nil
 }
 
-// resolve returns the starting offset in a log with the range [first, end). after is the first offset at or after the
-// requested time, or -1 if there is none.
+// resolve returns the starting offset in a log with the range [first, end). The parameter after is the first offset at
+// or after the requested time, or -1 if there is none.
 func (s start) resolve(first, end, after int64) int64 {
 	at := first
 	switch s.kind {

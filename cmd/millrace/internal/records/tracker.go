@@ -15,10 +15,11 @@ type tracker struct {
 	mu       sync.Mutex
 	left     map[topicPartition]span // the unfinished partitions
 	ends     map[topicPartition]int64
-	assigned bool // partitions have been assigned; done is false until then
+	assigned bool // set once partitions are assigned; until then the method done returns false
 }
 
-// trackAll returns a tracker for a consumer without a group, which reads all of spans.
+// trackAll returns a tracker for a consumer without a group, which reads the offset range (span) of every partition in
+// spans.
 func trackAll(spans map[topicPartition]span) *tracker {
 	t := newTracker(spans)
 	t.assigned = true

@@ -97,7 +97,7 @@ func (c *Client) open(ctx context.Context, path string, values url.Values) (io.R
 	return c.request(ctx, client, c.base(), path)
 }
 
-// OpenAt sends a GET request for path to the instance at addr. The caller closes the response body.
+// OpenAt sends a GET request for path to the instance with the address addr. The caller closes the response body.
 func (c *Client) OpenAt(ctx context.Context, addr, path string) (io.ReadCloser, error) {
 	at := *c
 	at.addr = addr
@@ -108,7 +108,7 @@ func (c *Client) OpenAt(ctx context.Context, addr, path string) (io.ReadCloser, 
 	return body, err
 }
 
-// request sends a GET request for at+path. The caller closes the response body.
+// request sends a GET request for path below the base URL at. The caller closes the response body.
 func (c *Client) request(ctx context.Context, client *http.Client, at, path string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at+path, nil)
 	if err != nil {
@@ -163,7 +163,7 @@ func responseError(resp *http.Response, text []byte) error {
 	return fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(text))
 }
 
-// Get requests path and decodes the JSON response into into.
+// Get requests path and decodes the JSON response into the last argument.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.flags.Timeout)
 	defer cancel()
@@ -174,7 +174,7 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return errors.Join(json.UnmarshalRead(body, into), body.Close())
 }
 
-// lines calls each for every line of a response body.
+// lines calls the function each for every line of a response body.
 func lines(body io.Reader, each func(line []byte) error) error {
 	in := bufio.NewReader(body)
 	for {

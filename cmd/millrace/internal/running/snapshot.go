@@ -26,7 +26,7 @@ import (
 
 const (
 	snapshotPath = "/api/instance/snapshot"
-	// roundEvery is the wait before the instances are polled again for tasks that none of them had.
+	// roundEvery is the pause before the instances are asked again for tasks that no instance had in the last round.
 	roundEvery = 300 * time.Millisecond
 	// unreachableWait is how long to wait for the tasks of an unreachable instance to move to other instances.
 	unreachableWait = 5 * time.Second
@@ -71,7 +71,7 @@ With an older snapshot, the state is rebuilt from scratch.`,
 	return cmd
 }
 
-// A snapshot is one run of the command.
+// A snapshot is one run of "app snapshot", which copies the state stores of a running application to a directory.
 type snapshot struct {
 	c        *Client
 	app      string
@@ -239,7 +239,7 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 	}
 	var draining sync.WaitGroup
 	defer draining.Wait()
-	defer cancel(nil)                   // unblocks the draining
+	defer cancel(nil)                   // unblocks the goroutine that drains the events
 	defer func() { _ = body.Close() }() // ends the snapshot on the instance
 	events := bufio.NewReader(body)
 	var begin struct {
@@ -271,7 +271,8 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 			continue
 		}
 		if p, ok := errors.AsType[*problem](err); ok {
-			s.permanent = s.permanent || !p.Retryable && p.Type != "urn:millrace:no-such-snapshot" // that snapshot ended with its instance
+			// A missing snapshot has ended with its instance, so a retry may succeed.
+			s.permanent = s.permanent || !p.Retryable && p.Type != "urn:millrace:no-such-snapshot"
 			continue
 		}
 		return s.connectionError(ctx, at, err)
@@ -308,7 +309,7 @@ func firstEvent(events *bufio.Reader, into any) error {
 	}
 }
 
-// task copies the files of a task from the snapshot at an address.
+// task copies the files of a task from an instance's open snapshot, whose URL is at.
 func (s *snapshot) task(ctx context.Context, at, task string) error {
 	var files taskFiles
 	var text bytes.Buffer
@@ -347,7 +348,7 @@ func (w *sizedWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// fetch copies a response body to to. It gives up if no data arrives for --timeout.
+// fetch downloads a URL into a writer. It gives up if no data arrives for --timeout.
 func (s *snapshot) fetch(ctx context.Context, at string, to io.Writer) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -16,20 +16,21 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A snapshotDir is the directory that holds a snapshot, in the layout of a program's data directory:
+// A snapshotDir is the directory into which "app snapshot" copies an application's stores. It has the layout of a
+// program's data directory:
 //
-//	state/LOCK                                 held during writes, as by a program that uses the directory
+//	state/LOCK                                 locked during writes; a program that uses the directory locks it too
 //	state/<cluster id>/<app>/<task>/           the files of a task's stores
 //	state/<cluster id>/<app>/<task>/SNAPSHOT   the list of those files: a savedTask
 //	state/<cluster id>/<app>~new/              a snapshot that is being written
 //
-// A new snapshot is written in full, with hard links to the table files that the previous snapshot already has. It then
-// replaces the previous snapshot atomically. Application names never contain "~".
+// A new snapshot is written in full, with hard links to the immutable store files that the previous snapshot already
+// has. It then replaces the previous snapshot atomically. Application names never contain "~".
 type snapshotDir struct {
 	dir, app string
 	fresh    bool // dir was empty
 	lock     io.Closer
-	cluster  string // the cluster's subdirectory, once a task has named it
+	cluster  string // the cluster's subdirectory; "" until the first task's files are listed
 	saved    map[string]bool
 }
 
@@ -143,7 +144,8 @@ func (f *snapshotDir) recover() error {
 	return nil
 }
 
-// path returns the directory of the application's snapshot or, with a mark as a suffix, of a sibling.
+// path returns the directory of the application's snapshot, with mark appended to its name. mark is "", newMark or
+// beforeMark.
 func (f *snapshotDir) path(mark string) string {
 	return filepath.Join(f.dir, "state", f.cluster, f.app+mark)
 }
@@ -198,8 +200,8 @@ func (f *snapshotDir) save(task string, t *taskFiles, now time.Time, fetch func(
 	return c, nil
 }
 
-// place validates the file names that an instance has sent, so that none escapes the directory, and records the
-// cluster.
+// place validates the file names that an instance has sent, so that none points outside the directory. It also sets
+// f.cluster.
 func (f *snapshotDir) place(task string, t *taskFiles) error {
 	parts := strings.Split(t.Folder, "/")
 	plain := len(parts) == 3 && parts[1] == f.app && parts[2] == task

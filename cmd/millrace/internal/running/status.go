@@ -59,7 +59,7 @@ type Instance struct {
 	} `json:"steps"`
 }
 
-// A Watermark is the event time that the writers of a repartition topic have reached.
+// A Watermark is the event time that all writers of a repartition topic have reached.
 type Watermark struct {
 	Topic  string `json:"topic"`
 	Time   int64  `json:"time"`

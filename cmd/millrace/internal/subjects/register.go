@@ -92,7 +92,8 @@ func (f *flags) newRegister() *cobra.Command {
 	})
 }
 
-// asRegistered is the version that makes sr run the same compatibility check as a registration would.
+// asRegistered is a special version number. With it, package sr runs the same compatibility check as a registration
+// would.
 const asRegistered = -2
 
 func (f *flags) newCheck() *cobra.Command {

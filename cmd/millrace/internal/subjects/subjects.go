@@ -56,7 +56,7 @@ type summary struct {
 
 func summaryOf(s sr.SubjectSchema) summary { return summary{s.Subject, s.Type, s.Version, s.ID} }
 
-const latest = -1 // as a version
+const latest = -1 // the version number that stands for a subject's latest version
 
 func (f *flags) newList() *cobra.Command {
 	return &cobra.Command{

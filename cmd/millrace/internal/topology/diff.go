@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topology has the command that compares two versions of a program.
+// Package topology implements "millrace topology diff", which compares the topologies of two versions of a program.
 package topology
 
 import (

@@ -14,7 +14,7 @@ import (
 )
 
 // Broker starts an in-memory broker that runs until the test ends, and returns flags that connect to it. Commands write
-// their own defaults to the flags, so a test must not use them for two commands concurrently.
+// their own defaults to the flags, so a test must not use one Flags value for two commands concurrently.
 func Broker(t testing.TB) *cli.Flags {
 	t.Helper()
 	b, err := broker.Open(context.Background(), broker.Config{Logger: slog.New(slog.DiscardHandler)})

@@ -61,8 +61,8 @@ func empty(t *testing.T, f *cli.Flags) {
 	Await(t, f, func(topics kadm.TopicDetails) bool { return len(topics) == 0 })
 }
 
-// Await waits until ok accepts the cluster's topic list. An Apache Kafka broker shows a change some time after its
-// controller has made it.
+// Await waits until the function ok returns true for the cluster's topic list. Waiting is needed because an Apache
+// Kafka broker shows a change only some time after its controller has made it.
 func Await(t testing.TB, f *cli.Flags, ok func(topics kadm.TopicDetails) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
