@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package console serves a running application over HTTP: web pages, a JSON API under /api that /openapi.json
-// describes, and the endpoints through which instances forward the queries of package query to each other.
+// Package console serves a running application over HTTP. It has web pages, and a JSON API under /api, which
+// /openapi.json describes. It also has the endpoints through which instances forward interactive queries (package
+// query) to each other.
 //
 //	app, err := processor.Start(ctx, t, processor.Config{Queries: processor.Queries{Address: "127.0.0.1:8092"}, …})
 //	…

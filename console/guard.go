@@ -14,9 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// guard rejects requests without the token. A client sends it as a bearer token; a browser sends the cookie that the
-// login page sets. If there is no token, guard checks the Host header of requests to a loopback address instead,
-// because another site can make its name resolve to this machine (DNS rebinding).
+// guard wraps next so that it rejects requests without the token. An API client sends the token as a bearer token, and
+// a browser sends the cookie that the login page sets. If no token is configured, guard instead checks the Host header
+// of requests to a loopback address. This stops another web site from reaching the console by making its own name
+// resolve to this machine (DNS rebinding).
 func guard(token string, next http.Handler) http.Handler {
 	if token == "" {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

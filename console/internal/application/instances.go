@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// The paths at which an instance reports on itself only.
+// The paths at which an instance reports only on itself, without asking the other instances.
 const (
 	StatusPath  = "/api/instance"
 	HistoryPath = "/api/instance/history"
@@ -118,7 +118,8 @@ func All(ctx context.Context, app *processor.App) Overview {
 	others, silent := queryPeers[Status](ctx, app, StatusPath)
 	o := Overview{[]Status{own}, silent}
 	for _, other := range others {
-		if other.Application != own.Application { // an instance on another machine advertises a loopback address
+		// This happens if an instance on another machine advertises a loopback address.
+		if other.Application != own.Application {
 			o.Silent = append(o.Silent, Silent{Address: other.Address, Error: "another application serves that address"})
 			continue
 		}

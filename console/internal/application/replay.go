@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// ReplayPath is where dead letters are replayed.
+// ReplayPath is the endpoint that replays a dead letter: it has the application process a failed record again.
 const ReplayPath = "/api/replay"
 
 // A Place is the position of a record.
@@ -28,7 +28,7 @@ type Place struct {
 	Offset    int64  `json:"offset"`
 }
 
-// forwardedHeader marks a request that another instance has forwarded. It is not forwarded again.
+// forwardedHeader marks a request that another instance has forwarded. Such a request is not forwarded again.
 const forwardedHeader = "Millrace-Passed-On"
 
 // Replay returns the handler that replays a dead letter. If another instance owns the record's task, the handler

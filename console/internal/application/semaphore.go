@@ -25,7 +25,8 @@ func (p semaphore) tryAcquire() bool {
 
 // acquire waits for a slot. It returns false if ctx ends first.
 func (p semaphore) acquire(ctx context.Context) bool {
-	if p.tryAcquire() { // even if ctx has ended: the request then fails with ctx's error, not with "too many"
+	// Succeed even if ctx has ended, so that the request fails with ctx's error and not with "too many".
+	if p.tryAcquire() {
 		return true
 	}
 	select {

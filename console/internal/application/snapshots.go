@@ -107,7 +107,8 @@ func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *engine.Snapsho
 	return snapshot
 }
 
-// Task lists the files of a task. They replace the files of the previously listed task.
+// Task lists the files of a task. From then on the snapshot serves these files, and no longer those of the task that
+// was listed before.
 func (s *Snapshots) Task(w http.ResponseWriter, r *http.Request) {
 	snapshot := s.find(w, r)
 	if snapshot == nil {

@@ -28,7 +28,7 @@ type Status struct {
 	Guarantee string `json:"guarantee"`
 	Paused    bool   `json:"paused,omitzero"`
 	Error     string `json:"error,omitzero"`
-	// Stall describes the tasks that have input and commit nothing.
+	// Stall describes the tasks that have input but are not committing.
 	Stall string `json:"stall,omitzero"`
 
 	Time     int64  `json:"time"`
@@ -74,11 +74,11 @@ type Task struct {
 	ToRestore   int64   `json:"toRestore"`
 	RestoreLeft float64 `json:"restoreLeft,omitzero"`
 	StateBytes  int64   `json:"stateBytes"` // on disk
-	// Spilled is the number of Suppress and EmitEvery buffers whose ordering index no longer fits in memory.
+	// Spilled counts the buffers of the operators Suppress and EmitEvery whose index no longer fits in memory.
 	Spilled int64 `json:"spilledBuffers,omitzero"`
-	// Portions is above 0 while the task's input waits because many rows that fell due at once are emitted in chunks.
+	// Portions is above 0 while the task emits a large number of results in chunks. The task's input waits meanwhile.
 	Portions int64 `json:"portions,omitzero"`
-	// ColdReads is the number of lookups for which the stores read their backend.
+	// ColdReads is the number of lookups that missed the stores' memory and had to read the storage backend.
 	ColdReads int64 `json:"coldReads,omitzero"`
 }
 
@@ -90,7 +90,7 @@ type Standby struct {
 	Lag       int64  `json:"lag"`
 }
 
-// A Watermark is the event time that the writers of a repartition topic have reached.
+// A Watermark is the event time that all writers of a repartition topic have reached.
 type Watermark struct {
 	Topic  string `json:"topic"`
 	Time   *int64 `json:"time,omitzero"` // nil if a writer has not started
@@ -114,7 +114,7 @@ type Step struct {
 	Records int64          `json:"records"` // estimated from a sample, like Seconds
 	Seconds float64        `json:"seconds"` // excluding downstream operators
 	Dropped []DroppedCount `json:"dropped,omitzero"`
-	Waiting int64          `json:"waiting,omitzero"` // records that wait for RetryLater
+	Waiting int64          `json:"waiting,omitzero"` // records that wait for a retry (the error policy RetryLater)
 	// Watermark is the highest event time that the operator has reached in any task of the instance.
 	Watermark int64 `json:"watermark,omitzero"`
 }
@@ -122,7 +122,7 @@ type Step struct {
 // A DroppedCount is the number of records that an operator has dropped for one reason.
 type DroppedCount struct {
 	Reason string `json:"reason"`
-	// Failed means that an error policy skipped the records. They are logged, and may be dead letters.
+	// Failed means that an error policy skipped the records. They are logged, and may be in a dead-letter topic.
 	Failed bool  `json:"failed,omitzero"`
 	Count  int64 `json:"count"`
 }
@@ -198,7 +198,7 @@ func inputsOf(all []processor.InputProgress) []Input {
 	return inputs
 }
 
-// stepsOf returns all operators. If several have the same description, the first one gets their drop counts.
+// stepsOf returns all operators. If several operators have the same Place, the first one gets the drop counts of all.
 func stepsOf(engine *engine.App, dropped map[processor.Drop]int64, waiting, watermarks map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {

@@ -33,7 +33,8 @@ type Stores struct {
 	known map[string]query.JSONRows
 }
 
-// The limits on open requests. A scan pins one commit of each partition; a watch does so only at its start.
+// The limits on open requests. They exist because a scan keeps one committed version of each partition's store from
+// being freed. A watch does so too, but only at its start.
 const (
 	maxScans   = 100
 	maxWatches = 1000

@@ -52,8 +52,8 @@ type Found struct {
 	More string `json:"more"`
 }
 
-// A search holds the parameters of a request for records: the newest records of a topic, or the records from a position
-// on.
+// A search holds the parameters of a request for records. It goes either backwards from the newest records of a topic,
+// or forwards from a position.
 type search struct {
 	topic        string
 	partition    int32 // -1: all
@@ -267,9 +267,10 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 // A finder collects the matches of a search.
 type finder struct {
 	search
-	kept     map[int32][]*kgo.Record // in the order of their offsets
-	cut      map[int32]int64         // by partition: the offset of the dropped match that is nearest to the kept ones
-	bytes    int                     // of kept
+	kept map[int32][]*kgo.Record // in the order of their offsets
+	// cut holds, for each partition, the offset of the nearest match that was left to the next search.
+	cut      map[int32]int64
+	bytes    int // the size of the records in kept
 	searched int64
 }
 
@@ -316,7 +317,7 @@ func (f *finder) farthest(kept []*kgo.Record) int {
 	return 0
 }
 
-// drop leaves the farthest record of a partition to the next search.
+// drop removes a partition's last kept record in search order. The next search will find it again.
 func (f *finder) drop(p int32) {
 	kept := f.kept[p]
 	i := f.farthest(kept)
@@ -332,7 +333,8 @@ func bytesOf(r *kgo.Record) int {
 	return size
 }
 
-// detached returns a copy of r that does not keep its whole batch in memory. A record above maxKept is kept alone, as it is.
+// detached returns a copy of r that does not keep r's whole batch in memory. A record larger than maxKept is not
+// copied, because it will be the only record kept.
 func detached(r *kgo.Record) *kgo.Record {
 	if bytesOf(r) > maxKept {
 		return r
@@ -369,8 +371,8 @@ func (s *search) matches(r *kgo.Record) bool {
 	return bytes.Contains(shown.Key, s.contains) || bytes.Contains(shown.Value, s.contains)
 }
 
-// found builds the result: it sorts the matches by time and sets the position of the next search. left holds the ranges
-// that were not searched.
+// found builds the result: it sorts the matches by time and sets the position of the next search. The parameter left
+// holds the ranges that were not searched.
 func (f *finder) found(left map[int32]span) *Found {
 	var all []*kgo.Record
 	for _, kept := range f.kept {
@@ -405,7 +407,7 @@ func (f *finder) found(left map[int32]span) *Found {
 	return out
 }
 
-// leave adjusts next so that the next search includes the record at an offset.
+// leave adjusts next, the starting offsets of the next search, so that they include the record at an offset.
 func (f *finder) leave(next map[int32]int64, partition int32, offset int64) {
 	if f.forward {
 		next[partition] = min(next[partition], offset)
@@ -435,7 +437,7 @@ func (s *search) show(r *kgo.Record) Record {
 	return out
 }
 
-// shownWith is like shown, for a key or value whose schema may be named in a header.
+// shownWith is like the function shown, for a key or value whose schema may be named in a record header.
 func shownWith(t serdecore.Text, src []byte, headers []kgo.RecordHeader, name string) (jsontext.Value, error) {
 	v, err := shown(t, src)
 	for _, h := range slices.Backward(headers) {

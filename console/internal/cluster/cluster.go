@@ -36,8 +36,8 @@ type Cluster struct {
 	heartbeats heartbeats
 }
 
-// New returns a Cluster that creates its clients with open. texts returns the key and value encodings of a topic, or
-// invalid values if they are unknown.
+// New returns a Cluster that creates its Kafka clients with the function open. The function texts returns the key and
+// value encodings of a topic, or invalid values if they are unknown.
 func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (keys, values serdecore.Text)) (*Cluster, error) {
 	client, err := open()
 	if err != nil {

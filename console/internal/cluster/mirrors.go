@@ -19,7 +19,8 @@ import (
 	"github.com/millrace/millrace/console/internal/reply"
 )
 
-// A Heartbeat is the newest heartbeat of a mirror flow in a topic.
+// A Heartbeat is the newest heartbeat that a mirror has written to a topic for one flow. As in MirrorMaker 2, a flow is
+// the replication from one cluster to another.
 type Heartbeat struct {
 	Topic  string `json:"topic"`
 	Source string `json:"source"`
@@ -28,8 +29,8 @@ type Heartbeat struct {
 	Age    int64  `json:"age_ms"` // by the clock of the console
 }
 
-// heartbeats caches what earlier requests have read from the heartbeat topics. The last heartbeat of a stopped flow is
-// soon far from the end of its topic, where a new read would miss it.
+// heartbeats caches what earlier requests have read from the heartbeat topics. A read covers only the end of a topic,
+// so without the cache a stopped flow would disappear once other flows had written enough heartbeats.
 type heartbeats struct {
 	mu     sync.Mutex
 	topics map[kadm.TopicID]*beats
@@ -40,7 +41,7 @@ type beats struct {
 	newest map[string]Heartbeat // by key
 }
 
-// heartbeatsBack is the most records read from a partition: about one day of one flow's heartbeats.
+// heartbeatsBack is the maximum number of records read from a partition: about one day of one flow's heartbeats.
 const heartbeatsBack = 100_000
 
 // Mirrors lists the flows that have heartbeats in the cluster.
@@ -115,7 +116,8 @@ func (c *Cluster) readHeartbeats(ctx context.Context, topic string, b *beats) er
 	})
 }
 
-// heartbeatOf decodes a record in the format of MirrorMaker 2 (Heartbeat.java), and reports whether it is valid.
+// heartbeatOf decodes a record in the format of MirrorMaker 2 (Heartbeat.java), and reports whether it is valid. The
+// record's layout is:
 //
 //	key: source string | target string    value: version int16 | timestamp int64
 func heartbeatOf(r *kgo.Record) (Heartbeat, bool) {

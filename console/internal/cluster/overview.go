@@ -24,7 +24,8 @@ type Overview struct {
 	Error           string                    `json:"error,omitzero"` // why the quorum or the reassignments are unknown
 }
 
-// quorumTime bounds the wait for the quorum, which can't be described while there is no controller.
+// quorumTime bounds the wait for the description of the metadata quorum, which is unavailable while there is no
+// controller.
 const quorumTime = 3 * time.Second
 
 // Overview describes the brokers and the health of the partitions.

@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
-// quietTime is how long read waits for a record before it treats the rest of a span as empty. Compaction may have
-// removed the span's last records.
+// quietTime is how long the method read waits for a record before it treats the rest of an offset range as empty.
+// Compaction may have removed the last records of the range.
 const quietTime = time.Second
 
-// read calls each for every record in spans, in offset order within a partition.
+// read calls the function each for every record in the given offset ranges, in offset order within a partition.
 func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, each func(*kgo.Record)) error {
 	at := map[int32]kgo.Offset{}
 	for p, in := range spans {
@@ -104,7 +104,8 @@ func fetchErr(fetches kgo.Fetches) error {
 	return fmt.Errorf("read partition %d of topic %q: %w", errs[0].Partition, errs[0].Topic, errs[0].Err)
 }
 
-// A tail sends at most tailMost records per tailEvery, which is about as many as a person can follow.
+// A tail is a live view of a topic's new records. It sends at most tailMost records per tailEvery, which is about as
+// many as a person can follow.
 const (
 	tailEvery = 250 * time.Millisecond
 	tailMost  = 50

@@ -20,7 +20,7 @@ import (
 // A registry caches what earlier requests have read from the schema registry's topic.
 type registry struct {
 	mu     sync.Mutex
-	reader *topicreader.Reader // nil: the topic is read from its start
+	reader *topicreader.Reader // nil means that the next request reads the topic from its start
 	state  *subjects.State
 }
 
@@ -50,7 +50,8 @@ func latest(s *subjects.State, n subjects.Name) *subjects.Version {
 	return cmp.Or(subjects.First(s.Newest(n), subjects.Live), subjects.First(s.Newest(n), subjects.All))
 }
 
-// withSubjects reads the registry's topic to its end and calls look. A cluster without the topic has no subjects.
+// withSubjects reads the registry's topic to its end and passes the resulting state to the function look. A cluster
+// without the topic has no subjects.
 func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) error {
 	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
@@ -70,7 +71,8 @@ func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) erro
 		known.state = subjects.New()
 	}
 	for _, record := range news.Records {
-		_ = known.state.Apply(subjects.Record{Key: record.Key, Value: record.Value}, 0) // the registry skips it too, and warns
+		// An invalid record is skipped, as the registry itself does.
+		_ = known.state.Apply(subjects.Record{Key: record.Key, Value: record.Value}, 0)
 	}
 	look(known.state)
 	return nil

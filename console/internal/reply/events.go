@@ -18,7 +18,7 @@ type Events struct {
 	out []byte
 	err error // the first write error: the client has disconnected
 
-	news chan struct{} // receives when out is no longer empty
+	news chan struct{} // signals that out is no longer empty
 	stop chan struct{}
 	done chan struct{}
 }
@@ -96,7 +96,7 @@ func (e *Events) run() {
 	}
 }
 
-// send writes the buffer. A slow client blocks only the sender of its own events.
+// send writes the buffer. A slow client blocks only the goroutine that sends events to that client.
 func (e *Events) send() {
 	if e.err == nil {
 		_ = e.control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server supports deadlines

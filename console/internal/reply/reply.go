@@ -110,7 +110,7 @@ func (l *Lines) send() error {
 	return err
 }
 
-// End writes last, an End or a Problem, as the final line.
+// End writes the final line. Its argument is an End or a Problem.
 func (l *Lines) End(last any) {
 	if l.add(last) == nil {
 		_ = l.send() // the client may have disconnected
