@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Abandoned finds carts that were filled but not paid for within half an hour, as the expired partial matches of a
-// pattern. (examples/carts does the same with a custom processor and a timer.)
+// Abandoned finds carts that were filled but not paid for within half an hour. It looks for the pattern "add items,
+// then pay", and reports the partial matches that expire. (examples/carts does the same with a custom processor and a
+// timer.)
 //
 //	go run ./examples/abandoned
 //	echo 'ann:{"event":"add","item":"tea"}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t shopping -K:

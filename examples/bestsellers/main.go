@@ -7,8 +7,8 @@
 //	kcat -C -b 127.0.0.1:9092 -t bestsellers -K ' '
 //
 // Sales are summed per product, across all partitions. Once a second, the sums that have changed update the ranking of
-// their minute. The last record for a minute in the output topic is the final result. A return is a sale with a
-// negative number of pieces.
+// their minute. The last record for a minute in the output topic is the final result. A returned product is a sale with
+// a negative number of pieces.
 //
 // After a day, a ranking is deleted from the store, and a tombstone is written to the topic.
 package main

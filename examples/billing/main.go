@@ -9,8 +9,9 @@
 //	echo 'ann:{"id":"u2","cents":100}' | send -t usage
 //	kcat -C -b 127.0.0.1:9092 -t bills -f '%k %s\n'
 //
-// Duplicates have two causes. A meter that gets no response resends its report: DropDuplicates removes these copies.
-// The program reprocesses records after a crash: exactly-once processing discards the results of the first attempt.
+// Duplicates have two causes. First, a meter that gets no response resends its report, and DropDuplicates removes these
+// copies. Second, the program reprocesses records after a crash, and exactly-once processing discards the results of
+// the first attempt.
 package main
 
 import (
@@ -70,6 +71,7 @@ func check(u Use) (Use, error) {
 }
 
 func main() {
-	// Without MaxAhead, one meter whose clock is a day ahead would make all ids expire.
+	// Without MaxAhead, one meter whose clock is a day ahead would advance event time so far that DropDuplicates would
+	// forget all ids.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{MaxAhead: time.Hour}})
 }

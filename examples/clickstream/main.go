@@ -46,7 +46,8 @@ func topology() *processor.Topology {
 		GroupByKey().
 		Sessions(window.Session(30*time.Minute).Grace(15*time.Minute)).
 		Emit(window.OnClose).
-		// Keep visits for a day, so that they are still emitted if the clicks pause that long.
+		// Keep visits in the store for a day, so that they are still emitted after a pause of that length in the
+		// clicks.
 		Aggregate("visits", pages, ktable.Retention(24*time.Hour))
 	kstream.FromTable(visits).
 		Map(func(visit window.SessionKey[string], seen opt.V[[]string]) (string, string) {

@@ -44,7 +44,7 @@ type order struct {
 	count   int
 }
 
-// A priced is an order with its product.
+// A priced value is an order joined with its product.
 type priced struct {
 	order
 	name  string

@@ -9,8 +9,8 @@
 //	kcat -C -b 127.0.0.1:9092 -t city-hours -f '%k %s\n'
 //
 // All operators use the event time in the records' values. Trips and pings may be out of order by up to the grace
-// period. The tables keep no history, so a trip that arrives after a later change of its driver can be joined with the
-// new row. [ktable.Versioned] prevents that.
+// period. The tables keep no history, so a delayed trip can be joined with a driver's row that is newer than the trip.
+// A table with [ktable.Versioned] would prevent that.
 package main
 
 import (

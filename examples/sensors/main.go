@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Sensors computes a moving average per sensor, using count windows: the average of the last 20 readings, after every 5
-// readings, regardless of their timing. The first average is emitted with the 20th reading. If a sensor falls silent,
-// its last readings are not lost: a minute after a window's first reading, the average of the readings so far is
-// emitted.
+// Sensors computes a moving average per sensor, using windows that count records. After every 5 readings it emits the
+// average of the last 20, regardless of their timing. The first average is emitted with the 20th reading. If a sensor
+// falls silent, its last readings are not lost: a minute after a window's first reading, the average of the readings so
+// far is emitted.
 //
 //	go run ./examples/sensors
 //	seq 1 60 | sed 's/^/boiler:/' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t readings -K:
 //	kcat -C -b 127.0.0.1:9092 -t averages -f '%k %s\n'
 //
-// The minute is event time, which the readings of any sensor in the same partition advance.
+// That minute is measured in event time. The readings of any sensor in the same partition advance it.
 package main
 
 import (
@@ -39,7 +39,8 @@ type Sum struct {
 	Total float64
 }
 
-// sums has a Merge function, so each reading is added to one partial sum instead of to each of its four windows.
+// sums adds up readings. Each reading belongs to four overlapping windows. Because sums has a Merge function, the
+// reading is added only once, to a partial sum that these windows share.
 var sums = agg.Of(
 	func() Sum { return Sum{} },
 	func(s Sum, reading float64) Sum { return Sum{s.Count + 1, s.Total + reading} },

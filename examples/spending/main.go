@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Spending sums up the orders of each customer. Both topics are in Avro, with their schemas in a registry.
+// Spending sums up the orders of each customer. Its input topic "orders" and its output topic "spending" are in Avro,
+// with their schemas in a registry.
 //
 //	millrace broker &
 //	millrace registry &
@@ -10,8 +11,8 @@
 //	go run ./examples/spending --brokers 127.0.0.1:9092 &
 //	millrace consume spending --registry $MILLRACE_REGISTRY_URL --format '%k %v\n'
 //
-// Any producer of Avro can write to the topic orders. To try it without one, the program converts the JSON of the topic
-// typed-orders.
+// Any Avro producer can write to "orders". So that you can try the program without one, it also reads JSON from the
+// topic "typed-orders" and copies it to "orders".
 package main
 
 import (

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// filesTopic makes feeding resumable. Its partition N lists the files that are fed into partition N of the lines topic,
-// one record per file, in feeding order. Each line has a header with its file's offset in that list, and the byte
-// position at which the line ends. After a crash, the next run reads the header of each partition's last line and
-// resumes exactly there, so no line is fed twice.
+// filesTopic lets a run resume feeding files into the lines topic after a crash. Partition N of filesTopic lists the
+// files that are fed into partition N of the lines topic, one record per file, in feeding order. Each line's record has
+// a header that holds its file's offset in that list, and the byte position at which the line ends. The next run reads
+// the header of each partition's last line and resumes exactly there, so no line is fed twice.
 const filesTopic = "wordcount-files"
 
 // A place is a position in the files that are fed into one partition.
@@ -54,7 +54,8 @@ type feeder struct {
 	failed       atomic.Pointer[error]
 }
 
-// files first finishes the files that earlier runs listed, and then feeds the given files that are not listed yet.
+// files feeds the given files. It first finishes the files that earlier runs listed in filesTopic, and then feeds those
+// that are not listed yet.
 func (f *feeder) files(ctx context.Context, given []file) error {
 	lists, known, err := f.readLists(ctx)
 	if err != nil {
@@ -113,7 +114,7 @@ func (f *feeder) feedList(ctx context.Context, p int32, l fileList) error {
 	return nil
 }
 
-// feedFile sends a file's lines, starting at position at. It skips a file that was deleted after it was listed.
+// feedFile sends a file's lines, starting at the given place. It skips a file that was deleted after it was listed.
 func (f *feeder) feedFile(ctx context.Context, p int32, path string, at place) error {
 	r, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {

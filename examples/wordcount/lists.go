@@ -12,14 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A fileList holds the files that are fed into one partition, in order.
+// A fileList holds the files whose lines are fed into one partition of the lines topic, in order. The list is stored in
+// the same partition of filesTopic, so that a later run can resume it.
 type fileList struct {
-	first int64 // offset of files[0] in the list's partition
+	first int64 // the offset of files[0] in filesTopic
 	from  int64 // bytes of files[0] that are fed already
 	files []file
 }
 
-// skip drops the input before at, the position in the partition's last line.
+// skip removes the input that was already fed. Its argument is the place recorded with the partition's last line.
 func (l *fileList) skip(at place) {
 	n := min(at.file-l.first, int64(len(l.files)))
 	if n < 0 {
@@ -99,7 +100,8 @@ func (f *feeder) lastPlaces(ctx context.Context) ([]place, error) {
 		return nil, err
 	}
 	if slices.Contains(found, false) {
-		// Another producer has written to the topic, or a partition is empty.
+		// Some partition's last record has no place, because another producer wrote it or the partition is empty.
+		// Search the whole topic.
 		if err := f.read(ctx, Lines.Name(), startOf, note); err != nil {
 			return nil, err
 		}
@@ -111,8 +113,8 @@ func startOf(start, _ int64) int64 { return start }
 
 func lastOf(start, end int64) int64 { return max(start, end-1) }
 
-// read calls each for the records of a topic, up to the current end of each partition. from chooses a partition's first
-// offset to read, given its start and end offsets.
+// read calls the function each for the records of a topic, up to the current end of each partition. The function from
+// chooses a partition's first offset to read, given its start and end offsets.
 func (f *feeder) read(ctx context.Context, topic string, from func(start, end int64) int64, each func(*kgo.Record) error) error {
 	admin := kadm.NewClient(f.client)
 	starts, err := admin.ListStartOffsets(ctx, topic)

@@ -60,7 +60,7 @@ func words(line string) iter.Seq[string] {
 
 func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 
-// wordEnd returns the end of the run of Unicode letters that starts at index at.
+// wordEnd returns the end of the run of Unicode letters that starts at the given index.
 func wordEnd(line string, at int) int {
 	for i, r := range line[at:] {
 		if !unicode.IsLetter(r) && !unicode.IsMark(r) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Feed sends generated input to examples/rides, which must have started first to create the topics. The input ends at
-// the last full hour. A second run would repeat that time, so its records would be late.
+// Feed sends generated input to examples/rides. Start that program first, because it creates the topics. The input's
+// event times end at the last full hour. A second run would send the same period again, so its records would be late.
 package main
 
 import (

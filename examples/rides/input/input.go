@@ -15,7 +15,7 @@ import (
 const (
 	cities, drivers, riders = 8, 100, 200
 
-	tick     = 960 * time.Millisecond // between two records: 270,000 in three days
+	tick     = 960 * time.Millisecond // the time between two records, which gives 270,000 in three days
 	maxDelay = 62                     // in ticks: just under a minute
 )
 
@@ -29,8 +29,8 @@ const quietRegion = "outback"
 // arguments give the same records.
 //
 // Trips and pings arrive up to a minute after their event time, and their event times are unique. Drivers move, are
-// deleted and come back, and cities are renamed. A table change never arrives before an earlier trip that it affects.
-// The last records are one ping per driver and one trip, all at time end.
+// deleted and come back, and cities are renamed. A change of a driver or a city never arrives before an earlier trip of
+// that driver or city. The last records are one ping per driver and one trip, all at the end time.
 func History(seed uint64, begin, end time.Time) []*kgo.Record {
 	g := generator{rnd: rand.New(rand.NewPCG(seed, 0)), now: begin}
 	for c := range cities {
@@ -41,7 +41,7 @@ func History(seed uint64, begin, end time.Time) []*kgo.Record {
 	}
 	for i, quiet := 0, begin; g.now.Add(tick).Before(end); i++ {
 		g.now = g.now.Add(tick)
-		// Records that are less than maxDelay ticks apart differ in the milliseconds.
+		// Give nearby records different milliseconds, so that their event times stay unique after the random delay.
 		sent := g.now.Add(-time.Duration(1+i%maxDelay) * time.Millisecond)
 		at := sent.Add(-time.Duration(g.rnd.IntN(maxDelay)) * tick)
 		d := g.rnd.IntN(drivers)
