@@ -38,7 +38,8 @@ func Tags() string {
 	return ""
 }
 
-// Program returns the path of an installed program. It puts the test in the [Integration] tier.
+// Program returns the path of an installed program. It calls [Integration], so the test is skipped in a plain unit test
+// run.
 func Program(t testing.TB, name string) string {
 	t.Helper()
 	Integration(t)
@@ -65,8 +66,8 @@ func Command(t testing.TB) string {
 }
 
 // Build builds the program in dir, a path from the repository root, and returns the binary's path. It uses the test's
-// build tags. The binary goes into bin/test, where the tests of all packages share it: the go command does not rewrite
-// a binary that is up to date. With -short the test is skipped.
+// build tags. The binary goes into bin/test, where the tests of all packages can share it, because the go command does
+// not rewrite a binary that is up to date. With -short the test is skipped.
 func Build(t testing.TB, dir string) string {
 	t.Helper()
 	if testing.Short() {
@@ -79,7 +80,7 @@ func Build(t testing.TB, dir string) string {
 	return path
 }
 
-// built has the paths of the programs that this process has built, by directory.
+// built holds the paths of the programs that this process has built, by directory.
 var built = struct {
 	sync.Mutex
 	paths map[string]string

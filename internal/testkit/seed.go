@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// Seed returns the seed for a test's random choices: 0, or a random seed in the long tier. The environment variable
-// SEED overrides it. A failing test logs its seed.
+// Seed returns the seed for a test's random choices. It is 0, except with MILLRACE_TIER=long, where it is random. The
+// environment variable SEED overrides both. A failing test logs its seed.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	var seed uint64

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// tier returns MILLRACE_TIER, which the Makefile sets. If it is unset, the same tests run as for "unit".
+// tier returns the test tier: "unit", "integration" or "long". The Makefile sets it in MILLRACE_TIER. If the variable
+// is unset, the same tests run as for "unit".
 func tier() string {
 	switch name := os.Getenv("MILLRACE_TIER"); name {
 	case "", "unit", "integration", "long":
@@ -23,8 +24,8 @@ func tier() string {
 // Long reports whether tests run in their long form, with more seeds, kills and records.
 func Long() bool { return tier() == "long" }
 
-// Size chooses the number of seeds, kills or records of a test: short with -short, long in the long tier, and usual
-// otherwise.
+// Size chooses the number of seeds, kills or records of a test. It returns its first argument with -short, its last
+// argument in the long tier, and the middle one otherwise.
 func Size(short, usual, long int) int {
 	switch {
 	case testing.Short():
@@ -45,8 +46,9 @@ func OnlyLong(t testing.TB) {
 
 // Integration skips a test that needs more than Go and gcc, except in the integration and long tiers.
 //
-// Outside its own directories, "make test-integration" selects tests by the prefix TestIntegration, so CI would never
-// run a test there that lacks the prefix. "make test", which leaves those directories out, therefore fails such a test.
+// "make test-integration" runs all tests of a few directories. Elsewhere it runs only tests whose names begin with
+// TestIntegration, so CI would never run an integration test with another name. To catch that mistake, Integration
+// fails such a test under "make test", which does not cover those few directories.
 func Integration(t testing.TB) {
 	t.Helper()
 	switch name := tier(); {

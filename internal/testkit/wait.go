@@ -23,8 +23,8 @@ var started = time.Now()
 // Virtual reports whether the caller is in a testing/synctest bubble, whose clock begins in the year 2000.
 func Virtual() bool { return time.Now().Before(started.Add(-24 * time.Hour)) }
 
-// Limit returns the limit for a wait in code that runs in both virtual and real time: virtual in a synctest bubble, and
-// [Patience] otherwise.
+// Limit returns the time limit for a wait, for code that runs in both virtual and real time. It returns its argument in
+// a synctest bubble, and [Patience] otherwise.
 func Limit(virtual time.Duration) time.Duration {
 	if Virtual() {
 		return virtual
@@ -32,7 +32,8 @@ func Limit(virtual time.Duration) time.Duration {
 	return Patience
 }
 
-// Until polls a condition, for state that no channel announces, and fails the test after [Patience].
+// Until polls a condition until it holds, and fails the test after [Patience]. Use it for state whose changes no
+// channel signals.
 func Until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)

@@ -2,10 +2,10 @@
 
 // Package gctune adjusts GOGC and the memory limit of Go's garbage collector after each collection cycle.
 //
-// A cycle takes a fixed time, plus time for each pointer that it follows. Go allows garbage in proportion to all live
-// bytes, but most of the engine's bytes contain no pointers. So a constant GOGC either collects a small heap all the
-// time, or lets a large heap grow to several times its size for no gain. The settings affect the whole process, so only
-// main programs use this package.
+// A cycle takes a fixed time, plus time for each pointer that it follows. Go lets garbage grow in proportion to all
+// live bytes, although most of the engine's bytes contain no pointers and so cost a cycle nothing. As a result, a low
+// constant GOGC collects a small heap all the time, and a high one lets a large heap grow to several times its size for
+// no gain. The settings affect the whole process, so only main programs use this package.
 package gctune
 
 import (
@@ -23,8 +23,8 @@ const (
 	minPercent = 25
 	// usualHeadroom is the amount of garbage, in bytes, that makes the fixed time of a cycle negligible.
 	usualHeadroom = 64 << 20
-	// usualHeap is the heap size up to which that headroom is granted. A program with that much state spends longer on
-	// each record, so the same cycles are a smaller share of its time.
+	// usualHeap caps that headroom: the live heap plus the headroom does not exceed it. A program with that much state
+	// needs less headroom, because it spends longer on each record, so the cycles are a smaller share of its time.
 	usualHeap = 176 << 20
 )
 
@@ -35,8 +35,8 @@ func percent(live, scanned uint64) int {
 	return int(min(max(headroom*100/max(live, 1), minPercent), maxPercent))
 }
 
-// Tune recomputes GOGC after each cycle, until stop restores it or the program sets its own value. It does nothing if
-// GOGC is set in the environment.
+// Tune recomputes GOGC after each cycle, until the program sets GOGC itself or calls the returned function, which
+// restores the old value. Tune does nothing if GOGC is set in the environment.
 func Tune() (stop func()) {
 	swap := func(to int64) int64 { return int64(debug.SetGCPercent(int(to))) }
 	return manage("GOGC", swap, maxPercent, func() int64 {
@@ -44,8 +44,8 @@ func Tune() (stop func()) {
 	})
 }
 
-// Limit sets the memory limit, until stop restores it or the program sets its own value. It does nothing if GOMEMLIMIT
-// is set in the environment.
+// Limit sets the memory limit, until the program sets the limit itself or calls the returned function, which restores
+// the old value. Limit does nothing if GOMEMLIMIT is set in the environment.
 //
 // If the live heap exceeds the limit, the garbage collector runs continuously, takes half of the CPUs and frees
 // nothing. That happens with in-memory stores, or when the program holds much data of its own. So Limit keeps the limit
@@ -62,8 +62,8 @@ func read(metric string) uint64 {
 	return s[0].Value.Uint64()
 }
 
-// manage sets a garbage collector setting to first, and to the result of next after each cycle. It does nothing if the
-// environment variable is set.
+// manage controls one garbage collector setting. It applies the value first immediately, and the result of the function
+// next after each cycle. It does nothing if the environment variable is set.
 func manage(variable string, swap func(int64) int64, first int64, next func() int64) (stop func()) {
 	if os.Getenv(variable) != "" {
 		return func() {}
@@ -101,7 +101,8 @@ func (t *tuner) adjust() {
 	}
 }
 
-// set changes the setting. If the program has changed it since the last call, its value stays and the tuner ends.
+// set changes the setting. If the program has changed the setting itself since the last call, the program's value stays
+// and the tuner stops.
 func (t *tuner) set(to int64) {
 	if t.ended {
 		return

@@ -31,14 +31,15 @@ import (
 	"time"
 )
 
-// trimEvery is the interval at which the free gaps between blocks in use are returned to the system. Without trimming
-// they were seen to take a third of malloc's memory. A trim takes some milliseconds, during which allocations block.
+// trimEvery is the interval at which the free gaps between allocated blocks are returned to the system. Without
+// trimming, such gaps were seen to take a third of malloc's memory. A trim takes some milliseconds, during which
+// allocations block.
 const trimEvery = 10 * time.Second
 
-// Tune makes malloc return large blocks to the system as soon as they are freed, and the pages of free gaps
-// periodically until stop is called. By default glibc raises its threshold for "large" up to 32 MiB, with which a cache
-// of 96 MiB was seen to take 250 MiB. Tune also stops glibc from creating more arenas, each with its own gaps; existing
-// threads keep their arenas.
+// Tune makes malloc return large blocks to the system as soon as they are freed. By default glibc raises its threshold
+// for "large" up to 32 MiB, and a cache of 96 MiB was then seen to take 250 MiB. Tune also returns the pages of free
+// gaps periodically, until stop is called. Finally, it keeps glibc from creating more arenas, because each arena has
+// its own gaps. Existing threads keep their arenas.
 //
 // MALLOC_ARENA_MAX, MALLOC_MMAP_THRESHOLD_, MALLOC_TRIM_THRESHOLD_ and GLIBC_TUNABLES in the environment take
 // precedence. Other C libraries are left alone.

@@ -20,14 +20,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// A Server serves
+// A Server serves these endpoints:
 //
 //	/metrics      in the format of Prometheus
 //	/healthz      200, or 503 with the problem: the program should be restarted
 //	/readyz       200, or 503 with the reason why the program is not ready
 //	POST /NAME    for each of Checks.Commands
 //
-// and the paths of Checks.Handlers and Checks.Console.
+// It also serves the paths of Checks.Handlers and Checks.Console.
 //
 // Close stops it. A nil Server does nothing.
 type Server struct {
@@ -43,14 +43,13 @@ type Server struct {
 // Checks configures the endpoints of a Server other than /metrics. Each function returns nil on success.
 type Checks struct {
 	Healthy  func() error
-	Ready    func() error            // nil: same as Healthy
+	Ready    func() error            // Healthy is used if Ready is nil
 	Commands map[string]func() error // by name
 	Handlers map[string]http.Handler // by the pattern of an [http.ServeMux]
 	Console  http.Handler            // serves all other paths, and checks the token and the Host header itself
 	TLS      *tls.Config             // nil: not encrypted
 
-	// Admits, if set, authorizes a request. A request that it rejects gets only the status codes of /healthz and
-	// /readyz.
+	// Admits, if set, authorizes a request. A rejected request can learn only the status codes of /healthz and /readyz.
 	Admits func(*http.Request) bool
 }
 
@@ -139,9 +138,10 @@ func (s *Server) Serve(c Checks) {
 	})
 }
 
-// guard limits an unauthorized request to the status codes of the probes. A listener on a public address accepts any
-// Host header: scrapers and probes have their own names for it, and a sidecar forwards them over the loopback
-// interface.
+// guard wraps mux so that an unauthorized request can learn only the status codes of the health probes. Without Admits,
+// a listener on a loopback address checks the Host header, against DNS rebinding. A listener on a public address does
+// not, because scrapers and probes reach it under their own names, and a sidecar may forward their requests over the
+// loopback interface.
 func (c *Checks) guard(mux *http.ServeMux, public bool) http.Handler {
 	probes := map[string]func() error{"/healthz": c.Healthy, "/readyz": c.Ready}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

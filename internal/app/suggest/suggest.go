@@ -5,8 +5,8 @@ package suggest
 
 import "strings"
 
-// Of returns the known name with the smallest edit distance from word, ignoring case. It returns "" if every name needs
-// more than two edits and more edits than a third of the word's length.
+// Of returns the known name with the smallest edit distance from word, ignoring case. It returns "" if no name is close
+// enough. The limit is two edits or a third of the word's length, whichever is more.
 func Of(word string, known []string) (best string) {
 	word = strings.ToLower(word)
 	least := max(len(word)/3, 2) + 1

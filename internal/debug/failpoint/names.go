@@ -2,7 +2,8 @@
 
 package failpoint
 
-// The failpoints.
+// The failpoints: places at which a test can kill the process. Each comment gives the state at that place. "seglog" is
+// the broker's segmented log.
 const (
 	AfterAppend    Name = "after-append"    // seglog: a batch is written but not yet visible
 	BeforeFsync    Name = "before-fsync"    // seglog: a segment is about to be synced

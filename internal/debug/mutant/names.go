@@ -2,7 +2,8 @@
 
 package mutant
 
-// The deliberate bugs that specific tests must catch. See "make mutants".
+// The deliberate bugs that specific tests must catch (see "make mutants"). Each comment describes the wrong behaviour.
+// "seglog" is the broker's segmented log, and a "writer" is a task that writes to a repartition topic.
 const (
 	SkipFsync             Name = "skip-fsync"              // seglog acknowledges a flush without syncing the file
 	CompactionDropsNewest Name = "compaction-drops-newest" // seglog keeps the older records of a key instead of its latest
@@ -21,14 +22,14 @@ const (
 	SendBeforeCommit       Name = "send-before-commit"         // a producer sends records of the next transaction while one is ending
 	CommitWhatWasGivenAway Name = "commit-what-was-given-away" // a transaction is committed without the offsets of revoked partitions
 
-	TieToTheStream     Name = "tie-to-the-stream"     // on equal times a task takes a stream before a table
+	TieToTheStream     Name = "tie-to-the-stream"     // on equal timestamps, a stream is processed before a table
 	WatermarkAhead     Name = "watermark-ahead"       // a watermark takes effect before the records that precede it are read
 	IdleWithABacklog   Name = "idle-with-a-backlog"   // a writer with unprocessed input does not hold back the watermark
-	IdleWithResultsDue Name = "idle-with-results-due" // a writer with due results does not hold back the watermark
+	IdleWithResultsDue Name = "idle-with-results-due" // a writer with unsent results does not hold back the watermark
 
 	TruncateToHighWatermark Name = "truncate-to-high-watermark" // a follower whose log diverges truncates it at its own high watermark
 	LeaderOutsideISR        Name = "leader-outside-isr"         // the controller elects any replica that is alive
-	ISRWithoutController    Name = "isr-without-controller"     // a leader shrinks the in-sync set before the controller has
+	ISRWithoutController    Name = "isr-without-controller"     // a leader shrinks the in-sync set before the controller agrees
 
 	GroupAnswerBeforeAppend Name = "group-answer-before-append" // the group coordinator responds before its records are in the log
 	GroupEmptyWhileLoading  Name = "group-empty-while-loading"  // the group coordinator responds before it has replayed its log

@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	// Wildcard stands for all hosts, and as a literal name for all resources of a type.
+	// Wildcard, as a host, stands for all hosts. As a literal resource name, it stands for all resources of a type.
 	Wildcard = "*"
 	// Everyone stands for all principals.
 	Everyone = "User:*"
@@ -94,8 +94,8 @@ func Network(host string) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// Covers reports whether the ACL applies to op. Allowing an operation implies the permission to describe its resource.
-// Denying one implies nothing.
+// Covers reports whether the ACL applies to op. An ACL that allows an operation implies the permission to describe the
+// resource. An ACL that denies an operation implies nothing.
 func (a ACL) Covers(op Operation) bool {
 	switch a.Operation {
 	case op, All:

@@ -12,7 +12,7 @@ import (
 type Filter struct {
 	Type       Type
 	Name       *string
-	Pattern    kmsg.ACLResourcePatternType // Match: all patterns that apply to a resource of that name
+	Pattern    kmsg.ACLResourcePatternType // Match selects all patterns that apply to a resource of that name
 	Principal  *string
 	Host       *string
 	Operation  Operation

@@ -16,7 +16,8 @@ type RefusalError struct {
 	Resource  Resource
 }
 
-// Error begins with Kafka's text for the code, which scripts look for.
+// Error returns a message that begins with Kafka's standard text for the error code, because scripts look for that
+// text.
 func (e *RefusalError) Error() string {
 	kind := e.Resource.Type.String()
 	if e.Resource.Type == TransactionalIDType {

@@ -64,7 +64,7 @@ type Decision struct {
 	Guarded bool // the resource has ACLs, for any principal and operation
 }
 
-// Allows reports whether the operation is allowed. ifNoACL is allow.everyone.if.no.acl.found.
+// Allows reports whether the operation is allowed. ifNoACL is the value of the config allow.everyone.if.no.acl.found.
 func (d Decision) Allows(ifNoACL bool) bool {
 	if d.By != nil {
 		return d.By.Permission == Allow
@@ -91,7 +91,7 @@ func (d *Decision) consider(rs []rule, addr netip.Addr, op Operation) {
 	}
 }
 
-// applying calls visit for each pattern that has ACLs and applies to a resource.
+// applying calls the function visit for each pattern that has ACLs and applies to a resource.
 func (s *Set) applying(on Resource, visit func(rules)) {
 	names := s.byType[on.Type]
 	names.prefixes(on.Name, func(p patterns, whole bool) {

@@ -31,7 +31,8 @@ func (t tree[V]) get(key string) (value V) {
 	return value
 }
 
-// prefixes calls visit for the value of each stored key that is a prefix of key. whole is true for key itself.
+// prefixes calls the function visit for the value of each stored key that is a prefix of key. The argument whole is
+// true if the stored key equals key.
 func (t tree[V]) prefixes(key string, visit func(v V, whole bool)) {
 	for n := t.root; n != nil && strings.HasPrefix(key, n.edge); n = n.child(key) {
 		if key = key[len(n.edge):]; n.has {
@@ -83,7 +84,8 @@ func (n *node[V]) with(key string, value V, keep bool) *node[V] {
 	return &only
 }
 
-// copyFor returns a new node that has the keys of n, which may be nil, and whose edge is a prefix of key.
+// copyFor returns a copy of n whose edge is a prefix of key. If necessary, it splits n's edge between the copy and a
+// new child. n may be nil.
 func (n *node[V]) copyFor(key string) *node[V] {
 	if n == nil {
 		return &node[V]{edge: key}

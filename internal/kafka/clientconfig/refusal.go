@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Needs adds the missing permission to an authorization error, whose code names only the kind of resource. onTopic is
-// the operation that the request needs on its topics, such as "WRITE". Other errors are returned unchanged.
+// Needs adds the name of the missing permission to an authorization error, because Kafka's error code names only the
+// kind of resource. onTopic is the operation that the request needs on its topics, such as "WRITE". Other errors are
+// returned unchanged.
 func Needs(onTopic string, err error) error {
 	switch {
 	case err == nil:

@@ -14,7 +14,7 @@ import (
 type TLS struct {
 	On       bool
 	Insecure bool   // do not verify the brokers' certificates
-	CA       string // PEM file of the authorities that verify the brokers; "": the system's
+	CA       string // PEM file of the CAs that verify the brokers. Default: the system's CAs
 	Cert     string // PEM file of the client's certificate
 	Key      string // PEM file of its private key
 	Of       string // prefix of the flags' names, such as "http-"

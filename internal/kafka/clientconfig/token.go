@@ -28,8 +28,8 @@ type Tokens struct {
 	Extensions string // in the syntax of [Pairs]; sent to the broker with each token
 }
 
-// Complete is [SASL.Complete] with this token source. The authorities in the file ca are trusted for the provider's
-// certificate, in addition to the system's. Errors name the flag.
+// Complete is like [SASL.Complete], and also makes s take its tokens from this source. The provider's certificate is
+// verified against the system's certificate authorities and those in the file ca. Errors name the flag.
 func (t Tokens) Complete(s SASL, ca string) (SASL, error) {
 	login, err := t.source(s, ca)
 	if login.Extensions = s.Extensions; err != nil || t.Extensions == "" {
@@ -93,8 +93,8 @@ func readToken(file string) (string, error) {
 	return token, nil
 }
 
-// A temporaryError makes franz-go try the login again. It does not wrap its cause,
-// because franz-go gives up when it finds a refused connection there.
+// A temporaryError makes franz-go try the login again. It does not wrap its cause, because franz-go gives up if it
+// finds a refused connection in the error chain.
 type temporaryError struct{ error }
 
 func (temporaryError) Temporary() bool { return true }

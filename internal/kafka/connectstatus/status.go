@@ -28,8 +28,9 @@ const ProtocolType = "millrace-connect"
 // Topic returns the name of a group's status topic.
 func Topic(group string) string { return group + "-status" }
 
-// FixedGroup returns the group that workers with a fixed set of connectors join. connector is the first of their names.
-// These workers keep their state in the topics of group, but the rebalances of other workers do not wait for them.
+// FixedGroup returns the name of the group that workers with a fixed set of connectors join. The parameter connector is
+// the first of the connectors' names. These workers keep their state in the topics of the given group. They join a
+// separate group so that the rebalances of other workers do not wait for them.
 func FixedGroup(group, connector string) string { return group + "+" + connector }
 
 // SinkGroup returns the consumer group of a sink.
@@ -44,7 +45,7 @@ const (
 	Running    State = "RUNNING"
 	Failed     State = "FAILED" // it will be retried
 	Paused     State = "PAUSED"
-	Stopped    State = "STOPPED" // of a connector, which has no tasks then
+	Stopped    State = "STOPPED" // only for a connector; a stopped connector has no tasks
 )
 
 // A Task is the status of a task, and the value of its record.
@@ -59,8 +60,11 @@ type Task struct {
 	Restarts  int64  `json:"restarts"`           // after failures, on this worker
 	RetryAt   int64  `json:"retry_at,omitempty"` // of a failed task, ms since the Unix epoch
 	Finished  bool   `json:"finished,omitempty"` // a source is exhausted
-	Resumed   bool   `json:"resumed,omitempty"`  // a sink has its partitions, and its group's offsets are not ahead of its target
-	// Records and Rejected are counts on this worker. The topic has their values as of the last change of State.
+	// Resumed is set once a sink has its partitions, and its consumer group's offsets are not ahead of what the
+	// external system has stored.
+	Resumed bool `json:"resumed,omitempty"`
+	// Records and Rejected count the task's records on this worker. The status topic has their values as of the last
+	// change of State.
 	Records  int64 `json:"records"`
 	Rejected int64 `json:"rejected"`
 }
@@ -71,8 +75,8 @@ const TaskPrefix = "status-task-"
 // Key returns the key of a task's record.
 func Key(connector string, task int) string { return TaskPrefix + connector + "-" + strconv.Itoa(task) }
 
-// Decode returns the tasks in a status topic's values, sorted by connector and number. A running or failed task whose
-// worker is not in living is returned as unassigned.
+// Decode returns the tasks in a status topic's values, sorted by connector and number. The parameter living lists the
+// workers that are alive. A running or failed task of any other worker is returned as unassigned.
 func Decode(values map[string][]byte, living []string) (tasks []Task) {
 	for key, value := range values {
 		var t Task

@@ -13,8 +13,9 @@ func Sum(b []byte) uint32 { return Update(0, b) }
 // Update extends the checksum sum with the bytes of b.
 func Update(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
-// Rehead updates the checksum sum of some data whose head has changed from before to after, which have the same length.
-// rest is the number of bytes that follow the head. They are not read, so damage to them stays detectable.
+// Rehead returns the new checksum of some data whose first bytes (its head) have changed. sum is the old checksum. The
+// slices before and after are the old and the new head, and have the same length. rest is the number of bytes that
+// follow the head. Those bytes are not read, so damage to them stays detectable.
 func Rehead(sum uint32, before, after []byte, rest int) uint32 {
 	// The checksum is linear, so the difference between the heads propagates as if the rest were zeros.
 	return sum ^ afterZeros(Sum(before)^Sum(after), rest)

@@ -19,7 +19,8 @@ type Consumer struct {
 	backlog *Backlog
 }
 
-// Open opens a Consumer. It first calls open without options, to learn the codecs.
+// Open opens a Consumer with the function open. It first opens a temporary client without the options, to get that
+// client's decompressor.
 func Open(open func(...kgo.Opt) (*kgo.Client, error), options ...kgo.Opt) (*Consumer, error) {
 	plain, err := open()
 	if err != nil {
@@ -43,8 +44,9 @@ func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 }
 
 // A Backlog counts the bytes that a client has decompressed but not yet returned from a poll. It counts per client,
-// because franz-go does not tell a decompressor where a response ends. After [ErrPostponed], franz-go keeps the records
-// before the batch, and fetches the batch again.
+// because franz-go does not tell a decompressor where a response ends. Once the count reaches [FetchBytes],
+// decompressing a batch fails with [ErrPostponed]. franz-go then keeps the records before that batch, and fetches the
+// batch again.
 type Backlog struct {
 	codecs  Codecs
 	backoff func(failures int) time.Duration
@@ -66,13 +68,13 @@ func NewBacklog(like *kgo.Client) *Backlog {
 	return &Backlog{codecs: Of(like), backoff: backoff, bytes: map[partition]int{}}
 }
 
-// Options returns the client's options.
+// Options returns the options that make a client use b.
 func (b *Backlog) Options() []kgo.Opt {
 	return []kgo.Opt{kgo.WithDecompressor(b), kgo.WithHooks(b), kgo.RetryBackoffFn(b.pause)}
 }
 
-// pause is the client's backoff. The client treats a postponed batch as a failure, and would otherwise wait for
-// seconds.
+// pause is the client's backoff function. It keeps the backoff short while the backlog is full, because the client
+// treats a postponed batch as a failure and would wait for seconds.
 func (b *Backlog) pause(failures int) time.Duration {
 	if b.full() {
 		return 50 * time.Millisecond
@@ -105,7 +107,8 @@ func (b *Backlog) OnFetchBatchRead(_ kgo.BrokerMetadata, topic string, number in
 	b.total += m.UncompressedBytes
 }
 
-// Polled subtracts the result of a poll from the backlog, and returns it without [ErrPostponed].
+// Polled subtracts the fetches that a poll has returned from the backlog. It returns them with any [ErrPostponed]
+// removed.
 func (b *Backlog) Polled(fetches kgo.Fetches) kgo.Fetches {
 	b.mu.Lock()
 	defer b.mu.Unlock()

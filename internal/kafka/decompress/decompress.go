@@ -17,7 +17,8 @@ import (
 const (
 	// BatchBytes is the maximum decompressed size of one batch, unless a client's options override it.
 	BatchBytes = recordbatch.MaxDecompressed
-	// FetchBytes is the amount of decompressed data at which a reader leaves the rest of a fetch to the next one.
+	// FetchBytes is the amount of decompressed data after which a reader stops. The remaining batches are fetched again
+	// later.
 	FetchBytes = 256 << 20
 )
 
@@ -45,7 +46,7 @@ type Codecs struct {
 	limit int
 }
 
-// Of returns the codecs of a client, which may be closed.
+// Of returns the codecs of a client. The client may already be closed.
 func Of(client *kgo.Client) Codecs {
 	inner, _ := client.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // a client always has one
 	limit, _ := client.OptValue(kgo.MaxDecompressBatchBytes).(int)

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gaps detects, for the consumers of sinks and pipelines, that records were deleted before they were read.
+// Package gaps detects that records were deleted before a consumer could read them. Such a loss is called a gap. The
+// consumers of sink connectors and pipelines use this package.
 //
-// A hole in the offsets is not enough to show that, because compaction and transactions leave holes too. Records are
-// lost only if a partition's log starts after the consumer's position.
+// A hole in the offsets does not prove a gap, because compaction and transactions leave holes too. Records are lost
+// only if a partition's log starts after the consumer's position.
 package gaps
 
 import (
@@ -22,7 +23,7 @@ import (
 // GoOn is the option that turns a gap into a warning. The error of every gap names it.
 const GoOn = "gaps=warn"
 
-// New is the position of a consumer that has none yet, and starts at the beginning of the log.
+// New is the position of a consumer that has not read the partition yet, and starts at the beginning of the log.
 const New int64 = -1
 
 // A Guard tracks the positions of one consumer. Only one goroutine may use it at a time.
@@ -30,7 +31,8 @@ type Guard struct {
 	Warn   bool // log a gap and continue
 	Log    *slog.Logger
 	Client *kgo.Client
-	// Value returns the value of a record as its converter decodes it. Its error is never the record's fault.
+	// Value returns the value of a record, as the connector's converter decodes it. It must not return an error for a
+	// record that is merely invalid.
 	Value func(*kgo.Record) ([]byte, error)
 
 	next map[partition]int64
@@ -41,7 +43,7 @@ type partition struct {
 	number int32
 }
 
-// Found returns the error for a gap, or logs it and returns nil.
+// Found returns the error for a gap. If Warn is set, it logs the gap instead and returns nil.
 func (g *Guard) Found(cause, remedy string) error {
 	if g.Warn {
 		g.Log.Warn("continuing after a gap", "gap", cause)
@@ -98,8 +100,9 @@ func (g *Guard) deleted(ctx context.Context, p partition, from, start int64) err
 		"have the source send its records again")
 }
 
-// checkFirst checks the first record of a new consumer, in a log whose beginning was deleted. That is normal, except
-// for change events: they add up to a complete table only if they start with a truncation.
+// checkFirst checks the first record that a new consumer reads from a log whose beginning was deleted. A deleted
+// beginning is normal, except in a topic of database change events. Such events add up to a complete table only if the
+// first one truncates the table.
 func (g *Guard) checkFirst(ctx context.Context, p partition, first *kgo.Record, start int64) error {
 	value, err := g.Value(first)
 	if err != nil || !continuesTable(value) || g.onlyCompacted(ctx, p.topic) {

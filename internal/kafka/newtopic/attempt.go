@@ -16,9 +16,9 @@ const fullReplication = 3
 type attempt struct {
 	Topic
 	replicas int16
-	// omitted has one bit for each optional config. A rejection does not say which config caused it, so omitted counts
-	// upwards through all subsets. The first value that the cluster accepts has exactly the bits of the configs that it
-	// rejects.
+	// omitted has one bit for each optional config, which is set if the request leaves that config out. A rejection
+	// does not say which config caused it, so omitted counts upwards through all subsets. The first request that
+	// succeeds therefore leaves out only the configs that the cluster rejects.
 	omitted uint
 }
 
@@ -57,14 +57,15 @@ func (a *attempt) leftOut() (names []string) {
 	return names
 }
 
-// fewerConfigs moves on to the next subset of optional configs. It returns false if the last attempt had none.
+// fewerConfigs moves on to the next subset of optional configs. It returns false if the last attempt already omitted
+// all of them.
 func (a *attempt) fewerConfigs() bool {
 	a.omitted++
 	return a.omitted < 1<<len(a.optional())
 }
 
-// fewerReplicas lowers the replication factor, but not below least, and reports whether it could. It never changes a
-// factor that the caller has chosen.
+// fewerReplicas lowers the replication factor, but not below the given minimum, and reports whether it could. It never
+// changes a factor that the caller has chosen.
 func (a *attempt) fewerReplicas(least int16) bool {
 	if a.Replication != 0 || a.replicas <= least {
 		return false

@@ -22,14 +22,16 @@ import (
 // ErrConfig means that a broker rejects a topic's config, or does not know it.
 var ErrConfig = errors.New("the broker rejects a config")
 
-// MinInSync is an optional config of topics with three or more replicas. Others are created without it.
+// MinInSync is an optional config that applies only to topics with three or more replicas. Topics with fewer replicas
+// are created without it.
 const MinInSync = "min.insync.replicas"
 
 // A Topic is a topic to be created.
 type Topic struct {
 	Name       string
 	Partitions int32
-	// Replication is the replication factor. -1 is the broker's default. 0 is three, or as many as a smaller cluster allows.
+	// Replication is the replication factor. The value -1 selects the broker's default. The value 0 selects three
+	// replicas, or as many as a smaller cluster allows.
 	Replication int16
 	Configs     map[string]string
 	// Optional holds a few more configs. Each is omitted if the cluster rejects it.
@@ -91,13 +93,14 @@ func Create(ctx context.Context, client kmsg.Requestor, log *slog.Logger, topics
 }
 
 // A clusterSize distinguishes a small cluster from one whose brokers are down. Kafka on ZooKeeper rejects a replication
-// factor for either reason, and a topic would keep the lower factor forever.
+// factor in both cases. Only a small cluster justifies a lower factor, because the topic keeps that factor forever.
 type clusterSize struct {
 	client kmsg.Requestor
 	known  int16
 }
 
-// atLeast returns the replication factor of __consumer_offsets, or 1 if that topic is missing or hidden.
+// atLeast returns a lower bound on the number of brokers: the replication factor of __consumer_offsets, or 1 if that
+// topic is missing or hidden.
 func (s *clusterSize) atLeast(ctx context.Context) int16 {
 	if s.known == 0 {
 		s.known = 1

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package partitioning implements the partitioners of the common Kafka clients, and infers from keys and their
-// partitions which of them has written a topic.
+// Package partitioning implements the partitioners of the common Kafka clients. It also infers which partitioner a
+// topic's producers use, from the partitions in which keys are found.
 package partitioning
 
 import (
@@ -21,7 +21,7 @@ const (
 	Custom  Partitioner = "custom"  // any other: it cannot be computed
 )
 
-// Known lists the partitioners that can be computed. Their order is stored: see [Set].
+// Known lists the partitioners that can be computed. Their order must not change, because a stored [Set] depends on it.
 var Known = [...]Partitioner{Murmur2, CRC32, FNV1a}
 
 // Partition returns the partition of a key among n partitions. An unknown partitioner counts as Murmur2.

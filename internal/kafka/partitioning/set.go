@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// A Set is a set of schemes. A scheme is a known partitioner, applied either to a key without its window or to the key with
-// its window. Bit i stands for Known[i] without the window, and bit 3+i for the same with it. Sets are committed with
-// offsets: see docs/reference/offset-metadata.md.
+// A Set is a set of schemes by which a producer may have partitioned a topic. A scheme is a partitioner, together with
+// the part of the key that it hashes. The key of a windowed result ends with bytes that encode its window, and a
+// producer may hash the key with or without them. Bit i stands for the partitioner Known[i] without the window, and bit
+// 3+i for Known[i] with the window. Sets are stored with committed offsets: see docs/reference/offset-metadata.md.
 type Set uint8
 
 // Sets of all known partitioners.
 const (
-	KeyOnly    Set = 0b000111 // the only schemes of keys that have no window
+	KeyOnly    Set = 0b000111 // keys without a window can have only these schemes
 	WithWindow Set = 0b111000
 	All            = KeyOnly | WithWindow
 )
@@ -35,7 +36,8 @@ type Position struct {
 	Window                int // bytes at the end of the key that encode its window
 }
 
-// Fitting returns the schemes of s that map key to the given position. It computes one hash for each scheme of s.
+// Fitting returns the schemes of s that map key to the partition in which it was found. It computes one hash for each
+// scheme of s.
 func (s Set) Fitting(key []byte, at Position) (fitting Set) {
 	for rest := s; rest != 0; rest &= rest - 1 {
 		i := bits.TrailingZeros8(uint8(rest))
@@ -73,8 +75,8 @@ type Sample struct {
 	Timestamp int64 // of its first record
 }
 
-// Vote returns the schemes of s that fit the most samples. If the winners fit different samples, the oldest samples
-// decide, so that a later vote agrees with an earlier one. It sorts the samples.
+// Vote returns the schemes of s that fit the most samples. In a tie, it prefers the schemes that fit the oldest
+// samples, so that a later vote agrees with an earlier one. Vote sorts the samples in place.
 func (s Set) Vote(samples []Sample) (best Set) {
 	most := 0
 	for rest := s; rest != 0; rest &= rest - 1 {

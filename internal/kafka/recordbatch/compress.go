@@ -13,7 +13,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// LZ4 and snappy compress blocks of the same size as Kafka's Java client.
+// The block sizes of LZ4 and snappy are the same as in Kafka's Java client.
 const (
 	lz4Block    = lz4.Block64Kb
 	snappyBlock = 32 << 10
@@ -21,14 +21,14 @@ const (
 )
 
 // A Compressor compresses the bytes written between Reset and Close. An implementation must not use a channel, because
-// compressors are reused across the synctest bubbles of users' tests.
+// compressors are reused, and in a user's test a channel could not pass from one testing/synctest bubble to another.
 type Compressor interface {
 	io.WriteCloser
 	Reset(out io.Writer)
 }
 
-// NewCompressor returns a compressor for c. level is on the codec's own scale: gzip (-1 is its default), LZ4 (1 to 17)
-// or zstd.
+// NewCompressor returns a compressor for c. The level is on the codec's own scale. For example, -1 is gzip's default,
+// and LZ4's levels go from 1 to 17.
 func NewCompressor(c Codec, level int) (Compressor, error) {
 	switch c {
 	case CodecNone:
@@ -60,7 +60,7 @@ type plain struct{ io.Writer }
 func (p *plain) Reset(out io.Writer) { p.Writer = out }
 func (*plain) Close() error          { return nil }
 
-// A snappyWriter compresses in xerial's framing, which all clients can read.
+// A snappyWriter compresses in the framing of the Java library xerial snappy-java, which all clients can read.
 type snappyWriter struct {
 	out        io.Writer
 	block, buf []byte

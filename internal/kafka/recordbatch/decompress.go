@@ -15,19 +15,19 @@ import (
 )
 
 const (
-	maxZstdWindow = 128 << 20 // the largest window that a zstd frame may require; that of level 22
+	maxZstdWindow = 128 << 20 // the largest window that a zstd frame may require, which level 22 uses
 	maxZstdFrame  = 1 << 30   // the largest size that a zstd frame may claim
 	maxSnappyGain = 64        // the highest possible compression ratio of a snappy block
-	maxSnappyRaw  = 128 << 20 // a raw block is decompressed as a whole
-	keptBytes     = 8 << 20   // larger buffers are not reused; zstd's window fits up to level 19
+	maxSnappyRaw  = 128 << 20 // the largest unframed snappy block, which is decompressed in one piece
+	keptBytes     = 8 << 20   // larger buffers are not reused; this holds zstd's window up to level 19
 )
 
 // A Decompressor streams the records of one batch at a time. Its memory is bounded by the constants above, not by the
 // size of the batch. Reuse it, because new buffers cost more than decompressing a short batch. The zero value is ready
 // to use.
 type Decompressor struct {
-	// KeepZstd reuses the zstd decoder too. The decoder has a channel, so it must not be shared between synctest
-	// bubbles.
+	// KeepZstd makes the Decompressor reuse its zstd decoder too. The decoder has a channel, so such a Decompressor
+	// must not be shared between testing/synctest bubbles.
 	KeepZstd bool
 
 	src       bytes.Reader
@@ -35,7 +35,7 @@ type Decompressor struct {
 	snappy    snappyReader
 	lz4       *lz4.Reader
 	zstd      *zstd.Decoder
-	closeZstd bool // at the next Release
+	closeZstd bool // the next Release closes the zstd decoder
 }
 
 // Open returns a reader of the decompressed body, which is valid until [Decompressor.Release].

@@ -118,7 +118,7 @@ func (h *Header) Seal(batch []byte) {
 	h.putCRC(batch, Checksum(batch))
 }
 
-// Replace is [Header.Seal] for a batch that already has a header. It derives the new CRC from the old one without
+// Replace is like [Header.Seal], for a batch that already has a header. It derives the new CRC from the old one without
 // reading the records, so damage to them stays detectable.
 func (h *Header) Replace(batch []byte) {
 	old := [HeaderSize]byte(batch)

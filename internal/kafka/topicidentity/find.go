@@ -30,8 +30,8 @@ func Find(ctx context.Context, client *kgo.Client, topic string, partition int32
 	return f, nil
 }
 
-// First returns the witness of the first record at or after offset in a fetch response, and the offset after the
-// response's batches.
+// First returns the witness (offset and checksum) of the first record at or after offset in a fetch response. It also
+// returns the offset that follows the response's last batch.
 func First(client *kgo.Client, fetched *kmsg.FetchResponseTopicPartition, offset int64) (_ Record, next int64, _ error) {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true, IsolationLevel: kgo.ReadUncommitted()}
 	got, next := kgo.ProcessFetchPartition(opts, fetched, decompress.Of(client).Fetch(), nil)

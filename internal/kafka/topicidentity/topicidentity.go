@@ -73,7 +73,7 @@ const (
 	Beyond
 )
 
-// Refutes reports whether the log is certainly not the one in which w was seen.
+// Refutes reports whether the finding proves that the log is not the one from which the witness w was taken.
 func (f Finding) Refutes(w Record) bool {
 	return f.Status == Beyond || f.Status == Present && f.Record != w
 }

@@ -6,11 +6,12 @@ import "time"
 
 const longestDoubt = 30 * time.Second
 
-// A Doubt guards against stale leaders, whose shorter log a reader would mistake for a loss of records.
+// A Doubt keeps a reader from trusting a stale partition leader. Such a leader has a shorter log, which the reader
+// would mistake for a loss of records.
 type Doubt struct{ since time.Time }
 
-// Rejects reports whether a leader should be ignored because its epoch is older than seen, the newest epoch so far. If
-// that lasts for 30 s, the cluster is assumed to have been restored with older epochs, and the leader is accepted.
+// Rejects reports whether a leader should be ignored because its epoch is older than the newest epoch seen so far.
+// After 30 s of such rejections it accepts the leader, and assumes that the cluster was restored with older epochs.
 func (d *Doubt) Rejects(epoch, seen int32) bool {
 	if epoch < 0 || epoch >= seen {
 		d.since = time.Time{}

@@ -26,8 +26,9 @@ const (
 
 // End returns the end offset of partition 0 of a topic as of the call. It does not retry.
 //
-// Asking one broker is not enough: a leader that is cut off does not know of its successor, and serves an old log. So
-// End asks every live replica. A successor is one of them, and rejects the old epoch.
+// Asking one broker is not enough: a leader that is cut off from the cluster does not know that it was replaced, and
+// serves an old log. So End asks every live replica. If there is a new leader, it is among these replicas, and it
+// rejects the request for the old leader epoch.
 func End(ctx context.Context, client *kgo.Client, topic string, bound Bound) (int64, error) {
 	t, live, err := describe(ctx, client, topic)
 	if err != nil {

@@ -27,11 +27,11 @@ var ErrLost = errors.New("the topic was truncated or recreated")
 
 const (
 	fetchBytes = 8 << 20
-	// After a longer pause the topic is read from the start, because compaction may have removed tombstones, by default
-	// after a day.
+	// longestBreak is the longest pause between two reads. After a longer pause the topic is read from the start,
+	// because compaction may have removed tombstones meanwhile. By default it removes them after a day.
 	longestBreak = time.Hour
-	// leaderAge is how often the leader is looked up. On Apache Kafka a former leader keeps responding for as long as
-	// it is cut off.
+	// leaderAge is how often the leader is looked up again. The lookups are needed because, on Apache Kafka, a former
+	// leader keeps responding for as long as it is cut off from the cluster.
 	leaderAge = 5 * time.Second
 )
 

@@ -20,8 +20,9 @@ func BrokerLeft(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "unknown broker")
 }
 
-// AskAll calls ask, which sends a request to every broker. If a broker has just left or is unreachable, it retries for
-// a few seconds, while the other brokers take over that broker's groups and transactions.
+// AskAll calls the function ask, which must send a request to every broker. If a broker has just left or is
+// unreachable, AskAll retries for a few seconds, while the other brokers take over that broker's groups and
+// transactions.
 func AskAll[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 	const tries, pause = 8, 500 * time.Millisecond
 	for try := 1; ; try++ {

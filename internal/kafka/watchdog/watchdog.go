@@ -2,10 +2,11 @@
 
 // Package watchdog moves the franz-go clients of a cluster off a broker that is frozen, cut off or gone.
 //
-// Such a broker accepts connections or lets dials hang, and franz-go looks a coordinator up again only after a failed
-// dial. So when a broker fails a probe and the cluster has stopped listing it, the watchdog abandons it: it closes the
-// connections to the broker and fails further dials, until the broker responds or is listed again. A listed broker is
-// waited for however slow it is, since no other broker can do its work.
+// Such a broker accepts connections or lets dials hang. franz-go would keep waiting for it, because it looks a
+// coordinator up again only after a failed dial. So the watchdog probes a silent broker with a request on a new
+// connection. If the probe fails and the cluster has stopped listing the broker, the watchdog abandons the broker: it
+// closes the connections and makes further dials fail, until the broker responds or is listed again. The watchdog never
+// abandons a listed broker, however slow it is, since no other broker can do its work.
 package watchdog
 
 import (
@@ -32,9 +33,9 @@ const (
 	silentTicks   = 2               // consecutive ticks that a broker must be silent before it is probed
 	probeTimeout  = 2 * time.Second // of a probe, and of the request for the cluster's brokers
 
-	// A silent broker that passes its probe is holding a long request, such as a fetch that waits for 5 s. For the next
-	// trustTicks it may be silent for up to longTicks, so that an idle consumer does not cause a new probe connection
-	// for each fetch.
+	// A silent broker that passes its probe is holding a long request, such as a fetch that waits for 5 s. Such a
+	// broker is trusted for the next trustTicks ticks, during which it is probed only after longTicks silent ticks.
+	// Otherwise an idle consumer would cause a new probe connection for each fetch.
 	trustTicks, longTicks = 60, 6
 )
 
@@ -58,7 +59,7 @@ type Watchdog struct {
 type endpoint struct {
 	address string
 	pending atomic.Int32 // dials, reads and writes in progress; the client reads only while it expects a response
-	failed  atomic.Bool  // one of them has failed since the last probe or response
+	failed  atomic.Bool  // a dial, read or write has failed since the last probe or response
 	heard   atomic.Bool  // bytes have arrived since the last tick
 
 	// Guarded by Watchdog.mu.
@@ -67,11 +68,12 @@ type endpoint struct {
 
 	// Owned by run.
 	silent  int  // consecutive silent ticks
-	trusted int  // remaining ticks of trustTicks
-	warned  bool // the warning that the broker is waited for has been logged
+	trusted int  // how many more ticks the broker is trusted
+	warned  bool // the warning about waiting for this broker has been logged
 }
 
-// New returns a watchdog without clients. It calls unreachable if no broker responds. log and unreachable may be nil.
+// New returns a watchdog without clients. The watchdog calls the function unreachable if no broker responds. log and
+// unreachable may be nil.
 func New(dial Dialer, log *slog.Logger, unreachable func(cause error)) *Watchdog {
 	if unreachable == nil {
 		unreachable = func(error) {}
@@ -205,7 +207,7 @@ func (w *Watchdog) check(ctx context.Context, e *endpoint) {
 	case gone && changed:
 		w.log.Info("a broker does not respond and the cluster continues without it: its requests go to the others", "broker", e.address, "err", err)
 		e.warned = false
-		for _, client := range clients { // or they keep routing its partitions to it for up to kgo.MetadataMinAge
+		for _, client := range clients { // otherwise a client keeps using the broker for up to kgo.MetadataMinAge
 			client.ForceMetadataRefresh()
 		}
 	case !gone && !e.warned:

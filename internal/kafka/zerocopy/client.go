@@ -3,11 +3,11 @@
 // Package zerocopy moves record batches directly between connections and the caller's memory, bypassing the buffers of
 // franz-go.
 //
-// franz-go allocates memory for each response, and copies each request into a buffer. That is a third of a mirror's
-// work, and a fifth of a filtering application's. So the client is given a request whose body is only a ticket: a
-// number that identifies the real request. The client connects, authenticates, negotiates the version and applies
-// timeouts as usual. The wrapped connection then writes the real request in place of the ticket. It reads a long fetch
-// response into a reused buffer, and hands the client an empty response.
+// franz-go allocates memory for each response, and copies each request into a buffer. This costs a third of the work of
+// mirroring a cluster, and a fifth of the work of an application that only filters. To avoid it, the client is given a
+// request whose body is only a ticket: a number that identifies the real request. The client connects, authenticates,
+// negotiates the version and applies timeouts as usual. The wrapped connection then writes the real request in place of
+// the ticket. It reads a long fetch response into a reused buffer, and hands the client an empty response.
 //
 // The client's hooks count only the bytes that it sees, which exclude the batches.
 package zerocopy
@@ -30,7 +30,7 @@ import (
 // is ready to use.
 type Transport struct {
 	tickets atomic.Uint32
-	pending sync.Map // ticket to exchange
+	pending sync.Map // maps each ticket to its exchange
 }
 
 // Wrap wraps a connection. The client's dialer must return the result in place of raw.
@@ -45,9 +45,9 @@ type Client struct {
 	watchdog *watchdog.Watchdog
 }
 
-// An exchange is a request that a ticket stands for.
+// An exchange is the real request that a ticket stands for.
 type exchange interface {
-	// encode returns a copy of the header head, followed by the encoded request.
+	// encode returns a copy of head, which is the request header, followed by the encoded request.
 	encode(head []byte) net.Buffers
 }
 

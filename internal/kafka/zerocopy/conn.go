@@ -15,13 +15,15 @@ import (
 	"github.com/millrace/millrace/internal/sys/socket"
 )
 
-// Fetch responses in this size range bypass the client. It applies its own limit to longer ones.
+// Fetch responses in this size range bypass the franz-go client's buffers. Longer responses go to the client, which
+// applies its own size limit.
 const minResponse, maxResponse = 32 << 10, 16 << 20
 
 // Offsets in a request frame, which begins with its length.
 const keyAt, correlationAt, clientIDAt = 4, 8, 12
 
-// A conn replaces tickets by the real requests. One goroutine may read while another writes.
+// A conn is a franz-go client's connection. The client writes placeholder requests whose body is only a number, called
+// a ticket, and the conn sends the real request instead. One goroutine may read while another writes.
 type conn struct {
 	net.Conn
 	pending *sync.Map // Transport.pending
@@ -36,8 +38,8 @@ func newConn(c net.Conn, pending *sync.Map) *conn {
 	return &conn{Conn: c, pending: pending, in: bufio.NewReader(c)}
 }
 
-// errGivenUp is returned for a ticket whose caller has already returned. The client then closes the connection, as it
-// does when a context ends during a write.
+// errGivenUp is returned for a ticket whose request the caller has already given up. The client then closes the
+// connection, as it does when a context ends during a write.
 var errGivenUp = errors.New("the request was canceled")
 
 // Write expects one whole request per call, which is how the client writes them.

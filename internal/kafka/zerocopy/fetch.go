@@ -27,7 +27,8 @@ func (w *Transport) Fetch(ctx context.Context, to *kgo.Broker, req *kmsg.FetchRe
 	return resp.(*clientResponse).Response, nil
 }
 
-// Release lets a later fetch reuse the memory of the response's batches. Calling it is optional, and is allowed on nil.
+// Release lets a later fetch reuse the memory of the response's batches. Calling it is optional. The response may be
+// nil.
 func (a *Response) Release() {
 	if a != nil && a.memory != nil {
 		releaseMemory(a.memory)
@@ -59,7 +60,7 @@ func (f *fetch) ResponseKind() kmsg.Response {
 	return &clientResponse{&f.response}
 }
 
-// A clientResponse is a Response as the client sees it. The client reads its throttle time.
+// A clientResponse is a Response as the franz-go client sees it. The client needs it to read the throttle time.
 type clientResponse struct{ *Response }
 
 func (r *clientResponse) ReadFrom(seen []byte) error {

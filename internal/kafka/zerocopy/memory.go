@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// spares holds weak pointers to the buffers of released responses, the newest last. In a sync.Pool they would count as
-// live heap, and the garbage collector lets the heap grow to a multiple of that.
+// spares holds weak pointers to the buffers of released fetch responses, the newest last. It is not a sync.Pool,
+// because pooled buffers count as live heap, and the garbage collector lets the heap grow to a multiple of its live
+// size.
 var spares struct {
 	sync.Mutex
 	all []weak.Pointer[[]byte]

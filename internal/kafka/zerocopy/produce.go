@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// firstBatches is the first version of Produce with batches of format 2, and firstIDs the first with topic ids.
+	// firstBatches is the first version of Produce that carries batches of format 2. firstIDs is the first version that
+	// identifies topics by id.
 	firstBatches, firstIDs = 3, 13
 	// minUncopied is the size from which a batch is written from its own memory. Shorter batches are copied.
 	minUncopied = 4 << 10
 )
 
-// Produce sends a request with acks other than 0 to a broker, without retries. Topics are identified by name unless all
-// have an id, and no tagged field is sent. After an error the connection may still be reading the batches' memory.
+// Produce sends a request to a broker, without retries. Its acks must not be 0. Topics are identified by name unless
+// all have an id, and no tagged field is sent. After an error the connection may still be reading the batches' memory.
 func (w *Transport) Produce(ctx context.Context, to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	p := &produce{versionedProduce{req}, ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, p.ticket, p)

@@ -12,8 +12,8 @@ import (
 // From version 13 on, Fetch and Produce identify topics by their ids alone. A broker may offer these versions although
 // its topics have no ids: Kafka 3 does, with an old inter.broker.protocol.version.
 
-// LastWithNames is the last version of Fetch and Produce that has topic names. A fetch whose Version is preset to it is
-// sent with at most that version.
+// LastWithNames is the last version of Fetch and Produce that has topic names. A caller can cap a fetch at this version
+// by setting the request's Version to it.
 const LastWithNames = 12
 
 // A Send is a method of the client that sends a request, such as Request of a broker.
@@ -26,7 +26,7 @@ func FetchBy(ctx context.Context, send Send, req *kmsg.FetchRequest) (*kmsg.Fetc
 	return fetched, err
 }
 
-// ProduceBy is FetchBy for a produce request with acks other than 0.
+// ProduceBy is like [FetchBy], for a produce request whose acks is not 0.
 func ProduceBy(ctx context.Context, send Send, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	resp, err := send(ctx, versionedProduce{req})
 	produced, _ := resp.(*kmsg.ProduceResponse)

@@ -2,8 +2,8 @@
 
 // Package bufpool is a process-wide pool of byte buffers, in sizes that are powers of two.
 //
-// Batches and the open rows of join buffers vary a thousandfold in size from one moment to the next. If each kept its
-// own buffer, all buffers would grow to the largest size.
+// The buffers for record batches and for a store's uncommitted rows vary a thousandfold in size from one moment to the
+// next. If each user kept its own buffer, all buffers would grow to the largest size.
 package bufpool
 
 import (

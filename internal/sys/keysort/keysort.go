@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package keysort sorts many byte strings without moving them. It sorts an array of small items instead, each with the
-// index of a key and its head: eight bytes of the key that decide most comparisons.
+// Package keysort sorts many byte strings without moving them. It sorts an array of small items instead. An item holds
+// the index of a key, and the key's head: eight of its bytes, which decide most comparisons.
 package keysort
 
 import (
@@ -53,15 +53,15 @@ func Sort(items []Item, key func(index uint32) []byte) []Item {
 	return SortHeaded(items, key)
 }
 
-// SortHeaded is Sort for items whose heads are set.
+// SortHeaded is like [Sort], for items whose heads are already set.
 func SortHeaded(items []Item, key func(index uint32) []byte) []Item {
 	n := len(items)
 	sortRun(items[:n:n], items[n:2*n], key)
 	return items
 }
 
-// sortRun sorts items, using other, of the same length, as scratch space. A large group of items with equal heads is
-// sorted again by the next bytes in which their keys differ.
+// sortRun sorts items. It uses the slice other, which has the same length, as scratch space. A large group of items
+// with equal heads is sorted again by the next bytes in which their keys differ.
 func sortRun(items, other []Item, key func(index uint32) []byte) {
 	copy(items, sortByHead(items, other))
 	for from, to := 0, 0; from < len(items); from = to {
@@ -109,8 +109,8 @@ func LastOfEach(items []Item, key func(index uint32) []byte) []Item {
 	return last
 }
 
-// commonPrefix returns the length of the prefix that all keys share. In stores whose rows expire, that
-// is the segment.
+// commonPrefix returns the length of the prefix that all keys share. In stores whose rows expire, that prefix is the
+// time segment with which each key begins.
 func commonPrefix(items []Item, key func(index uint32) []byte) int {
 	if len(items) == 0 {
 		return 0
@@ -123,11 +123,11 @@ func commonPrefix(items []Item, key func(index uint32) []byte) int {
 	return n
 }
 
-// fewItems is the number of items from which a radix sort is used.
+// fewItems is the smallest number of items for which a radix sort is used.
 const fewItems = 256
 
-// sortByHead sorts items by head, with an LSD radix sort that skips the bytes in which all heads are equal. The result
-// is in items or in other, which has the same length.
+// sortByHead sorts items by head, with an LSD radix sort that skips the bytes in which all heads are equal. It returns
+// either items or the scratch slice other, which must have the same length.
 func sortByHead(items, other []Item) []Item {
 	if len(items) < fewItems {
 		slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(a.Head, b.Head) })
@@ -194,7 +194,7 @@ func Alike(a, b []byte) int {
 	return n
 }
 
-// Merge is Sort for items that mostly come in long sorted runs. It needs no spare capacity.
+// Merge is like [Sort], for items that mostly come in long sorted runs. It needs no spare capacity.
 func Merge(items []Item, key func(index uint32) []byte) []Item {
 	SetHeads(items, key)
 	return mergeRuns(items, func(a, b Item) bool {

@@ -9,7 +9,8 @@ import (
 	"unsafe"
 )
 
-// Offsets lists the byte offsets, within a type, of all pointers that a decoder could make point into its input.
+// Offsets lists the byte offsets of pointers within a type. It covers all pointers that might refer to a decoder's
+// input buffer after a value is decoded.
 type Offsets []uintptr
 
 // Of returns the pointer offsets of t. ok is false if further pointers can be reached through them, as in a map.
@@ -62,7 +63,7 @@ func (p *Offsets) add(t reflect.Type, at uintptr) bool {
 	}
 }
 
-// None reports whether t holds no pointer, so that the size of a value is all its memory.
+// None reports whether t holds no pointer, so that a value uses no memory beyond its own size.
 func None(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Struct:

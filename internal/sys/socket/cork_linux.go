@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// setCork ignores errors: if the connection is closed, the next write reports it.
+// setCork sets the socket option TCP_CORK. It ignores errors: if the connection is closed, the next write reports that.
 func setCork(c net.Conn, value int) {
 	if tls, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = tls.NetConn()

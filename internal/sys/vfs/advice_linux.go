@@ -11,8 +11,8 @@ func (f osFile) ReadInOrder() {
 	_ = control(f.File, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) })
 }
 
-// SkipAccessTimes works only for the file's owner. It is useful even with relatime, where the first read after each
-// write changes the inode.
+// SkipAccessTimes stops reads from updating the file's access time. It works only for the file's owner. It helps even
+// with the mount option relatime, under which the first read after each write still changes the inode.
 func (f osFile) SkipAccessTimes() {
 	_ = control(f.File, func(fd int) error {
 		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
@@ -23,13 +23,14 @@ func (f osFile) SkipAccessTimes() {
 	})
 }
 
-// BeginSync must not pass a wait flag, because waiting would consume a write error that the next sync must report.
+// BeginSync starts writing the file to the disk, from offset onwards. It must not wait for the writes, because waiting
+// would consume a write error that the next sync must report.
 func (f osFile) BeginSync(offset int64) {
 	_ = control(f.File, func(fd int) error { return unix.SyncFileRange(fd, offset, 0, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
-// Reserve acts only on ext4, which otherwise accounts for each block as it is written. XFS preallocates by itself, and
-// Btrfs would not compress data written to reserved blocks.
+// Reserve preallocates space. It acts only on ext4, which otherwise does its accounting for each block as the block is
+// written. XFS preallocates by itself, and Btrfs would not compress data written to reserved blocks.
 func (f osFile) Reserve(offset, n int64) {
 	_ = control(f.File, func(fd int) error {
 		var system unix.Statfs_t

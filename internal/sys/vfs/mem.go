@@ -22,13 +22,13 @@ type Mem struct {
 	mu    sync.RWMutex
 	root  *node
 	locks map[string]bool
-	limit int64 // see Limit; 0: none
+	limit int64 // set by Limit; 0 means no limit
 
 	// Used only by CrashMem:
 	crashes bool    // track unsynced changes
 	moves   []*move // directory changes that no SyncDir has made durable, oldest first
 	effects int
-	hook    func(n int) // set before use, see OnEffect
+	hook    func(n int) // set by OnEffect, before the disk is used
 }
 
 var _ FS = (*Mem)(nil)

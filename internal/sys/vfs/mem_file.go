@@ -132,11 +132,11 @@ func (f *memFile) Close() error {
 // are read back from the file when they are needed.
 type edit struct {
 	truncate bool
-	off, n   int64  // the range written; for a truncation the new size and 0
+	off, n   int64  // the range written; a truncation has the new size in off, and n is 0
 	size     int64  // the previous size of the file
 	old      []byte // the bytes that were overwritten or cut off
 	lost     bool   // a sync failed, so the edit can never become durable
-	reset    bool   // undone by taking old as the whole content
+	reset    bool   // old is the whole previous content
 }
 
 // write changes the content. If track is set, it records how to undo that.
@@ -174,8 +174,8 @@ func (n *node) sync() {
 	n.edits = []*edit{{reset: true, lost: true, old: durable.bytes(0, durable.size)}}
 }
 
-// replay returns a copy of the content that is rolled back to the durable state and then passed to apply with each edit
-// that is not lost, oldest first.
+// replay copies the file's content and rolls the copy back to the durable state. It then calls the function apply with
+// the copy and each edit that is not lost, oldest first, and returns the copy.
 func (n *node) replay(apply func(c *content, e *edit, wrote []byte)) *content {
 	c := new(n.content.clone())
 	wrote := make([][]byte, len(n.edits))
@@ -244,7 +244,7 @@ func (c *content) readAt(p []byte, off int64) int {
 	return len(p)
 }
 
-// bytes copies the range from (inclusive) to to (exclusive), empty if from >= to.
+// bytes returns a copy of the half-open range [from, to), which is empty if from >= to.
 func (c *content) bytes(from, to int64) []byte {
 	if from >= to {
 		return nil

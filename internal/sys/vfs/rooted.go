@@ -9,8 +9,8 @@ import (
 )
 
 // Windows does not let an open file be removed, renamed or replaced, unless it was opened in a mode that allows that.
-// An [os.Root] uses that mode, and the plain functions of package os do not. So on Windows the functions below replace
-// them.
+// An [os.Root] uses that mode, and the plain functions of package os do not. So on Windows, this package uses the
+// functions below instead of the plain ones.
 
 func openRooted(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	r, err := os.OpenRoot(filepath.Dir(name))

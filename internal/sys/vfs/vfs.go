@@ -41,7 +41,7 @@ type FS interface {
 	SyncDir(name string) error
 	// Stat describes a file.
 	Stat(name string) (fs.FileInfo, error)
-	// SetModTime sets the time of a file's last change. A crash may undo that.
+	// SetModTime sets the time of a file's last change. The new time may be lost in a crash.
 	SetModTime(name string, t time.Time) error
 	// Lock takes an exclusive lock on the file name, creating it if missing, and
 	// holds it until Close. A second Lock, also from another process, fails with

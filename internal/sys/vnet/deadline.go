@@ -13,8 +13,8 @@ type deadline struct {
 	mu    sync.Mutex
 	at    time.Time
 	timer *time.Timer
-	ch    chan struct{} // nil until expired is called
-	moved bool          // ch was closed by set, not by time
+	ch    chan struct{} // nil until the method expired is called
+	moved bool          // ch was closed because the deadline moved, not because it passed
 }
 
 // expired returns a channel that is closed once the deadline has passed, or

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package brokerproxy makes the bundled broker look like another product, by changing the advertised request versions
-// and some responses. Tests with it show how a client handles those responses, not that the real product sends them.
+// and some responses. A test that uses it shows how a client handles those responses. It does not prove that the real
+// product sends them.
 //
 // The proxy wraps the client's connections. With [Product.Wrap] it works in a testing/synctest bubble.
 package brokerproxy

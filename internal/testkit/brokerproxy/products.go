@@ -32,7 +32,7 @@ func Products() []Product {
 	return []Product{Redpanda(), UpgradedKafka(), MSKServerless(), ConfluentCloud()}
 }
 
-// Redpanda models Redpanda 24.3 after its source code: it has no topic ids, keeps tombstones forever, and rejects
+// Redpanda models Redpanda 24.3, based on its source code. It has no topic ids, keeps tombstones forever, and rejects
 // even-numbered replication factors. Requests that are not listed here have the versions of Apache Kafka 2.7.
 func Redpanda() Product {
 	versions := kversion.V2_7_0()
@@ -56,7 +56,7 @@ func UpgradedKafka() Product {
 	return Product{Name: "upgraded-kafka", Versions: kversion.V3_9_0(), ZeroTopicIDs: true}
 }
 
-// MSKServerless models Amazon MSK Serverless after its documentation: only seven topic configs can be set.
+// MSKServerless models Amazon MSK Serverless, based on its documentation. Only seven topic configs can be set.
 func MSKServerless() Product {
 	allowed := []string{
 		"cleanup.policy", "compression.type", "max.message.bytes", "message.timestamp.difference.max.ms", "message.timestamp.type",
@@ -72,7 +72,7 @@ func MSKServerless() Product {
 	}}
 }
 
-// ConfluentCloud models Confluent Cloud after its documentation: segments have at least 50 MiB, and cleanup.policy
+// ConfluentCloud models Confluent Cloud, based on its documentation. Segments have at least 50 MiB, and cleanup.policy
 // cannot change directly from "delete" to "compact,delete".
 func ConfluentCloud() Product {
 	return Product{

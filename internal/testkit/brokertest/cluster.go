@@ -151,7 +151,7 @@ func (c *Cluster) connect(ctx context.Context, _, addr string) (net.Conn, error)
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: cmp.Or[error](ctx.Err(), syscall.ECONNREFUSED)}
 }
 
-// Await polls until ok reports true, and fails the test after a minute.
+// Await polls until the function ok returns true. It fails the test if that takes more than a minute.
 func Await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)

@@ -70,8 +70,8 @@ type network struct {
 	conns map[string][]net.Conn // by host at either end
 }
 
-// blocked returns the active fault and a channel that is closed when it ends, if the fault affects the link between two
-// hosts.
+// blocked checks whether the active fault affects the link between two hosts. If so, it returns the fault, and a
+// channel that is closed when the fault ends.
 func (n *network) blocked(from, to string) (Fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

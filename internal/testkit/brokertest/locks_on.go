@@ -4,5 +4,6 @@
 
 package brokertest
 
-// durableLocks is true if virtual time can advance while a goroutine waits for one of franz-go's locks.
+// durableLocks is true if the clock of a testing/synctest bubble can advance while a goroutine waits for one of
+// franz-go's locks. That needs the build tag synctests.
 const durableLocks = true

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connecttest has shared helpers for connector tests: a broker, workers and database servers as processes that
-// can be killed, and an in-memory output.
+// Package connecttest has shared helpers for connector tests. It provides a broker and an in-memory output, and runs
+// workers and database servers as processes that can be killed.
 package connecttest
 
 import (
@@ -32,8 +32,8 @@ func Await(t testing.TB, what string, check func() error) {
 	}
 }
 
-// Program is like [testkit.Program], but after the PATH it also tries the glob patterns, taking the last match, and
-// then /usr/sbin.
+// Program is like [testkit.Program], but searches more places. After the PATH it tries the glob patterns, taking the
+// last match, and then /usr/sbin.
 func Program(t testing.TB, name, debianPackage string, patterns ...string) string {
 	t.Helper()
 	testkit.Integration(t)

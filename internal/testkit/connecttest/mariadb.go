@@ -57,8 +57,8 @@ func MariaDB(t testing.TB, flags ...string) *MySQLServer {
 	return s
 }
 
-// Standby copies the server's data and binary log, and restarts the server. The copy receives no further changes.
-// promote kills the server and starts the copy in its place, with another server id.
+// Standby copies the server's data and binary log, and restarts the server. The copy receives no further changes. The
+// returned function kills the server and starts the copy in its place, with another server id.
 func (s *MySQLServer) Standby() (promote func()) {
 	s.t.Helper()
 	replace := s.fork(s.Dir)

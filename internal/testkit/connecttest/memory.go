@@ -96,7 +96,8 @@ func timestampOf(r connect.Record) int64 {
 	return r.Timestamp
 }
 
-// A Task is the only task of a connector called "test". It tolerates and keeps rejected records.
+// A Task is the only task of a connector called "test". It collects the records that the connector rejects, instead of
+// failing.
 type Task struct {
 	*connect.Task
 

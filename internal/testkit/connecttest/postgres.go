@@ -71,7 +71,7 @@ func (s *PostgresServer) URL(database string) string {
 }
 
 // Standby copies the server's data and replication slots, and restarts the server. The copy is a standby that receives
-// no further changes. promote kills the server and starts the copy in its place, on a new timeline.
+// no further changes. The returned function kills the server and starts the copy in its place, on a new timeline.
 func (s *PostgresServer) Standby() (promote func()) {
 	s.t.Helper()
 	data := filepath.Join(s.dir, "data")

@@ -26,7 +26,7 @@ type Process struct {
 	ended   chan struct{} // closed when the running program has exited
 }
 
-// Server starts a program, and waits until ready returns nil. ready may be nil.
+// Server starts a program, and waits until the function ready returns no error. If ready is nil, Server does not wait.
 func Server(t testing.TB, command func() *exec.Cmd, ready func() error) *Process {
 	t.Helper()
 	if testing.Short() {
@@ -92,8 +92,8 @@ func (p *Process) Kill() {
 	}
 }
 
-// fork kills the program, copies its directory and restarts it. replace kills it again and replaces the directory with
-// the copy.
+// fork kills the program, copies its directory and restarts it. The returned function kills the program again and
+// replaces the directory with the copy.
 func (p *Process) fork(dir string) (replace func()) {
 	p.t.Helper()
 	p.Kill()
@@ -149,7 +149,8 @@ func NamedWorker(t testing.TB, broker, id string, connectors map[string]map[stri
 	}, nil)
 }
 
-// Main runs the tests, or a worker with these plugins in a process that [Worker] has started. It does not return.
+// Main runs the tests. In a process that [Worker] has started, it runs a worker with these plugins instead. It does not
+// return.
 func Main(m *testing.M, plugins connect.Plugins) {
 	text := os.Getenv(workerVariable)
 	if text == "" {

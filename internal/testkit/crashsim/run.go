@@ -56,7 +56,7 @@ type partition struct {
 
 type record struct {
 	plan.Raw
-	sent int // position among the records of Send, from 1; 0 if a task wrote it
+	sent int // counts the records of Run.Send from 1; 0 if a task wrote the record
 }
 
 // New starts the tasks of a topology. The test's Cleanup stops them.
@@ -200,7 +200,7 @@ func (r *Run) Read[K, V any](from topic.Topic[K, V]) []processor.Record[K, V] {
 	return all
 }
 
-// Burst returns the most records that a task has written without a chance to commit in between.
+// Burst returns the largest number of records that a task has written without a chance to commit in between.
 func (r *Run) Burst() int { return r.burst }
 
 // Rows returns the number of rows that a store's changelog would have after compaction.

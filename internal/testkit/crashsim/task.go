@@ -63,7 +63,8 @@ func (l *simTask) start() {
 	l.punctuate()
 }
 
-// restore opens the stores and replays their changelogs to the end. At random, the caches keep everything or nothing.
+// restore opens the stores and replays their changelogs to the end. It chooses at random whether the stores' caches
+// keep everything or nothing.
 func (l *simTask) restore() (stores []statestore.Core) {
 	r := l.run
 	if l.backend = statestore.Memory(); r.cfg.Stores != nil {
@@ -128,8 +129,8 @@ func (l *simTask) ready() (names []string) {
 	return names
 }
 
-// unfinished reports whether the task has chunks of output left to emit, or a record that waited for those chunks or
-// for timers.
+// unfinished reports whether the task has work left. It may be emitting a large result in chunks, or hold an input
+// record that had to wait for those chunks or for timers.
 func (l *simTask) unfinished() bool {
 	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Input(name).Pending() > 0 })
 }
@@ -144,7 +145,7 @@ func (l *simTask) resume() {
 	_, err := l.task.Run(l.run.wall, 1)
 	l.run.must(err)
 	for _, name := range l.sub.Topics(nil) {
-		l.task.Behind(name, false) // a record may be waiting to learn that no other input has more records
+		l.task.Behind(name, false) // the task may be holding a record until it knows that the other inputs are empty
 	}
 }
 
@@ -192,7 +193,7 @@ func (l *simTask) commit() {
 func (l *simTask) crash() {
 	l.stop()
 	if l.run.rnd.IntN(2) == 0 {
-		l.dir = l.run.newDir() // lose the backing store
+		l.dir = l.run.newDir() // the task loses its stores' files
 	}
 	l.start()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/state/rocksdb"
 )
 
-// Backends returns the backends of this build by name, with small buffers.
+// Backends returns the state store backends of this build by name, configured with small buffers.
 func Backends() map[string]func(dir string) statestore.Backend {
 	all := map[string]func(dir string) statestore.Backend{
 		"memory": func(string) statestore.Backend { return statestore.Memory() },
@@ -29,8 +29,8 @@ func Backends() map[string]func(dir string) statestore.Backend {
 	return all
 }
 
-// Trials runs a property n times with in-memory stores, as subtests named after their seeds. The long tier runs 50
-// times as many, and a few on each backend. Trials stops at the first failure.
+// Trials runs a property n times with in-memory stores, as subtests named after their seeds. With MILLRACE_TIER=long it
+// runs 50 times as many, and also a few with each store backend. Trials stops at the first failure.
 func Trials(t *testing.T, n int, property func(t *testing.T, rnd *rand.Rand, cfg Config)) {
 	t.Helper()
 	try := func(name string, n int, cfg Config) {

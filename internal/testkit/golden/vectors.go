@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Vectors runs a subtest for each JSON file in testdata/golden whose name wanted accepts, and passes it the decoded
-// contents. If GOLDEN_DIR is set, it reads the files in GOLDEN_DIR/folder instead.
+// Vectors runs a subtest for each JSON file in testdata/golden, and passes it the decoded contents. The function wanted
+// selects the files by name. If GOLDEN_DIR is set, Vectors reads the files in GOLDEN_DIR/folder instead.
 func Vectors[V any](t *testing.T, folder string, wanted func(name string) bool, run func(t *testing.T, v *V)) {
 	t.Helper()
 	dir := filepath.Join("testdata", "golden")

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Model implements a stream-stream join with slices and loops. It follows the notes that came with the test vectors
-// recorded from Kafka Streams.
+// A Model implements a stream-stream join with slices and loops. It imitates the behaviour of Kafka Streams, as
+// documented with the test vectors that were recorded from it.
 type Model struct {
 	within windowspec.Join
 	kind   string
@@ -25,8 +25,8 @@ type Model struct {
 	Early bool
 	next  func(key *string, value string, at int64)
 
-	kept   [2][]row // records of the right side, and of the left side
-	seen   [2]int64 // highest timestamp on each side of kept
+	kept   [2][]row // index 0 has the records of the right side, and index 1 those of the left side
+	seen   [2]int64 // the highest timestamp of each side, indexed like kept
 	time   int64
 	oldest int64
 	wait   []row
@@ -38,7 +38,7 @@ type row struct {
 	key, value string
 }
 
-// New returns a join of the kind "inner", "left" or "outer", which passes its results to next.
+// New returns a join of the kind "inner", "left" or "outer", which passes its results to the function next.
 func New(kind string, within window.JoinSpec, next func(key *string, value string, at int64)) *Model {
 	return &Model{
 		within: windowspec.Join(within), kind: kind, Format: "%s+%s", next: next,
@@ -53,7 +53,8 @@ func (m *Model) emit(key *string, left int, v, other string, at int64) {
 	m.next(key, fmt.Sprintf(m.Format, v, other), at)
 }
 
-// Process takes a record of the left side if left is 1, and of the right side if it is 0. A nil key or value is a null.
+// Process takes one record. The parameter left is 1 for a record of the left side, and 0 for the right side. A nil key
+// or value stands for null.
 func (m *Model) Process(left int, key, value *string, at int64) {
 	m.ProcessAt(at, left, key, value, at)
 }
@@ -66,7 +67,8 @@ func (m *Model) Advance(to int64) {
 	m.oldest = oldest
 }
 
-// ProcessAt is like Process, but advances the join's stream time to now instead of the record's timestamp.
+// ProcessAt is like Process, but advances the join's stream time to the value of now, and not to the record's
+// timestamp.
 func (m *Model) ProcessAt(now int64, left int, key, value *string, at int64) {
 	before, after := m.within.BeforeMs(), m.within.AfterMs()
 	if left == 0 {

@@ -12,8 +12,9 @@ import (
 	"sync"
 )
 
-// StartCluster runs size nodes, each a broker and a voter of the controller quorum, and returns once all serve. The
-// node at index i has the id i+1, and a subdirectory of that name in cfg.Dir. The caller must stop or kill each node.
+// StartCluster starts a cluster with the given number of nodes, and returns once all of them serve. Each node is a
+// broker and a voter of the controller quorum. The node at index i has the id i+1, and uses the subdirectory of cfg.Dir
+// that is named after its id. The caller must stop or kill each node.
 func StartCluster(ctx context.Context, cfg Config, size int) ([]*Node, error) {
 	if size < 1 {
 		return nil, fmt.Errorf("a cluster of Apache Kafka needs at least one node, not %d", size)

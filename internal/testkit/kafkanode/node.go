@@ -232,7 +232,7 @@ func (n *Node) launch() error {
 // start starts the process and waits until its log says that it serves.
 func (n *Node) start() error { return n.run("Kafka Server started") }
 
-// run starts the process with some properties overridden, and waits until its log contains until.
+// run starts the process with some properties overridden, and waits for the given text to appear in its log.
 func (n *Node) run(until string, props ...string) error {
 	log, err := os.Create(n.path("server.log"))
 	if err != nil {
@@ -328,10 +328,10 @@ func (n *Node) Restart() error {
 	return nil
 }
 
-// Fence runs only the controller of a killed node, until the controller has fenced the broker and revoked its
-// partitions. Otherwise the broker would still lead them after Restart, until its old session expires. Its transaction
-// coordinator would then skip the markers that it has not yet written (KAFKA-20734), and committed transactions would
-// hang forever.
+// Fence runs only the controller of a killed node, until the controller has fenced the node's broker and revoked its
+// partitions. Without this step, the broker would still lead those partitions after Restart, until its old session
+// expires. The broker's transaction coordinator would then skip the markers that it has not yet written (KAFKA-20734),
+// and committed transactions would hang forever.
 func (n *Node) Fence() error {
 	listener := "CONTROLLER://" + n.controller
 	err := n.run("handleBrokerFenced", "process.roles=controller", "listeners="+listener, "advertised.listeners="+listener,

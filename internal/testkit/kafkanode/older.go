@@ -17,7 +17,8 @@ log4j.appender.out.layout=org.apache.log4j.PatternLayout
 log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n
 `
 
-// An Older is a broker of a release before 4.0, with its ZooKeeper. Both exit when this process exits for any reason.
+// An Older is a broker of an Apache Kafka release before 4.0, with its ZooKeeper. Both exit when this process exits for
+// any reason.
 type Older struct {
 	Addr string
 
@@ -54,8 +55,8 @@ func StartOlder(release string, props ...string) (*Older, error) {
 	return o, nil
 }
 
-// runOlder starts a server and waits until its log contains until. dataKey is the property that names its data
-// directory.
+// runOlder starts a server and waits for the given text to appear in its log. dataKey is the property that names its
+// data directory.
 func runOlder(jars, class, until, dataKey string, props ...string) (*Node, error) {
 	dir, err := os.MkdirTemp("", "kafkatest-")
 	if err != nil {

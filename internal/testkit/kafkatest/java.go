@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// Java compiles a single-class file against Apache Kafka, Kafka Streams and the jars in more. It returns a function
+// Java compiles a single-class file against Apache Kafka, Kafka Streams and any additional jars. It returns a function
 // that builds commands to run the class. It skips the test if Apache Kafka or the Java compiler is unavailable.
 func Java(t testing.TB, file string, more ...string) func(args ...string) *exec.Cmd {
 	t.Helper()

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
-// noRetention postpones retention by a day. Tests write records with timestamps in 1970, which Kafka would delete half
-// a minute after it starts.
+// noRetention postpones retention by a day. Tests write records with timestamps in 1970, which Kafka would otherwise
+// delete half a minute after its start.
 const noRetention = "log.initial.task.delay.ms=86400000"
 
 // Kafka is one running node. It is not safe for concurrent use.

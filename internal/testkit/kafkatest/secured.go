@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/securetest"
 )
 
-// StartSecured is like Start, with the listeners, users and authorizer of a site. Addr remains a plaintext listener
-// whose clients have all permissions; the other listeners are in Addrs.
+// StartSecured is like Start, with the listeners, users and authorizer of a [securetest.Site]. Addr remains a plaintext
+// listener whose clients have all permissions; the other listeners are in Addrs.
 func StartSecured(t testing.TB, site *securetest.Site, props ...string) *Kafka {
 	t.Helper()
 	cfg := kafkanode.Config{

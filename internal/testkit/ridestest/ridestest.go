@@ -95,7 +95,7 @@ type Comparison struct {
 	missing int
 }
 
-// Expect computes the results that are final once event time has reached now.
+// Expect computes the results that are final once event time has reached the given time.
 func Expect(t testing.TB, history []*kgo.Record, now time.Time) *Comparison {
 	t.Helper()
 	events := map[string][]event{}
@@ -148,8 +148,8 @@ func rowAt(changes []event, at time.Time) (row event) {
 	return row
 }
 
-// expectRides expects a ride for each completed trip whose driver and city exist, and returns those trips with their
-// cities.
+// expectRides adds to the expected results a ride for each completed trip whose driver and city exist, and returns
+// those trips with their cities.
 func (c *Comparison) expectRides(trips []event, drivers, cities map[string][]event) (joined []event) {
 	for _, t := range trips {
 		t.City = rowAt(drivers[t.Driver], t.At).City

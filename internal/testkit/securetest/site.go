@@ -34,7 +34,7 @@ type Site struct {
 	Users    []string // each has its Password
 }
 
-// NewSite makes a site with Admin and users.
+// NewSite makes a site with the user [Admin] and the given users.
 func NewSite(t testing.TB, users ...string) *Site {
 	t.Helper()
 	ca := NewCA(t)

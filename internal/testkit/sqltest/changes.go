@@ -184,8 +184,8 @@ func refusedTruncations(s *Scene) {
 	s.Has("id", "1", "2")
 }
 
-// history returns random events for each partition of a table, and the table's final columns and rows. Column v is
-// renamed and retyped at each truncation.
+// history returns random events for each partition of a table's topic, and the table's final columns and rows. At each
+// truncation, the column v gets a new name and type.
 func (s *Scene) history(partitions, events int) (logs [][]string, columns string, rows []string) {
 	random, src, model := testkit.Rand(s.T), new(Source), map[int]string{}
 	logs, v, quote := make([][]string, partitions), "", ""
@@ -217,7 +217,8 @@ func (s *Scene) history(partitions, events int) (logs [][]string, columns string
 	return logs, "id|" + v, slices.Collect(maps.Values(model))
 }
 
-// addSnapshot appends a snapshot whose rows differ from the model's, sometimes preceded by an interrupted snapshot.
+// addSnapshot appends to logs a snapshot of the table whose rows differ from those in model. Sometimes it first appends
+// a snapshot that is interrupted.
 func addSnapshot(random *rand.Rand, src *Source, logs [][]string, model map[int]string, read func(id int) (event, row string)) {
 	everywhere := func(event string) {
 		for p := range logs {

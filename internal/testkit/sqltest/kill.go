@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 )
 
-// SurvivesKills inserts rows without keys while it kills the worker and the server, and expects each row once. The
-// connector tolerates errors, so a row would be missing if an outage rejected it. TestMain must call connecttest.Main.
+// SurvivesKills inserts rows without keys while it kills the worker and the database server, and expects each row
+// exactly once. The connector is configured to skip bad records, so a row would be missing if the sink mistook an
+// outage for a bad record. TestMain must call connecttest.Main.
 func (target Target) SurvivesKills(t *testing.T, server *connecttest.Process) {
 	const partitions, perRound = 3, 3000
 	rounds := 2

@@ -17,13 +17,14 @@ const (
 	bad    = `{"n":-1}`
 )
 
-// partitionRow returns a query that selects expression from partition 0's row in the offsets table.
+// partitionRow returns a query that evaluates an SQL expression on the row of partition 0, in the table where the sink
+// stores its offsets.
 func partitionRow(s *Scene, expression string) string {
 	return "SELECT " + expression + " FROM millrace_offsets WHERE part = 0 AND connector = '" + s.Name + "'"
 }
 
-// OneTransaction sends 100 records, every tenth of which the sink must reject, and expects them to be committed in one
-// transaction. The table must be new and accept {"n":1}.
+// OneTransaction sends 100 records, of which the sink must reject every tenth. It expects the other 90 to be committed
+// in one transaction. The table must be new and accept {"n":1}.
 func OneTransaction(s *Scene, refused ...string) {
 	s.Helper()
 	s.Put(good)
@@ -41,7 +42,8 @@ func OneTransaction(s *Scene, refused ...string) {
 	s.Put(texts...)
 	s.Gives("SELECT COUNT(*) FROM @", "91")
 	s.Rejected(want...)
-	// The transaction saves the row twice: to lock it, and with the offset.
+	// One transaction raises the version of the offsets row by 2: it writes the row once to lock it, and once to store
+	// the offset.
 	s.Gives(partitionRow(s, "next_offset, version - "+before[0]), "101|2")
 }
 

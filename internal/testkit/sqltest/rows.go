@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// Rows returns the cases for flat rows and offsets, which the plain dialect passes too.
+// Rows returns the test cases for records that are plain rows, not change events, and for stored offsets. Even the
+// sink's generic SQL dialect passes them.
 func Rows() []Case {
 	return []Case{
 		{"a table is created and grows columns", func(s *Scene) {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// Snapshots returns the cases for snapshots into a table that already has rows.
+// Snapshots returns the test cases in which the sink receives a snapshot of a source table, and the target table
+// already has rows.
 func Snapshots() []Case { return slices.Concat(sameShape(), newShape(), usersTable()) }
 
 // sameShape returns the cases for snapshots whose rows fit the table.
@@ -116,7 +117,7 @@ func usersTable() []Case {
 	}
 }
 
-// restart sends to partition 0 with a new task.
+// restart opens a new sink task, and sends records to partition 0 through it.
 func (s *Scene) restart(texts ...string) {
 	s.Helper()
 	s.Send(s.Open(0), 0, texts...)
@@ -133,15 +134,16 @@ func rejectedRows(s *Scene) {
 	src := new(Source).Columns("*id int")
 	s.restart(src.Create(`{"id":1}`), src.Create(`{"id":2}`))
 
-	s.restart(src.Begin(), src.marked(change.SnapshotEnd, change.SnapshotIncomplete, "", "")) // rejected by the source
+	// The source has rejected a row.
+	s.restart(src.Begin(), src.marked(change.SnapshotEnd, change.SnapshotIncomplete, "", ""))
 	s.Has("id", "1", "2")
 
-	s.restart(src.Begin(), src.Read(`{"id":3}`), src.Read(`{"id":null}`)) // rejected by the sink
+	s.restart(src.Begin(), src.Read(`{"id":3}`), src.Read(`{"id":null}`)) // the sink rejects a row
 	s.restart(src.End())
 	s.Rejected(`{"id":null}`)
 	s.Has("id", "1", "2", "3")
 
-	s.restart(src.Begin()) // rejected by a transform
+	s.restart(src.Begin()) // a transform rejects a row
 	s.must(s.try(s.Open(0), []connect.Record{{Topic: s.Name, Offset: s.next[s.partition(0)], Rejected: true}}))
 	s.restart(src.End())
 	s.Has("id", "1", "2", "3")
@@ -151,7 +153,7 @@ func rejectedRows(s *Scene) {
 }
 
 func otherShapes(s *Scene) {
-	const third = "0.333333333333333333" // in SQLite this needs a __digits column
+	const third = "0.333333333333333333" // SQLite keeps such a number exactly only in an extra __digits column
 	src, even, odd := new(Source).Columns("*id int", "v int"), s.Open(0), s.Open(1)
 	s.Send(even, 0, src.Create(`{"id":0,"v":0}`))
 	s.Send(odd, 1, src.Create(`{"id":1,"v":1}`))

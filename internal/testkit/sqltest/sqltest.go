@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sqltest has the tests of connect/sqldb that every database must pass. The modules with the drivers run them.
+// Package sqltest has the tests of connect/sqldb that every database must pass. The modules that import the database
+// drivers run these tests.
 package sqltest
 
 import (
@@ -56,7 +57,7 @@ type Scene struct {
 	rejected int
 }
 
-// A Writer is an open task.
+// A Writer is an open task of the sink.
 type Writer struct {
 	connect.Writer
 	connect.Resumer
@@ -90,7 +91,8 @@ func (s *Scene) Open(partitions ...int32) *Writer {
 	return w
 }
 
-// records makes the next records of a partition. A text is "value" or "key => value", and "key =>" is a tombstone.
+// records builds the next records of a partition from texts. Each text has the form "value" or "key => value". The form
+// "key =>" is a tombstone.
 func (s *Scene) records(p connect.Partition, texts ...string) (records []connect.Record) {
 	for _, text := range texts {
 		r := connect.Record{Topic: p.Topic, Partition: p.Number, Offset: s.next[p], Value: []byte(text), Timestamp: 1}
@@ -127,7 +129,7 @@ func (s *Scene) Put(texts ...string) {
 	s.Send(s.first, 0, texts...)
 }
 
-// Fails sends records to partition 0 and expects the task to fail with an error that contains want.
+// Fails sends records to partition 0 and expects the task to fail with an error that contains the text want.
 func (s *Scene) Fails(w *Writer, want string, texts ...string) {
 	s.Helper()
 	s.failsAt(w, 0, want, texts...)
@@ -189,8 +191,8 @@ func (s *Scene) Gives(query string, want ...string) (columns []string) {
 	return columns
 }
 
-// Has expects the table to have the given columns and rows. In SQLite it reads a number from its __digits column where
-// there is one, as a user would.
+// Has expects the table to have the given columns and rows. In SQLite, the sink may keep a number's exact digits in an
+// extra column whose name ends in __digits. Has then reads that column, as a user would.
 func (s *Scene) Has(columns string, rows ...string) {
 	s.Helper()
 	_, names, err := s.Query(`SELECT * FROM "` + s.Name + `" WHERE 1 = 0`)
@@ -216,8 +218,8 @@ func (s *Scene) causes() (causes []string) {
 	return causes
 }
 
-// Rejected expects the given rejections since its last call, in order. Each element of want is a substring of the
-// rejected record or of the cause.
+// Rejected expects the sink to have rejected the given records, in order, since the last call of Rejected. Each element
+// of want is a substring of the rejected record or of the cause.
 func (s *Scene) Rejected(want ...string) {
 	s.Helper()
 	got := s.causes()

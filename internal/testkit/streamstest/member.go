@@ -30,7 +30,7 @@ func NewMember(group, id, source string) *Member {
 	}}
 }
 
-// Heartbeat returns the next request of m. At epoch 0 it gives up its tasks and joins.
+// Heartbeat returns the next request of m. At epoch 0, m gives up its tasks and the request joins the group.
 func (m *Member) Heartbeat() *kmsg.StreamsGroupHeartbeatRequest {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.MemberEpoch, req.InstanceID = m.Group, m.ID, m.Epoch, m.Instance

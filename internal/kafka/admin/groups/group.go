@@ -43,8 +43,8 @@ type TopicPartition struct {
 	Partition int32  `json:"partition"`
 }
 
-// Describe describes the named groups. It calls failed for each group that could not be described; text is the broker's
-// error message.
+// Describe describes the named groups. It calls the function failed for each group that could not be described, and
+// passes the broker's error message as text.
 func Describe(ctx context.Context, cl *kgo.Client, failed func(group string, err error, text string), names ...string) ([]Group, error) {
 	adm := kadm.NewClient(cl)
 	classic, err := adm.DescribeGroups(ctx, names...)

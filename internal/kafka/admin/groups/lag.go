@@ -22,7 +22,7 @@ type Progress struct {
 // A Lag is how far behind a group is in one partition.
 type Lag struct {
 	TopicPartition
-	Committed int64  `json:"committed"` // -1: nothing
+	Committed int64  `json:"committed"` // -1 if no offset is committed
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
 	Lag       int64  `json:"lag"` // -1: unknown
@@ -60,7 +60,7 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 			p.Committed, p.Metadata = o.At, o.Metadata
 		}
 		if o, ok := shared.Lookup(tp.Topic, tp.Partition); ok && o.Err == nil {
-			p.Lag = o.Lag // records after the start offset may be finished
+			p.Lag = o.Lag // a share group may have finished records after its start offset, so use the broker's lag
 		} else if p.Start >= 0 && p.End >= 0 {
 			p.Lag = max(p.End-max(p.Committed, p.Start), 0)
 		}

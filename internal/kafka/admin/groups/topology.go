@@ -10,7 +10,8 @@ import (
 
 // A Topology is the graph of the application of a streams group.
 type Topology struct {
-	// Described is false if the broker has no description of the processors (KIP-1331). Each subtopology is one node then.
+	// Described is false if the broker has no description of the processors (KIP-1331). In that case each subtopology
+	// is a single node.
 	Described     bool          `json:"described"`
 	SubTopologies []SubTopology `json:"subTopologies"`
 }
@@ -76,7 +77,8 @@ func fullTopicName(d *kmsg.StreamsGroupDescribeResponseGroup) func(string) strin
 	}
 }
 
-// nodesOf converts described nodes. It drops successors that are not among them, because brokers do not validate those.
+// nodesOf converts the nodes of a topology description. It drops references to successors that are not among these
+// nodes, because brokers do not validate the references.
 func nodesOf(topic func(string) string, described ...kmsg.TopologyDescriptionNode) (nodes []Node) {
 	known := make(map[string]bool)
 	for _, d := range described {

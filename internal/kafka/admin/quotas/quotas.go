@@ -40,7 +40,8 @@ func EntityText(entity kadm.ClientQuotaEntity) string {
 	return strings.Join(words, " ")
 }
 
-// CutEntity returns the entity that some of the words name, and the other words.
+// CutEntity parses the command-line words that name an entity, in the syntax of [EntityText]. It returns the entity and
+// the remaining words.
 func CutEntity(words []string) (entity kadm.ClientQuotaEntity, rest []string) {
 	for _, word := range words {
 		if kind, name, ok := strings.Cut(word, "="); ok && slices.Contains(entityTypes, kind) {
@@ -54,7 +55,8 @@ func CutEntity(words []string) (entity kadm.ClientQuotaEntity, rest []string) {
 	return entity, rest
 }
 
-// List returns the sorted quotas of the entities that have all the given parts and, if strict is set, no others.
+// List returns the sorted quotas of the entities that have all the given parts, such as a user or a client id. If
+// strict is set, it omits entities that have further parts.
 func List(ctx context.Context, adm *kadm.Client, parts kadm.ClientQuotaEntity, strict bool) ([]Quota, error) {
 	var filter []kadm.DescribeClientQuotaComponent
 	for _, part := range parts {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// measureTime bounds the wait for a broker that hangs and is not fenced yet.
+// measureTime bounds the wait for a broker that hangs, but that the controller has not fenced yet.
 const measureTime = 5 * time.Second
 
 // Measure queries the log directories of each live broker. It sets which brokers are cordoned, and the progress of

@@ -27,7 +27,7 @@ type Broker struct {
 	Address  string `json:"address"` // empty: not known
 	Rack     string `json:"rack"`
 	Fenced   bool   `json:"fenced"`
-	Draining bool   `json:"draining"` // it is stopping or its disk fails; only the bundled broker reports that
+	Draining bool   `json:"draining"` // stopping, or its disk is failing; bundled broker only
 	Cordoned bool   `json:"cordoned"` // it takes no new replicas; set by State.Measure
 	Role     string `json:"role"`     // controller, voter or observer; set by State.SetRoles
 	Leaders  int    `json:"leaders"`
