@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package arch holds the module's layers: which package may import which,
-// which may use cgo, and what every file begins with. It reads the tree through
-// an fs.FS and parses imports itself: a test that asks the go command is cached
-// as if its inputs never change, and sees only the files of one build.
+// Package arch checks the module's structure: which package may import which, which packages may use cgo, and that
+// every file begins with the licence line. It reads the tree through an fs.FS and parses imports itself, without the go
+// command. A test that ran the go command would be cached as if its inputs never changed, and would see only the files
+// of one build configuration.
 package arch
 
 import (
@@ -19,11 +19,11 @@ import (
 	"strings"
 )
 
-// licence is in the first lines of every file.
+// licence is the line with which every source file begins.
 const licence = "SPDX-License-Identifier: Apache-2.0"
 
-// Check returns what breaks the rules in the tree of a module, sorted, each as
-// "file: why". Nested modules are checked for licence lines alone.
+// Check returns the violations of the rules in a module's tree, sorted, each as "file: reason". In nested modules it
+// checks only the licence lines.
 func Check(tree fs.FS, module string) ([]string, error) {
 	c := &checker{tree: tree, module: module}
 	if err := fs.WalkDir(tree, ".", c.visit); err != nil {
@@ -36,7 +36,7 @@ func Check(tree fs.FS, module string) ([]string, error) {
 type checker struct {
 	tree     fs.FS
 	module   string
-	nested   []string // folders of nested modules, each with a final slash
+	nested   []string // directories of nested modules, each with a final slash
 	breaches []string
 }
 
@@ -72,7 +72,7 @@ func (c *checker) visit(name string, d fs.DirEntry, err error) error {
 	return nil
 }
 
-// hasLicence tells whether a file is of a kind that begins with the licence.
+// hasLicence reports whether a file is of a kind that must begin with the licence.
 func hasLicence(name string) bool {
 	switch path.Ext(name) {
 	case ".go", ".sh", ".c", ".h", ".java", ".yml", ".yaml":
@@ -81,8 +81,8 @@ func hasLicence(name string) bool {
 	return slices.Contains([]string{"Makefile", "pom.xml"}, path.Base(name)) || strings.HasPrefix(name, ".ci/")
 }
 
-// licence looks at the first line of a Go file, at two lines of others, whose
-// first may have to be "#!".
+// licence checks that a file begins with the licence. A Go file must have it in the first line. Other files may have it
+// in the second line, since the first may have to be "#!".
 func (c *checker) licence(name string, text []byte) {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for n := 1; n <= 2 && lines.Scan(); n++ {

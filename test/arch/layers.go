@@ -4,22 +4,22 @@ package arch
 
 import "strings"
 
-// A subsystem is the streams library or the broker, which meet only in the Kafka protocol, or the code below or above
-// both.
+// A subsystem is a major part of the module. The two main ones are the streams library and the broker, which meet only
+// in the Kafka protocol.
 type subsystem int
 
 const (
-	common   subsystem = iota // below both: files, network, checks
-	streams                   // the framework
+	common   subsystem = iota // code that both of them import, such as files and network
+	streams                   // the streams library
 	bundled                   // the broker
-	programs                  // above both
-	support                   // imported by tests alone
+	programs                  // code that may import both of them
+	support                   // code that only tests import
 )
 
 // A layer is a package with its subpackages. Within the streams library, a layer may import only layers of the same or
 // a lower level.
 type layer struct {
-	path      string // from the module's root; "" is the root package alone
+	path      string // relative to the module's root; "" is the root package without its subpackages
 	subsystem subsystem
 	level     int
 }
@@ -105,7 +105,7 @@ var (
 	cgoModules = []string{"C", "github.com/linxGnu/grocksdb"}
 )
 
-// refusedNames say nothing about what a package holds.
+// refusedNames are forbidden as package names, because they say nothing about what a package holds.
 var refusedNames = []string{"base", "common", "helper", "helpers", "misc", "shared", "types", "util", "utils"}
 
 // layerOf returns the row with the longest path that covers a package.
@@ -120,7 +120,7 @@ func layerOf(pkg string) (layer, bool) {
 	return best, found
 }
 
-// objection returns the reason why from may not import to outside of tests, or "".
+// objection returns the reason why non-test code in the first layer may not import the second, or "" if it may.
 func objection(from, to layer) string {
 	switch {
 	case to.subsystem == support && from.subsystem != support:

@@ -5,5 +5,5 @@
 // topics that do not exist yet, and restarts. Each operator's whole output is compared with a naive computation over
 // the input.
 //
-// A new operator needs a line in the tests' table; a test fails until it has one.
+// A new operator needs an entry in the tests' table of operators. A test fails until the entry exists.
 package operators

@@ -11,6 +11,6 @@
 //     They run in real time, because franz-go blocks commits with a mutex while a group joins, which stops the clock of
 //     a synctest bubble. There a seed fixes the input and the faults, but not the interleaving.
 //
-// The core simulation does not model the records that an instance has in flight when its group evicts it. Those can
-// reach a changelog alongside the records of the task's next owner.
+// The core simulation does not model the records that an instance has in flight when its group evicts it. In a real
+// run, such records can reach a changelog alongside the records of the task's next owner.
 package sim

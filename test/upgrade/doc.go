@@ -11,8 +11,8 @@
 //   - broker.tar.zst and cluster.tar.zst hold the users, ACLs, quotas, schemas and connectors that package site stored.
 //     94ee7f8 had none of these features.
 //
-// The directory of 94ee7f8 also has source.tar.zst, the source of that release's engine, and instance, a program that
-// is built with it to test a rolling update.
+// The directory of 94ee7f8 has two more entries. source.tar.zst is the source of that release's engine. The program in
+// the directory instance is built with that engine, to test a rolling update.
 //
 // "What a release promises" in CONTRIBUTING.md says what to do when a test fails, and how to add a release.
 package upgrade

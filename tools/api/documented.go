@@ -11,16 +11,18 @@ import (
 )
 
 var (
-	// code is a fenced block or a span of Markdown.
+	// code matches a fenced code block or an inline code span in Markdown.
 	code = regexp.MustCompile("(?s)```.*?```|`[^`]+`")
-	// identifier is an exported name, with what is before its dot.
+	// identifier matches an exported name, with its qualifier if it has one.
 	identifier = regexp.MustCompile(`(?:\b(\w+)\.)?\b([A-Z]\w*)`)
-	// declared is the package of a line of the list, and the last name that the line declares.
+	// declared matches a line of the API list. It captures the package and the declared name, which for a method or
+	// field excludes the type.
 	declared = regexp.MustCompile(`^(\S+): (?:method \(.*?\) |field \w+\.|\w+ )(\w+)`)
 )
 
-// documented returns the declarations whose names the README, the guide or the reference shows as code. A name that the docs qualify with a package counts
-// for that package alone; any other counts for all, since the docs do not show the type of a variable.
+// documented returns the declarations in the API list whose names appear as code in the README, the guide or the
+// reference. A name that the docs qualify with a package counts only for that package. Any other name counts for all
+// packages, since the docs do not show the type of a variable.
 func documented(tree fs.FS, api []string) ([]string, error) {
 	packages := map[string]bool{}
 	for _, line := range api {

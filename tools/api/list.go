@@ -9,15 +9,16 @@ import (
 	"strings"
 )
 
-// An api collects declarations, a line each.
+// An api collects a module's exported declarations, one per line.
 type api struct {
 	pkg   string
 	lines []string
-	// leaks are the declarations that need an internal type, which programs can neither name nor look up with go doc.
+	// leaks are the declarations that mention an internal type. Programs can neither name such a type nor look it up
+	// with go doc.
 	leaks []string
 }
 
-// add adds a declaration to the lines or to the leaks.
+// add adds a declaration to a.lines, or to a.leaks if it mentions an internal type.
 func (a *api) add(p *printer, format string, args ...any) {
 	line := a.pkg + ": " + fmt.Sprintf(format, args...)
 	if p.internal {
@@ -48,7 +49,7 @@ func (a *api) object(obj types.Object) {
 	}
 }
 
-// named lists a type with its fields and methods, promoted ones as well.
+// named lists a type with its fields and methods, including promoted ones.
 func (a *api) named(p *printer, name string, t *types.Named) {
 	params := p.typeParams(t.TypeParams())
 	var args string
@@ -85,8 +86,9 @@ func (a *api) named(p *printer, name string, t *types.Named) {
 	}
 }
 
-// iface lists an interface as a whole if programs may implement it, or use it as a
-// constraint: a new method would break them. Others may grow.
+// iface lists an interface. If programs can implement the interface or use it as a constraint, a new method would break
+// them, so the whole interface becomes one line. Any other interface may gain methods, so each method gets its own
+// line.
 func (a *api) iface(p *printer, name, params string, u *types.Interface) {
 	whole := p.typ(u)
 	theirs := !p.internal
@@ -106,7 +108,7 @@ func (a *api) iface(p *printer, name, params string, u *types.Interface) {
 	}
 }
 
-// fields yields the exported fields of a struct, and those of what it embeds.
+// fields yields the exported fields of a struct, including those of embedded structs.
 func fields(s *types.Struct) func(func(*types.Var) bool) {
 	return func(yield func(*types.Var) bool) {
 		for f := range s.Fields() {
@@ -124,13 +126,14 @@ func fields(s *types.Struct) func(func(*types.Var) bool) {
 	}
 }
 
-// isValue reports whether programs handle a type by value, and may compare it: not if all
-// its methods want a pointer.
+// isValue reports whether programs handle a type by value, and so might compare it. That is false only if the type has
+// methods and all of them have pointer receivers.
 func isValue(t *types.Named) bool {
 	return types.NewMethodSet(t).Len() > 0 || types.NewMethodSet(types.NewPointer(t)).Len() == 0
 }
 
-// ofInts puts int for each type parameter: it can be compared if the rest can.
+// ofInts instantiates a generic type with int for each type parameter. Since int is comparable, the result shows
+// whether the rest of the type is comparable.
 func ofInts(t *types.Named) types.Type {
 	if t.TypeParams().Len() == 0 {
 		return t

@@ -29,7 +29,7 @@ func load(dir string) ([]*packages.Package, error) {
 		}
 	}
 	loaded, err := packages.Load(&packages.Config{
-		// From source: that compiles nothing.
+		// Load the types from source, so that nothing has to be compiled.
 		Mode: packages.NeedName | packages.NeedTypes | packages.NeedSyntax | packages.NeedImports | packages.NeedDeps,
 		Dir:  dir, Env: append(os.Environ(), "CGO_ENABLED=0"),
 	}, public...)
@@ -49,7 +49,7 @@ func isInternal(path string) bool {
 	return strings.HasPrefix(path, module) && slices.Contains(strings.Split(path, "/"), "internal")
 }
 
-// list returns the exported declarations of some packages.
+// list returns the exported declarations of the given packages.
 func list(pkgs []*packages.Package) api {
 	var a api
 	for _, p := range pkgs {
@@ -64,7 +64,7 @@ func list(pkgs []*packages.Package) api {
 	return a
 }
 
-// short is the path of a package from the module's root.
+// short returns the path of a package relative to the module's root.
 func short(p *types.Package) string {
 	if p.Path() == module {
 		return "millrace"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Api holds the module to the names that the user docs of its releases show: all that testdata/released.txt lists must
-// still be there, as it was.
+// Api checks that the module still has the exported declarations that the user docs of its releases show. Each
+// declaration listed in testdata/released.txt must still exist, unchanged.
 //
 //	go run -C tools ./api           prints what is missing or has changed
 //	go run -C tools ./api -record   adds what the docs show to the list, after a release
@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-const released = "api/testdata/released.txt" // from tools/
+const released = "api/testdata/released.txt" // relative to tools/
 
 func main() {
 	root := flag.String("root", "..", "`folder` of the module")
@@ -52,7 +52,7 @@ func run(root string, record bool) error {
 	return os.WriteFile(released, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644)
 }
 
-// recorded reads a list of declarations, a line each.
+// recorded reads a list of declarations, one per line.
 func recorded(file string) ([]string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -61,7 +61,7 @@ func recorded(file string) ([]string, error) {
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), nil
 }
 
-// compare tells which declarations are not as they were, each with what it is now.
+// compare returns a message for each released declaration that is now missing or has changed.
 func compare(was, now []string) []string {
 	is, byName := map[string]bool{}, map[string]string{}
 	for _, line := range now {
@@ -82,9 +82,9 @@ func compare(was, now []string) []string {
 	return broken
 }
 
-// name is what a line declares, without its type: "processor: method (*App) Close".
+// name returns what a line declares, without its type: "processor: method (*App) Close".
 func name(line string) string {
-	from := strings.Index(line, ") ") // behind the receiver of a method, which comes first
+	from := strings.Index(line, ") ") // skip the receiver, if the line declares a method
 	if !strings.Contains(line, ": method (") {
 		from = strings.Index(line, ": ") + 2
 		from += strings.IndexByte(line[from:], ' ')

@@ -8,18 +8,17 @@ import (
 	"strings"
 )
 
-// letters are the names of type parameters, by their place: their own names are no part
-// of the API.
+// letters replace the names of type parameters, by position, because the real names are not part of the API.
 var letters = []string{"A", "B", "C", "D", "E", "F", "G", "H"}
 
-// A printer writes types without the names of parameters.
+// A printer formats types for the API list. It omits the names of parameters.
 type printer struct {
 	params   map[*types.TypeParam]string
-	named    int  // of the letters
-	internal bool // it has met a type that programs cannot name
+	named    int  // the number of letters assigned so far
+	internal bool // the printer has met an internal type, which programs cannot name
 }
 
-// typeParams names type parameters and lists them with their constraints.
+// typeParams assigns letters to type parameters, and formats them with their constraints.
 func (p *printer) typeParams(list *types.TypeParamList) string {
 	if list.Len() == 0 {
 		return ""
@@ -35,8 +34,8 @@ func (p *printer) typeParams(list *types.TypeParamList) string {
 	return "[" + strings.Join(parts, ", ") + "]"
 }
 
-// method names the type parameters of a method's receiver as those of its type, which
-// are others to go/types.
+// method gives the type parameters of a method's receiver the same letters as those of the receiver's type. go/types
+// treats them as distinct objects.
 func (p *printer) method(m *types.Func, of *types.Named) {
 	p.named = of.TypeParams().Len()
 	place := 0
@@ -113,7 +112,7 @@ func (p *printer) typ(t types.Type) string {
 	}
 }
 
-// name writes a named type with its package.
+// name formats a named type with its package.
 func (p *printer) name(t *types.Named) string {
 	obj := t.Origin().Obj()
 	name := obj.Name()
@@ -131,7 +130,7 @@ func (p *printer) name(t *types.Named) string {
 	return name + "[" + strings.Join(args, ", ") + "]"
 }
 
-// iface writes all methods of an interface, embedded ones as well, by their names.
+// iface formats all methods of an interface, including embedded ones, sorted by name.
 func (p *printer) iface(t *types.Interface) string {
 	if t.Empty() {
 		return "any"

@@ -77,7 +77,8 @@ func git(args ...string) (string, error) {
 }
 
 // changedPackages returns the packages that the files belong to, as relative patterns grouped by module directory. Test
-// data and embedded files belong to the nearest package above them. Only Go files belong to the root package.
+// data and embedded files belong to the nearest package above them. The root package is an exception: only its Go files
+// count.
 func changedPackages(tree fs.FS, files []string) map[string][]string {
 	nearest := func(dir, pattern string) string {
 		for ; dir != "."; dir = path.Dir(dir) {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command fuzz runs every fuzz target of the main module for a bounded time,
-// one after the other: the go command fuzzes one target at a time. An input
-// that fails is left in the package's testdata/fuzz, to be committed with the
-// repair, and printed whole: of a finding in CI the output is all that stays.
+// Command fuzz runs every fuzz target of the main module for a bounded time. It runs them one after the other, because
+// the go command fuzzes only one target at a time. A failing input is left in the package's testdata/fuzz, to be
+// committed with the fix. The input is also printed in full, because CI keeps only the output.
 package main
 
 import (
@@ -42,8 +41,8 @@ func main() {
 	}
 }
 
-// minimize is how long an input may be made shorter: it is tried on each that
-// covers something new, and with the go command's minute would be all that is done.
+// minimize limits the time spent on shrinking one input. The go command shrinks every input that adds coverage, so its
+// default of a minute would leave no time for fuzzing.
 const minimize = time.Second
 
 func run(ctx context.Context, root string, each, total time.Duration, parallel int) error {
@@ -85,17 +84,16 @@ func run(ctx context.Context, root string, each, total time.Duration, parallel i
 	return errors.Join(errs...)
 }
 
-// inputs lists the files of the inputs that a target has in its package's testdata.
+// inputs lists a target's input files in its package's testdata.
 func inputs(pkg fs.FS, name string) []string {
 	files, err := fs.Glob(pkg, path.Join("testdata/fuzz", name, "*"))
 	if err != nil {
-		return nil // the pattern is ours
+		return nil // only a malformed pattern fails
 	}
 	return files
 }
 
-// show gives the whole content of the files that came, so that they can be made
-// again from a log.
+// show returns the full content of the input files that a run has added, so that they can be re-created from a log.
 func show(pkg fs.FS, before, after []string) string {
 	var b strings.Builder
 	for _, name := range after {
@@ -119,7 +117,7 @@ func verdict(err error) string {
 	return "nothing found"
 }
 
-// A target is one fuzz function and the folder of its package.
+// A target is one fuzz function and the directory of its package.
 type target struct {
 	dir, name string
 }

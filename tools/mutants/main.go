@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command mutants switches on each deliberate mistake of package
-// internal/debug/mutant and expects a named test to fail: a test that passes all the
-// same proves nothing. It fails as well if a mistake has no test, or if a test
-// fails without its mistake.
+// Command mutants enables each deliberate bug of package internal/debug/mutant in turn, and expects a specific test to
+// fail. A test that still passes does not detect the bug. The command also fails if a bug has no test, or if a test
+// fails while its bug is disabled.
 package main
 
 import (
@@ -23,7 +22,7 @@ import (
 	"strings"
 )
 
-// A mutant is one deliberate mistake and the test that must catch it.
+// A mutant is one deliberate bug and the test that must catch it.
 type mutant struct {
 	name, pkg, test string
 }
@@ -97,7 +96,8 @@ func run(ctx context.Context, root string) error {
 	return errors.Join(errs...)
 }
 
-// build links the tests of each package once, into bin. With the tag failpoint they share what "make test" has compiled.
+// build links the tests of each package once, into bin. It sets the build tag failpoint too, so that it can reuse
+// packages that "make test" has compiled.
 func build(ctx context.Context, root, bin string) error {
 	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-tags", "failpoint,mutant", "-o", bin)
 	cmd.Dir = root
@@ -110,7 +110,7 @@ func build(ctx context.Context, root, bin string) error {
 	return nil
 }
 
-// prove runs the test of m without and with its mistake.
+// prove runs m's test twice. The test must pass with the bug disabled, and fail with the bug enabled.
 func (m mutant) prove(test func(mutant string) (output string, err error)) error {
 	out, err := test("")
 	if err != nil || !strings.Contains(out, "--- PASS: "+m.test) {
@@ -123,7 +123,7 @@ func (m mutant) prove(test func(mutant string) (output string, err error)) error
 	return nil
 }
 
-// complete compares the mistakes that exist with those that have a test.
+// complete checks that every bug in names has a test in table, and that table names no other bug.
 func complete(names []string, table []mutant) error {
 	for _, n := range names {
 		if !slices.ContainsFunc(table, func(m mutant) bool { return m.name == n }) {

@@ -37,8 +37,8 @@ func main() {
 	}
 }
 
-// check returns the compile errors for a platform ("GOOS/GOARCH") without cgo. It covers a module below root, and the
-// packages below root that the module imports.
+// check returns the compile errors for a platform ("GOOS/GOARCH") without cgo. It checks one module of the repository
+// at root, and the repository's packages that this module imports.
 func check(root, module, platform string) ([]string, error) {
 	system, arch, ok := strings.Cut(platform, "/")
 	if !ok {

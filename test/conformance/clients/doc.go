@@ -7,14 +7,16 @@
 // package, which also drives librdkafka's kcat and Apache Kafka's own tools. The Python and JavaScript programs are in
 // the directories python and node.
 //
-// A program gets the address of a broker without topics and reports outcomes: JSON objects with a scenario, a step and
-// a result, free of ids and times that differ between runs. Programs that do the same thing use the same step name. A
-// program omits the steps that its client does not support, and gives a substitute step another name: kcat and kafka-go
-// cannot pause a partition, so they leave it "unread" instead.
+// A program gets the address of a broker without topics, and reports outcomes. An outcome is a JSON object with a
+// scenario, a step and a result, and contains no ids or times that differ between runs. Programs that do the same thing
+// use the same step name. A program omits the steps that its client does not support. If it does something else
+// instead, that step has another name. For example, kcat and kafka-go cannot pause a partition, so they have a step in
+// which the partition stays "unread".
 //
-// The outcomes on both brokers must be equal, and equal to the program's outcomes in testdata/outcomes.jsonl, which
-// were recorded from Apache Kafka ("make test-clients CLIENTFLAGS=-rewrite" records them again). The file has one line
-// per step and outcome, listing the programs that got it, so a step on which two programs differ has two lines.
+// The outcomes on both brokers must be equal. They must also equal the program's outcomes in testdata/outcomes.jsonl,
+// which were recorded from Apache Kafka ("make test-clients CLIENTFLAGS=-rewrite" records them again). Each line of the
+// file has a step, an outcome and the programs that got this outcome. So a step on which two programs differ has two
+// lines.
 //
 // TestSecured does the same on brokers with TLS, SASL, ACLs and quotas, with testdata/secured.jsonl. Its steps are
 // written once, as client-independent requests called errands, and each client has a small program that executes any

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package aggregates tests aggregates that share memory, and exact sums, through the operators that hold them.
+// Package aggregates tests the DSL's aggregating operators with aggregates whose values share memory, and with sums
+// that must be exact.
 package aggregates

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Orders counts each customer's orders per minute, and joins orders with their payments. Both need a repartition topic.
-// The variable NAME is the application's id and the prefix of its topics.
+// The environment variable NAME is the application's id and the prefix of its topics.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An event is an order, whose Ref is its customer, or a payment, whose Ref is its order.
+// An event is an order or a payment. Ref is the customer of an order, or the order of a payment.
 type event struct {
 	ID, Ref string
 	At      int64

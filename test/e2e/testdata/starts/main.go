@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Starts is the README's program, started in the way that $START names, with nothing configured but addresses and a directory.
+// Starts is the README's program. The environment variable START selects how it starts the application. It configures
+// nothing but addresses and a directory.
 package main
 
 import (
@@ -24,7 +25,7 @@ func main() {
 		GroupBy("by-word", func(_ topic.NoKey, word string) string { return word }).
 		Count("counts").
 		To(topic.Of[string, int64](name + ".word-counts"))
-	if os.Getenv("START") == "Main after a parse" { // as programs with glog do
+	if os.Getenv("START") == "Main after a parse" { // programs that use glog parse the flags themselves
 		_ = flag.CommandLine.Parse(nil)
 	}
 	if strings.HasPrefix(os.Getenv("START"), "Main") {
