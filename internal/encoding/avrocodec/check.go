@@ -22,7 +22,7 @@ import (
 
 var errOptField = errors.New("a nullable field must be a pointer, not an opt.V")
 
-// stored describes which parts of a value a schema loses, so that stores can keep them.
+// stored describes which parts of a value the schema loses, so that state stores can save those parts separately.
 func stored(root *avro.SchemaNode) *lossless.Format {
 	f := &lossless.Format{
 		Tag: "avro", Precision: time.Millisecond, Hidden: func(reflect.Type) string { return "" },
@@ -100,8 +100,8 @@ func (c fieldCheck) record(n *avro.SchemaNode, t reflect.Type) error {
 	return nil
 }
 
-// checkUnits rejects times with different units. Avro resolves them as plain numbers, so microseconds would be read as
-// milliseconds.
+// checkUnits rejects a time whose unit differs between the writer's and the reader's schema. Avro resolves times as
+// plain numbers, so microseconds would be read as milliseconds.
 func checkUnits(writer, reader *avro.SchemaNode) error {
 	return unitCheck{namesIn(writer), namesIn(reader), map[[2]any]bool{}}.value(writer, reader)
 }

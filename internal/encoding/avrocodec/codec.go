@@ -16,8 +16,8 @@ import (
 
 // A codec encodes and decodes values of T with the Avro library.
 type codec[T any] struct {
-	own     *avro.Schema
-	open    []timePlace  // the time fields of own that adopt the unit of another schema
+	own     *avro.Schema // the program's schema for T
+	open    []timePlace  // time fields without a unit in their tag; they adopt the unit of another schema
 	present reflect.Type // T without opt.V or pointer
 	cells   sync.Pool    // of *cell[T], which hold the zero value
 }
@@ -82,7 +82,8 @@ func (c *codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error
 	}, err
 }
 
-// writer converts values to another schema as a reader with that schema would.
+// writer returns an encoder for the schema doc. If doc differs from the program's schema, the encoder converts each
+// value by Avro's rules of schema resolution.
 func (c *codec[T]) writer(doc *schemaclient.Doc) (schemaclient.Encoder[T], error) {
 	target, source, err := c.adaptTo(doc)
 	encode := c.encoder(source)

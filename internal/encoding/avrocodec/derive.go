@@ -44,7 +44,7 @@ func derive[T any](name string) (*schemaclient.Doc, error) {
 	return &schemaclient.Doc{Text: s.String()}, nil
 }
 
-// rename also changes the references of a recursive type to itself.
+// rename gives the root type the name short. It also updates the references of a recursive type to itself.
 func rename(root *avro.SchemaNode, short string) {
 	types := namesIn(root)
 	root.Name = short

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// FromRows returns the reverse of [Rows]. It rejects a field that the schema lacks.
+// FromRows returns an encoder from JSON to Avro, the reverse of [Rows]. The encoder rejects a field that the schema
+// lacks.
 func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
 	s, err := parse(doc)
 	if err != nil {

@@ -85,7 +85,7 @@ func shape(doc *schemaclient.Doc) string {
 	return shapeOf(s)
 }
 
-// shapeOf returns the canonical form, and the logical types that it leaves out.
+// shapeOf returns Avro's canonical form of a schema, plus the logical types, which the canonical form leaves out.
 func shapeOf(s *avro.Schema) string {
 	var logical []byte
 	walk(s.Root(), func(n *avro.SchemaNode) { logical = fmt.Appendf(logical, ",%s:%d", n.LogicalType, n.Scale) })

@@ -160,7 +160,7 @@ func (t Table) NoColumn(name string) error {
 	return fmt.Errorf("the table of %s has no column %q, only %.300s", t.Topic, name, strings.Join(names, ", "))
 }
 
-// Plans caches a P for each table and set of columns. The zero value is ready to use.
+// Plans caches a plan, of type P, for each table and set of columns. The zero value is ready to use.
 type Plans[P any] struct {
 	known map[string]P
 	id    []byte
@@ -169,9 +169,9 @@ type Plans[P any] struct {
 // maxPlans is the size at which the cache is cleared.
 const maxPlans = 10_000
 
-// For returns the plan for the table of e, which is the value of r, calling plan on a cache miss. An error from plan is
-// a configuration error, so For wraps it as [connect.ErrUnavailable]: no setting then skips the records or turns them
-// into dead letters.
+// For returns the plan for the table of the event e, which is the value of the record r. On a cache miss it calls the
+// function plan. An error from that function is a configuration error. For wraps it as [connect.ErrUnavailable], so
+// that no error policy skips the records or turns them into dead letters.
 func (p *Plans[P]) For(r *connect.Record, e *Event, plan func(*Event, Table) (P, error)) (P, error) {
 	p.id = append(append(append(p.id[:0], r.Topic...), 0), e.Fields.Get("columns")...)
 	if !e.declares() {

@@ -45,7 +45,8 @@ func (refs references) Load(location string) (any, error) {
 	return jsonschema.UnmarshalJSON(strings.NewReader(best.Text))
 }
 
-// target follows "$ref", and the choice between null and one other type.
+// target returns the schema that s stands for. It follows "$ref", and reduces a choice between null and one other type
+// to that type.
 func target(s *jsonschema.Schema) *jsonschema.Schema {
 	for seen := map[*jsonschema.Schema]bool{}; s != nil && s.Types == nil && !seen[s]; {
 		seen[s] = true

@@ -28,7 +28,8 @@ func derive(t reflect.Type, title string) (*schemaclient.Doc, error) {
 	return &schemaclient.Doc{Type: sr.TypeJSON, Text: string(text)}, err
 }
 
-// enclosing has the JSON pointers of the types that are being derived, for references in recursive types.
+// enclosing maps each type whose schema is being derived to that schema's JSON pointer, so that a recursive type can
+// refer to itself.
 type enclosing map[reflect.Type]string
 
 func (e enclosing) schema(t reflect.Type, at string) object {

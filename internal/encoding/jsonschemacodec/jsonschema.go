@@ -50,7 +50,7 @@ func Format[T any](o *schemaclient.Options) (f schemaclient.Format[T], err error
 type codec[T any] struct {
 	plain   serde.Serde[T]
 	derived *schemaclient.Doc
-	goType  *jsonschema.Schema // derived, compiled
+	goType  *jsonschema.Schema // the derived schema, compiled
 }
 
 // fit compiles a schema and compares it with the Go type.
@@ -62,8 +62,8 @@ func (c codec[T]) fit(doc *schemaclient.Doc) (*jsonschema.Schema, error) {
 	return s, checkTypes(s, c.goType, map[[2]*jsonschema.Schema]bool{})
 }
 
-// reader also accepts a schema that does not compile here, for example because it has Java regular expressions. JSON
-// can be decoded without its schema.
+// reader returns a decoder for data of the schema doc. It also accepts a schema that does not compile here, for example
+// because of Java regular expressions, since JSON can be decoded without its schema.
 func (c codec[T]) reader(doc *schemaclient.Doc) (schemaclient.Decoder[T], error) {
 	if s, err := c.fit(doc); s != nil && err != nil {
 		return nil, err

@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// FromRows returns a function that validates JSON, or other text as a string, and appends it.
+// FromRows returns an encoder that validates a value against the schema, and appends it. Text that is not JSON is
+// treated as a JSON string.
 func FromRows(doc *schemaclient.Doc) (schemaclient.Encoder[[]byte], error) {
 	s, err := compile(doc)
 	return func(dst, data []byte) ([]byte, error) {

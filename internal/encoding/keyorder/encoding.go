@@ -32,9 +32,9 @@ type Encoding struct {
 	floor       []byte // if not nil, keys from floor upwards are in order, as with zero-padded decimal digits
 }
 
-// Of determines the order of the named serde for keys of type t. For numbers, times and strings it encodes sample keys
-// with encode and compares the results. A nil encode stands for a serde with a schema, which has no order. Other types
-// with a custom serde are assumed to be in byte order.
+// Of determines the order of the named serde for keys of type t. For numbers, times and strings, it encodes sample keys
+// with the function encode and compares the results. Other types with a custom serde are assumed to be in byte order.
+// For a serde with a schema, which has no order, encode is nil.
 func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, error)) Encoding {
 	e := Encoding{name: name, Suffix: suffix, unordered: true}
 	if encode == nil {
@@ -54,7 +54,8 @@ func selfDelimiting(name string, key reflect.Value) bool {
 
 const tupleName = "msgpack-key("
 
-// examine returns e with the order for the type of key. inner is the user's key within key.
+// examine returns e with the order that key's type has. The argument inner is the user's key inside key: see
+// [innermost].
 func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, error)) Encoding {
 	if negatives, others := samplesOf(inner.Type()); others != nil {
 		return e.classify(encodeAll(key, inner, negatives, encode), encodeAll(key, inner, others, encode))
@@ -67,8 +68,8 @@ func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, er
 	return e
 }
 
-// classify returns e with the order that fits the encodings of ascending sample keys. negatives are the samples below
-// zero.
+// classify returns e with the order that fits the encoded sample keys. Both lists are in ascending key order: negatives
+// has the samples below zero, and others has the rest.
 func (e Encoding) classify(negatives, others [][]byte) Encoding {
 	for _, o := range []Order{Bytes, Signed, Float} {
 		if slices.IsSortedFunc(slices.Concat(negatives, others), o.Compare) && (o != Float || e.Suffix == 0) {
@@ -156,7 +157,8 @@ func encodeAll(key, inner reflect.Value, samples []reflect.Value, encode func(an
 	return encoded
 }
 
-// Timed returns e for a window or session store, in which the rows of a key cannot be read in reverse.
+// Timed returns e adapted to a window or session store. The order Float counts as unordered there, because it needs a
+// reverse scan, which would also reverse the rows of each key.
 func (e Encoding) Timed() Encoding {
 	if e.Order == Float {
 		e.Order, e.unordered = Bytes, true

@@ -14,14 +14,15 @@ const MaxHeld = 1 << 14
 // timePrefix is the prefix of the encoding of every time before the year 10000.
 var timePrefix = []byte{0, 0}
 
-// A Sorter receives windowed keys in byte order, and returns them ordered by key and then by window. The two orders
-// differ where one key is another key followed by zero bytes, so the Sorter holds a row back until no such key can
-// follow.
+// A Sorter receives windowed keys in byte order, and returns them ordered by key and then by window. A windowed key is
+// a key followed directly by its window, whose times begin with zero bytes. So the two orders can differ if one key
+// equals another key plus zero bytes. The Sorter holds each row back until no row that sorts before it can follow.
 //
 // The Sorter stores only keys. The caller keeps the rest of each row under the slot number that Add returns.
 type Sorter struct {
-	// Rescan must be set before Take. It calls each with the store's keys that begin with prefix, in the direction of
-	// the scan, until each fails. It is used when [MaxHeld] rows are not enough to determine the next row.
+	// Rescan must be set before Take is called. It passes the store's keys that begin with prefix to the function each,
+	// in the direction of the scan, and stops at the first error. It is used when [MaxHeld] rows are not enough to
+	// determine the next row.
 	Rescan func(prefix []byte, each func(key []byte) error) error
 
 	windows  Windows
@@ -56,7 +57,7 @@ func (s *Sorter) NeedsRow() bool {
 	if s.backward { // a longer key may follow
 		return bytes.HasPrefix(s.added, key)
 	}
-	// A shorter key may follow, with its window where this one has zeros.
+	// A shorter key may follow if this key contains zero bytes, which could be the start of the shorter key's window.
 	i := bytes.Index(next, timePrefix)
 	return i >= 0 && i < len(key) && bytes.HasPrefix(s.added, next[:i+len(timePrefix)])
 }

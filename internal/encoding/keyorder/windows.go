@@ -4,8 +4,9 @@ package keyorder
 
 import "bytes"
 
-// Windows is a range of windowed keys, ordered by key and then by window. Byte order differs from that: the Suffix
-// bytes of the window follow the key without a separator, so they are compared with the tail of a longer key.
+// Windows is a range of windowed keys, ordered by key and then by window. A windowed key ends with Suffix bytes that
+// encode the window. No separator precedes them, so byte order differs from this order: it compares the window of a
+// short key with the tail of a longer key.
 type Windows struct {
 	Order       Order
 	Suffix      int

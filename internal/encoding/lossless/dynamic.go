@@ -13,8 +13,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// JSON decodes into an any only a bool, a string, a json.Number, a []any or a map[string]any. Any other type gets a
-// note: one of these codes for each level of slice, string-keyed map or pointer, followed by an index into basicTypes.
+// JSON decodes into an any only a bool, a string, a json.Number, a []any or a map[string]any. Any other type is
+// recorded in a note, which is stored next to the encoded value. The note has one of these codes for each level of
+// slice, string-keyed map or pointer, followed by an index into basicTypes.
 const (
 	codeSlice   = '['
 	codeMap     = '{'
@@ -110,7 +111,7 @@ func (w *walk) converted(v any, code []byte, path uint64) any {
 	return typed.Elem().Interface()
 }
 
-// partOf returns the part for a type that appendType can describe.
+// partOf returns the part of the plan for a type found in an any. The type must be one that appendType can describe.
 func (p *Plan) partOf(t reflect.Type) *part {
 	known, ok := p.dynamic.Load(t)
 	if !ok {

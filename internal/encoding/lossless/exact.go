@@ -39,8 +39,8 @@ func (w *walk) duration(v reflect.Value, path uint64) {
 	}
 }
 
-// exact returns the text of the note at path. It ignores a note of another size, which stems from an earlier type of
-// the field.
+// exact returns the text of the note at path, if the text has the given size. A note of another size was written when
+// the field had another type, and is ignored.
 func (w *walk) exact(path uint64, size int) (text []byte, ok bool) {
 	text, ok = w.find(path)
 	return text, ok && len(text) == size

@@ -92,7 +92,8 @@ func (p *Plan) Restore(notes []byte, v any) error {
 	return w.err
 }
 
-// parse reads the notes at the start of src. zone is the default for times without a note of their own.
+// parse reads the notes at the start of src. The result zone is the time zone of all times that have no note of their
+// own.
 func parse(src []byte, each func(note)) (zone, rest []byte, err error) {
 	zone, rest, ok := cutText(src[len(prefix):])
 	count, size := binary.Uvarint(rest)
@@ -124,7 +125,7 @@ func cutText(src []byte) (text, rest []byte, ok bool) {
 	return src[size : size+int(n)], src[size+int(n):], true
 }
 
-// note adds a note. all is w.texts with the note's text appended.
+// note adds a note. The argument all must be w.texts with the note's text appended.
 func (w *walk) note(path uint64, all []byte, isZone bool) {
 	w.notes, w.texts = append(w.notes, note{path, all[len(w.texts):], isZone}), all
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // A path identifies a place in a value: it is the FNV-1a hash of the field names, indexes and map keys that lead there.
-// Paths are stored, so their computation must not change. Fields count by name and not by position, so notes stay valid
-// when a struct gains fields.
+// Paths are stored, so their computation must not change. A field is hashed by its name and not by its position, so
+// stored paths stay valid when a struct gains fields.
 
 const (
 	rootPath = 14695981039346656037
@@ -31,7 +31,7 @@ func byNumber(path, n uint64) uint64 {
 	return path
 }
 
-// byKey extends a path to the entry of a map. A time key counts by its instant, regardless of zone.
+// byKey extends a path to the entry of a map. A key that is a time is hashed by its instant, regardless of zone.
 func byKey(path uint64, key reflect.Value) uint64 {
 	switch {
 	case key.Kind() == reflect.String:

@@ -25,14 +25,15 @@ import (
 
 // A Format describes how an encoding treats types.
 type Format struct {
-	// Tag is the key of its struct tags.
+	// Tag is the key of the encoding's struct tags.
 	Tag string
 	// Own reports whether a type has its own marshaling methods, or returns an error if its values could not be read
 	// back. Methods with a pointer receiver do not count for a value that is not addressable.
 	Own func(t reflect.Type, addressable bool) (bool, error)
 	// Hidden returns the name of a struct field that is shadowed by another field of that name, or "".
 	Hidden func(t reflect.Type) string
-	// Precision applies to Avro: the schema preserves UTC times that are multiples of it. 0: it may preserve no time.
+	// Precision applies to Avro, whose schema preserves the UTC times that are multiples of it. If it is 0, no time is
+	// certain to be preserved.
 	Precision time.Duration
 }
 
@@ -40,8 +41,8 @@ type Format struct {
 // nil slice or map.
 func (f *Format) isAvro() bool { return f.Tag == "avro" }
 
-// isJSON reports whether the format is JSON, which writes the offset of a time, any value in an any, and an opt.V as
-// its value.
+// isJSON reports whether the format is JSON. JSON keeps the UTC offset of a time, allows values of all types in an any,
+// and writes an opt.V as the value that it holds.
 func (f *Format) isJSON() bool { return f.Tag == "json" }
 
 // A Plan writes and applies the notes for values of one type. It is safe for concurrent use.
@@ -248,7 +249,7 @@ func (p *planner) structure(t reflect.Type, path string, addressable bool) (*par
 	return &part{kind: isStruct, fields: fields}, nil
 }
 
-// omissions wraps the part of a field if the field loses information by being omitted or embedded.
+// omissions wraps the part of a field if omitting or embedding the field loses information.
 func (p *planner) omissions(f reflect.StructField, options string, inner *part) *part {
 	omits := strings.Contains(options, "omitempty") || strings.Contains(options, "embed")
 	switch f.Type.Kind() {

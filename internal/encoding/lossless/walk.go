@@ -15,8 +15,8 @@ const maxDepth = 20_000
 
 var errDeep = fmt.Errorf("the value contains itself, or is nested more than %d deep", maxDepth)
 
-// A walk traverses one value, either to collect its notes or to restore it from them. Both directions use the same
-// code, so they compute the same paths.
+// A walk traverses one value, either to collect its notes (the details that the encoding loses) or to restore the value
+// from them. Both directions use the same code, so they compute the same paths.
 type walk struct {
 	plan      *Plan
 	restoring bool
@@ -142,8 +142,8 @@ func holdsNull(v reflect.Value) bool {
 	return false
 }
 
-// set makes v nil, empty or present, according to k. A later version of the type may have another kind of value there,
-// which is left unchanged.
+// set makes v nil, empty or present, according to k. It leaves v unchanged if k does not apply to v's kind, which
+// happens when the type has changed since the value was stored.
 func set(k kind, v reflect.Value) {
 	switch {
 	case k == losesNil:

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// A zone note begins with one of these bytes. Except for zoneUTC, the offset and a name follow.
+// A zone note records a time zone that the encoding would lose. It begins with one of these bytes. Except for zoneUTC,
+// the offset and a name follow.
 const (
 	zoneUTC   = 'u'
 	zoneLocal = 'l'
@@ -42,7 +43,7 @@ func (w *walk) time(t *time.Time, path uint64) {
 // checkKey fails for a time key that a map lookup would not find after decoding. Go compares the address of a time's
 // zone, and its monotonic clock reading.
 func (w *walk) checkKey(t time.Time, zone []byte) {
-	if back, _ := inZone(t.Round(0), zone, false); any(back) != any(t) { // the zone was just written
+	if back, _ := inZone(t.Round(0), zone, false); any(back) != any(t) { // no error: the caller has just encoded zone
 		w.err = fmt.Errorf("the time %v is the key of a map, which would not find it after a restart: use its UTC()", t)
 	}
 }

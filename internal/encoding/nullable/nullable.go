@@ -54,7 +54,7 @@ func (t Test) at(p unsafe.Pointer) bool {
 	return *(*unsafe.Pointer)(p) == nil
 }
 
-// IsNull returns the test for the null of T, or nil.
+// IsNull returns a function that reports whether a T is null, or nil if T has no null.
 func IsNull[T any]() func(T) bool {
 	t := TestOf(reflect.TypeFor[T]())
 	if !t.Applies() {

@@ -18,12 +18,12 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
-// builtIn reports whether registries know a file without a reference.
+// builtIn reports whether registries know the file at path, so that a schema can import it without a reference.
 func builtIn(path string) bool {
 	return slices.ContainsFunc([]string{"google/protobuf/", "google/type/", "confluent/"}, func(p string) bool { return strings.HasPrefix(path, p) })
 }
 
-// docOf returns the schema of a file. done has the schemas of the imports seen so far.
+// docOf returns the schema of a file. The map done holds the schemas of the imports seen so far.
 func docOf(file protoreflect.FileDescriptor, done map[string]*schemaclient.Doc) (*schemaclient.Doc, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(file))
 	if err != nil {
@@ -46,7 +46,7 @@ func docOf(file protoreflect.FileDescriptor, done map[string]*schemaclient.Doc) 
 	return doc, nil
 }
 
-// parse returns the file of a schema, and all files with its imports.
+// parse returns the file descriptor of a schema, and a set that holds this file and its imports.
 func parse(doc *schemaclient.Doc) (protoreflect.FileDescriptor, *protoregistry.Files, error) {
 	files := new(protoregistry.Files)
 	for _, r := range doc.Imports() {
@@ -58,8 +58,8 @@ func parse(doc *schemaclient.Doc) (protoreflect.FileDescriptor, *protoregistry.F
 	return file, files, err
 }
 
-// addFile adds a file. An import that has no reference is resolved from the files linked into the program. If it is not
-// among them, its messages have no fields.
+// addFile parses a file and adds it to files. An import that the schema has no reference for is looked up among the
+// files linked into the program. If it is missing there too, its messages are treated as having no fields.
 func addFile(files *protoregistry.Files, path, text string) (protoreflect.FileDescriptor, error) {
 	if file, err := files.FindFileByPath(path); err == nil {
 		return file, nil

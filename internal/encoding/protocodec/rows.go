@@ -77,8 +77,8 @@ func unquote(f protoreflect.FieldDescriptor, v jsondoc.Value) jsondoc.Value {
 	}
 }
 
-// FromRows returns the reverse of [Rows]. message is the full name of a message in the schema, or "" for the first one.
-// The encoder rejects a field that the message lacks.
+// FromRows returns the reverse of [Rows]. The argument message is the full name of a message in the schema, or "" for
+// the first one. The encoder rejects a field that the message lacks.
 func FromRows(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte], error) {
 	file, files, err := parse(doc)
 	if err != nil {

@@ -5,8 +5,9 @@ package rawbytes
 // slabBytes is the smallest size for which Go's allocator takes two pages at a time.
 const slabBytes = 1408
 
-// A Slab is like a [Block], for values that are unlikely to be retained, so that longer values can share an allocation
-// too. The zero Slab is ready to use.
+// A Slab packs copies of values into shared allocations, like a [Block] but with larger ones, so that longer values fit
+// too. A retained copy keeps its whole allocation in memory, so a Slab is for values that are unlikely to be retained.
+// The zero Slab is ready to use.
 type Slab struct {
 	short Block
 	bytes *[slabBytes]byte

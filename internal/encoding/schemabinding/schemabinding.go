@@ -51,8 +51,8 @@ type Link interface {
 	Ready(src []byte) bool
 	// KeyID returns the schema id in the stored keys, or 0 if none are stored.
 	KeyID() int
-	// StoredKey returns key re-framed with the schema id of the stored keys. header identifies the key's schema, or is
-	// nil.
+	// StoredKey returns key with its schema id replaced by the id of the stored keys. The argument header is the value
+	// of the record's KeyHeader, or nil.
 	StoredKey(header, key []byte) []byte
 }
 
@@ -123,7 +123,8 @@ func (u *Uses) Registries() (all []Registry) {
 	return all
 }
 
-// Prepare checks and registers all schemas. While a registry is unavailable, it calls wait and tries again.
+// Prepare checks and registers all schemas. While a registry is unavailable, it calls the function wait and tries
+// again.
 func (u *Uses) Prepare(ctx context.Context, wait func() error) error {
 	links := u.byRole()
 	for role, prepare := range []func(Link, context.Context) error{Writes: Link.PrepareWriting, Reads: Link.CheckReading, Keeps: Link.PrepareWriting} {

@@ -18,7 +18,8 @@ var ErrIncompatible = errors.New("incompatible schema")
 
 var (
 	errNotFound = errors.New("not in the registry")
-	// errAccess is fatal while an application starts. Later it counts as an outage, because no record is at fault.
+	// errAccess is fatal while an application starts. Once the application runs, the error counts as an outage of the
+	// registry, because no record is at fault.
 	errAccess = errors.New("no access to the schema registry")
 )
 
@@ -61,7 +62,8 @@ func whileRunning(err error) error {
 	return err
 }
 
-// errNoKeySchema makes a starting application wait, as an outage does.
+// errNoKeySchema wraps ErrUnavailable, so that a starting application waits for the key schema as it does during an
+// outage.
 type errNoKeySchema struct{}
 
 func (errNoKeySchema) Error() string {

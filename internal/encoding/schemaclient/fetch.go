@@ -95,7 +95,7 @@ func (b *backend) versions(ctx context.Context, subject string) ([]version, erro
 	return all, nil
 }
 
-// fetch returns the schema that get requests, with its references.
+// fetch requests a schema with the function get, and then fetches the schemas that it refers to.
 func (b *backend) fetch(ctx context.Context, depth int, get func(context.Context) (sr.SubjectSchema, error)) (version, error) {
 	if b.err != nil {
 		return version{}, b.err
@@ -145,8 +145,8 @@ func (b *backend) reference(ctx context.Context, at subjectVersion, depth int) (
 	return v.Doc, err
 }
 
-// find looks up a schema in a subject. If register is set, it registers the schema and its references if they are
-// missing. found holds the versions of the references resolved so far, by subject.
+// find looks up a schema in a subject. If register is true, it registers the schema and its references where they are
+// missing. The map found holds the versions of the references resolved so far, by subject.
 func (b *backend) find(ctx context.Context, subject string, doc *Doc, register bool, found map[string]int) (sr.SubjectSchema, error) {
 	s := sr.Schema{Type: doc.Type, Schema: doc.Text}
 	for _, r := range doc.Refs {

@@ -22,7 +22,8 @@ const (
 	Latest
 )
 
-// A Strategy returns a subject, or "" if it needs a topic and there is none. part is "key" or "value".
+// A Strategy returns the subject for a topic and a record name. The argument part is "key" or "value". A strategy that
+// needs a topic returns "" if topic is empty.
 type Strategy func(topic, record, part string) string
 
 // Options holds the settings made by the options of package schema.
@@ -55,7 +56,7 @@ func Gather[O ~struct{ apply func(*Options) }](options []O) *Options {
 	return o
 }
 
-// Once records an error if an earlier option has already set what.
+// Once records an error if an earlier option has already made the named setting.
 func (o *Options) Once(what string) {
 	if o.set[what] {
 		o.Fail("two options set the %s", what)

@@ -30,7 +30,7 @@ type Library[T any] struct {
 	readers sync.Map // Origin: *Readers[T]
 }
 
-// NewLibrary returns a library that calls open once per origin and schema.
+// NewLibrary returns a library that creates its decoders with the function open, once per origin and schema.
 func NewLibrary[T any](c *Client, open func(*Doc) (Decoder[T], error)) *Library[T] {
 	return &Library[T]{client: c, open: open}
 }
@@ -50,7 +50,7 @@ type Readers[T any] struct {
 	origin Origin
 	open   func(*Doc) (Decoder[T], error)
 
-	recent [64]atomic.Pointer[reader[T]] // a direct-mapped cache of known
+	recent [64]atomic.Pointer[reader[T]] // a direct-mapped cache in front of the map below
 	known  sync.Map                      // readerKey: *reader[T]
 
 	mu     sync.Mutex // held during a fetch
@@ -77,8 +77,8 @@ type failure struct {
 	until time.Time
 }
 
-// failureSince caches a slow failure for longer, so that a worker spends at most a third of its time waiting for an
-// unresponsive server.
+// failureSince returns the failure of a request that started at began. The longer the request took, the longer the
+// failure is cached, so that a worker spends at most a third of its time waiting for an unresponsive server.
 func failureSince(began time.Time, err error) failure {
 	return failure{err, time.Now().Add(max(400*time.Millisecond, 2*time.Since(began)))}
 }

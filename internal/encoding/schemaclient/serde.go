@@ -24,13 +24,14 @@ type Encoder[T any] = func(dst []byte, v T) ([]byte, error)
 
 // A Format is a Go type with its schema.
 type Format[T any] struct {
-	Record string // the full name
-	Own    *Doc
-	Flat   *Doc // Own without references; nil: there is no such form
-	// Like returns Own with the details that the Go type leaves open, such as time units, taken from another schema.
-	// For a nil schema it uses the defaults for a new subject. Like is nil if the type leaves nothing open.
+	Record string // the full name of the schema's record or message
+	Own    *Doc   // the program's schema for T
+	Flat   *Doc   // Own as one text without references, or nil if there is no such form
+	// Like returns Own with its open details copied from another schema. Open details are those that the Go type does
+	// not determine, such as time units. For a nil schema, Like uses the defaults for a new subject. The field is nil
+	// if the type has no open details.
 	Like   func(*Doc) (*Doc, error)
-	Stored *lossless.Format // for the notes that stores add to a T; nil: Plain adds them
+	Stored *lossless.Format // what the encoding loses and stores must save; nil if Plain saves it
 	IsNull func(T) bool
 	KeyErr error // if set, why T cannot be a key: equal values may have different bytes
 	// Plain writes values that any later schema can read without knowing this one. It is invalid if the format has no
@@ -44,7 +45,7 @@ type Format[T any] struct {
 	Shape func(*Doc) string
 }
 
-// A family holds the serdes of one Format for all places.
+// A family holds the serdes of one Format, one for each place of use, such as the keys of one topic.
 type family[T any] struct {
 	Format[T]
 	kind    string // "avro"
@@ -82,7 +83,8 @@ func Serde[T any](kind string, c *Client, o *Options, build func(*Options) (Form
 	return f.at(schemabinding.Place{})
 }
 
-// fit returns the reader or the writer that open makes for doc, or an ErrIncompatible.
+// fit calls the function open to create a reader or a writer for the schema doc. If doc does not fit the program's
+// schema own, the error is an ErrIncompatible.
 func fit[F any](own, doc *Doc, open func(*Doc) (F, error)) (f F, err error) {
 	if doc.Type != own.Type {
 		return f, fmt.Errorf("%w: it is %v, and the program's is %v", ErrIncompatible, doc.Type, own.Type)
@@ -111,7 +113,7 @@ func (f *family[T]) at(p schemabinding.Place) serde.Serde[T] {
 		return failed[T](f.kind, errors.New("schema.Latest is not for keys: each new version would move them to other partitions"))
 	case p.Key && f.options.RawBytes && f.Own.isBytes():
 		name = fmt.Sprintf("%s(%s#raw)", f.kind, f.storedAs())
-	case p.Key: // keys of another shape have other bytes
+	case p.Key: // the name includes the shape, because the shape determines a key's bytes
 		name = fmt.Sprintf("%s(%s#%.4x)", f.kind, f.storedAs(), sha256.Sum256([]byte(f.shape)))
 	}
 	m := &member[T]{family: f, place: p, name: name}
@@ -144,8 +146,8 @@ func (m *member[T]) subject() string {
 	return m.options.Strategy(m.place.Topic, m.Record, "value")
 }
 
-// origin returns the Origin of m's data. Stored values have no subject, because their schemas are in the context of the
-// registry's URL, and are never raw.
+// origin returns the Origin of m's data. For stored values it is the zero Origin: their schemas are in the context of
+// the registry's URL, and they never use RawBytes.
 func (m *member[T]) origin() Origin {
 	if m.place.App != "" && !m.place.Key {
 		return Origin{}
@@ -153,7 +155,7 @@ func (m *member[T]) origin() Origin {
 	return Origin{Subject: m.subject(), RawBytes: m.options.RawBytes}
 }
 
-// stateSubject returns the application's own subject.
+// stateSubject returns the subject for the application's stores and internal topics.
 func (m *member[T]) stateSubject() string {
 	parts := []string{m.place.App, cmp.Or(OfTopic(m.place.Topic, m.storedAs()), m.storedAs()), "state"}
 	if m.place.Key {
@@ -192,8 +194,8 @@ func (m *member[T]) decode(src []byte) (v T, err error) {
 	return v, err
 }
 
-// withoutID returns a serde that writes values with plain. It also reads values with a schema id, as found in the
-// changelogs of Kafka Streams.
+// withoutID returns a serde that writes values with the serde plain, and so without a schema id. It also reads values
+// with a schema id, as found in the changelogs of Kafka Streams.
 func (m *member[T]) withoutID(plain serde.Serde[T]) serde.Serde[T] {
 	return serde.Serde[T]{Name: m.name, Append: plain.Append, IsNull: m.IsNull, Decode: func(src []byte) (T, error) {
 		if src == nil || Framed(src) {

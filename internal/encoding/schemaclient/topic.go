@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// Topic returns a topic whose values use a schema registry. Its keys are those of [topic.Of], except that a [topic.NoKey] is
-// written as a null. pc is where the user declares the topic.
+// Topic returns a topic whose values use a schema registry. Its keys are encoded as in [topic.Of], except that a
+// [topic.NoKey] is written as a null. pc is the program counter of the user's call that declares the topic.
 func Topic[K, V any](name string, values serde.Serde[V], pc uintptr) topic.Topic[K, V] {
 	t := topic.Of[K, V](name)
 	if null, ok := any(topic.Unkeyed[string](name).KeySerde()).(serde.Serde[K]); ok {

@@ -104,8 +104,9 @@ func (m *member[T]) forTopic(ctx context.Context, b *backend, subject string) (v
 	return m.firstMatching(all)
 }
 
-// forKeys chooses the oldest version with the same encoding. A version that only adds a comment has a new id, which
-// would move every key to another partition and away from its rows.
+// forKeys chooses the schema of keys: the oldest version that encodes them as the program's schema does. A later
+// version has another id even if it only adds a comment. The id is part of a key's bytes, so a new id would move every
+// key to another partition, away from its state.
 func (m *member[T]) forKeys(ctx context.Context, b *backend, subject string) (version, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {
@@ -162,8 +163,8 @@ func (m *member[T]) own(ctx context.Context, b *backend, subject string, doc *Do
 	return version{s.Version, s.ID, doc}, err
 }
 
-// likeSubject returns the program's schema with its open details (see [Format.Like]) taken from the newest version that
-// it matches, or else from the latest version.
+// likeSubject returns the program's schema, completed with the details that the Go type does not determine (see
+// [Format.Like]). It takes them from the subject's newest matching version, or else from its latest version.
 func (m *member[T]) likeSubject(ctx context.Context, b *backend, subject string) (*Doc, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {
@@ -179,7 +180,7 @@ func (m *member[T]) likeSubject(ctx context.Context, b *backend, subject string)
 	return m.Like(all[0].Doc)
 }
 
-// shapeLike returns the shape of the program's schema with its open details taken from doc.
+// shapeLike returns the shape (see [Format.Shape]) of the program's schema, completed with the details of doc.
 func (m *member[T]) shapeLike(doc *Doc) string {
 	if m.Like != nil {
 		if own, err := m.Like(doc); err == nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// Find is serde.For, or serde.ForKey if key is true, without a type parameter.
+// Find returns the default serde of t. It is serde.For without a type parameter, or serde.ForKey if key is true.
 func Find(t Type, key bool) (Untyped, error) { return find(t, key, packed) }
 
-// find looks for a serde by type. last builds the serde of a type that matches no other rule.
+// find looks for a serde by type. The function last builds the serde of a type that matches no other rule.
 func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Untyped, error) {
 	t := of.Reflect()
 	got, ok, err := provided(t, key)
@@ -39,7 +39,8 @@ func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Unty
 	return last(of, key)
 }
 
-// knownEncoding returns the built-in serde that fits t, or its marshaler, or neither.
+// knownEncoding returns the built-in serde that fits t, or else a marshaler that calls t's own methods. Both results
+// are nil if t has neither.
 func knownEncoding(t reflect.Type, key bool) (builtin unsafe.Pointer, m *marshaler, err error) {
 	if key {
 		if err := keyKind(t); err != nil {
@@ -72,7 +73,7 @@ func keyKind(t reflect.Type) error {
 	return nil
 }
 
-// pointerKind rejects *time.Time and *uuid.UUID, for which opt.V is the explicit way to allow null.
+// pointerKind rejects *time.Time and *uuid.UUID. A program that needs a nullable time or UUID must use opt.V.
 func pointerKind(t reflect.Type) error {
 	if t.Kind() != reflect.Pointer {
 		return nil

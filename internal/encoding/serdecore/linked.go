@@ -30,12 +30,14 @@ func (u Untyped) Wrap(wrap func(Untyped) Untyped) Untyped {
 type linked struct {
 	link schemabinding.Link
 	at   func(schemabinding.Place) Untyped
-	// The name and functions that the serde had when it was linked. A program may have changed its copy since.
+	// The name and functions that the serde had when it was linked. They reveal whether a program has since changed
+	// them in its copy of the serde.
 	name  string
 	funcs funcs
 }
 
-// Linked returns u with a link to a schema registry. [Untyped.At] calls at.
+// Linked returns u with a link to a schema registry. The function at returns the serde bound to a place, for
+// [Untyped.At].
 func (u Untyped) Linked(link schemabinding.Link, at func(schemabinding.Place) Untyped) Untyped {
 	u.linked = &linked{link, at, u.Name, u.funcs}
 	return u
@@ -65,7 +67,7 @@ func (u Untyped) At(p schemabinding.Place) Untyped {
 	return there
 }
 
-// Kept returns u bound to the stores and internal topics of an application, and records this use in by.
+// Kept returns u bound to the stores and internal topics of an application. It adds this use to the argument by.
 func (u Untyped) Kept(by *schemabinding.Uses, key bool) Untyped {
 	if u.linked == nil || by == nil {
 		return u

@@ -10,10 +10,11 @@ import (
 	"github.com/millrace/millrace/internal/encoding/lossless"
 )
 
-// A twin links the two variants of a serde: the plain one, whose bytes other programs read, and the lossless one.
+// A twin links the two variants of a serde. The plain variant writes the bytes that other programs read. The lossless
+// variant also writes the details that those bytes lose, such as time zones.
 type twin struct {
-	of       funcs // functions of the variant that holds this twin; a program may since have replaced them in its copy
-	lossless bool  // that variant is the lossless one
+	of       funcs // the original functions of the variant that holds this twin, to detect replaced ones
+	lossless bool  // the variant that holds this twin is the lossless one
 	other    func() Untyped
 	copies   bool // both variants decode with this module's code, which retains nothing of its input
 }

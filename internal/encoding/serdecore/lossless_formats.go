@@ -70,8 +70,8 @@ var jsonReaders = []reflect.Type{
 	reflect.TypeFor[json.UnmarshalerFrom](), reflect.TypeFor[jsonv1.Unmarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
 }
 
-// keepsOwnJSON reports whether t has methods to both marshal and unmarshal itself. A type that only marshals itself is
-// decoded field by field.
+// keepsOwnJSON reports whether t has methods to both marshal and unmarshal itself. Marshaling alone does not count,
+// because such a type is decoded field by field.
 func keepsOwnJSON(t reflect.Type, addressable bool) (bool, error) {
 	if !ownJSON(t) {
 		return false, checkJSONKeys(t)

@@ -43,8 +43,8 @@ func (p *packer) decode(at any, src []byte) error {
 	return err
 }
 
-// A packer encodes and decodes one type as MessagePack. It guards the library, which trusts the lengths that it reads
-// and panics on some input.
+// A packer encodes and decodes one type as MessagePack. It validates the input of the msgpack library, because the
+// library trusts the lengths that it reads and panics on some input.
 type packer struct {
 	name    string
 	key     bool
@@ -104,8 +104,8 @@ type encoder struct {
 	scratch []byte // for canonical
 }
 
-// maxKept is the maximum input, in bytes, after which a decoder or a scratch buffer is still reused. Both grow to the
-// size of their input.
+// maxKept is the size, in bytes, of the largest input after which a decoder or a scratch buffer is reused. Both grow to
+// the size of their input, and would keep that memory.
 const maxKept = 64 << 10
 
 // output is what an encoder writes to.
@@ -203,8 +203,9 @@ func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
 	return src[n:], p.checkRanges(src[:n], v.Type())
 }
 
-// run calls read with a decoder for src, which skip must have validated. It turns panics into errors: the library
-// panics on some input, such as a nil where it expects a time, and so may the unmarshal methods of a type.
+// run calls the function read with a decoder for src. The caller must have validated src with [skip]. run turns panics
+// into errors: the library panics on some input, such as a nil where it expects a time, and a type's unmarshal methods
+// may panic too.
 func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// A packField is a field of a struct as the library sees it.
+// A packField is a field of a struct as the msgpack library sees it.
 type packField struct {
 	name, alias string
 	t           reflect.Type
@@ -20,8 +20,8 @@ type packField struct {
 }
 
 // packFields returns the fields that the library encodes for a struct, in order. An embedded struct is replaced by its
-// fields, unless an earlier field has one of their names. embedded lists the structs that were replaced, because the
-// library also decodes them under their own names.
+// fields, unless an earlier field has one of their names. The second result lists the structs that were replaced,
+// because the library also decodes them under their own names.
 func packFields(t reflect.Type) (written, embedded []packField) {
 	taken := func(f packField) bool {
 		named := func(other packField) bool { return other.name == f.name }

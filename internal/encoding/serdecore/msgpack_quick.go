@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/encoding/serdecore/quickpack"
 )
 
-// makePlan returns the fast-path plan of t, or nil. It runs at first use, because a topic in a package-level variable
-// is created before init functions register extensions with the library.
+// makePlan returns the fast-path plan of t, or nil. It must not run before the serde's first use. The plan depends on
+// the extensions that init functions register with the msgpack library, and a topic in a package-level variable creates
+// its serde before those functions run.
 func (p *packer) makePlan(t reflect.Type) *quickpack.Plan {
 	if p.shape.recursive {
 		return nil

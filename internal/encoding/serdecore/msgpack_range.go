@@ -11,8 +11,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// The library silently truncates an integer to the size of its variable. So the integers in its input are also checked
-// against their types.
+// The msgpack library silently truncates an integer to the size of its variable. So this file checks that each integer
+// in the input fits its Go type.
 
 // A ranges describes the valid range of each integer in a type. The nil ranges allows all values.
 type ranges struct {
@@ -66,8 +66,8 @@ func makeRanges(t reflect.Type, made map[reflect.Type]*ranges) *ranges {
 	return made[t]
 }
 
-// check returns the length of the first value in src, or an error if an integer in it overflows its Go type. skip must
-// have validated src.
+// check returns the length of the first value in src, or an error if an integer in it overflows its Go type. The caller
+// must have validated src with [skip].
 func (r *ranges) check(src []byte) (int, error) {
 	if r == nil {
 		return skip(src)

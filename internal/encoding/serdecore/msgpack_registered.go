@@ -11,9 +11,10 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// registered reports whether the program may have registered its own functions for t with the library. The library has
-// no API to ask this. So registered encodes and decodes a zero value, and looks for a non-library function on the call
-// stack at the first byte. Later bytes may belong to fields, which can have their own functions.
+// registered reports whether the program may have registered its own functions for t with the msgpack library. The
+// library has no API to ask this. So this function encodes and decodes a zero value. When the first byte is written or
+// read, it searches the call stack for a function from outside the library. It ignores later bytes, because they may
+// belong to fields that have their own functions.
 func registered(t reflect.Type) (foreign bool) {
 	var out, in spy
 	defer func() {
@@ -28,7 +29,8 @@ func registered(t reflect.Type) (foreign bool) {
 	return
 }
 
-// A spy is a buffer that records whether only the library's frames lie between its first call and [registered].
+// A spy is a buffer that inspects the call stack at its first call. It records whether all frames between that call and
+// [registered] belong to the library.
 type spy struct {
 	bytes.Buffer
 	called, byLibrary bool

@@ -13,8 +13,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// maxDepth limits the nesting of MessagePack values, when encoding and decoding. The library recurses, and a stack
-// overflow would crash the process.
+// maxDepth limits the nesting of MessagePack values, when encoding and decoding. The msgpack library recurses, and a
+// stack overflow would crash the process.
 const maxDepth = 1000
 
 var (
@@ -50,7 +50,7 @@ func next(src []byte) (item, error) {
 	return wide(src, c)
 }
 
-// wide is next for the type codes that do not embed a value or a length.
+// wide does the work of [next] for the type codes that do not embed a value or a length.
 func wide(src []byte, c byte) (item, error) {
 	switch c {
 	case msgpcode.Uint8, msgpcode.Int8:
@@ -87,8 +87,8 @@ func wide(src []byte, c byte) (item, error) {
 	return item{}, fmt.Errorf("MessagePack has no code %#02x", c)
 }
 
-// counted reads the length of width bytes that follows the type code, and calls then with the header's size and that
-// length.
+// counted reads the length that follows the type code and takes up width bytes. It passes the header's size and that
+// length to the function then.
 func counted(src []byte, width int, then func(src []byte, head int, n uint64) (item, error)) (item, error) {
 	if len(src) < 1+width {
 		return item{}, errShort
@@ -125,8 +125,8 @@ func holding(src []byte, head int, n uint64, isMap bool) (item, error) {
 	return item{size: head, values: int(n), isMap: isMap}, nil
 }
 
-// skip returns the length of the value at the start of src, or an error if that value is incomplete. After skip, every
-// length inside the value is known to be valid.
+// skip returns the length of the value at the start of src, or an error if that value is incomplete. If it succeeds,
+// every length inside the value is valid.
 func skip(src []byte) (int, error) {
 	var shallow [16]int
 	open := shallow[:0] // remaining children of each enclosing array or map
@@ -154,9 +154,9 @@ func skip(src []byte) (int, error) {
 	}
 }
 
-// sortMaps sorts the entries of every map in the first value of src by their encoded keys, in place. It returns the
-// length of the value. The library writes most maps in Go's random iteration order. src must have been validated by
-// skip or encoded by this package, which bounds the recursion.
+// sortMaps sorts the entries of every map in the first value of src by their encoded keys, in place, because the
+// library writes most maps in Go's random iteration order. It returns the length of the value. To bound the recursion,
+// src must have been validated by [skip] or encoded by this package.
 func sortMaps(src []byte) (int, error) {
 	it, err := next(src)
 	if err != nil {
@@ -198,7 +198,7 @@ func addEntry(entries []entry, i int, b []byte) []entry {
 	return entries
 }
 
-// input is the reader for a decoder. skip must have validated src.
+// input is the reader for a decoder. Its field src must have been validated by [skip].
 //
 // If the library expects a map and finds an extension, it parses the extension's payload as the map (seen in v5.4.1).
 // It would then trust lengths that skip has not checked. With guard set, ReadByte therefore fails inside a payload. The

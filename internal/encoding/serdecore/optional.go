@@ -7,7 +7,7 @@ import (
 	"reflect"
 )
 
-// An optional is a placeholder for the serde of an opt.V. of is the type of its Value.
+// An optional is a placeholder for the serde of an opt.V. Its field holds the type of the opt.V's Value.
 type optional struct{ of Type }
 
 // OptionalOf returns the placeholder that an opt.V[t] provides instead of a Serde. [Find] resolves it.
@@ -25,7 +25,7 @@ func (o optional) find(t Type, key bool) (Untyped, error) {
 	return inner.Optional(t), nil
 }
 
-// Optional is opt.Serde. t is the opt.V of the type of u.
+// Optional implements opt.Serde. If u encodes a T, then t must be opt.V[T].
 func (u Untyped) Optional(t Type) Untyped {
 	return u.Wrap(func(inner Untyped) Untyped {
 		if !inner.Valid() || inner.Nullable() {

@@ -110,9 +110,9 @@ func promotedProto(t reflect.Type) bool {
 	return isPromoted(v, onValue, p)
 }
 
-// isPromoted reports whether the compiler generated a method for an embedded field, in which case the method has no
-// source position. It checks the value's method if there is one, because the pointer's method is then always a
-// generated wrapper.
+// isPromoted reports whether a method is promoted from an embedded field. The compiler generates such a method, so it
+// has no source position. If the method has a value receiver, isPromoted checks onValue, because onPointer is then a
+// generated wrapper in any case.
 func isPromoted(onValue reflect.Method, has bool, onPointer reflect.Method) bool {
 	m := onPointer
 	if has {

@@ -58,7 +58,8 @@ type typeUse struct {
 	addressable bool
 }
 
-// walk checks t, which is found at path. addressable reports whether the encoder can call the methods of *t there.
+// walk checks t, which is found at path. The argument addressable is true if the encoder can call the methods of *t
+// there.
 func (w *walker) walk(t reflect.Type, path string, addressable bool) error {
 	if own, err := w.own(t, path, addressable); own || err != nil {
 		return err
@@ -97,7 +98,8 @@ func (w *walker) notInKey(path, what string) error {
 	return nil
 }
 
-// nested calls inside to check the contents of a type, unless they are already checked. It detects recursive types.
+// nested checks the contents of a type with the function inside, unless they are already checked. It detects recursive
+// types.
 func (w *walker) nested(at typeUse, inside func() error) error {
 	switch seen := w.state[at]; {
 	case seen == within:

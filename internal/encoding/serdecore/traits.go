@@ -8,8 +8,8 @@ import "unsafe"
 // The serde's [Traits], lossless variant and registry link are therefore valid only while its funcs are unchanged.
 type funcs struct{ append, decode unsafe.Pointer }
 
-// funcsOf reads the function values as pointers, since Go cannot compare them. The code pointers of package reflect would
-// not tell two closures of one literal apart. The pointers are only compared.
+// funcsOf reads the function values as pointers, since Go cannot compare functions. The code pointers of package
+// reflect would not tell two closures of one literal apart. The pointers are never dereferenced.
 func funcsOf[T any](s *Serde[T]) funcs {
 	return funcs{*(*unsafe.Pointer)(unsafe.Pointer(&s.Append)), *(*unsafe.Pointer)(unsafe.Pointer(&s.Decode))}
 }
@@ -28,7 +28,7 @@ type Traits struct {
 	Borrows bool
 }
 
-// Traits returns the traits of u. A function that a program has supplied has none.
+// Traits returns the traits of u. If a program has supplied Append or Decode, the traits of that function are false.
 func (u Untyped) Traits() Traits {
 	f, nullable, copies := u.funcs, u.Nullable(), u.twin != nil && u.twin.copies && u.funcs == u.twin.of
 	decodes := f.decode == stringFuncs.decode || f.decode == bytesFuncs.decode

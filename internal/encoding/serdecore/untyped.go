@@ -32,8 +32,8 @@ type Extras struct {
 	codec   *codec   // nil: the functions do not wrap a codec
 }
 
-// Erase returns s without its type parameter. s is a [Serde] or a serde.Serde of t. For any other value, Erase returns a
-// serde that is not valid.
+// Erase returns s without its type parameter. s must be a [Serde] or a serde.Serde for the type t. For any other value,
+// Erase returns a serde that is not valid.
 func Erase(t Type, s any) Untyped {
 	if !isSerdeOf(t.Reflect(), reflect.TypeOf(s)) {
 		return Untyped{Type: t}
@@ -45,7 +45,7 @@ func Erase(t Type, s any) Untyped {
 	return eraseAt(t, reflect.ValueOf(typed).UnsafePointer())
 }
 
-// isSerdeOf reports whether s is the type Serde[T] or serde.Serde[T], where T is value.
+// isSerdeOf reports whether s is the type Serde[T] or serde.Serde[T], where T is the type given as the first argument.
 func isSerdeOf(value, s reflect.Type) bool {
 	if s == nil || s.Kind() != reflect.Struct || !strings.HasPrefix(s.Name(), "Serde[") {
 		return false

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// Upgrade is serde.Serde.Then. It returns the upgrade from old to the serde that [Find] returns for t.
+// Upgrade implements serde.Serde.Then. It is [UpgradeWith] with the serde that [Find] returns for t as the new serde.
 func Upgrade(old Untyped, f func(b, a any), t Type) Untyped {
 	if _, own := receiver(t.Reflect()).(provider); own { // Find would call its Serde method, which may be our caller
 		return failed(t, fmt.Errorf("%v provides its own serde: pass that serde to UpgradeWith", t.Reflect()))
@@ -29,7 +29,7 @@ func Found(t Type) Untyped {
 	return s
 }
 
-// UpgradeWith is serde.UpgradeWith. f sets *b to the upgrade of *a.
+// UpgradeWith implements serde.UpgradeWith. The function f converts the old value *a to the new value *b.
 func UpgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 	old = old.Stored()
 	versions := slices.Concat(old.Encoding(), now.Encoding())
@@ -61,8 +61,8 @@ func UpgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 	return u.stored
 }
 
-// marked returns a serde that encodes with now and prefixes each value with its version mark. It decodes earlier
-// versions with old, and upgrades them with f.
+// marked returns a serde that encodes values with the new serde, now, and prefixes each with [mark] and its version. It
+// decodes earlier versions with the old serde, and converts them with f.
 func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 	version, olds := byte(len(u.versions)), &sync.Pool{New: old.Type.New}
 	s := codec{
@@ -89,7 +89,8 @@ func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 	return s
 }
 
-// An upgrade holds the two serdes of a type with earlier versions.
+// An upgrade holds the two serdes of a type with earlier versions: one for stores, which writes version marks, and a
+// plain one for topics.
 type upgrade struct {
 	versions      storeformat.Encoding
 	stored, plain Untyped

@@ -68,7 +68,8 @@ type walker struct {
 	within map[any]bool // the types that the walk is inside
 }
 
-// inside calls walk for the parts of typ, unless the walk is already inside typ, which is then recursive.
+// inside calls the function walk to visit the parts of typ. It does not do so if typ is already being visited, which
+// means that typ is recursive.
 func (w *walker) inside(typ any, walk func()) {
 	if !w.within[typ] && len(w.fields) < maxFields {
 		w.within[typ] = true

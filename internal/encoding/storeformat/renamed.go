@@ -9,12 +9,13 @@ import (
 	"strings"
 )
 
-// A format names the Go type of its values. A program may store a public type of this module that was an alias of an
-// internal type in an earlier release, and its stores then carry the internal name.
+// The format fingerprint of a store contains the Go name of its value type. Some public types of this module were
+// aliases of internal types in earlier releases. Stores that those releases wrote therefore carry the internal names.
 
 const module = "github.com/millrace/millrace/"
 
-// renamed lists those types with their names today, in the second release (30fd65b2) and in the first (94ee7f8).
+// renamed has a row for each such type. The columns are its name today, its name in the second release (30fd65b2), and
+// its name in the first release (94ee7f8).
 var renamed = [][3]string{
 	{"topic.Header", "internal/plan.Header", "internal/plan.Header"},
 	{"topic.Headers", "internal/plan.Headers"},
@@ -69,7 +70,7 @@ func asReleased(format string) []string {
 	return spellings
 }
 
-// nameIn returns the name that a type had in a release, which is an index into the rows of renamed.
+// nameIn returns the name that a type had in a release. The argument release is a column of the table renamed.
 func nameIn(release int, name string) string {
 	inModule, hasPath := strings.CutPrefix(name, module)
 	for _, names := range renamed {

@@ -32,14 +32,15 @@ func fnv[T string | []byte](h uint64, text T) uint64 {
 	return h
 }
 
-// Follows reports whether a store with the fingerprint now can restore a changelog written with the fingerprint was.
-// The segment length is ignored: it is derived from the retention, and occurs only in the keys of the backing store.
+// Follows reports whether a store whose fingerprint is now can restore a changelog whose fingerprint is was. It ignores
+// the segment length, which is the time span by which a store groups rows for expiry. That length is derived from the
+// retention, and occurs only in the keys on disk, not in the changelog.
 func Follows(was, now string) bool {
 	return slices.Contains(Readable(withoutSegment(now)), withoutSegment(was))
 }
 
-// Find returns the fingerprint with the given hash among those that now can follow. To allow for a changed retention,
-// it tries the usual segment lengths.
+// Find returns the earlier fingerprint that has the given hash. The candidates are those that [Follows] accepts for the
+// current fingerprint, now. To allow for a changed retention, Find tries the usual segment lengths.
 func Find(hash int64, now string) (was string, ok bool) {
 	fingerprints := Readable(now)
 	for _, fingerprint := range fingerprints {

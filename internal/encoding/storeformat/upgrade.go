@@ -15,9 +15,10 @@ import (
 //
 //	upgrade{{int64#84222325 | msgpack(main.Total)}}
 //
-// The name of an encoding that wraps another contains the other's name, so the fingerprint of any store shows which
-// fingerprints preceded it. Each earlier version has a hash of its fields. Without it, a program that edits its old
-// type instead of adding a version would keep its fingerprint and misread its rows.
+// A store's fingerprint contains the names of its encodings, even of those that another encoding wraps. So the store's
+// earlier fingerprints can be derived from its current one. Each earlier version in the list carries a hash of its
+// fields, after the "#". Without the hash, a program that edits its old type instead of adding a version would keep its
+// fingerprint and misread its rows.
 const (
 	opens   = "upgrade{{"
 	between = " | "
@@ -72,7 +73,8 @@ func join(names []string) string {
 	return opens + strings.Join(names, between) + closes
 }
 
-// cut returns the versions of the first encoding with upgrades in a text, nil if there is none, and the text around it.
+// cut finds the first list of versions in a text. It returns the versions, or nil if there is no list, and the text
+// before and after the list.
 func cut(text string) (before string, versions []string, after string) {
 	before, rest, _ := strings.Cut(text, opens)
 	list, after, ok := strings.Cut(rest, closes)
@@ -105,8 +107,8 @@ func KeysInUTC(name string) string { return strings.TrimSuffix(name, ")") + inUT
 // HasKeysInUTC reports whether a fingerprint contains an encoding that [KeysInUTC] has named.
 func HasKeysInUTC(fingerprint string) bool { return strings.Contains(fingerprint, inUTC) }
 
-// Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades, or in
-// earlier releases.
+// Readable takes a fingerprint or the name of an encoding. It returns that text, followed by all the spellings that the
+// text may have had before its upgrades or in earlier releases.
 func Readable(text string) []string {
 	all := beforeUpgrades(text)
 	for _, old := range asReleased(text) {

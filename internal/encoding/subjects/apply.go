@@ -14,8 +14,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// Apply applies the next record of the topic. timestamp is in Unix milliseconds. If it returns an error, the record was
-// skipped.
+// Apply applies the next record of the registry's topic. The timestamp is in Unix milliseconds. An error means that the
+// record was skipped.
 func (s *State) Apply(r Record, timestamp int64) error {
 	var k key
 	if err := json.Unmarshal(r.Key, &k); err != nil {
@@ -66,7 +66,7 @@ func (s *State) applyTombstone(k key, n Name) {
 func (s *State) applySchema(p Place, raw []byte, timestamp int64) error {
 	var value schemaValue
 	err := json.Unmarshal(raw, &value)
-	s.highest[p.Context] = max(s.highest[p.Context], value.ID) // clients may know the id of a skipped record
+	s.highest[p.Context] = max(s.highest[p.Context], value.ID) // even for an invalid record: clients may know its id
 	if err != nil {
 		return fmt.Errorf("read a schema: %w", err)
 	}

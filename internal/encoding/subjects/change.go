@@ -20,7 +20,8 @@ func (c *Change) put(k key, value any) {
 	c.Records = append(c.Records, Record{Encode(k.canonical()), Encode(value)})
 }
 
-// remove adds a tombstone for each spelling of k, because compaction would keep a record whose key has other bytes.
+// remove adds a tombstone for the key k. The topic may hold k in several JSON spellings, and compaction compares bytes,
+// so each spelling gets its own tombstone.
 func (c *Change) remove(k key) {
 	for _, other := range c.spellings[k.canonical()] {
 		c.Records = append(c.Records, Record{Key: []byte(other)})
@@ -50,8 +51,8 @@ func (c *Change) RemoveVersion(p Place) {
 	c.remove(key{Type: schemaKey, Subject: p.Name.String(), Version: p.Number})
 }
 
-// KeepHighestIDs records the highest id of each context in which another registry implementation has removed that id's
-// versions. Compaction would otherwise lose it.
+// KeepHighestIDs records the highest schema id of each context in which no version has that id any more. That happens
+// when another registry implementation has removed the versions. Without the record, compaction would lose the id.
 func (c *Change) KeepHighestIDs() {
 	for _, context := range slices.Sorted(maps.Keys(c.highest)) {
 		if First(c.WithID(Name{Context: context}, c.highest[context]), All) == nil {
@@ -71,7 +72,7 @@ func (c *Change) markHighestID(context string) {
 	c.put(key{Type: noopKey, HighestIDOf: context}, shortValue{ID: c.highest[context]})
 }
 
-// SoftDelete marks all versions of a subject as deleted. The subject must have one.
+// SoftDelete marks all versions of a subject as deleted. The subject must have at least one version.
 func (c *Change) SoftDelete(n Name) {
 	c.put(key{Type: deleteKey, Subject: n.String()}, shortValue{Subject: n.String(), Version: First(c.Newest(n), All).Number})
 }

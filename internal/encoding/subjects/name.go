@@ -14,7 +14,7 @@ const (
 // A Name is a subject in its context. Without a Subject it names the context itself.
 type Name struct{ Context, Subject string }
 
-// ParseName parses ":.context:subject". A text without a context is a subject in the context within.
+// ParseName parses ":.context:subject". A text without a context gets the context given by the second argument.
 func ParseName(text, within string) Name {
 	if !strings.HasPrefix(text, ":.") && !strings.HasPrefix(text, ":*:") {
 		return Name{within, text}

@@ -24,7 +24,8 @@ const (
 	noopKey    = "NOOP"
 )
 
-// A key has its fields in Confluent's order, because compaction compares bytes.
+// A key is the JSON key of a record. Its fields are in the order that Confluent's registry writes, because compaction
+// compares bytes.
 type key struct {
 	Type        string `json:"keytype"`
 	Tenant      string `json:"tenant,omitempty"`

@@ -87,7 +87,7 @@ func newIndex(compare func(a, b *Version) int) index {
 	return index{btree.NewBTreeGOptions(func(a, b *Version) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})}
 }
 
-// from returns the versions from first on, as long as they pass a filter.
+// from yields the versions in order, beginning at first, and stops at the first one that the filter rejects.
 func (x index) from(first Version, while Filter) iter.Seq[*Version] {
 	return func(yield func(*Version) bool) {
 		x.Ascend(&first, func(v *Version) bool { return while(v) && yield(v) })

@@ -21,18 +21,19 @@ func (r *Rule) Accepts(text []byte) bool {
 	return c.fits(r, 0, 0) && !c.unsure
 }
 
-// A check is the state of validating one text. Its methods must have no false negatives either, since "not" and "oneOf"
-// invert results.
+// A check is the state of validating one text. Its methods must be exact when they reject a value too, because "not"
+// and "oneOf" can turn a rejection into an acceptance. A method that cannot decide sets unsure.
 type check struct {
 	*jsontape.Tape
-	unsure bool // only the library can decide; all later results are meaningless
+	unsure bool // only the full validator can decide, so all later results are meaningless
 }
 
-// maxHops limits how many rules in a row may delegate one value, since a schema may refer to itself endlessly.
+// maxHops limits how often one value is passed on from a rule to another, as by "$ref" or "allOf". A schema may refer
+// to itself endlessly.
 const maxHops = 32
 
-// fits reports whether value i of the tape satisfies r. A nil r allows every value. hops counts the rules that have
-// delegated this value so far.
+// fits reports whether value i of the tape satisfies r. A nil r allows every value. The argument hops counts the rules
+// that have passed this value on so far.
 func (c *check) fits(r *Rule, i, hops int) bool {
 	if r == nil {
 		return true
@@ -144,7 +145,8 @@ func (c *check) fitsObject(r *Rule, i int) bool {
 	return missing == 0
 }
 
-// fitsMember checks the value i of a member. named is the rule for its name, or nil.
+// fitsMember checks value i of the tape, which belongs to an object's member with the given name. The argument named is
+// the rule for that name, or nil.
 func (c *check) fitsMember(r *Rule, name string, named *Rule, i int) bool {
 	additional := named == nil
 	for _, p := range r.patterns {

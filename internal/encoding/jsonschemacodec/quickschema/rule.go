@@ -2,8 +2,8 @@
 
 // Package quickschema validates JSON against a compiled JSON Schema without decoding it into Go values.
 //
-// It is a fast path that can only accept. The caller passes every text that it does not accept to the library, which
-// defines the result and the error.
+// It is a fast path whose only verdict is "valid". The caller passes every other text to the jsonschema library, which
+// decides and reports the error.
 package quickschema
 
 import (
@@ -19,7 +19,8 @@ type Rule struct {
 	// own has the keywords that apply to the value itself and refer to no subschema. The library checks the keywords
 	// that the fields below do not cover.
 	own *jsonschema.Schema
-	// kinds are the allowed kinds of values. asksLibrary are the kinds that need the library's check of own.
+	// kinds is the set of allowed kinds of values. For the kinds in asksLibrary, the library must check a value against
+	// the schema in the field own.
 	kinds, asksLibrary kinds
 
 	whole       bool            // numbers must be integers

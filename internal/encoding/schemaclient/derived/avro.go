@@ -28,8 +28,8 @@ var avroTypes = map[Kind]avroType{
 	Timestamp: {"long", "local-timestamp-micros"}, Instant: {"long", "timestamp-micros"},
 }
 
-// wrappers lists the kinds that have no matching schema type. Such a value is stored as JSON text in an Avro record or
-// Protobuf message with a single field. The map gives the name of that record or message.
+// wrappers maps each kind that has no matching schema type to the name of its wrapper. A wrapper is an Avro record or a
+// Protobuf message with a single field, which holds the value as JSON text.
 var wrappers = map[Kind]string{Digits: "Decimal", Verbatim: "JSON"}
 
 const wrapped = "value"

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// maxFields limits the growth of a record whose field names are really data. Tables have up to 4,096 columns.
+// maxFields limits the growth of a record whose field names are really data, such as ids. It leaves room for database
+// tables, which have up to 4,096 columns.
 const maxFields = 8192
 
 // A row holds the values of an object, in the field order of its record.
@@ -28,7 +29,7 @@ type cell struct {
 	rows    []*row // of an Object or a List
 }
 
-// A binder matches the values of an object to the branches of a record.
+// A binder matches each value of a JSON object to a branch of its field, that is, to one type of the field's union.
 type binder struct {
 	format format
 	extend bool // add missing fields and branches

@@ -29,7 +29,7 @@ type format interface {
 	// collide reports whether one field can't have both types.
 	collide(a, b Type) bool
 	print(name string, root *record) string
-	// parse returns nil unless print could have written the schema.
+	// parse is the inverse of print. It returns a nil root for a text that print could not have written.
 	parse(text string) (name string, root *record)
 	encode(dst []byte, r *row) []byte
 }

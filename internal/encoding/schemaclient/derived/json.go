@@ -29,7 +29,8 @@ func (jsonFormat) print(name string, root *record) string {
 	return fmt.Sprintf(`{"$schema":"http://json-schema.org/draft-07/schema#","title":"%s.%s",%s}`, namespace, name, objectKeywords(root))
 }
 
-// objectKeywords allows no other properties, because only then is a new one backward compatible.
+// objectKeywords returns the JSON Schema keywords that describe r. They forbid additional properties, because only then
+// is adding a property a backward-compatible change.
 func objectKeywords(r *record) string {
 	var properties []string
 	for _, f := range r.fields {

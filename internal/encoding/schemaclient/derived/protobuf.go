@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// protobufFormat writes proto2, because there every field can be unset, and two names may differ only in case and
-// underscores.
+// protobufFormat writes proto2 rather than proto3, because proto2 lets every field be unset, and allows two names that
+// differ only in case or underscores.
 type protobufFormat struct{}
 
 var protobufKinds = map[Kind]protoreflect.Kind{
@@ -35,8 +35,8 @@ func (protobufFormat) collide(_, _ Type) bool { return false }
 // separator joins an identifier and a kind. It cannot occur in an identifier, where it would be escaped.
 const separator = "_x_"
 
-// protobufName returns the name of the Protobuf field for a branch. All branches but a field's first get their kind as
-// a suffix.
+// protobufName returns the name of the Protobuf field for a branch, which is one of the types of a JSON field. The
+// first branch has the field's identifier, and later branches add their kind as a suffix.
 func (b *branch) protobufName() string {
 	if b == b.field.branches[0] {
 		return b.field.identifier

@@ -34,7 +34,8 @@ type branch struct {
 	of     *record // of an Object or a List
 }
 
-// absentField lists the fields that an object lacks. It is the first field of each record in Avro and Protobuf.
+// absentField is the name of the first field of each record in Avro and Protobuf. Its value lists the fields that the
+// JSON object lacked.
 const absentField = "__absent"
 
 // field returns the field with the given name, adding it if it is new.

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// Restore returns the object that was originally written. decoded is the JSON that the format's generic reader produces
-// from its encoding.
+// Restore returns the JSON object that was originally written. The argument decoded is the result of converting the
+// encoded object to JSON with the generic reader for Avro or Protobuf.
 func (s *Schema) Restore(decoded jsondoc.Value) (jsondoc.Value, error) {
 	if s.language == sr.TypeJSON {
 		return decoded, nil

@@ -14,7 +14,7 @@ import (
 // A Kind is a type without its parameters.
 type Kind string
 
-// The kinds. Those from Bytes on are strings in JSON.
+// The kinds. Bytes and all kinds after it are strings in JSON.
 const (
 	Bool      Kind = "bool"
 	Long      Kind = "long"
@@ -51,8 +51,8 @@ type Hints struct {
 type Hint struct {
 	Type
 	Fields *Hints // of an Object or a List
-	// Placeholder is written for an absent field if the field's type can hold it, for readers that don't know
-	// absentField.
+	// Placeholder is written in place of an absent field, if the field's type can hold it. It serves readers that do
+	// not know the list in absentField.
 	Placeholder jsondoc.Value
 }
 

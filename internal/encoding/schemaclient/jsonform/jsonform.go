@@ -56,7 +56,8 @@ func checkJSON(payload []byte) ([]byte, error) {
 	return nil, errors.New("it is not JSON")
 }
 
-// Writer returns the reverse of [Reader]. message is the full name of a Protobuf message, or "" for the first.
+// Writer returns the reverse of [Reader]. The argument message is the full name of a Protobuf message, or "" for the
+// schema's first message.
 func Writer(doc *schemaclient.Doc, message string) (schemaclient.Encoder[[]byte], error) {
 	if s := derived.Parse(doc); s != nil {
 		return func(dst, data []byte) ([]byte, error) { return s.Append(dst, jsondoc.Of(data), nil) }, nil

@@ -50,7 +50,7 @@ var between = [256]bool{' ': true, '\t': true, '\n': true, '\r': true, ',': true
 
 func (t *Tape) scan() {
 	text, values := t.text, t.values[:0]
-	open := -1 // index of the innermost open container; while it is open, its next holds the index of its parent
+	open := -1 // index of the innermost unclosed container, whose field next holds its parent's index for now
 	for at := 0; at < len(text); {
 		c := text[at]
 		v := value{from: at, next: len(values) + 1}

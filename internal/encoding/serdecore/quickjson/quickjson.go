@@ -3,8 +3,8 @@
 // Package quickjson writes and reads JSON with goccy/go-json, which takes less than half the time of the standard
 // library.
 //
-// It is only a fast path: the standard library defines the result. It accepts only types for which tests show that both
-// agree, and has no errors of its own. After a failure, the caller uses the standard library.
+// It is only a fast path: the standard library defines the result. The package accepts only types for which tests show
+// that both libraries agree. It returns no errors: after a failure, the caller uses the standard library.
 package quickjson
 
 import (
@@ -45,9 +45,10 @@ var (
 // false.
 type Codec struct {
 	writing, reading json.Options
-	// exact accepts only JSON in which every member name matches a field, including case. That takes a third less time.
+	// exact holds options that accept only JSON in which every member name matches a field, including case. Decoding
+	// with them takes a third less time.
 	exact   json.Options
-	inexact atomic.Bool // exact has failed once; the same producer will likely send more such records
+	inexact atomic.Bool // decoding with exact has failed once, and is likely to fail for later records
 }
 
 // For returns the codec of t, or nil if the libraries may differ on t.
@@ -87,8 +88,8 @@ func (c *Codec) Read(text []byte, p any) (ok bool) {
 }
 
 var (
-	// streaming lists the interfaces that take an encoder or a decoder. Each library calls only its own, so their
-	// results would differ.
+	// streaming lists the interfaces that take an encoder or a decoder. Each library calls only its own interfaces, so
+	// the results would differ for a type that implements one.
 	streaming = []reflect.Type{
 		reflect.TypeFor[std.MarshalerTo](), reflect.TypeFor[std.UnmarshalerFrom](),
 		reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[json.UnmarshalerFrom](),

@@ -50,7 +50,7 @@ func (p *Plan) appendMap(dst []byte, v reflect.Value) (_ []byte, ok bool) {
 		r.value.SetIterValue(&all)
 		e := entry{from: len(b), order: len(b)}
 		b, _ = p.key.Append(b, r.key)
-		if e.orderTo = len(b); !p.rules.Sorted { // all keys are strings then, which the library sorts by their text
+		if e.orderTo = len(b); !p.rules.Sorted { // without Sorted, all keys are strings, and sort by their text
 			e.order = e.orderTo - r.key.Len()
 		}
 		if b, ok = p.elem.Append(b, r.value); !ok {

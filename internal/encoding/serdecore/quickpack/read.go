@@ -10,8 +10,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// maxPrealloc limits how many entries of a map or a slice are allocated before they are read, as in the library,
-// because the length may be corrupt.
+// maxPrealloc limits how many entries of a map or a slice are allocated before they are read, because the encoded
+// length may be corrupt. The msgpack library has such a limit too.
 const maxPrealloc = 1_000_000
 
 // Read decodes the first value of src into v, which must be zero. It does not retain src. After a failure, v may be

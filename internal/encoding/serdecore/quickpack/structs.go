@@ -85,8 +85,8 @@ func (p *Plan) addField(f reflect.StructField, name string, omit bool) bool {
 	return !omit || one.isEmpty != nil
 }
 
-// emptiness returns the library's omitempty test for t, or nil if that test would call a method or inspect struct
-// fields.
+// emptiness returns the test that the msgpack library applies to an omitempty field of type t. It returns nil if that
+// test would call a method or inspect struct fields.
 func emptiness(t reflect.Type) func(reflect.Value) bool {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]():
