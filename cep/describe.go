@@ -127,7 +127,8 @@ func (s *stage[T]) modifiers() string {
 	return b.String()
 }
 
-// text returns the names of a condition's functions: the parsed names, or else alone and seen.
+// text returns the names of a condition's functions. A condition that was not parsed from text has no names. Its tests
+// of the event alone then get the name in the first argument, and its function that reads the match gets the second.
 func (c condition[T]) text(alone, seen string) string {
 	names := c.names
 	if names == nil {

@@ -18,14 +18,14 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Detect finds the matches of a pattern among the records of each key, and emits the result of of for each match.
-// Partial matches are kept in a store of that name.
+// Detect finds the matches of a pattern among the records of each key. For each match, it calls the function of and
+// emits the result. Partial matches are kept in a store with the given name.
 //
 //	alerts := cep.Detect(payments.GroupByKey(), "fraud", pattern, toAlert)
 //
-// The events of a key are matched in event-time order. They wait 2 s of event time for out-of-order events: see
-// [Lateness]. A result has the timestamp of its last event or, if the pattern ends with a negation, the time at which
-// the absence became certain.
+// The events of a key are matched in event-time order. Each event first waits for 2 s of event time, in case earlier
+// events arrive out of order: see [Lateness]. A result has the timestamp of the match's last event. If the pattern ends
+// with a negation, it has the time at which the absence became certain.
 func Detect[K, V, R any](s *kstream.Grouped[K, V], name string, p Pattern[V], of func(Match[V]) R, options ...OptionFor[V]) *kstream.KStream[K, R] {
 	return DetectAll(s, name, Patterns[V]{name: p}, of, options...)
 }
@@ -38,8 +38,8 @@ func DetectExpired[K, V, R, X any](s *kstream.Grouped[K, V], name string, p Patt
 // Patterns holds several patterns by name.
 type Patterns[T any] map[string]Pattern[T]
 
-// DetectAll is like [Detect], for several patterns. [Match.Pattern] reports which one matched. A condition that they
-// share through one [Conditions] is evaluated once per event.
+// DetectAll is like [Detect], for several patterns. [Match.Pattern] reports which one matched. A condition that the
+// patterns share through one [Conditions] is evaluated once per event.
 func DetectAll[K, V, R any](s *kstream.Grouped[K, V], name string, all Patterns[V], of func(Match[V]) R, options ...OptionFor[V]) *kstream.KStream[K, R] {
 	return only(detect(s, name, all, options), false, of)
 }
@@ -56,7 +56,7 @@ type found[V any] struct {
 	expired bool
 }
 
-// only applies of to the matches, or to the timed-out partial matches if expired is true.
+// only selects the matches or, if expired is true, the timed-out partial matches. It maps them with the function of.
 func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(Match[V]) R) *kstream.KStream[K, R] {
 	return all.FlatMapValues(func(f found[V]) []R {
 		if f.expired != expired {
@@ -134,8 +134,8 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	return (*kstream.KStream[K, found[V]])(flow.NewHandle(&out))
 }
 
-// compileAll compiles the patterns in name order, followed by the draining patterns. Only the first n start new
-// matches.
+// compileAll compiles the patterns in name order, followed by the old patterns given to [Drain]. The result n counts
+// the former, which are the only ones that start new matches.
 func compileAll[T any](all Patterns[T], o *settings) (machines []*machine[T], n int, err error) {
 	var errs []error
 	add := func(name string, p Pattern[T]) {
@@ -171,7 +171,7 @@ type detection[K, V any] struct {
 	node      *plan.Node
 	nullKey   func(K) bool // nil if K has no null
 	nullValue func(V) bool // nil if V has no null
-	ends      bool         // a failure stops processing; otherwise it must leave the rows unchanged
+	ends      bool         // a failure stops processing, so a row may be changed in place
 	settings
 	cache    *testCache[V]
 	starts   starts[V]
@@ -184,7 +184,7 @@ type detection[K, V any] struct {
 	origins origins
 	early   *earlyEvents[K, V]
 	waited  processor.Record[K, V] // the buffered event that is being matched
-	letter  func() plan.Raw        // encodes waited for a dead letter
+	letter  func() plan.Raw        // encodes the field waited for a dead letter
 	timers  *timers.Queue[K]       // one per key
 	clock   *plan.Clock
 	free    freeList[*row[V]]
@@ -221,7 +221,7 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 	return d.take(&r, d.origins.next())
 }
 
-// tooLate sends a late record to the side output, or drops it. by is its lateness in ms.
+// tooLate sends a late record to the side output, or drops it. The argument by is its lateness in ms.
 func (d *detection[K, V]) tooLate(r processor.Record[K, V], by int64) error {
 	if d.late != nil {
 		return d.late(r)
@@ -248,7 +248,7 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 	if c.OK && r.Timestamp <= c.Value.last {
 		switch {
 		case at.isUpTo(c.Value.origin):
-			return nil // the state already contains it: it is reprocessed after a crash
+			return nil // the event is reprocessed after a crash, and the state already contains it
 		case r.Timestamp < c.Value.last:
 			return d.tooLate(*r, c.Value.last-r.Timestamp)
 		}
@@ -262,8 +262,8 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 	return d.send(r.Key, r.Headers)
 }
 
-// update advances the partial matches of a key to the time now. If event is not nil, it then matches the current event,
-// and event is its origin.
+// update advances the partial matches of a key to the time now. If the argument event is not nil, it is the origin of
+// the current event, which update then matches too.
 func (d *detection[K, V]) update(key K, c *statestore.Cell[*row[V]], now int64, event *origin) error {
 	r, own := d.rowToChange(c)
 	others, due := r.others, r.timer != 0 && r.timer <= now
@@ -305,8 +305,9 @@ func (d *detection[K, V]) update(key K, c *statestore.Cell[*row[V]], now int64, 
 	return d.put(key, c, r, soonest, now)
 }
 
-// rowToChange returns the row of a cell, or a copy if others may hold the row or a failure must leave it unchanged. own
-// says that nobody else holds the memory that the row points to.
+// rowToChange returns the row of a cell for modification. It returns a shallow copy if other code may hold the row, or
+// if a failure must leave the row unchanged. The result own is true if nothing else refers to the memory that the row
+// points to.
 func (d *detection[K, V]) rowToChange(c *statestore.Cell[*row[V]]) (r *row[V], own bool) {
 	if c.OK && !c.Lent() && d.ends {
 		return c.Value, true
@@ -322,9 +323,9 @@ func (d *detection[K, V]) rowToChange(c *statestore.Cell[*row[V]]) (r *row[V], o
 	return r, false
 }
 
-// advancePattern advances the partial matches of one pattern to the time now, and then matches the current event if
-// event is true. The new partial matches are in s. due says that some may have timed out. It returns the earliest
-// timeout of the new partial matches or, without an event, of all.
+// advancePattern advances the partial matches of one pattern to the time now. If event is true, it then matches the
+// current event. The argument due is true if some partial matches may have timed out. The resulting partial matches are
+// left in s. It returns the earliest timeout of those that the event has created or, without an event, of all.
 func (d *detection[K, V]) advancePattern(s *matcher[V], was *partials[V], own bool, now int64, due, event bool) (expiry int64, err error) {
 	if !event || due && s.expires(was, now) {
 		if err := s.expire(was, now); err != nil {
@@ -347,7 +348,8 @@ func (d *detection[K, V]) advancePattern(s *matcher[V], was *partials[V], own bo
 	return s.soonest, nil
 }
 
-// done collects the results of a matcher's last call, and recycles the partial matches that it was called with.
+// done collects the results of a matcher's last call. If own is true, it recycles the partial matches that were the
+// input of that call.
 func (d *detection[K, V]) done(s *matcher[V], was *partials[V], own bool) {
 	d.results = append(d.results, s.results...)
 	if s.dropped > 0 {

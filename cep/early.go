@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// earlyEvents buffers the events of a task while earlier events may still arrive. Each is a row in the detection's
-// store.
+// earlyEvents buffers the events of a task while earlier events may still arrive. Each event is a row in the store of
+// the Detect operator.
 type earlyEvents[K, V any] struct {
 	store    *statestore.KeyValueStore[rowKey[K], *row[V]]
 	queue    *timers.Queue[earlyKey[K]]
-	restored int64             // the latest time of an event from before the task's start
-	unplaced int64             // the number of events without an origin so far
-	free     freeList[*row[V]] // each has memory for an event
+	restored int64             // the latest time of the events that the store had when the task started
+	unplaced int64             // how many row numbers were given to events without an [origin]
+	free     freeList[*row[V]] // unused rows, each with memory for an event
 }
 
 // maxFreeEvents is about the number of events that become due at once if timestamps are coarse.
@@ -38,7 +38,7 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 func newEarlyEvents[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], prefetch statestore.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
 	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), statestore.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
-		e.restored = timers.Never // the read of that row returns the error
+		e.restored = timers.Never // assume the worst; reading the unreadable row later reports the error
 	}
 	e.queue = timers.NewQueue(func(from int64, first *earlyKey[K], fn func(at, number int64, row earlyKey[K]) bool) error {
 		begin := rowsFrom[K](earlyRow, from)
@@ -56,7 +56,7 @@ func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 	k := earlyKey[K]{int64(from), r.Key}
 	var c *statestore.Cell[*row[V]]
 	for c == nil || c.OK && from < 0 {
-		if from < 0 { // take any free row after the existing ones
+		if from < 0 { // the event has no origin to number it by, so find an unused number
 			e.unplaced++
 			k.number = math.MinInt64 + e.unplaced
 		}

@@ -4,8 +4,8 @@ package cep
 
 import "slices"
 
-// A testCache holds the current event and the results of the tests on it. The patterns of a detection share it, so that
-// each test runs at most once per event.
+// A testCache holds the current event and the results of its tests. A test is a pattern's condition on the event alone.
+// All patterns of one Detect operator share the cache, so that each test runs at most once per event.
 type testCache[T any] struct {
 	event      T
 	tests      []*test[T]
@@ -64,7 +64,7 @@ type starts[T any] struct {
 	any     bool // some pattern can start without passing a test
 }
 
-// add adds the first tests of a pattern.
+// add adds the tests by which a match of one pattern can start.
 func (s *starts[T]) add(of *matcher[T]) {
 	for _, w := range of.states[0].edges {
 		tests := of.tests[of.states[w.to].cond]

@@ -2,8 +2,8 @@
 
 package cep
 
-// A freeList holds unused memory for reuse: a key whose last partial match ends leaves its memory to a key in which one
-// starts.
+// A freeList holds unused memory for reuse. When the last partial match of a key ends, its memory goes here, and the
+// next key that starts a match takes it.
 type freeList[T any] struct{ all []T }
 
 // maxFree is small because each entry may have held all partial matches of a key.

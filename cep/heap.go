@@ -8,9 +8,9 @@ import (
 )
 
 // Partial matches and waiting complete matches are kept in binary heaps, ordered by the number of their first event.
-// Among matches with the same first event, the heap position decides which comes first, and so which ones a skip
-// strategy discards. These functions keep the same positions as Flink's priority queues, so that the results are the
-// same.
+// Among matches with the same first event, the position in the heap decides which comes first, and so which ones a skip
+// strategy discards. The functions in this file place entries exactly as Flink's priority queues do, so that the
+// results equal Flink's.
 
 type begun interface{ first() int64 }
 

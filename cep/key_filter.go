@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A keyFilter is a counting filter of the keys that have partial matches. It saves the store lookup for most other
-// keys.
+// A keyFilter is a counting Bloom filter of the keys that have partial matches. It saves the store lookup for most keys
+// that have none.
 type keyFilter[K any] struct {
 	keys   serde.Serde[K]
 	seed   maphash.Seed

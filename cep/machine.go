@@ -11,12 +11,13 @@ import (
 	"time"
 )
 
-// A machine is a pattern that is compiled to a nondeterministic automaton. It has one state for each event that a match
-// can contain, and edges from each state to the states that can follow. There are no empty transitions: an optional or
-// finished stage is an edge that leads past it.
+// A machine is a pattern that is compiled to a nondeterministic automaton. A pattern is a sequence of stages, each of
+// which accepts events. The machine has one state for each event that a match can contain, and edges from each state to
+// the states that can follow. There are no empty transitions: an edge leads directly past an optional or finished
+// stage.
 //
-// Groups and repetitions are unrolled, so a stage that repeats three times is three states. A partial match is
-// therefore a state, the events so far, and the set of that state's edges that are still open.
+// Groups and repetitions are unrolled, so a stage that repeats three times is three states. A partial match therefore
+// consists of a state, the events so far, and the set of that state's edges that it may still follow (its open edges).
 type machine[T any] struct {
 	names
 	conds  []condition[T] // by number
@@ -24,7 +25,7 @@ type machine[T any] struct {
 	within int64          // ms; 0 is no limit
 	skip   Skip
 	target int32 // the stage that skip names, or -1
-	// preferred says that the edges of each state are sorted by preference.
+	// preferred is true if the edges of each state are sorted by preference: see [Pattern.Preferred].
 	preferred bool
 	looksBack bool // some condition reads the match
 
@@ -37,36 +38,38 @@ type nfaState struct {
 	edges []edge
 	ends  bool   // a match may end here
 	gap   int64  // the shortest gap of its edges, or 0 if none has one
-	once  uint64 // the edges to toEnd that the next event decides
+	once  uint64 // bit set of the edges to toEnd whose outcome depends only on the next event
 }
 
-// An edge leads from a state to the next one, or to the end of the match. It is open until an event arrives that may
-// not lie between the two.
+// An edge leads from a state to the next one, or to the end of the match. It is open until an event arrives that the
+// pattern does not allow between the two states.
 type edge struct {
-	to  int32 // a state; toEnd if the match ends once the edge has stayed open long enough; toNone for a marker
+	to  int32 // a state, or toEnd, toNone or toDone
 	how contiguity
 
 	never  []int32       // conditions that no event in between may meet: NotFollowedBy
 	next   []int32       // conditions that the next event may not meet: NotNext
 	until  []int32       // conditions that neither an event in between nor the accepted event may meet
 	taken  []int32       // conditions that the accepted event may not meet
-	greedy []greedyGuard // events that a greedy stage would accept close the edge
+	greedy []greedyGuard // an event that one of these greedy stages would accept closes the edge
 	gap    int64         // the time limit since the last event in ms, or 0
-	// repeats identifies the edges into one more repetition of a group, which are adjacent. It is 0 for other edges.
-	// While a group waits for that repetition, the edges after these stay as they are.
+	// repeats is nonzero for an edge that leads into one more repetition of a group. The edges into the same repetition
+	// are adjacent, and have the same number. While a partial match waits for that repetition, the state's later edges
+	// stay open too.
 	repeats int32
 	rank    string // the sort key among the preferred edges of its state; used only during compilation
 }
 
-// A greedyGuard reserves the events that meet cond for a greedy stage, as long as its marker edge is open.
+// A greedyGuard reserves the events that meet cond for a greedy stage, as long as the stage's marker is open. A marker
+// is an edge that leads nowhere. It closes when the stage's Until condition is met.
 type greedyGuard struct {
 	cond int32
-	mark int32 // the marker, an edge of the same state; -1 means always
+	mark int32 // the index of the marker among the state's edges; -1 if the guard always applies
 }
 
 const (
-	toEnd  = -1
-	toNone = -2
+	toEnd  = -1 // the match ends once the edge has stayed open long enough
+	toNone = -2 // the edge is a marker: see greedyGuard
 	toDone = -3 // the match is complete, unless an earlier edge leads to a preferred match
 )
 
@@ -147,7 +150,8 @@ func (c *compiler[T]) condition(cond condition[T]) int32 {
 	return int32(len(c.conds) - 1)
 }
 
-// sequence compiles stages after the states of from. how is the contiguity of the first stage.
+// sequence compiles a list of stages that follows the given exits. The argument how is the contiguity of the first
+// stage.
 func (c *compiler[T]) sequence(stages []stage[T], from []exit, how contiguity) []exit {
 	var again []edgeAt
 	for i := range stages {
@@ -172,7 +176,8 @@ func (c *compiler[T]) sequence(stages []stage[T], from []exit, how contiguity) [
 	return from
 }
 
-// forbid adds a condition that no event in between may meet, or only the next event if how is strict.
+// forbid adds a negated condition to the edge. With strict contiguity it applies only to the next event, and otherwise
+// to every event while the edge is open.
 func (w *edge) forbid(how contiguity, cond int32) {
 	if how == strict {
 		w.next = append(slices.Clip(w.next), cond)
@@ -300,7 +305,7 @@ func (c *compiler[T]) leave(s *stage[T], conds conditions, ends []exit) []exit {
 	return ends
 }
 
-// enter adds the edges into a repetition to the state of x.
+// enter copies edges, which lead into one repetition of a stage, to the state of x.
 func (c *compiler[T]) enter(x exit, edges []edge, how contiguity, gap time.Duration, until int32, group, again bool) {
 	if group && again {
 		c.groups++
@@ -341,7 +346,8 @@ func join(a, b []int32) []int32 {
 	return append(slices.Clip(a), b...)
 }
 
-// once compiles one repetition of a stage. It adds the entering edges to the state in.
+// once compiles one repetition of a stage. It adds the edges that enter the repetition to the state whose index is the
+// last argument.
 func (c *compiler[T]) once(s *stage[T], conds conditions, in int32) []exit {
 	if len(c.states) > maxStates {
 		return nil

@@ -36,11 +36,11 @@ func settingsOf[O ~Option](options []O) settings {
 }
 
 // Lateness sets how long events wait for out-of-order events, in event time. An event that is more than d behind the
-// watermark is late. With 0, each event is matched when it arrives, and is late only if it is earlier than the last
+// watermark is late. If d is 0, each event is matched when it arrives, and is late only if it is earlier than the last
 // event of its key.
 //
-// Default: events wait for 2 s, or until the input pauses for that long. An event that is further behind is treated as
-// with 0.
+// Default: events wait for 2 s, or until the input pauses for that long. An event that is further behind is matched
+// when it arrives, as if d were 0.
 func Lateness(d time.Duration) Option {
 	return func(o *settings) { o.lateness, o.lenient = d.Milliseconds(), false }
 }
@@ -60,16 +60,16 @@ const defaultLimit = 10_000
 var ErrTooManyMatches = errors.New("the key would have more than 10,000 partial matches: shorten Within or narrow the conditions, " +
 	"or give the detection a cep.Limit, beyond which the oldest are dropped")
 
-// Late adds a side output for late records: use is called with their stream. Default: late records are dropped and
-// counted.
+// Late adds a side output for late records, and passes that stream to the function use. Default: late records are
+// dropped and counted.
 //
 // K must be the input's key type. The compiler checks only V, so another key type is an error of the topology.
 func Late[K, V any](use func(late *kstream.KStream[K, V])) OptionFor[V] {
 	return func(o *settings) { o.late = use }
 }
 
-// DropChanged discards the stored partial matches of a pattern that has since been changed or removed. Default: they
-// stop the application.
+// DropChanged discards the stored partial matches of a pattern that has since been changed or removed. Default: such
+// partial matches stop the application.
 func DropChanged() Option {
 	return func(o *settings) { o.drop = true }
 }
@@ -80,9 +80,9 @@ type drain struct {
 	pattern any // Pattern[V]
 }
 
-// Drain lets the stored partial matches of a changed or removed pattern finish, without starting new ones. was is the
-// old pattern. name is the name that was passed to [Detect], or the pattern's name in [DetectAll]. Default: such
-// partial matches stop the application.
+// Drain lets the stored partial matches of a changed or removed pattern finish, without starting new ones. Its
+// arguments are the old pattern and the name that it had in [Detect] or [DetectAll]. Default: such partial matches stop
+// the application.
 func Drain[T any](name string, was Pattern[T]) OptionFor[T] {
 	return func(o *settings) { o.drains = append(o.drains, drain{name, was}) }
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An origin identifies an event: the position of its record, the event's index among the events of that record, and a
-// few bits of a hash of the record's topic. A reprocessed event has the same origin. It is negative for an event that
-// comes from a commit or a timer of an upstream operator, and for an event that is out of offset order.
+// An origin identifies an event, so that the event is recognized when it is reprocessed after a crash. It consists of
+// the position of the input record, the event's index among the events derived from that record, and a few bits of a
+// hash of the record's topic. A negative origin is unknown: the event comes from a commit or a timer of an upstream
+// operator, or is processed out of offset order.
 type origin int64
 
 const nowhere origin = -1
@@ -56,7 +57,7 @@ func (p *origins) next() origin {
 	return origin(p.offset)<<(indexBits+topicBits) | p.index<<topicBits | p.hash
 }
 
-// isUpTo reports whether o is the event last, or an earlier event of the same topic. It is false if that is unknown.
+// isUpTo reports whether o equals last, or precedes it in the same topic. It returns false if either origin is unknown.
 func (o origin) isUpTo(last origin) bool {
 	return o >= 0 && o <= last && (o^last)&(1<<topicBits-1) == 0
 }

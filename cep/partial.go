@@ -7,8 +7,8 @@ import (
 	"math"
 )
 
-// partials holds the partial matches of one pattern and key. A matcher does not modify the partials that it receives,
-// and holds the new ones until its next call.
+// partials holds the partial matches of one pattern and key. A matcher does not modify the partials that it receives.
+// It builds new ones, and holds them until its next call.
 type partials[T any] struct {
 	pattern int32
 	open    []partial[T]  // a heap by first event; it includes the empty match, from which new ones start
@@ -19,7 +19,8 @@ type partials[T any] struct {
 // isNothing reports whether p holds at most the empty match.
 func (p *partials[T]) isNothing() bool { return len(p.open) <= 1 && len(p.done) == 0 }
 
-// A partial is a partial match: its state, and the edges from there that are still open.
+// A partial is a partial match. It has a state of the pattern's automaton (see [machine]), and a bit set of the state's
+// open edges: those that later events may still follow.
 type partial[T any] struct {
 	state int32
 	edges uint64
@@ -30,7 +31,7 @@ type partial[T any] struct {
 // A mark is the sequence number of an event within its key, and its time.
 type mark struct{ number, time int64 }
 
-// atStart is the start of the empty match. It sorts after all others in a heap.
+// atStart is the begin of the empty match, which has no first event. It sorts after all other marks in a heap.
 var atStart = mark{math.MaxInt64, math.MaxInt64}
 
 // A node is an event in partial matches. Partial matches with a common prefix share its nodes.
@@ -42,7 +43,7 @@ type node[T any] struct {
 	event T
 }
 
-// A complete is a match that may have to wait.
+// A complete is a complete match. It may have to wait for partial matches that started earlier.
 type complete[T any] struct {
 	begin mark
 	node  *node[T]
@@ -179,8 +180,8 @@ func (s *matcher[T]) start() {
 	s.open = push(s.open, partial[T]{begin: atStart})
 }
 
-// advance adds the successors of a partial match for the event. Each edge that stays open becomes a partial match of
-// its own: for example one that waits for a repetition, and one that waits for the next stage.
+// advance adds the partial matches that result from p and the current event. Each edge that stays open becomes a
+// partial match of its own: for example one that waits for a repetition, and one that waits for the next stage.
 func (s *matcher[T]) advance(p *partial[T]) {
 	if p.node == nil {
 		s.start()
@@ -225,7 +226,8 @@ func (s *matcher[T]) advance(p *partial[T]) {
 	}
 }
 
-// behind returns the edges from i on that the event does not forbid. They stay open while a group waits to be repeated.
+// behind returns the open edges, from index i on, that the event does not forbid. They stay open while an earlier edge
+// waits for another repetition of a group.
 func (s *matcher[T]) behind(p *partial[T], i int, open uint64, next bool) uint64 {
 	place := &s.states[p.state]
 	open &^= 1<<i - 1 | place.once
@@ -237,7 +239,7 @@ func (s *matcher[T]) behind(p *partial[T], i int, open uint64, next bool) uint64
 	return open
 }
 
-// marks returns the open edges, and those among them that mark a greedy stage as still accepting events.
+// marks returns the open edges, and the markers among them. A marker is open while a greedy stage still accepts events.
 func (s *matcher[T]) marks(p *partial[T], next bool) (open, marks uint64) {
 	open = p.edges
 	edges := s.states[p.state].edges
@@ -266,12 +268,12 @@ func (s *matcher[T]) closes(w *edge, n *node[T], next bool, open uint64) bool {
 	return false
 }
 
-// wait keeps a partial match, with the given open edges, without the event.
+// wait keeps a partial match that does not accept the current event. The given edges stay open.
 func (s *matcher[T]) wait(p *partial[T], edges uint64) {
 	s.open = push(s.open, partial[T]{state: p.state, edges: edges, begin: p.begin, node: p.node})
 }
 
-// reach extends the match that ends with n by the event, into the state to.
+// reach appends the current event to the match whose last node is n, and moves that match to the given state.
 func (s *matcher[T]) reach(n *node[T], begin mark, to int32) {
 	p := &s.states[to]
 	n = &node[T]{before: n, stage: p.stage, mark: s.at, event: s.cache.event}
@@ -310,7 +312,8 @@ func (s *matcher[T]) meetsOne(conds []int32, n *node[T]) bool {
 	return false
 }
 
-// over returns when a partial match timed out, or MaxInt64 if it has not. matches is true if the timeout completes it.
+// over returns the time at which a partial match timed out, or MaxInt64 if it has not. The result matches is true if
+// the timeout completes the match, as for a pattern that ends with a negation.
 func (s *matcher[T]) over(p *partial[T], now int64) (at int64, matches bool) {
 	if p.node == nil || p.isDone() {
 		return math.MaxInt64, false
@@ -336,8 +339,8 @@ func (s *matcher[T]) over(p *partial[T], now int64) (at int64, matches bool) {
 	return min(whole, closed), false
 }
 
-// expiry returns a time after now that is no later than the next timeout of a partial match, or MaxInt64 if there is
-// none.
+// expiry returns a time after now by which the partial matches must be checked for timeouts again. It returns MaxInt64
+// if none can time out.
 func (s *matcher[T]) expiry(now int64) int64 {
 	soonest := int64(math.MaxInt64)
 	for i := range s.open {

@@ -33,9 +33,9 @@ const (
 type stage[T any] struct {
 	name  string
 	how   contiguity // relative to the previous event
-	not   bool       // a negation: of the next event if how is strict, and otherwise of all events up to the next stage
+	not   bool       // a negation; it covers the next event if strict, else all events up to the next stage
 	where condition[T]
-	among []Pattern[T] // a group, or alternatives, in place of where
+	among []Pattern[T] // a group, or alternatives; replaces the field where
 
 	least, most int // repetitions; most is 0 for no limit
 	inner       contiguity
@@ -56,7 +56,7 @@ type condition[T any] struct {
 // A test is a function of the event alone. Stages that share a test call it once per event.
 type test[T any] struct{ met func(T) bool }
 
-// when returns the condition of where. Every event meets a nil function.
+// when returns a condition that calls the given function. If the function is nil, every event meets the condition.
 func when[T any](where func(T) bool) condition[T] {
 	if where == nil {
 		return condition[T]{}
@@ -66,7 +66,7 @@ func when[T any](where func(T) bool) condition[T] {
 
 func (c condition[T]) isSet() bool { return c.alone != nil || c.seen != nil }
 
-// Begin starts a pattern with a stage of that name, which accepts an event for which where returns true.
+// Begin starts a pattern with a stage of the given name. The stage accepts an event if the function where returns true.
 func Begin[T any](name string, where func(T) bool) Pattern[T] {
 	return Pattern[T]{}.add(stage[T]{name: name, how: first, where: when(where)})
 }
@@ -82,13 +82,13 @@ func (p Pattern[T]) Next(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: strict, where: when(where)})
 }
 
-// FollowedBy adds a stage that accepts the next event for which where returns true, and skips other events (relaxed
-// contiguity).
+// FollowedBy adds a stage that accepts the next event that satisfies the function where, and skips other events
+// (relaxed contiguity).
 func (p Pattern[T]) FollowedBy(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: relaxed, where: when(where)})
 }
 
-// FollowedByAny adds a stage that accepts any later event for which where returns true. Each such event leads to a
+// FollowedByAny adds a stage that accepts any later event that satisfies the function where. Each such event leads to a
 // match of its own (non-deterministic relaxed contiguity).
 func (p Pattern[T]) FollowedByAny(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: free, where: when(where)})
@@ -109,12 +109,12 @@ func (p Pattern[T]) FollowedByAnyGroup(patterns ...Pattern[T]) Pattern[T] {
 	return p.add(stage[T]{how: free, among: patterns})
 }
 
-// NotNext requires that where returns false for the next event.
+// NotNext requires that the next event does not satisfy the function where.
 func (p Pattern[T]) NotNext(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: strict, not: true, where: when(where)})
 }
 
-// NotFollowedBy requires that where returns false for all events up to the event of the next stage. At the end of a
+// NotFollowedBy requires that no event up to the event of the next stage satisfies the function where. At the end of a
 // pattern it needs [Pattern.Within], and the match is emitted when that time has passed.
 func (p Pattern[T]) NotFollowedBy(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: relaxed, not: true, where: when(where)})
@@ -133,7 +133,7 @@ func (p Pattern[T]) last(change func(s *stage[T])) Pattern[T] {
 	return p
 }
 
-// With adds a condition to the stage that can read the events matched so far.
+// With adds a further condition to the stage. This condition can read the events matched so far.
 func (p Pattern[T]) With(where func(event T, m Match[T]) bool) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.where.seen = where })
 }
@@ -141,7 +141,7 @@ func (p Pattern[T]) With(where func(event T, m Match[T]) bool) Pattern[T] {
 // Times repeats the stage exactly n times.
 func (p Pattern[T]) Times(n int) Pattern[T] { return p.Between(n, n) }
 
-// Between repeats the stage from least to most times.
+// Between repeats the stage any number of times in the range [least, most].
 func (p Pattern[T]) Between(least, most int) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.least, s.most = least, most })
 }
@@ -176,7 +176,7 @@ func (p Pattern[T]) Combinations() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.inner = free })
 }
 
-// Until ends the repetitions of the stage before the first event for which where returns true.
+// Until ends the repetitions of the stage before the first event that satisfies the function where.
 func (p Pattern[T]) Until(where func(T) bool) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.until.alone = when(where).alone })
 }

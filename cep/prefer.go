@@ -7,15 +7,17 @@ import (
 	"slices"
 )
 
-// With [Pattern.Preferred], the partial matches that started with the same event are adjacent, the preferred ones
-// first. A complete one discards those after it, and becomes the match once none is left before it.
+// This file matches patterns with [Pattern.Preferred]. The partial matches that started with the same event are
+// adjacent in a list, in order of preference. When one of them completes, the less preferred ones are discarded. It
+// becomes the match once all more preferred ones have ended.
 
-// isDone marks a partial match as complete. The other bits of its edges then hold the time of completion.
+// isDone is the bit of partial.edges that marks a partial match as complete. The other bits then hold the time of
+// completion.
 const isDone = 1 << 63
 
 func (p *partial[T]) isDone() bool { return p.edges&isDone != 0 }
 
-// sameBegin returns how many partial matches at the head of open have the same first event.
+// sameBegin returns how many partial matches at the head of the list have the same first event.
 func sameBegin[T any](open []partial[T]) int {
 	n := 1
 	for n < len(open) && open[n].begin == open[0].begin {
@@ -24,7 +26,7 @@ func sameBegin[T any](open []partial[T]) int {
 	return n
 }
 
-// prefer matches the current event.
+// prefer matches the current event against the given partial matches.
 func (s *matcher[T]) prefer(open []partial[T]) {
 	if len(open) == 0 {
 		s.beginPreferred()
@@ -106,13 +108,14 @@ func (s *matcher[T]) beginPreferred() {
 	s.open = append(s.open, partial[T]{begin: atStart})
 }
 
-// waitPreferred keeps a partial match, with the given open edges, without the event.
+// waitPreferred keeps a partial match that does not accept the current event. The given edges stay open, so later
+// events may follow them.
 func (s *matcher[T]) waitPreferred(p *partial[T], edges uint64) {
 	s.add(partial[T]{state: p.state, edges: edges, begin: p.begin, node: p.node})
 }
 
-// reachPreferred extends the match that ends with n by the event, into the state to. It reports whether that completes
-// the match.
+// reachPreferred appends the current event to the match whose last node is n, and moves that match to the given state.
+// It reports whether the match is now complete.
 func (s *matcher[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
 	place := &s.states[to]
 	p := partial[T]{state: to, begin: begin, node: &node[T]{before: n, stage: place.stage, mark: s.at, event: s.cache.event}}
@@ -135,8 +138,9 @@ func (s *matcher[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
 	return ends >= 0
 }
 
-// add adds a partial match, without the edges that a preferred partial match has open too, because they would have the
-// same outcome. That does not hold if a time limit counts from the last event, or if a condition reads the match.
+// add adds a partial match. It removes the edges that a more preferred partial match in the same state also has open,
+// because both would have the same outcome. It removes none if the outcome may differ: if a time limit counts from the
+// last event, or if a condition reads the match.
 func (s *matcher[T]) add(p partial[T]) {
 	if !s.looksBack && s.states[p.state].gap == 0 {
 		for i := len(s.open) - 1; i >= 0 && s.open[i].begin == p.begin; i-- {
@@ -150,8 +154,8 @@ func (s *matcher[T]) add(p partial[T]) {
 	}
 }
 
-// expirePreferred ends the partial matches that have timed out by now. If all with the same first event time out, only
-// the preferred one is reported.
+// expirePreferred ends the partial matches that have timed out by now. If all partial matches with the same first event
+// time out, only the most preferred one is reported.
 func (s *matcher[T]) expirePreferred(open []partial[T], now int64) {
 	for len(open) > 0 {
 		n, before := sameBegin(open), len(s.open)

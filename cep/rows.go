@@ -16,14 +16,18 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// The rows of a detection's store, in key order:
+// The store of a Detect operator has three kinds of rows. A timer row says when a key's partial matches may time out.
+// An early row holds an event that waits for earlier events. A key row holds the partial matches of a key.
 //
-//	timer: 0 | time, the latest first, 8 bytes | key                     -> 0
-//	early: 1 | time, the latest first | number, likewise, 8 bytes | key   -> 1 | event, or 3 | headers | event
-//	key:   2 | key                                                       -> 2 | timer, time and origin of the last event | partials of each pattern
+//	kind   key                       value
+//	timer  0 | time | key            0
+//	early  1 | time | number | key   1 | event, or 3 | headers | event
+//	key    2 | key                   2 | timer | time and origin of the last event | partial matches of each pattern
 //
-// A commit writes them in this order, so an unfinished commit leaves a prefix of them in the changelog. There may be
-// timers with nothing to do, but no partial match without a timer.
+// In a key, time and number take 8 bytes each, and sort in descending order.
+//
+// A commit writes the rows in key order, so an unfinished commit leaves a prefix of them in the changelog. There may
+// then be timers with nothing to do, but no partial match without a timer.
 const (
 	timerRow = iota
 	earlyRow
@@ -37,7 +41,7 @@ type rowKey[K any] struct {
 	at     int64 // the time of a timer or an early event, in ms since the Unix epoch
 	number int64 // orders the early events with the same time
 	key    K
-	bare   bool // a scan bound without a key
+	bare   bool // this is a scan bound, and the field key is not encoded
 }
 
 // A row is the value of a key row or an early row. The value of a timer row is nil.
@@ -163,10 +167,12 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 
 var errDamaged = fmt.Errorf("partial matches: %w", statestore.ErrDamaged)
 
-// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), and then, as varints:
+// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), and then these varints:
 //
-//	next | number of nodes | each: before+1, stage, number, time, length, event
-//	number of open | each: state, edges, first number, first time, node+1 | done likewise
+//	number of the next event
+//	count of nodes             for each: predecessor+1, stage, event number, time, length of the event, event
+//	count of partial matches   for each: state, edges, number and time of the first event, last node+1
+//	count of complete matches  for each: number and time of the first event, time of completion, last node+1
 //
 // A node is written after its predecessor.
 func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*machine[T]) ([]byte, error) {
@@ -298,7 +304,7 @@ func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *mach
 	return in.Err
 }
 
-// stamps names the patterns whose rows can be read, for the description of the store.
+// stamps lists the names and fingerprints of the patterns whose rows can be read, for the description of the store.
 func stamps[T any](patterns []*machine[T]) string {
 	var all []string
 	for _, m := range patterns {

@@ -2,8 +2,8 @@
 
 package cep
 
-// A Skip is an after-match skip strategy: it says which partial matches a match discards. The zero value is [NoSkip].
-// With any other strategy, a match waits for the partial matches that started earlier.
+// A Skip is an after-match skip strategy: it says which partial matches are discarded when a match is found. The zero
+// value is [NoSkip]. With any other strategy, a match waits for the partial matches that started earlier.
 type Skip struct {
 	kind  skipKind
 	stage string

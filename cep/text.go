@@ -72,7 +72,7 @@ func Parse[T any](text string, conditions Conditions[T]) (Pattern[T], error) {
 	return pattern, nil
 }
 
-// A parser holds the current token. After an error, that is the end of the text.
+// A parser holds the current token. After an error, it behaves as if the text had ended.
 type parser[T any] struct {
 	text       string
 	conditions Conditions[T]
@@ -318,7 +318,7 @@ func (p *parser[T]) condition() condition[T] {
 	return p.conditionAt(at, p.name())
 }
 
-// conditionAt returns the condition of that name. at is the name's position in the text.
+// conditionAt returns the condition with the given name. The first argument is the name's position in the text.
 func (p *parser[T]) conditionAt(at int, name string) condition[T] {
 	if p.err != nil {
 		return condition[T]{}

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Two kinds of rows are ordered by time: buffered events that wait for earlier ones, and one timer for each key whose
-// partial matches can time out. A timer is no later than the first timeout of its key. It is moved when it fires, not
-// when that partial match ends.
+// A Detect operator keeps two kinds of rows in order of time: buffered events that wait for earlier ones, and one timer
+// for each key whose partial matches can time out. A timer is no later than the first timeout of its key. If a partial
+// match ends before its timeout, the timer is not moved. It is set again when it fires.
 
 // advance does the work that is due by now: it matches buffered events, and then ends timed-out partial matches.
 func (d *detection[K, V]) advance(now int64) error {
@@ -92,12 +92,13 @@ func letterOf[K, V any](r *processor.Record[K, V], keys serde.Serde[K], values s
 	}
 }
 
-// crowded implements Crowded for d.chunks.
+// crowded implements [plan.Portions.Crowded]: it returns the stream time at which about the given number of rows are
+// due.
 func (d *detection[K, V]) crowded(rows int) int64 {
 	return d.wakeAt(min(d.early.queue.Crowded(rows), d.timers.Crowded(rows)))
 }
 
-// wakeAt returns the stream time at which a row with the time at is due.
+// wakeAt returns the stream time at which a row with the given time is due.
 func (d *detection[K, V]) wakeAt(at int64) int64 {
 	if at == timers.Never {
 		return at
@@ -133,7 +134,7 @@ func (d *detection[K, V]) settle(key K, now int64) error {
 // allTimes is the start of a scan that skips no row.
 const allTimes = math.MinInt64
 
-// rowsFrom returns the bound of a scan for the rows of a kind whose time is not before from.
+// rowsFrom returns the bound of a scan for the rows of one kind, at or after the given time.
 func rowsFrom[K any](kind byte, from int64) rowKey[K] {
 	if from == allTimes {
 		return rowKey[K]{kind: kind + 1, at: math.MaxInt64, number: math.MaxInt64, bare: true}
@@ -141,8 +142,8 @@ func rowsFrom[K any](kind byte, from int64) rowKey[K] {
 	return rowKey[K]{kind: kind, at: from - 1, number: math.MaxInt64, bare: true}
 }
 
-// scan calls fn for the rows of a kind that are not earlier than from, until fn returns false. With state.Backward, the
-// earliest row comes first.
+// scan calls fn for the rows of one kind that are not earlier than the bound, until fn returns false. Times are stored
+// in descending order, so state.Backward gives the earliest row first.
 func scan[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], kind byte, from rowKey[K], order statestore.Order, fn func(at rowKey[K]) bool) error {
 	sc := store.Range(opt.Some(rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}), opt.Some(from), order)
 	defer sc.Close() //nolint:errcheck // Err has told

@@ -22,7 +22,7 @@ func (o V[T]) MarshalJSONTo(e *jsontext.Encoder) error {
 	return write(e, new(o.Value))
 }
 
-// write escapes the same characters as MarshalJSON: both must produce the same bytes for a key.
+// write encodes *p. It escapes the same characters as MarshalJSON, because both must produce the same bytes for a key.
 func write(e *jsontext.Encoder, p any) error {
 	options := e.Options()
 	if quotes(options) {
@@ -145,7 +145,8 @@ func readBasic(src []byte, p any) bool {
 	return false
 }
 
-// setIfValid stores v, which was parsed from src, if that is JSON: package strconv also reads +1 and NaN.
+// setIfValid stores v in *p if parsing src has succeeded and src is valid JSON. The check is needed because package
+// strconv also accepts +1 and NaN.
 func setIfValid[T any](parsed bool, src []byte, p *T, v T) bool {
 	ok := parsed && json.Valid(src)
 	if ok {

@@ -73,9 +73,9 @@ func (s Serde[T]) Encode(v T) ([]byte, error) {
 	return s.Append([]byte{}, v)
 }
 
-// Wrap returns wrap(inner). Use it to build a serde from another one, because the inner serde depends on where it is used:
-// in a store it also keeps the zones of times, and with a schema registry it derives its subject from the topic. wrap is
-// therefore called again for each topic and store that uses the result.
+// Wrap returns wrap(inner). Use it to build a serde from another one, because the inner serde depends on where it is
+// used: in a store it also keeps the zones of times, and with a schema registry it derives its subject from the topic.
+// The function wrap is therefore called again for each topic and store that uses the result.
 //
 // If inner uses a schema registry, the bytes of the result should begin with the bytes of inner. The engine can then fetch
 // schemas before it processes the records.

@@ -68,8 +68,9 @@ func (s *KeyValueStore[K, V]) Prefetch(keys []K) error {
 	return (*statestore.KeyValueStore[K, V])(s).Prefetch(keys)
 }
 
-// ExpectChurn is a hint that keys are short-lived. A key that is added and deleted between two commits then frees its memory
-// early. Call ExpectChurn before the first change, and Get a new key before you Put it.
+// ExpectChurn is a hint that keys are short-lived. A key that is added and deleted between two commits then frees its
+// memory early. Call ExpectChurn before the first change, and Get a new key before you Put it, so that the store knows
+// that the key is new.
 func (s *KeyValueStore[K, V]) ExpectChurn() { (*statestore.KeyValueStore[K, V])(s).ExpectChurn() }
 
 // All scans the whole store. See [KeyValueStore.Range].
@@ -86,14 +87,14 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // stored out of order. Range corrects that across up to 16,384 rows. Beyond that, it fails with ErrUnordered before it would
 // skip a row; Prefix still reads the rows in their stored order.
 //
-// A scan has to step over the deleted keys between its bounds. Once that has become expensive, and if the rows fit in an
-// eighth of the store's cache, the store keeps them sorted in memory and scans read only those.
+// A scan has to step over the deleted keys between its bounds. Once that has become expensive, the store keeps its
+// existing rows sorted in memory, and scans read only those. The rows must fit in an eighth of the store's cache.
 func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return (*Scan[K, V])((*statestore.KeyValueStore[K, V])(s).Range(from, to, statestore.Order(o)))
 }
 
-// First is like Range, but returns at most n rows. Use it to read the head of a long queue often: Range begins by copying all
-// keys between its bounds that have changed since the last commit.
+// First is like Range, but returns at most n rows. Use it if you often read the head of a long queue. Range is slow
+// there, because it begins by copying all keys between its bounds that have changed since the last commit.
 func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, V] {
 	return (*Scan[K, V])((*statestore.KeyValueStore[K, V])(s).First(n, from, to, statestore.Order(o)))
 }

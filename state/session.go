@@ -15,8 +15,8 @@ type SessionOptions struct {
 	// Gap is the inactivity gap in milliseconds. The store does not enforce it, but it is part of the store's format
 	// fingerprint. Default: 0.
 	Gap int64
-	// Retention is how long sessions are kept, in milliseconds. A session expires once the observed time is at least Retention
-	// after its end. Default: 0, sessions never expire.
+	// Retention is how long sessions are kept, in milliseconds. A session expires once [SessionStore.ObservedTime] is
+	// at least Retention after its end. Default: 0, sessions never expire.
 	Retention int64
 }
 
@@ -98,7 +98,7 @@ func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
 	return (*SessionScan[K, V])((*statestore.SessionStore[K, V])(s).All(statestore.Order(o)))
 }
 
-// ObservedTime returns the time by which the store's rows expire: the highest time that it has seen.
+// ObservedTime returns the highest time that the store has seen. Sessions expire relative to this time.
 func (s *SessionStore[K, V]) ObservedTime() int64 {
 	return (*statestore.SessionStore[K, V])(s).ObservedTime()
 }

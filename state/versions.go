@@ -15,8 +15,8 @@ import (
 // processor.AddVersions. It is immutable and cheap to copy.
 type Versioned[K, V any] struct{ handle }
 
-// Versions returns the handle of the versioned store with the given name, which keeps earlier values for the duration of
-// history. They are kept in a second store, <name>-history. Default serdes: [serde.ForKey] and [serde.For].
+// Versions returns the handle of the versioned store with the given name. The store keeps earlier values for the given
+// duration, in a second store called <name>-history. Default serdes: [serde.ForKey] and [serde.For].
 func Versions[K, V any](name string, history time.Duration) Versioned[K, V] {
 	d := statestore.DefinitionOf(KeyValue[K, V](name).handle)
 	d.History = history
@@ -73,8 +73,8 @@ func (s *VersionedStore[K, V]) Delete(key K, at int64) (v Version[V], ok bool, e
 	return Version[V](found), ok, err
 }
 
-// Put sets the value of key from the given time until the time of its next value. It returns that end, or [Latest] if there is
-// no later value. kept is false if the value is rejected because it is older than the history.
+// Put sets the value of key from the given time until the time of its next value. It returns the time of that next
+// value, or [Latest] if there is none. The result kept is false if v is rejected because it is older than the history.
 func (s *VersionedStore[K, V]) Put(key K, v V, from int64) (to int64, kept bool, err error) {
 	return (*statestore.VersionedStore[K, V])(s).Put(key, v, from)
 }

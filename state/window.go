@@ -15,8 +15,8 @@ type WindowOptions struct {
 	// Size is the length of a window in milliseconds. The store does not enforce it, but it is part of the store's format
 	// fingerprint. Default: 0.
 	Size int64
-	// Retention is how long rows are kept, in milliseconds. A row expires once the observed time is at least Retention after
-	// the start of its window. Default: 0, rows never expire.
+	// Retention is how long rows are kept, in milliseconds. A row expires once [WindowStore.ObservedTime] is at least
+	// Retention after the start of its window. Default: 0, rows never expire.
 	Retention int64
 	// Duplicates allows several rows with the same key and start. They are kept in the order in which they were put.
 	// Default: false.
@@ -114,7 +114,7 @@ func (s *WindowStore[K, V]) All(o Order) *WindowScan[K, V] {
 	return (*WindowScan[K, V])((*statestore.WindowStore[K, V])(s).All(statestore.Order(o)))
 }
 
-// ObservedTime returns the time by which the store's rows expire: the highest time that it has seen.
+// ObservedTime returns the highest time that the store has seen. Rows expire relative to this time.
 func (s *WindowStore[K, V]) ObservedTime() int64 {
 	return (*statestore.WindowStore[K, V])(s).ObservedTime()
 }

@@ -16,8 +16,9 @@ import (
 // A record with a time before 1970, such as the zero time of a missing field, is handled by the policy for records that cannot
 // be decoded.
 //
-// field is not called for a null value. The event time of a tombstone is derived from the record with the latest event time
-// in its partition: it is that event time, plus the difference between the timestamps of the two records.
+// The function field is not called for a null value. The event time of a tombstone is derived from the record with the
+// latest event time in its partition: it is that event time, plus the difference between the timestamps of the two
+// records.
 func (t Topic[K, V]) Time(field func(V) time.Time) Topic[K, V] {
 	return Topic[K, V](topicdef.Ref(t).Definition().WithTime(field, func(value any) time.Time { return field(*value.(*V)) }).Ref())
 }

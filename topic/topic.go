@@ -35,9 +35,9 @@ func byType(name string, key, value serdecore.Type, pc uintptr) *topicdef.Untype
 	return t
 }
 
-// JSON returns the topic with the given name and JSON values: see [serde.JSON]. Keys are encoded as in [Of], so strings are
-// unchanged and an int64 takes 8 bytes, except that structs and arrays are JSON too: see [serde.JSONKey]. With [NoKey], keys
-// are ignored.
+// JSON returns the topic with the given name and JSON values: see [serde.JSON]. Keys that are structs or arrays are
+// JSON too: see [serde.JSONKey]. Other keys are encoded as in [Of], so strings are unchanged and an int64 takes 8
+// bytes. With [NoKey], keys are ignored.
 func JSON[K, V any](name string, options ...serde.JSONOption) Topic[K, V] {
 	return Topic[K, V](inJSON(name, serdecore.TypeOf[K](), serdecore.TypeOf[V](), options, topicdef.Caller()).Ref())
 }

@@ -21,8 +21,8 @@ func Unkeyed[V any](name string) Topic[NoKey, V] {
 	return Topic[NoKey, V](topicdef.Erase(Of[NoKey, V](name).Keys(noKey)).WithPC(topicdef.Caller()).Ref())
 }
 
-// readingAnyKey returns keys with a Decode that accepts any key, including null. The name and the encoding stay the same,
-// because existing stores and topics contain them.
+// readingAnyKey returns the given serde with a Decode that accepts any key, including null. The name and the encoding
+// stay the same, because existing stores and topics contain them.
 func readingAnyKey(keys serdecore.Untyped) serdecore.Untyped {
 	s := serdeconv.Restore[NoKey](keys)
 	s.Decode, s.IsNull = noKey.Decode, func(NoKey) bool { return false }

@@ -15,7 +15,7 @@ import (
 // All instances must use the same zone, so it must not be time.Local.
 func Days(zone *time.Location) TimeSpec { return TimeSpec(windowspec.Days(zone)) }
 
-// Weeks defines windows of seven [Days] that start on the weekday first.
+// Weeks defines windows of seven [Days] that start on the given weekday.
 func Weeks(zone *time.Location, first time.Weekday) TimeSpec {
 	return TimeSpec(windowspec.Weeks(zone, first))
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// A CountSpec defines windows of a number of records per key. Records count in partition order, whatever their
-// timestamps. A window starts with every m-th record of a key, and is complete when it has n records or when it times
-// out.
+// A CountSpec defines windows of n records per key, where n is set by [Count] and m by [CountSpec.Every]. Records count
+// in partition order, whatever their timestamps. A window starts with every m-th record of a key, and is complete when
+// it has n records or when it times out.
 //
 // It differs from countWindow(n, m) of Flink in three ways:
 //   - Flink emits the last n records at every m-th record, so its first results cover fewer records and look like the
@@ -31,9 +31,9 @@ func (s CountSpec) Every(m int) CountSpec { return CountSpec(windowspec.Count(s)
 // OrAfter returns s with a timeout. When stream time has advanced by d since the first record of a window, the window
 // is complete with the records that it has, and the next window starts with the next record. Default: no timeout.
 //
-// The timeout is measured in stream time at both ends, so a late record closes no window. A window closes before the
-// record that advances stream time is processed, whatever that record's key is. Stream time is committed, so a restart
-// does not change the results.
+// Both the start and the end of the timeout are stream times, not record timestamps, so a late record closes no window.
+// A window closes before the record that advances stream time is processed, whatever that record's key is. Stream time
+// is committed, so a restart does not change the results.
 //
 // The state of a key is deleted when all its windows have timed out. Without OrAfter a small row stays for each key.
 func (s CountSpec) OrAfter(d time.Duration) CountSpec {

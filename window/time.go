@@ -20,8 +20,8 @@ type TimeSpec windowspec.Time
 // whole number of milliseconds, at least 1.
 func Tumbling(size time.Duration) TimeSpec { return Hopping(size, size) }
 
-// Hopping defines windows of a fixed size, of which one starts every advance. Each record is in size/advance windows.
-// advance must not exceed size. It matches TimeWindows of Kafka Streams.
+// Hopping defines windows of a fixed size whose starts are advance apart. Each record is in size/advance windows. The
+// advance must not exceed the size. Hopping matches TimeWindows of Kafka Streams.
 func Hopping(size, advance time.Duration) TimeSpec {
 	return TimeSpec(windowspec.Hopping(size, advance))
 }

@@ -34,8 +34,8 @@ import (
 
 const kind = "pebble"
 
-// An Option configures the backend. If you pass any option, the application's memory limit does not size the backend,
-// and the other setting has its fixed default.
+// An Option configures the backend. By default, the application's memory limit determines the sizes of the block cache
+// and the memtables. If you pass an option for either size, the other one gets its fixed default.
 type Option interface{ apply(*backend) }
 
 type option func(*backend)
@@ -54,9 +54,9 @@ func WriteBuffer(bytes int64) Option {
 	return option(func(b *backend) { b.memtableBytes, b.chosen = bytes, true })
 }
 
-// budgetLimits derives both sizes from b. Pebble charges memtables to the block cache, so the cache gets the shares of
-// both, less an allowance for the fragmentation of malloc. One memtable gets at most a sixteenth of the share for write
-// buffers.
+// budgetLimits derives the sizes of the block cache and the memtables from b. Pebble charges memtables to the block
+// cache, so the cache gets the budget's shares for both, less an allowance for the fragmentation of malloc. One
+// memtable gets at most a sixteenth of the share for memtables.
 func budgetLimits(b *statestore.Budget) Option {
 	return option(func(to *backend) {
 		to.cacheBytes = (b.BlockCache() + b.WriteBuffers()) / 8 * 5
@@ -136,7 +136,7 @@ func (b *backend) Close() error {
 	return err
 }
 
-// openDB opens the DB in the directory full of fsys.
+// openDB opens the DB in the given directory of fsys.
 func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 	d := &db{dir: full, fs: fsys, flushed: make(chan error, 1), bases: map[string]*base{}}
 	if err := d.prepareDir(); err != nil {
@@ -149,7 +149,7 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 		FormatMajorVersion:          format,
 		MemTableSize:                uint64(b.memtableBytes),
 		MemTableStopWritesThreshold: 4,
-		L0CompactionThreshold:       2 * lazyTables, // Pebble counts each twice
+		L0CompactionThreshold:       2 * lazyTables, // Pebble counts each overlapping table twice
 		L0StopWritesThreshold:       24,
 		Logger:                      quiet{},
 		EventListener: &pebble.EventListener{
@@ -158,7 +158,8 @@ func openDB(fsys vfs.FS, full string, b *backend) (*db, error) {
 			FlushEnd:       d.flushEnd,
 		},
 	}
-	// The default scheduler wakes ten times a second in each DB, to see whether more compactions may run at once. That number is fixed.
+	// The default scheduler wakes ten times a second in each DB, to see whether more compactions may run at once. That
+	// is wasted here, because the limit never changes.
 	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	d.setLevels(opts)
 	d.opts = opts

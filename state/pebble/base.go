@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore/storedir"
 )
 
-// base is the backing store of one store.
+// base implements [statestore.BackingStore] for one store. Its keys begin with the store's number: see [db].
 type base struct {
 	db        *db
 	number    uint32
@@ -34,7 +34,7 @@ const (
 	prefixLen = 5
 )
 
-// ingestBytes is the size from which Load writes a table of its own.
+// ingestBytes is the size from which Load writes its rows to a new table file, which the DB then ingests.
 const ingestBytes = 512 << 10
 
 func (b *base) appendKey(dst []byte, kind byte, key []byte) []byte {
@@ -210,7 +210,7 @@ func (b *base) writeTable(w *statestore.Writes, h statestore.Header) (err error)
 	if err != nil {
 		return err
 	}
-	// Use the options of level 0: in a table written with those of the lowest level, a deletion has no effect.
+	// Use the options of level 0. With the options of the last level, the table's deletions would have no effect.
 	opts := b.db.opts.MakeWriterOptions(0, b.db.p.TableFormat())
 	tw := sstable.NewWriter(objstorageprovider.NewFileWritable(buffered(f)), opts)
 	defer func() { err = errors.Join(err, tw.Close()) }()

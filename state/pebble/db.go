@@ -18,11 +18,12 @@ import (
 	"github.com/millrace/millrace/internal/statestore/storedir"
 )
 
-// db is the DB of one task. Its keys are:
+// db is the DB of one task, which holds all the task's stores. Each store has a number, a uint32:
 //
-//	store uint32 | 0        the header of a store
-//	store uint32 | 1 | key  an entry of that store
-//	0 uint32 | name         the number of the store with this name, uint32
+//	key                     value
+//	store number | 0        the header of the store
+//	store number | 1 | key  the value of that key in the store
+//	0 uint32 | name         the number of the store with this name
 //
 // A store gets its number when it is first requested. Writes become durable in order, but an ingested table may
 // overtake them, so the number is flushed before the store's first table is ingested.
@@ -119,7 +120,7 @@ func (d *db) flush() error {
 	}
 	select {
 	case <-done:
-	case err := <-d.flushed: // Pebble retries forever
+	case err := <-d.flushed: // Pebble retries a failed flush forever, so done might never close
 		return classify(err)
 	}
 	for b, n := range bases {
@@ -157,7 +158,7 @@ func (d *db) markCheckpoint(dir string) error {
 }
 
 func (d *db) flushEnd(info pebble.FlushInfo) {
-	// Pebble reports a flush of nothing as an error without an exported value, although it succeeds.
+	// Pebble reports a successful flush of nothing as an error. That error is not exported, so compare its text.
 	if info.Err != nil && info.Err.Error() != "pebble: empty table" {
 		select {
 		case d.flushed <- info.Err:

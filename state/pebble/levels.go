@@ -10,8 +10,8 @@ import (
 
 // Thresholds for the number of overlapping tables in level 0.
 const (
-	// lazyTables triggers a compaction, which rewrites the whole level below. It can be high because Bloom filters let
-	// lookups skip tables. If scans read many tables, Pebble compacts them earlier.
+	// At lazyTables tables, Pebble starts a compaction, which rewrites the whole level below. The number can be high
+	// because Bloom filters let lookups skip tables. If scans read many tables, Pebble compacts them earlier.
 	lazyTables = 6
 	// At maxNewTables, compaction has fallen behind and Load stops ingesting tables. Pebble stalls ordinary writes a
 	// little later, but would ingest any number of tables.

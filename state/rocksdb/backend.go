@@ -38,8 +38,8 @@ var ErrNotBuilt = errors.New("this program was built without RocksDB (build with
 // Built reports whether RocksDB is compiled in.
 const Built = built
 
-// An Option configures the backend. If you pass any option, the application's memory limit does not size the backend,
-// and the other setting has its fixed default.
+// An Option configures the backend. By default, the application's memory limit determines the sizes of the block cache
+// and the memtables. If you pass an option for either size, the other one gets its fixed default.
 type Option interface{ apply(*limits) }
 
 type option func(*limits)
@@ -57,7 +57,7 @@ type limits struct {
 // memtable returns the size in bytes of one store's memtable. Each memtable allocates structures in proportion to that
 // size at its first write, so with many DBs it must be small.
 func (l *limits) memtable() int64 {
-	share := 4 * l.writeBuffers / max(l.dbs, 1) // some are busier than others
+	share := 4 * l.writeBuffers / max(l.dbs, 1) // four times an equal share, since some DBs are busier than others
 	return min(max(min(share, l.writeBuffers/2), 1<<20), 64<<20)
 }
 
@@ -86,8 +86,8 @@ func WriteBuffers(bytes int64) Option {
 	return option(func(l *limits) { l.writeBuffers, l.chosen = bytes, true })
 }
 
-// budgetLimits derives both sizes from b. It allows for the fragmentation of malloc, which can take as much memory as
-// the cached blocks.
+// budgetLimits derives the sizes of the block cache and the memtables from b. It allows for the fragmentation of
+// malloc, which can take as much memory as the cached blocks.
 func budgetLimits(b *statestore.Budget) Option {
 	return option(func(l *limits) {
 		l.blockCache, l.writeBuffers, l.chosen = b.BlockCache()/2, b.WriteBuffers()/4*3, true

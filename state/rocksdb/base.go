@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// base is the backing store of one store. The keys of its column family are:
+// base implements [statestore.BackingStore] for one store, in a column family of its own. The keys are:
 //
 //	0        the header
 //	1 | key  an entry
@@ -40,7 +40,7 @@ const (
 	dataKey   = 1
 )
 
-// ingestBytes is the size from which Load writes a table of its own.
+// ingestBytes is the size from which Load writes its rows to a new table file, which the DB then ingests.
 const ingestBytes = 512 << 10
 
 // lookupKeys limits the keys per call into RocksDB. Each key pins its block in memory during the call.
@@ -141,8 +141,8 @@ func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	if int64(b.db.shared.buffers.MemoryUsage()) <= b.db.shared.maxBuffers {
 		return nil
 	}
-	// Flushes are slower than the incoming writes, so wait for this flush and the earlier ones. RocksDB's own write
-	// stall would wait forever if idle DBs held the memory.
+	// The memtables exceed their limit, because flushes are slower than the incoming writes. So flush, and wait for it.
+	// RocksDB's own write stall would wait forever if idle DBs held the memory.
 	return b.flush()
 }
 
@@ -185,7 +185,7 @@ func (b *base) Flush() error {
 		return statestore.ErrClosed
 	}
 	defer b.db.gate.Leave()
-	defer b.spare.writing()() // a cursor would pin the memtable
+	defer b.spare.writing()() // drops the idle iterator, which would pin the memtable
 	return b.flush()
 }
 

@@ -24,12 +24,16 @@ func (b *base) newTables() int {
 	return n
 }
 
-// paceCompaction chooses between eagerTables and lazyTables before a table with the given number of rows is loaded. A
-// compaction of level 0 rewrites the whole level below, so waiting for twice as many tables halves its cost per row.
-// The price is paid by scans, which read a block of each table. Lookups skip tables by their Bloom filters.
+// paceCompaction sets the compaction trigger to eagerTables or lazyTables, before a table with the given number of rows
+// is loaded. A compaction of level 0 rewrites the whole level below, so waiting for twice as many tables halves its
+// cost per row. Waiting slows scans, which read a block of each table. It hardly slows lookups, which skip tables by
+// their Bloom filters.
+//
+// Each change of the trigger writes an options file, so the change is put off until level 0 is two tables short of
+// eagerTables. One load may add two tables, because it may also flush the memtable.
 func (b *base) paceCompaction(rows int) {
 	lazy := b.scans.Swap(0)*rowsPerScan < int64(rows)
-	if lazy == b.lazy || b.newTables() < eagerTables-2 { // change late, since each change writes an options file; -2 as a load may also flush the memtable
+	if lazy == b.lazy || b.newTables() < eagerTables-2 {
 		return
 	}
 	tables := eagerTables

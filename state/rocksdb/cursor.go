@@ -13,21 +13,22 @@ import (
 )
 
 // A cursor is a RocksDB iterator. It has a sub-iterator for each table, so creating and destroying one costs as much as
-// a short scan. A backing store is rarely written, and until it is, each scan reuses the cursor of the last one with
-// new bounds.
+// a short scan. So each scan reuses the cursor of the previous scan, with new bounds, unless the backing store was
+// written in between. Such writes are rare.
 type cursor struct {
 	it       *grocksdb.Iterator
-	native   nativeIterator // the C handle of it
+	native   nativeIterator // the iterator's C handle
 	opts     *grocksdb.ReadOptions
 	version  int64 // spare.version when the cursor was created
 	from, to []byte
-	pins     runtime.Pinner // RocksDB retains from and to without copying them
+	pins     runtime.Pinner // pins the two bounds, which RocksDB retains without copying
 }
 
 // spareLife limits how long a cursor is reused, because it pins tables that a compaction has replaced.
 const spareLife = time.Second
 
-// A spare holds the idle cursor. Its methods are called inside the gate of the DB, or after the gate was closed.
+// A spare holds the idle cursor. Its methods must not race with closing the DB: they are called between Enter and Leave
+// of the DB's gate, or after the gate was closed.
 type spare struct {
 	cursor  atomic.Pointer[cursor]
 	version atomic.Int64 // odd during a write
@@ -52,7 +53,7 @@ func (b *base) cursorFor(lower, upper []byte) *cursor {
 	return c
 }
 
-// endSpare invalidates the idle cursor when the timer fires. The gate makes Close wait for it.
+// endSpare invalidates the idle cursor when the timer fires. It enters the DB's gate, so that Close waits for it.
 func (b *base) endSpare() {
 	if b.db.gate.Enter() {
 		defer b.db.gate.Leave()
@@ -73,7 +74,7 @@ func (s *spare) keep(c *cursor) {
 	}
 }
 
-// writing is called before a write, and the function that it returns is called afterwards.
+// writing invalidates the idle cursor. Call it before a write, and call the returned function afterwards.
 func (s *spare) writing() (done func()) {
 	s.advance(1)
 	return func() { s.advance(1) }

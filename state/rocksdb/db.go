@@ -53,8 +53,9 @@ const (
 	readaheadBytes = 256 << 10
 	// partitionBytes is the size of the partitions of filters and indexes. It is below malloc's mmap threshold.
 	partitionBytes = 24 << 10
-	// A DB with at least manyTables tables is opened by tableOpeners threads. RocksDB starts all of them for each
-	// family, even an empty one, which would add about half to the cost of opening a small DB.
+	// A DB with at least manyTables tables is opened by tableOpeners threads. A smaller DB is not, because RocksDB
+	// starts all these threads for each column family, even an empty one. That would add about half to the cost of
+	// opening it.
 	manyTables, tableOpeners = 32, 16
 )
 
@@ -137,8 +138,8 @@ func (s *shared) setOptions(l limits) {
 	s.opts.CompactionReadaheadSize(readaheadBytes)
 }
 
-// readOf returns the options for a read of the given number of keys. If the cache is full, only one long read in
-// fillEvery adds its blocks: most blocks would be evicted unused, and hot ones get in soon enough.
+// readOf returns the options for a read of the given number of keys. If the block cache is full, only one in fillEvery
+// long reads adds its blocks to it. Most such blocks would be evicted unused, and hot ones are still added soon.
 func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
 	const fillEvery = 8
 	if keys > lookupKeys && rand.IntN(fillEvery) > 0 && s.cache.GetUsage() > s.cache.GetCapacity()/8*7 {

@@ -4,8 +4,9 @@
 
 package rocksdb
 
-// grocksdb calls C four times for each row of a scan or a lookup, and allocates. Here a row of a scan takes one call, and all keys
-// of a lookup take two. How the library is linked is left to grocksdb.
+// This file reads from RocksDB with fewer cgo calls than grocksdb needs. grocksdb calls C four times for each row of a
+// scan or a lookup, and allocates. Here a row of a scan takes one call, and all keys of a lookup together take two.
+// grocksdb still determines how the library is linked.
 
 /*
 // c2x means C23, and also works with the older GCC of Go's container images.
@@ -116,7 +117,8 @@ type lookup struct {
 
 var lookups = sync.Pool{New: func() any { return new(lookup) }}
 
-// read looks up 1 to lookupKeys keys, and calls each with every result. It stops at the first error.
+// read looks up between 1 and lookupKeys keys, and passes every result to the function each. It stops at the first
+// error.
 func (l *lookup) read(b *base, o *grocksdb.ReadOptions, keys [][]byte, sorted bool, each func(i int, value []byte, ok bool)) error {
 	l.keys = l.keys[:0]
 	for i, key := range keys {

@@ -17,7 +17,7 @@ import (
 // plainFirstBytes is the size up to which even the first table of a backing store is a plain one: see writeTable.
 const plainFirstBytes = 16 << 20
 
-// writeTable writes the table of a load.
+// writeTable writes the rows of a bulk load to a table file.
 //
 // The first table of a store goes to the last level, and may stay there for long. Later tables go to level 0, which
 // every lookup checks, and are soon compacted. The cache pins the filter and index of a level 0 table that is no larger

@@ -5,22 +5,24 @@ package budget
 
 import "sync/atomic"
 
-// A Budget is the memory limit of all stores of a process together. Stores report their memory to it at each Seal,
-// Commit and call of Bytes, and shrink their caches when it is used up. Large stores get the memory that small ones
-// leave, and an idle store returns it in Trim. A store cannot free uncommitted changes by itself: see
-// [Budget.CommitSoon] and [Budget.Full].
+// A Budget is the memory limit of all stores of a process together. A store uses memory for its caches and for its
+// write buffers, which hold changes until they are committed and then written to the backing store on disk.
 //
-// The backend has its own shares: BlockCache and WriteBuffers. The data of in-memory backing stores are not counted. A
-// Budget is safe for concurrent use.
+// Stores report their memory to the budget at each Seal, Commit and call of Bytes, and shrink their caches when the
+// budget is used up. Large stores get the memory that small ones leave, and an idle store returns memory in its method
+// Trim. A store cannot free uncommitted changes by itself: see [Budget.CommitSoon] and [Budget.Full].
+//
+// The storage backend has its own shares: BlockCache and WriteBuffers. The data of in-memory backing stores are not
+// counted. A Budget is safe for concurrent use.
 type Budget struct {
 	limit  int64
-	dirty  atomic.Int64
-	cached atomic.Int64
+	dirty  atomic.Int64 // bytes of all write buffers
+	cached atomic.Int64 // bytes of all caches
 	// lagging is the part of dirty that is committed but not written to the backing stores yet.
 	lagging atomic.Int64
-	packed  atomic.Int64 // the part of cached that does not shrink as write buffers grow
+	packed  atomic.Int64 // the part of cached that holds encoded rows; it does not shrink as write buffers grow
 	stores  atomic.Int64
-	claims  atomic.Int64 // sum over all stores: see Share
+	claims  atomic.Int64 // sum of the weights of all stores: see Share
 	// restores is how many of the stores are being restored.
 	restores atomic.Int64
 }
@@ -32,15 +34,15 @@ func New(limit int64) *Budget { return &Budget{limit: limit} }
 // Limit returns the whole budget in bytes.
 func (b *Budget) Limit() int64 { return b.limit }
 
-// Layers returns the share of the stores in bytes. It covers their open, sealed and committed write buffers, and their
-// decoded entries.
+// Layers returns the share of the stores in bytes. It covers all their write buffers and caches.
 func (b *Budget) Layers() int64 { return b.limit / 2 }
 
 // activeLimit returns how many bytes of Layers active stores may keep. The rest is headroom for the write buffers of
 // the next commit.
 func (b *Budget) activeLimit() int64 { return b.Layers() * 3 / 4 }
 
-// lagLimit returns how many bytes of Layers committed write buffers may take. Cold stores may take twice as much.
+// lagLimit returns how many bytes of Layers committed write buffers may take. Stores that are much larger than their
+// caches may take twice as much: see [Share.Lag].
 func (b *Budget) lagLimit() int64 { return b.Layers() / 3 }
 
 // BlockCache returns the share of the backend's block cache in bytes.
@@ -55,8 +57,8 @@ func (b *Budget) Used() (dirty, cached int64) { return b.dirty.Load(), b.cached.
 // Lagging returns the bytes of the write buffers that are committed but not written yet.
 func (b *Budget) Lagging() int64 { return b.lagging.Load() }
 
-// CommitSoon reports whether uncommitted changes take more than half of the memory available to them. A commit frees
-// it.
+// CommitSoon reports whether uncommitted changes take more than half of the memory available to them. The engine should
+// then commit, to free that memory.
 func (b *Budget) CommitSoon() bool {
 	lagging := b.lagging.Load()
 	return b.dirty.Load()-lagging > max(b.Layers()-lagging-b.packed.Load(), b.Layers()/8)/2
@@ -72,8 +74,9 @@ func (b *Budget) Crowded() bool {
 	return b.dirty.Load()+b.cached.Load() > (b.activeLimit()+b.Layers())/2
 }
 
-// RestoreLimit returns how many bytes of changelog records a store may collect before it loads them. own is the store's
-// own limit. All concurrent restores together leave half of the memory to active stores.
+// RestoreLimit returns how many bytes of changelog records a store may collect before it loads them into its backing
+// store. The argument is the store's configured limit. All concurrent restores together leave half of the memory to
+// active stores.
 func (b *Budget) RestoreLimit(own int64) int64 {
 	if b == nil {
 		return own

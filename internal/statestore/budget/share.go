@@ -6,13 +6,16 @@ import "sync/atomic"
 
 // A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so each store
 // has a weight, called its claim. A large store has the full weight, and a small one a fraction in proportion to its
-// size. A store's own limit is computed as if it had the full weight, so no store gets less than an equal part.
+// size. Each store computes its limit from the weights of the others and the full weight for itself, so no store gets
+// less than an equal part.
+//
+// In the methods below, the argument own is the limit that the store's options set.
 type Share struct {
 	of                     *Budget // nil: no budget
 	dirty, cached, lagging int64   // as last reported to the budget
 	packed                 int64   // also as last reported
 	restores               bool
-	peak                   int64 // peak bytes of decoded rows and indexes: evictions do not make a store count as small
+	peak                   int64 // peak bytes of decoded rows and indexes, so that evictions do not lower the claim
 	claim                  int64 // up to wholeClaim
 }
 
@@ -40,9 +43,9 @@ func (r *Share) part(bytes int64) int64 {
 // Steady returns the typical limit of the store's cache. Unlike Cache, it does not change with each commit.
 func (r *Share) Steady() int64 { return max(r.part(r.of.Layers()/2), LeastCache) }
 
-// Cache returns how many bytes of clean entries the store may keep. own is its configured limit, which applies while
-// the budget has enough memory. Otherwise, or if own is 0, the limit is the store's part of the memory that write
-// buffers leave.
+// Cache returns how many bytes the store's cache may keep. That is the configured limit as long as the budget has
+// enough memory. Otherwise, or if no limit is configured, it is the store's part of the memory that write buffers
+// leave.
 func (r *Share) Cache(own int64) int64 {
 	b := r.of
 	if b == nil {
@@ -60,8 +63,9 @@ func (r *Share) Cache(own int64) int64 {
 	}
 }
 
-// Room is like Cache, for a store that uses some of its write buffers as its cache. The write buffers take dirty bytes.
-// The combined limit of cache and write buffers does not depend on the write buffers of other stores.
+// Room is like Cache, for a store that uses some of its write buffers as its cache. The argument dirty is the size of
+// those write buffers. The combined limit of cache and write buffers does not depend on the write buffers of other
+// stores.
 func (r *Share) Room(own, dirty int64) int64 {
 	if r.of == nil || own > 0 {
 		return r.Cache(own)
@@ -69,21 +73,22 @@ func (r *Share) Room(own, dirty int64) int64 {
 	return r.part(r.of.activeLimit()) - dirty
 }
 
-// Exceeded reports whether the budget is crowded, and the store's cache is larger than its part would be even without
-// any write buffers.
+// Exceeded reports whether the budget is [Budget.Crowded] and this store's cache is too large: larger than its part
+// would be even if no store had write buffers.
 func (r *Share) Exceeded() bool {
 	return r.of != nil && r.of.Crowded() && r.cached > max(r.part(r.of.activeLimit()), LeastCache)
 }
 
-// Lag returns the limit in bytes of a store's committed write buffers. used is their current size, and own their
-// configured limit.
+// Lag returns the limit in bytes of a store's committed write buffers, which wait in memory to be written to the
+// backing store. The argument used is their current size.
 //
-// All stores together have a third of Layers for such buffers. A store gets the memory that the others leave, and at
-// least an equal share. An idle store keeps its buffers until it is flushed, so a store also gets its weighted part as
-// long as the total stays below two thirds of Layers.
+// All stores together have a third of [Budget.Layers] for such buffers. A store gets the memory that the others leave,
+// and at least an equal share. But idle stores keep their buffers until they are flushed, and may leave little. So a
+// store gets at least its weighted part, as long as the total stays below two thirds of Layers.
 //
-// A cold store gets twice its weighted part, at the expense of the caches. Write buffers hold twice as many rows per
-// byte as caches, and tables of twice the size halve the cost of compaction.
+// A cold store, which is one that often misses its cache, gets twice its weighted part at the expense of the caches.
+// That pays off because write buffers hold twice as many rows per byte as caches, and writing tables of twice the size
+// halves the cost of compaction.
 func (r *Share) Lag(own, used int64, cold bool) int64 {
 	b := r.of
 	if b == nil {
@@ -106,8 +111,8 @@ func (r *Share) LeastLag(own, used int64) int64 {
 	return min(own, max(b.lagLimit()/b.stores.Load(), b.lagLimit()-b.lagging.Load()+used))
 }
 
-// Beside returns the limit of an index that is kept next to a store. own is the configured limit of the store's cache,
-// or 0.
+// Beside returns the memory limit of an index that is kept next to a store. It follows from the limit of the store's
+// cache.
 func (r *Share) Beside(own int64) int64 {
 	if r.of != nil && own == 0 {
 		own = r.Steady()
@@ -128,7 +133,8 @@ func (r *Share) Restoring(is bool) {
 	}
 }
 
-// Tell reports the store's memory to the budget. open is the part of dirty that is not sealed.
+// Tell reports the store's memory to the budget, in bytes. The argument open is the part of dirty that belongs to the
+// write buffer that still takes changes. [Budget] describes the other arguments.
 func (r *Share) Tell(dirty, open, cached, lagging, packed int64) {
 	b := r.of
 	if b == nil {

@@ -14,7 +14,7 @@ import (
 // MostBytes is the size above which the caller must call Cut, because positions on a page have 32 bits.
 const MostBytes = 1 << 30
 
-// Ahead is the maximum number of keys that Take passes to its prefetch callback in one call.
+// Ahead is the maximum number of keys that Take passes to its prefetch function in one call.
 const Ahead = 64
 
 const (
@@ -30,7 +30,7 @@ type Queue struct {
 	pages   map[int64]*page
 	tallies [1 << tallyBits]struct{ time, keys int64 } // key counts of recent times without a page, by the hash of the time
 	bytes   int64
-	chunk   []byte   // the next keys of entries are copied here
+	chunk   []byte   // shared memory into which the keys of new entries are copied
 	taken   [][]byte // reused
 }
 
@@ -79,7 +79,7 @@ func (a *Queue) bytesOf(e entry) int64 {
 	return entryBytes + int64(len(e.key))
 }
 
-// Due reports whether any key has a time at or before to.
+// Due reports whether any key is due at or before the given time.
 func (a *Queue) Due(to int64) bool {
 	e := a.queue.first()
 	return e != nil && e.time <= to
@@ -93,7 +93,7 @@ func (a *Queue) First() int64 {
 	return math.MaxInt64
 }
 
-// Count returns the number of keys with a time at or before to, including duplicates.
+// Count returns the number of keys that are due at or before the given time, including duplicates.
 func (a *Queue) Count(to int64) int {
 	n := a.countFrom(0, to)
 	for _, e := range a.queue.front[a.queue.gone:] {
@@ -121,8 +121,8 @@ func (a *Queue) keysOf(e entry) int {
 }
 
 // Take removes the earliest time, and calls fn once for each of its distinct keys, in key order. fn may keep the key,
-// and may call Add and Cut. For prefetching, soon gets most keys shortly before fn does, in batches that may include
-// keys of later calls.
+// and may call Add and Cut. The function soon is for prefetching: it receives most keys in batches, shortly before fn
+// does. A batch may include keys that only a later Take passes to fn.
 func (a *Queue) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) {
 	a.announce(soon)
 	time, keys := a.queue.first().time, a.taken[:0]
@@ -151,7 +151,7 @@ func (a *Queue) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) 
 	}
 }
 
-// announce passes the keys of the earliest entries to soon, unless it has done so already.
+// announce passes the keys of the earliest entries to the prefetch function, unless it has done so already.
 func (a *Queue) announce(soon func([][]byte)) {
 	for some := range slices.Chunk(a.queue.advance(Ahead/2), Ahead) {
 		a.taken = a.taken[:0]

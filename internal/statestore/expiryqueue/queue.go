@@ -11,7 +11,7 @@ import (
 // advance.
 type queue struct {
 	heap  heap
-	front []entry // in order; an entry that was pushed since may be earlier
+	front []entry // the current batch, in order; an entry that was pushed to the heap since may be earlier
 	gone  int     // number of entries popped from front
 }
 

@@ -14,7 +14,7 @@ const closed = 1 << 62
 
 // A Gate is open at first. The zero value is ready. Safe for concurrent use.
 type Gate struct {
-	state atomic.Int64  // readers inside, plus closed
+	state atomic.Int64  // the number of readers inside, plus the bit closed
 	mu    sync.Mutex    // held by Close
 	empty chan struct{} // one token at most: the last reader has left
 }

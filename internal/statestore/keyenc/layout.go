@@ -13,7 +13,8 @@ type Window struct {
 	ByTime  bool  // keys sort by window start first
 }
 
-// SegmentLength returns the segment length of a store that keeps rows for retention ms. 0 means forever.
+// SegmentLength returns the segment length of a store that keeps rows for retention ms, or forever if retention is 0. A
+// segment is a span of time whose rows are stored together, so that they can be removed together when they expire.
 func SegmentLength(retention int64) int64 {
 	if retention <= 0 {
 		return math.MaxInt64
@@ -23,7 +24,7 @@ func SegmentLength(retention int64) int64 {
 
 // SegmentOf is the number of the segment of t.
 func SegmentOf(t, length int64) int64 {
-	if uint64(t|length) < 1<<52 { // the quotient is exact enough, and older CPUs divide floats four times as fast
+	if uint64(t|length) < 1<<52 { // a float division is exact enough here, and four times as fast on older CPUs
 		return int64(float64(t) / float64(length))
 	}
 	n := t / length
@@ -117,8 +118,7 @@ func (w Window) FromChangelog(dst, b []byte) ([]byte, error) {
 	return w.Append(dst[:0], b[:n], start, binary.BigEndian.Uint32(b[n+timeLen:])), nil
 }
 
-// A Session is the layout of the keys of a session store: the length of a segment
-// in ms, more than 0.
+// A Session is the layout of the keys of a session store. Its value is the length of a segment in ms, more than 0.
 type Session int64
 
 const sessionLeast = timeLen + 2 + 2*timeLen
@@ -193,8 +193,8 @@ func ParseList(dst, b []byte) (key []byte, seq uint64, err error) {
 	return key, binary.BigEndian.Uint64(rest), nil
 }
 
-// ParsePlace parses the part of a stored key after the segment, or with ByTime the whole key. key is a part of b, or a
-// copy.
+// ParsePlace parses the part of a stored key after the segment, or with ByTime the whole key. The returned key is a
+// part of b, or a copy.
 func (w Window) ParsePlace(b []byte) (key []byte, start int64, err error) {
 	if w.ByTime {
 		key, start, _, err = w.Parse(nil, b)
@@ -207,7 +207,7 @@ func (w Window) ParsePlace(b []byte) (key []byte, start int64, err error) {
 	return key, Time(rest), nil
 }
 
-// ParsePlace parses the part of a stored key after the segment. key is a part of b, or a copy.
+// ParsePlace parses the part of a stored key after the segment. The returned key is a part of b, or a copy.
 func (Session) ParsePlace(b []byte) (key []byte, end, start int64, err error) {
 	key, rest, err := Unescape(nil, b)
 	if err != nil || len(rest) != 2*timeLen {

@@ -3,7 +3,7 @@
 // Package keyhash hashes the keys of a store. Hashes are never stored, and the seed is random, so an attacker cannot
 // craft colliding keys.
 //
-// Package maphash makes three nested calls before it reads the first byte, which dominates the cost for a short key.
+// Short keys are hashed here and not by package maphash, which makes three nested calls before it reads the first byte.
 package keyhash
 
 import (

@@ -6,17 +6,17 @@ import "github.com/millrace/millrace/internal/statestore/prefetch"
 
 const (
 	slotBytes = 4 + 8 + 4
-	// Load factors, in eighths: a table is rebuilt when it reaches full, and is then at most crowded.
+	// Load factors, in eighths. A table is rebuilt when 7/8 of its slots are used, and afterwards at most 6/8 are.
 	full, crowded = 7, 6
 )
 
-// An exact table maps each hash to a time and a note, which is a number chosen by the caller. A second Raise of the
-// hash drops the note. The zero value is empty, and has no capacity.
+// An exact table maps each hash to a time and a note, which is a number chosen by the caller. Raising the time of a
+// hash that is already present drops its note. The zero value is empty, and has no capacity.
 type exact struct {
-	tags   []uint32 // open addressing; 0 is free. Separate from values, since most lookups find nothing
+	tags   []uint32 // upper halves of hashes, with open addressing; 0 is free. Most lookups read only these
 	values []slotValue
 	used   int
-	stale  int64 // argument of the last Reserve
+	stale  int64 // times up to this one may be dropped; set by Reserve
 	newest int64
 }
 

@@ -14,9 +14,9 @@ import (
 // Never is the time of a key that has none.
 const Never = math.MinInt64
 
-// A Table maps each hash to a time. The time is exact, and may have a note, until the table is full. The hashes then
-// move to a Bloom filter (see era), where they take a tenth of the memory. The zero value is empty, and has no
-// capacity.
+// A Table maps each hash to a time. At first, each hash has its exact time and an optional note, which is a number
+// chosen by the caller. When that exact table is full, its hashes move to a Bloom filter (see era), where they take a
+// tenth of the memory but share one time. The zero value is empty, and has no capacity.
 type Table struct {
 	exact
 	eras []era
@@ -34,8 +34,8 @@ const (
 	eraShare = 3  // a new era holds at least 1/eraShare of all hashes in eras, since a lookup checks every era
 )
 
-// spread expands a tag into a hash for a Bloom filter. The exact table keeps only tags, so the full hash is not
-// available when it spills.
+// spread expands a tag, which is the upper half of a hash, into a hash for a Bloom filter. The exact table keeps only
+// tags, so the full hash is not available when its entries move to a filter.
 func spread(tag uint32) uint64 {
 	h := uint64(tag) * 0x9e3779b97f4a7c15
 	return h ^ h>>32

@@ -19,7 +19,7 @@ type Table struct {
 	same   int        // length of the common prefix of all keys
 }
 
-// A blockRef is a block with the head of its first key: the eight bytes after table.same.
+// A blockRef is a block with the head of its first key. The head is the eight bytes after the table's common prefix.
 type blockRef struct {
 	head  uint64
 	block *block
@@ -65,8 +65,8 @@ func (b *block) end(i int) uint32 {
 	return uint32(len(b.data))
 }
 
-// search returns the position of the first entry, starting at from, whose key is not less than key, and
-// whether it is key.
+// search returns the position of the first entry whose key is not less than the given key, and whether the two are
+// equal. It skips the entries before the position from.
 func (b *block) search(key []byte, from int) (int, bool) {
 	prefix := b.key(0)[:b.same]
 	if c := bytes.Compare(key[:min(len(key), b.same)], prefix); c < 0 {
@@ -179,7 +179,7 @@ func (t *Table) Without(lower, upper []byte) *Table {
 // A tableMaker builds a table from an older one and changes.
 type tableMaker struct {
 	from  *Table
-	at    int            // index of the first block of from that is not done
+	at    int            // index of the old table's first block that is not done
 	list  []Change       // changes
 	order []keysort.Item // changes to do, in key order
 	next  Table
@@ -190,7 +190,7 @@ type tableMaker struct {
 // first returns the key of the next change.
 func (m *tableMaker) first() []byte { return m.list[m.order[0].Index].Key }
 
-// keep copies references to the unchanged blocks before index to.
+// keep copies references to the unchanged blocks before the given index.
 func (m *tableMaker) keep(to int) {
 	m.next.blocks = append(m.next.blocks, m.from.blocks[m.at:max(to, m.at)]...)
 	m.at = max(to, m.at)

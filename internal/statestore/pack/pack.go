@@ -35,7 +35,7 @@ type Table struct {
 	holes  int // bytes of removed rows in all chunks
 }
 
-// A chunk holds rows: head | key | value.
+// A chunk holds rows. Each row is a head with two lengths, followed by the key and the value.
 type chunk struct {
 	data  []byte
 	holes int // bytes of removed rows
@@ -200,8 +200,9 @@ func (t *Table) roomForSlot(limit int64) bool {
 	return true
 }
 
-// roomForRow makes sure that the tail has size bytes left. Holes are reused once they make up a quarter of the memory,
-// or an eighth at the limit. An insertion therefore moves at most a few other rows, amortized.
+// roomForRow makes sure that the tail chunk has size bytes left. The holes of removed rows are reused once they make up
+// a quarter of the memory, or an eighth if the table is at its limit. An insertion therefore moves at most a few other
+// rows, amortized.
 func (t *Table) roomForRow(size int, limit int64) bool {
 	if len(t.chunks[t.tail].data)+size <= chunkLen {
 		return true

@@ -96,7 +96,7 @@ func Behind(t reflect.Type) func(Ref) {
 	if IsText(t) {
 		return func(r Ref) { prefetch.Text(*As[string](r)) }
 	}
-	offsets, _ := pointers.Of(t) // those up to the first that leads to more
+	offsets, _ := pointers.Of(t) // if the list is incomplete, the pointers that it has are still worth prefetching
 	if offsets = offsets[:min(len(offsets), maxPointers)]; len(offsets) == 0 {
 		return nil
 	}

@@ -10,23 +10,23 @@ import (
 )
 
 // A lifecycle drives a store through commits and crashes, and tracks its expected contents in a model of type M. The
-// test changes only the model in now. The other models are immutable snapshots made by clone.
+// test changes only the model in the field now. The other models are immutable snapshots made by the function clone.
 type lifecycle[M any] struct {
 	rig   Rig
 	rnd   *rand.Rand
 	opt   statestore.Options
 	open  func(base statestore.BackingStore, opt statestore.Options) statestore.Store // also saves the typed store for the test
 	clone func(M) M
-	// check compares the changes of a sealed buffer with the model.
+	// check compares the changes of a write buffer, as Seal has returned it, with the model.
 	check func(t *testing.T, got []statestore.Change)
-	// resume is called after a restore. tail has the uncommitted records at the end of the changelog, if any. resume
-	// must apply them to now.
+	// resume is called after a restore, with the uncommitted records at the end of the changelog, if any. It must apply
+	// them to the model in the field now.
 	resume func(t *testing.T, tail []statestore.Change)
 
 	task      task
 	base      statestore.BackingStore
 	store     statestore.Core
-	now       M // includes the open buffer
+	now       M // includes the changes since the last Seal
 	before    M // after the last Seal
 	committed M // after the last Commit
 	sealed    []sealedState[M]
@@ -187,7 +187,7 @@ func (l *lifecycle[M]) settled() int64 {
 	return statestore.NoTime
 }
 
-// restore replays a changelog into a store, starting at position at. Half of the time it does so as a standby.
+// restore replays a changelog into a store, starting at the given position. Half of the time it does so as a standby.
 func restore(t *testing.T, rnd *rand.Rand, s statestore.Core, changelog []statestore.Change, at int, settled int64) {
 	t.Helper()
 	follows := rnd.IntN(2) == 0

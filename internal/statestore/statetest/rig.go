@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit"
 )
 
-// A Rig describes the backend under test. At creates it with its root at dir.
+// A Rig describes the backend under test. The function At creates the backend, with dir as its root directory.
 type Rig struct {
 	At      func(dir string) statestore.Backend
 	Durable bool // flushed data survives Close and a crash

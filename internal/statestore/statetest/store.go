@@ -42,7 +42,8 @@ type stamped[V any] struct {
 
 type contentsOf[V any] map[string]stamped[V]
 
-// A sealedModel is an uncommitted write buffer, and the store's contents up to and including it.
+// A sealedModel is a write buffer that Seal has frozen but that is not committed yet, with the store's contents up to
+// and including that buffer.
 type sealedModel[V any] struct {
 	buffer *statestore.WriteBuffer
 	held   contentsOf[V]
@@ -62,7 +63,7 @@ type storeRun[V any] struct {
 	store *statestore.KeyValueStore[string, V]
 	core  statestore.Core
 
-	now       contentsOf[V]    // includes the open buffer
+	now       contentsOf[V]    // includes the open buffer, which has the changes since the last Seal
 	before    contentsOf[V]    // after the last Seal
 	committed contentsOf[V]    // after the last Commit
 	dirty     []string         // keys of the open buffer, in order of first change

@@ -39,14 +39,14 @@ type row struct {
 	Seq         uint32
 }
 
-// timed is a model of a store whose rows expire.
+// timed is a model of a store whose rows expire. Its open buffer is the set of changes since the last Seal.
 type timed struct {
 	rows     map[row]stamped[string]
-	observed int64
-	reach    int64
+	observed int64 // the highest time that the store has seen
+	reach    int64 // an upper bound of the times of all rows
 	seq      uint32
 	written  [3]int64      // observed, reach and seq as last written to the changelog
-	marked   int64         // observed time in the changelog's clock record; NoTime if it must be derived from the rows
+	marked   int64         // observed time in the changelog's metadata record; NoTime if it must be derived from the rows
 	removed  map[row]int64 // timestamps of tombstones of the open buffer
 	dirty    []row         // rows of the open buffer, in order of first change
 }
@@ -94,8 +94,8 @@ type timedStore interface {
 	Unset(c *statestore.Cell[string], ts int64) bool
 	OldOf(c *statestore.Cell[string]) (string, int64, bool, error)
 	eachDirty(fn func(r row, c *statestore.Cell[string]) error) error
-	// scan returns the rows with keys in [first, last] and times in [from, to]. For sessions, to limits the start
-	// instead of the end.
+	// scan returns the rows with keys in [first, last] and times in [from, to]. For sessions, the upper time bound
+	// applies to the start instead of the end.
 	scan(first, last opt.V[string], from, to int64, o statestore.Order) rowScan
 	view(first, last opt.V[string], from, to int64, o statestore.Order) rowScan
 	// list is a forward scan of one key.
@@ -286,7 +286,7 @@ func (s *timedRun) get(t *testing.T) {
 	s.same(t, r, c)
 }
 
-// sorted returns the unexpired rows that match which, in the order of the backing store.
+// sorted returns the unexpired rows that the given function accepts, in the order of the backing store.
 func (s *timedRun) sorted(m *timed, which func(row) bool) []row {
 	var rows []row
 	for r := range m.rows {

@@ -34,8 +34,9 @@ func (s *timedRun) lists(t *testing.T) {
 	}
 }
 
-// unwritten reports whether r was added and deleted between two seals, and its tombstone is missing from got. A store
-// with a key cache may omit such a tombstone, and any store may have started to use a key cache.
+// unwritten reports whether r was added and deleted between two calls of Seal, and its tombstone is missing from the
+// given changes. A store that caches its rows per key may omit such a tombstone, and any store may have enabled that
+// cache.
 func (s *timedRun) unwritten(r row, got []statestore.Change) bool {
 	_, is := s.now.rows[r]
 	_, was := s.before.rows[r]

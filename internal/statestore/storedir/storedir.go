@@ -5,8 +5,8 @@
 //	<root>/LOCK                      held while the backend is open
 //	<root>/<path>/BACKEND            the kind that wrote the DB: "rocksdb", "pebble"
 //	<root>/<path>/...                the DB's own files
-//	<root>/<path>.aside/             the newest DB that was set aside
-//	<root>/<path>.aside/CAUSE        the reason for that
+//	<root>/<path>.aside/             the last unusable DB, which was renamed so that it could be rebuilt
+//	<root>/<path>.aside/CAUSE        why that DB was unusable
 //
 // It also has the code that these backends share.
 package storedir
