@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// An aheadList is a hash set of keys, with the values that were read ahead for them from the backing store.
+// An aheadList is a hash set of keys that will probably be looked up soon. It also holds the values that were read
+// ahead for them from the backing store.
 type aheadList struct {
 	rows  []aheadRow
 	slots []uint32 // open addressing: 16 bits of the hash | position in rows + 1; 0 is free
@@ -20,8 +21,8 @@ type aheadList struct {
 }
 
 type aheadRow struct {
-	key, body extent
-	read, ok  bool // read: the key has been looked up; ok: it has a value
+	key, body extent // the body is the stored timestamp and value
+	read, ok  bool   // whether the key has been read, and whether it has a value
 }
 
 // An extent is a range of aheadList.data.
@@ -49,7 +50,7 @@ func (l *aheadList) free() {
 	}
 }
 
-// slot returns the slot of key, or the free one where it belongs.
+// slot returns the slot of key, or the free slot where key belongs.
 func (l *aheadList) slot(hash uint64, key []byte) *uint32 {
 	for at := hash >> 32; ; at++ {
 		slot := &l.slots[at&uint64(len(l.slots)-1)]
@@ -78,8 +79,8 @@ func (l *aheadList) find(hash uint64, key []byte) *aheadRow {
 	return nil
 }
 
-// read reads the keys from the backing store in key order, until the list has limit bytes. It returns the number of
-// rows read. It stops silently at an error: the later lookup of that key reports it.
+// read reads the values of the keys from the backing store in key order, until the list has limit bytes. It returns the
+// number of rows read. It stops silently at an error, because the later lookup of that key reports it.
 func (l *aheadList) read(base BackingStore, limit int) (filled int) {
 	scratch := keysort.NewScratch()
 	defer scratch.Free()

@@ -10,8 +10,8 @@ import "fmt"
 type BackingStore interface {
 	// AppendGet appends the value of key to dst. ok is false if there is none.
 	AppendGet(dst, key []byte) (_ []byte, ok bool, err error)
-	// MultiGet looks up many keys, and calls each once per key, in the order of keys. value is valid only during that
-	// call. Ascending keys are fastest.
+	// MultiGet looks up many keys, and passes their results to the function each, in the order of the keys. A value is
+	// valid only during that call. Ascending keys are fastest.
 	MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error
 	// Iterate opens an iterator over a snapshot of the keys in [lower, upper). A nil bound leaves that end open. The
 	// iterator must be closed.
@@ -42,8 +42,8 @@ type Counted interface {
 // A Budgeted is a [Backend] that can size its caches from a [Budget].
 type Budgeted interface {
 	Backend
-	// UseBudget sizes the caches from b, for about dbs databases, unless the backend's options have set the sizes. It
-	// has no effect after the first Open.
+	// UseBudget sizes the caches from b, for about the given number of databases, unless the backend's options have set
+	// the sizes. It has no effect after the first Open.
 	UseBudget(b *Budget, dbs int)
 }
 
@@ -111,7 +111,8 @@ type PublicBackend interface {
 	Close() error
 }
 
-// BackendOf returns b with all its methods, or nil if b is nil. If the user has implemented b, it cannot open a DB.
+// BackendOf returns b with all its methods, or nil if b is nil. If b is a user's own implementation, the result fails
+// to open any DB.
 func BackendOf(b PublicBackend) Backend {
 	if full, ok := b.(Backend); ok || b == nil {
 		return full

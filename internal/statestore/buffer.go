@@ -14,21 +14,21 @@ import (
 	"github.com/millrace/millrace/internal/statestore/prefetch"
 )
 
-// A WriteBuffer is a sealed write buffer: the encoded changes of one store between two commits, with each key once. It
-// is immutable and safe for concurrent use.
+// A WriteBuffer holds the encoded changes of one store between two commits, with each key once. [Core.Seal] creates it.
+// It is immutable and safe for concurrent use.
 type WriteBuffer struct {
-	records               // in key order, unless sorted is set
+	records               // in key order, unless the field sorted is set
 	sorted  *sortedBuffer // sorted copy, built on demand; nil if recs is already in key order
 	index   bufferIndex
 	keys    bufferKeys // only the store's worker uses it
 
 	tombstones int       // number of tombstones in recs
 	layout     layout    // converts keys for the changelog; nil: they need no conversion
-	marks      marks     // time metadata, if the store's rows expire
+	marks      marks     // the store's time metadata, if its rows expire
 	keepFrom   []byte    // all rows before this key have expired; nil: none have
-	rows       rowLayout // layout of the keys if the store has a clock; else nil
+	rows       rowLayout // layout of the keys if the store's rows expire; else nil
 	floor      int64     // rows up to this time have expired
-	fresh      []bool    // of each record: the key did not exist before the write buffer; nil: unknown
+	fresh      []bool    // for each record, whether its key is new in this buffer; nil if unknown
 }
 
 // records are encoded changes.
@@ -51,24 +51,24 @@ const (
 	tombstone = int32(-1)
 	stampLen  = 8 // the timestamp before each value
 
-	placeBytes = int64(unsafe.Sizeof(bufferRec{})) + 1 // memory per record in recs and fresh
+	placeBytes = int64(unsafe.Sizeof(bufferRec{})) + 1 // memory per record in the slices recs and fresh
 )
 
 // Len returns the number of changed keys.
 func (l *WriteBuffer) Len() int { return len(l.recs) }
 
-// Times returns two times as of this buffer: no row that was ever put or removed is later than newest, and all rows up
-// to gone have expired. ok is false if the store's rows do not expire.
+// Times returns two times as of this buffer. The first is an upper bound of the times of all rows that were ever put or
+// removed. The second is the time up to which rows have expired. ok is false if the store's rows do not expire.
 func (l *WriteBuffer) Times() (newest, gone int64, ok bool) {
 	return l.marks.reach, l.floor, l.rows != nil
 }
 
-// Each calls fn for every change, until fn fails. It passes the puts in stored order, then the deletions in reverse
-// order, and last the store's time metadata (see marks). In a store with duplicates, new rows may come in insertion
-// order.
+// Each calls fn for every change, until fn fails. It passes the puts in key order, then the deletions in reverse order,
+// and last the store's time metadata (see marks). In a window store with duplicates, new rows may come in insertion
+// order instead.
 //
-// Without transactions, a changelog may end in the middle of a commit. This order then leaves too many rows rather than
-// too few, for example when sessions are merged.
+// Without transactions, a changelog may end in the middle of a commit. Writing the puts first then leaves too many rows
+// rather than too few, for example when sessions are merged.
 //
 // The slices in c never change. Retaining one retains the memory of the whole buffer.
 func (l *WriteBuffer) Each(fn func(c Change) error) error {
@@ -111,7 +111,7 @@ func (l *WriteBuffer) Each(fn func(c Change) error) error {
 	return fn(Change{Key: marksRecord, Value: l.value(0), Timestamp: l.stamp(0)})
 }
 
-// value returns nil for a tombstone.
+// value returns the encoded value of record i, or nil for a tombstone.
 func (l *WriteBuffer) value(i int) []byte {
 	r := &l.recs[i]
 	if r.vlen == tombstone {

@@ -11,22 +11,24 @@ import (
 	"github.com/millrace/millrace/internal/statestore/prefetch"
 )
 
-// A bufferIndex is the hash table of a write buffer. While all keys of the buffer are cached, only queries read it. So
-// lookups use binary search at first, and the table is built once there have been many.
+// A bufferIndex is the hash table of a write buffer. It is often not needed: while all keys of the buffer are cached,
+// only interactive queries read the buffer. So lookups use binary search at first, and the table is built once there
+// have been many.
 type bufferIndex struct {
 	seed     *keyhash.Seed
 	size     int          // size of the table, even before it is built; 0: the write buffer gets no table
 	searches atomic.Int64 // binary searches so far
-	// slots uses open addressing. A slot has the position in recs + 1 in its low bits, and bits of the hash in the
-	// others; 0 is free.
+	// slots uses open addressing. The low bits of a slot hold the record's position + 1, and the other bits come from
+	// the hash. 0 is free.
 	slots atomic.Pointer[[]uint32]
 }
 
-// keysPerSearch sets when the table is built: after one search per this many keys. The searches have then cost about a
-// quarter as much as building it.
+// keysPerSearch sets when the table is built: when the number of searches reaches the number of keys divided by
+// keysPerSearch. The searches have then cost about a quarter as much as building the table.
 const keysPerSearch = 64
 
-// allowIndex lets the write buffer have a hash table, at most two thirds full. Its memory counts from now on.
+// allowIndex lets the write buffer have a hash table, at most two thirds full. The table's memory is counted from now
+// on, even before it is built.
 func (l *WriteBuffer) allowIndex(seed *keyhash.Seed) {
 	l.index.seed, l.index.size = seed, 4
 	for l.index.size*2 < len(l.recs)*3 {
@@ -54,7 +56,8 @@ func (l *WriteBuffer) find(hash uint64, key []byte) int {
 	}
 }
 
-// search is find without the table. One caller builds the table when it is due, while others continue to search.
+// search does the work of find by binary search. When the table is due, one caller builds it while others continue to
+// search.
 func (l *WriteBuffer) search(key []byte) int {
 	if l.index.size > 0 && l.index.searches.Add(1) == int64(len(l.recs)/keysPerSearch+1) {
 		l.makeIndex()
@@ -85,8 +88,8 @@ func (l *WriteBuffer) makeIndex() {
 	l.index.slots.Store(&slots)
 }
 
-// prefetchBuffers prefetches the newest records of at most prefetchKeys hashes, in the buffers that have a hash table.
-// It returns the hashes without a record, reusing the memory of hashes.
+// prefetchBuffers prefetches the newest record for each hash, from the buffers that have a hash table. It takes at most
+// prefetchKeys hashes. It returns the hashes that have no record, in the memory of its argument.
 func prefetchBuffers(buffers []*WriteBuffer, hashes []uint64) (missing []uint64) {
 	for _, l := range buffers {
 		slots := l.index.slots.Load()

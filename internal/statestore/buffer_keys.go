@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
-// bufferKeys is a Bloom filter of the keys in a write buffer. A store with a key cache has dozens of buffers, and
-// searching each would cost more than reading the backing store. Like a [bufferIndex], it is built after many searches.
+// bufferKeys is a Bloom filter of the keys in a write buffer. It is for stores with a key cache (keycache.go), which
+// have dozens of write buffers. Searching each of them would cost more than reading the backing store. Like a
+// [bufferIndex], the filter is built only after many searches.
 type bufferKeys struct {
 	filter   *bloom.Filter // of escaped keys; nil: not made yet
 	searches int

@@ -35,11 +35,12 @@ type pick struct {
 	fresh  bool // the key did not exist before these write buffers
 }
 
-// mergeAhead is how many records of each buffer are prefetched. The hardware prefetcher follows only a few buffers.
+// mergeAhead is how many records of each buffer are prefetched. The CPU's own prefetcher can follow only a few buffers
+// at once.
 const mergeAhead = 4
 
-// mergeBuffers merges write buffers, which are given oldest first. It skips keys for which gone returns true, and keys
-// that were added and removed again.
+// mergeBuffers merges write buffers, which are given oldest first. It skips the keys for which the function gone
+// returns true, and keys that were added and removed again.
 func mergeBuffers(buffers []*WriteBuffer, gone func(key []byte) bool) *merged {
 	var runs runs
 	buffers = allInOrder(buffers)
@@ -93,7 +94,8 @@ func marksOf(buffers []*WriteBuffer) *merged {
 	return m
 }
 
-// sharedPrefix returns the length of the common prefix of all keys in the buffers, except marksKey.
+// sharedPrefix returns the length of the common prefix of all keys in the buffers. It ignores marksKey, which is the
+// key of the store's time metadata.
 func sharedPrefix(buffers []*WriteBuffer) int {
 	var prefix []byte
 	some := false
@@ -113,7 +115,7 @@ func sharedPrefix(buffers []*WriteBuffer) int {
 // A run is the next record of a write buffer that is being merged.
 type run struct {
 	key    []byte
-	head   uint64 // the bytes after the common prefix, which decide most comparisons
+	head   uint64 // the 8 bytes after the common prefix, which decide most comparisons
 	at     uint32
 	buffer uint8
 }
@@ -129,7 +131,7 @@ func (r *run) before(other *run) bool {
 	return c < 0 || c == 0 && r.buffer > other.buffer
 }
 
-// runs are in order of their keys, and of equal keys the newest buffer comes first.
+// runs are sorted by key. If keys are equal, the run of the newest buffer comes first.
 type runs []*run
 
 // settle moves the first run to its sorted position.
@@ -150,7 +152,7 @@ func (m *merged) bytes() int64 {
 	return int64(m.data) + int64(len(m.picks))*(int64(unsafe.Sizeof(bufferRec{}))+index)
 }
 
-// buffer copies the changes into one buffer, which gets the marks of the newest.
+// buffer copies the changes into one buffer, which gets the time metadata of the newest.
 func (m *merged) buffer(seed *keyhash.Seed) *WriteBuffer {
 	newest := m.buffers[len(m.buffers)-1]
 	l := &WriteBuffer{
@@ -176,8 +178,8 @@ func (m *merged) buffer(seed *keyhash.Seed) *WriteBuffer {
 // pickAhead is how many picked records are prefetched.
 const pickAhead = 8
 
-// prefetchAfter prefetches a record that is picked soon after pick i. The data of a journal's buffer are not in key
-// order.
+// prefetchAfter prefetches a record that is picked soon after pick i. That helps for the buffers of a join store, whose
+// data are not in key order.
 func (m *merged) prefetchAfter(i int) {
 	if i += pickAhead; i < len(m.picks) {
 		m.buffers[m.picks[i].buffer].prefetchRecord(int(m.picks[i].at))

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// The write buffer of a join store (see journal) has its rows in insertion order. That suits the changelog, and the
-// per-key row cache serves most lookups. Only the remaining lookups and merges need key order, and the rows of a short
-// join window expire before either happens.
+// The write buffer of a join store has its rows in insertion order (see [journal]). The changelog accepts that order,
+// and most lookups are served by a cache. Only the remaining lookups, and merges of buffers, need key order. So the
+// buffer is sorted on demand. With a short join window, its rows expire before that happens.
 
 // A sortedBuffer is a copy of such a buffer in key order, built on demand. The two share their data.
 type sortedBuffer struct {
@@ -54,7 +54,7 @@ func (l *WriteBuffer) sortedBytes() int64 {
 	return int64(l.Len()) * placeBytes
 }
 
-// allInOrder returns inOrder of each write buffer.
+// allInOrder returns the write buffers, each with its records in key order.
 func allInOrder(buffers []*WriteBuffer) []*WriteBuffer {
 	sorted := make([]*WriteBuffer, len(buffers))
 	for i, l := range buffers {

@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A Cell is the cache entry of a key. Callers read it and pass it back to the store that returned it. They must not
-// write to it, except to set Value for [KeyValueStore.Update]. It is valid until the next call on the store, which may
-// evict it or reuse it for another key.
+// A Cell is the entry of a key in a store's entry cache, which holds decoded values. Callers read the cell and pass it
+// back to the store that returned it. They must not write to it, except to set Value for [KeyValueStore.Update]. It is
+// valid until the next call on the store, which may evict it or reuse it for another key.
 //
 // It has two promoted fields. OK reports whether the key has a value. Timestamp is the value's timestamp, in ms since
 // the Unix epoch.
@@ -22,9 +22,9 @@ type Cell[V any] struct {
 	Value V // the zero value if not OK
 }
 
-// Lent reports whether Value may be shared: it was decoded, or Get, a scan or EachDirty has returned it since it was
-// set. If Lent is false, and the caller has set Value and not passed it on, the caller may modify it in place and then
-// set it again.
+// Lent reports whether other code may share the memory of Value. That is so if a serde has decoded the value, or if
+// Get, a scan or EachDirty has returned it since it was set. A caller may modify Value in place and then set it again
+// only if Lent is false, and the caller itself has set the value and has not passed it on.
 func (c *Cell[V]) Lent() bool { return c.state&cellLent != 0 }
 
 // cellHead is a [Cell] without its value. It holds no pointer, so the garbage collector skips the table if the values
@@ -38,7 +38,7 @@ type cellHead struct {
 	returned bool   // the key was set again after a Drop
 	index    uint32 // in its generation
 	hash     uint64
-	removed  int64          // timestamp of the deletion, if dirty and not OK
+	removed  int64          // timestamp of the deletion, if the key was deleted since the last Seal
 	vlen     uint32         // bytes of the value when it was last encoded
 	klen     uint32         // bytes of the key
 	key      [shortKey]byte // the key if it is short, else its chunk and offset in the arena
@@ -76,11 +76,12 @@ func (t entryType) bytes(e *entry) int64 {
 	return n
 }
 
+// The flags in cellHead.state. The open buffer is the set of changes since the last [Core.Seal].
 const (
 	cellLoaded  uint8 = 1 << iota // Value, Timestamp and OK are current
 	cellDirty                     // changed in the open buffer; such a cell is loaded, and in the young generation
 	cellFresh                     // the key had no value when the open buffer began
-	cellLoose                     // not in the hash table: reachable only from a row of the key cache
+	cellLoose                     // not in the hash table, and reachable only from the key cache (keycache_loose.go)
 	cellFree                      // the loose entry's row was removed: the entry may be reused
 	cellLent                      // see Lent
 	cellBlind                     // about to be overwritten: the old value has not been read
@@ -90,9 +91,9 @@ const (
 // shortKey is the length up to which a key is stored in its entry.
 const shortKey = 16
 
-// A generation is a hash table from encoded keys to cells. A store has two. An entry that is used moves to the young
-// generation, and the old one shrinks as the young one grows. When the young one fills the cache, it becomes the old
-// one. Eviction therefore needs no LRU list and no bookkeeping per access.
+// A generation is a hash table from encoded keys to cells. A store has two, a young one and an old one. An entry that
+// is used moves to the young generation, and the old one shrinks as the young one grows. When the young one fills the
+// cache, it becomes the old one. Eviction therefore needs no LRU list and no bookkeeping per access.
 type generation struct {
 	of     entryType
 	slots  []uint64     // upper half of the hash | index + 1; 0 is free
@@ -102,7 +103,7 @@ type generation struct {
 	used   int    // number of slots in use
 	keys   arena
 	bytes  int64 // memory of entries, slots, keys and estimated values
-	spare  int64 // peak of bytes before a reset: that memory is still allocated
+	spare  int64 // the peak of the field bytes before a reset; that memory is still allocated
 }
 
 const chunkLen = 256
@@ -183,7 +184,7 @@ func (e *entry) setPlace(chunk, off uint32) {
 	binary.LittleEndian.PutUint32(e.key[4:], off)
 }
 
-// link puts a loose entry into the hash table.
+// link puts an entry that addLoose has added into the hash table.
 func (g *generation) link(hash uint64, e *entry) {
 	if g.full() {
 		g.fillSlots(2 * len(g.slots))
@@ -194,8 +195,8 @@ func (g *generation) link(hash uint64, e *entry) {
 	g.put(hash, e.index)
 }
 
-// sparseSlots is the table size below which the load factor is halved. Such a table fits in the CPU cache, where
-// mispredicted probes cost more than the memory.
+// sparseSlots is the table size below which the load factor is halved. Such a table fits in the CPU cache, so avoiding
+// mispredicted probes matters more than saving memory.
 const sparseSlots = 16 << 10
 
 func (g *generation) full() bool {
@@ -228,9 +229,9 @@ func (g *generation) fillSlots(size int) {
 	}
 }
 
-// dropFirst drops the oldest entries until the generation's memory is at most target, and reports whether any are left.
-// Slots and long keys are freed only with the whole generation. An emptied chunk is handed to heir for reuse, unless
-// heir already has a spare one.
+// dropFirst drops the oldest entries until the generation's memory is at most target, and reports whether any entries
+// are left. Slots and long keys are freed only with the whole generation. An emptied chunk is handed to the generation
+// heir for reuse, unless that already has a spare chunk.
 func (g *generation) dropFirst(target int64, heir *generation) bool {
 	for ; g.bytes > target && int(g.first) < g.n; g.first++ {
 		e := g.at(g.first)

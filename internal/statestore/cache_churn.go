@@ -5,9 +5,10 @@ package statestore
 import "github.com/millrace/millrace/internal/debug/invariant"
 
 // Many stores have short-lived rows: timers, buffered records, orders. Far more of these are added and removed between
-// two commits than exist at any one time. Their entries would grow the open buffer until the memory limit forces a
-// commit, which then writes all rows that happen to exist. So the open buffer forgets the rows that it has both added
-// and removed.
+// two commits than exist at any one time. The store keeps a cache entry for each key that has changed since the last
+// commit. These entries would grow until the memory limit forces an early commit, which writes all rows that happen to
+// exist at that moment. To avoid this, the store forgets a row that was both added and removed since the last commit.
+// The entry of such a row is called void.
 
 // A churn tracks the short-lived rows of a store.
 type churn struct {
@@ -18,13 +19,13 @@ type churn struct {
 // ExpectChurn is [KeyValueStore.ExpectChurn].
 func (s *KeyValueCore) ExpectChurn() { s.churn.expected = true }
 
-// isVoid reports whether the open buffer has added and dropped the key of c, and the key has never been set again after
-// a drop.
+// isVoid reports whether the key of c was added and dropped since the last commit began. A key that was ever set again
+// after a drop does not count.
 func (c *entry) isVoid() bool {
 	return c.state&(cellFresh|cellDropped) == cellFresh|cellDropped && !c.returned
 }
 
-// drop marks an unset cell for removal from the cache.
+// drop marks the entry of a deleted key for removal from the cache.
 func (s *core) drop(c *entry) {
 	first := c.state&cellDropped == 0
 	if c.state |= cellDropped; first && s.churn.expected && c.isVoid() {
@@ -40,14 +41,14 @@ func (s *core) revive(c *entry) {
 	c.returned = true
 }
 
-// mostlyVoid reports whether forgetVoid is worth a pass over the young generation. With -tags invariants, small stores
-// qualify too, so that tests catch a caller that keeps a cell for too long.
+// mostlyVoid reports whether enough entries are void to make forgetVoid worth its pass over the cache. With -tags
+// invariants, small stores qualify too, so that tests catch a caller that keeps a cell for too long.
 func (s *core) mostlyVoid() bool {
 	return 2*s.churn.void > s.young.n && (s.churn.void >= minSwept || invariant.Enabled)
 }
 
-// forgetVoid removes the void entries from the young generation and the open buffer, whose other changes keep their
-// order.
+// forgetVoid removes the void entries from the cache's young generation and from the list of changes. The other changes
+// keep their order.
 func (s *core) forgetVoid() {
 	moved, kept := make([]uint32, 0, s.young.n), uint32(0) // new index + 1 of each entry, or 0 if it is removed
 	s.young.removeIf(func(e *entry) bool {

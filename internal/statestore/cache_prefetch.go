@@ -11,17 +11,20 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A lookup in a large table has two CPU cache misses: one for the slot, then one for the entry. Prefetching touches
-// these addresses for the keys of the next records, in tight loops where the CPU overlaps the misses. For the last
-// address of each lookup it issues a prefetch instruction, and does not wait at all.
+// A lookup in a large hash table has two CPU cache misses: one for the slot, then one for the entry. The engine tells a
+// store the keys of the next records; these keys are called hints. The store then touches the addresses for all hints
+// in tight loops, where the CPU overlaps the misses. For the last address of each lookup it issues a prefetch
+// instruction, and does not wait at all.
+//
+// The entry cache and the key cache (keycache.go) each consist of two such tables, a young and an old [generation].
 
 const (
 	prefetchKeys    = 64       // keys per prefetch
-	prefetchEntries = 1 << 10  // a table with fewer entries stays in the CPU cache
-	prefetchWindows = 8 << 10  // the same for windows, whose keys cost more to compute
-	prefetchMixed   = 32 << 10 // the same for interleaved lookups, which hash and probe each key twice
+	prefetchEntries = 1 << 10  // a table with fewer entries stays in the CPU cache, and is not prefetched
+	prefetchWindows = 8 << 10  // that threshold for windows, whose keys cost more to compute
+	prefetchMixed   = 32 << 10 // that threshold for interleaved lookups, which hash and probe each key twice
 	prefetchRows    = 2        // how many of a key's newest rows in the key cache a typical lookup reads
-	prefetchPause   = 32       // prefetches skipped after one that found no key: the store's keys may differ from the records' keys
+	prefetchPause   = 32       // prefetches to skip after one that found no key, and so may have wrong hints
 )
 
 // A prefetchState is the state that prefetching keeps between calls.
@@ -30,20 +33,21 @@ type prefetchState struct {
 	probe uint64 // hash of the last key before the pause
 	sum   uint64 // of the words read, so that the compiler cannot remove the reads
 
-	// found has, for each row of the last prefetch, the index + 1 of its probable entry in the young generation, or 0.
-	// Lookups that come in this order need neither a hash nor a slot.
+	// found predicts the entry for each row of the last prefetch. It holds the entry's index + 1 in the young
+	// generation, or 0. Lookups that come in this order need neither a hash nor a slot.
 	found   []uint32
-	next    uint     // position in found of the next lookup
-	nextSet uint     // the same for writes without a read, since a record may do one after its lookup
+	next    uint     // the position in the list above of the next lookup
+	nextSet uint     // the position of the next write without a read, which may follow a lookup
 	hashes  []uint64 // reused by hashesOf
 }
 
-// pause skips the next prefetches, because the last one found none of hashes.
+// pause skips the next prefetches, because the last one found none of the given hashes.
 func (w *prefetchState) pause(hashes []uint64) {
 	w.skips, w.probe = prefetchPause, hashes[len(hashes)-1]
 }
 
-// lookedUp ends a pause if a lookup shows that the hints were right: the keys were just new, or not cached.
+// lookedUp ends a pause if the last hint before the pause is really looked up. The hints were then right, and their
+// keys were just new or not cached.
 func (w *prefetchState) lookedUp(hash uint64) {
 	if hash == w.probe {
 		w.skips = 0
@@ -73,7 +77,8 @@ func (w *prefetchState) paused() bool {
 	return true
 }
 
-// hashesOf returns the hashes of the rows of the first keys, valid until its next call.
+// hashesOf returns the hashes of the rows that the first prefetchKeys keys look up. The result is valid until the next
+// call of hashesOf.
 func (s *core) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
 	hashes := s.prefetching.hashes[:0]
 	for _, key := range keys[:min(len(keys), prefetchKeys)] {
@@ -85,8 +90,8 @@ func (s *core) hashesOf(keys [][]byte, rows rowsOf) []uint64 {
 	return hashes
 }
 
-// prefetchHints prepares the lookups of keys. It prefetches into the CPU cache only if the entry cache and the packed
-// rows together have minEntries entries or more.
+// prefetchHints prepares the lookups of keys. It reads uncached rows ahead from the backing store. If the store has at
+// least minEntries rows in memory, it also prefetches them into the CPU cache.
 func (s *core) prefetchHints(l *hintStream, keys [][]byte, later iter.Seq[[]byte], minEntries int) {
 	if s.young.n+s.old.n+s.packed.rows.Len() >= minEntries && len(keys) > 0 && !s.prefetching.paused() {
 		s.prefetchMemory(l, keys)
@@ -115,7 +120,7 @@ func (s *core) prefetchOnly(hashes []uint64) {
 }
 
 // readTogether prefetches n rows, and reads the uncached ones from the backing store in one call. It returns how many
-// it has read. seek puts the key of row i into keyBuf.
+// it has read. The function seek must put the key of row i into s.keyBuf.
 func (s *core) readTogether(n int, seek func(i int)) (read int, err error) {
 	var w readBatch
 	var hashes [prefetchKeys]uint64
@@ -139,8 +144,8 @@ func (s *core) readTogether(n int, seek func(i int)) (read int, err error) {
 	return len(w.keys), s.fetch(&w)
 }
 
-// prefetchCold prefetches the data that decide whether the rows of keys must be read from the backing store. For most
-// new keys, the Bloom filter alone decides that.
+// prefetchCold prefetches the memory that the store consults to decide whether it must read these keys from the backing
+// store. For most new keys, that is only the Bloom filter.
 func (s *core) prefetchCold(keys [][]byte, rows rowsOf) {
 	hashes := s.hashesOf(keys, rows)
 	if s.keyCache != nil {
@@ -156,9 +161,9 @@ func (s *core) prefetchCold(keys [][]byte, rows rowsOf) {
 	s.prefetchOnly(hashes)
 }
 
-// prefetchPlaces prefetches the addresses that lookups of hashes will touch, in their order: both generations, the
-// write buffers, the filter and the values. It sets found to the young entries, and returns how many of the keys are
-// cached. It overwrites hashes.
+// prefetchPlaces prefetches the addresses that lookups of the hashes will touch, in the same order: both generations,
+// the write buffers, the filter and the values. It stores the index + 1 of each young entry in the slice found, and
+// returns how many of the keys are in memory. It overwrites the hashes.
 func (s *core) prefetchPlaces(hashes []uint64, found []uint32) (cached int) {
 	var old [prefetchKeys]uint32
 	missing := s.young.prefetchHints(&s.prefetching, hashes, found)
@@ -204,7 +209,8 @@ func (s *core) prefetchKeyCache(keys [][]byte) {
 	}
 }
 
-// prefetchDue prefetches the entries and rows, in the key cache, of keys that are about to be released.
+// prefetchDue prefetches the key cache's entries and rows for keys whose windows or sessions Release is about to
+// return.
 func (s *core) prefetchDue(keys [][]byte) {
 	h := s.keyCache
 	if h == nil || h.young.n+h.old.n < prefetchEntries {
@@ -222,7 +228,8 @@ func (s *core) prefetchDue(keys [][]byte) {
 	}
 }
 
-// prefetchEnded repeats prefetchDue for a chunk of a long list of rows, which have left the CPU cache in the meantime.
+// prefetchEnded repeats prefetchDue for one chunk of a long list of due rows. By the time that Release reaches the
+// chunk, the first prefetch has left the CPU cache.
 func (s *core) prefetchEnded(rows []waitingRow) {
 	if len(rows) < prefetchKeys {
 		return
@@ -265,8 +272,8 @@ func (s *core) prefetchOutside(items []keysort.Item) {
 	}
 }
 
-// prefetchHints prefetches the slots and entries of hashes. It sets found to the index + 1 of each entry, or to 0. It
-// returns the hashes without an entry, reusing the memory of hashes.
+// prefetchHints prefetches the slots and entries of the hashes. It stores the index + 1 of each entry, or 0, in the
+// slice found. It returns the hashes that have no entry, in the memory of its argument.
 func (g *generation) prefetchHints(w *prefetchState, hashes []uint64, found []uint32) (missing []uint64) {
 	found = found[:len(hashes)]
 	if g.n == 0 {

@@ -8,16 +8,17 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// The entries of expired windows and of dropped keys are never used again. They would stay in the cache until it is
-// full, and spread the live entries over far more memory than the CPU caches hold. So Seal sweeps them out.
+// The cache entries of expired windows and of dropped keys are never used again. They would stay in the cache until it
+// is full, and spread the useful entries over far more memory than the CPU caches hold. So [Core.Seal] removes them at
+// the start of a commit. This is called a sweep.
 
 const (
 	minSwept     = 2 << 10 // a table with fewer entries is not swept
 	sweepSamples = 32      // entries sampled to decide whether a sweep is worth its cost
 )
 
-// sweep removes the dead entries of the young generation, if they make up about half of it or more. No entry may be
-// dirty.
+// sweep removes the useless entries from the cache's young [generation], if they make up about half of it or more. No
+// entry may have a change that Seal has not encoded yet.
 func (s *core) sweep() {
 	if s.keyCache != nil {
 		unneeded := s.clock.unneeded()
@@ -32,17 +33,18 @@ func (s *core) sweep() {
 	if g.mostly(useless) {
 		g.removeIf(useless)
 		s.rotations++
-		if s.clock == nil { // rows that have expired are not looked up
+		if s.clock == nil { // lookups of dropped keys must search the write buffers again; expired rows get no lookups
 			s.cachedBuffers = 0
 		}
 	}
 }
 
-// sweep removes the keys that have no row after floor, if they make up about half of the young generation or more.
-// Order ids in a join are an example: such a key never recurs, so no newer row ever displaces its expired rows.
+// sweep removes the keys whose rows all have a time up to floor, if they make up about half of the young generation or
+// more. Order ids in a join are an example: such a key never recurs, so no newer row ever displaces its expired rows.
 func (h *keyRowCache) sweep(floor int64) {
 	expired := func(e *entry) bool { return e.keyRows().newest() <= floor }
-	if h.completeAfter > floor || !h.young.mostly(expired) { // a cached key without rows saves a read as long as uncached rows may exist
+	// While uncached rows after floor may exist, even a key without rows is useful: it saves a read.
+	if h.completeAfter > floor || !h.young.mostly(expired) {
 		return
 	}
 	h.young.removeIf(func(e *entry) bool {
@@ -66,8 +68,9 @@ func (g *generation) mostly(useless func(*entry) bool) bool {
 	return found >= sweepSamples/2
 }
 
-// removeIf removes the entries for which remove returns true, and compacts the others. It keeps the memory that was in
-// use. g must be a young generation without loose entries. Keys returned earlier become invalid.
+// removeIf removes the entries for which the given function returns true, and compacts the others. It frees no memory
+// that was in use. g must be a young generation, and all its entries must be in its hash table. Keys returned earlier
+// become invalid.
 func (g *generation) removeIf(remove func(*entry) bool) {
 	n, keys := g.n, g.keys.rewind()
 	g.chunks = slices.Delete(g.chunks, (n+chunkLen-1)/chunkLen, len(g.chunks))

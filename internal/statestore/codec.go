@@ -34,7 +34,7 @@ type Codec struct {
 	serde  *serdecore.Untyped
 	decode func(p any, src []byte) error // the result does not point into src
 	plain  bool                          // values are encoded verbatim
-	length func(slab.Ref) int            // memory of a value outside its cell, if that is cheap to compute; else nil
+	length func(slab.Ref) int            // returns the memory that a value points to; nil if that is costly
 }
 
 // Codec returns the Codec of a serde of t.
@@ -102,7 +102,7 @@ func (s *core) Texts() (keys, values serdecore.Text) {
 }
 
 // CheckRow checks that the store can use a row that another program has encoded. Key and value must decode, and the key
-// must encode to the same bytes again. The key has no window or session. CheckRow is safe for concurrent use.
+// must encode to the same bytes again. Pass the key without its window or session. CheckRow is safe for concurrent use.
 func (s *core) CheckRow(key, value []byte) error {
 	decoded := s.keys.New()
 	if err := s.decodeRow(decoded, s.values.New(), key, value); err != nil {

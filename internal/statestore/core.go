@@ -19,14 +19,14 @@ type Options struct {
 	// CacheBytes limits the memory of unchanged decoded entries. Default: the store's share of Budget,
 	// or 16 MiB without one.
 	CacheBytes int64
-	// ApplyBytes limits the memory of committed write buffers, which are merged until they are written to the backing
-	// store. Default: 32 MiB, or less if Budget is short.
+	// ApplyBytes limits the memory of committed write buffers, which wait in memory until they are written to the
+	// backing store. Default: 32 MiB, or less if Budget has little memory left.
 	ApplyBytes   int64
-	RestoreBytes int64 // size to which restored records are collected before a bulk load; default: 16 MiB
+	RestoreBytes int64 // bytes of restored records that are collected for one bulk load; default: 16 MiB
 
 	Budget *Budget // nil: no limit on the stores of the process together
 
-	Schemas *schemabinding.Uses // the application of the store, for serdes with a schema registry; set by processor.AddStore
+	Schemas *schemabinding.Uses // the application, for serdes with a schema registry; set by processor.AddStore
 }
 
 func (o Options) withDefaults() Options {
@@ -45,12 +45,15 @@ func (o Options) withDefaults() Options {
 // A core is the part that all kinds of store share. Each kind embeds a core and encodes the keys for it. A core has no
 // type parameters: keys are bytes as in the backing store, and values are handled through package slab.
 //
-// The type is large on purpose. A lookup or a write touches the entry cache, the open buffer, the key cache and the
-// write buffers together, and each of them can evict from or invalidate the others. The state of each part is a type of
-// its own, and core has the methods that span several parts.
+// Decoded values are kept in the entry cache, which has a young and an old [generation]. An entry that has changed
+// since the last [Core.Seal] is dirty, and the dirty entries together are the open buffer. Seal encodes them into a
+// write buffer. Some stores also cache all recent rows of a key together, in the key cache.
 //
-// keyBuf is an implicit argument: the methods that find, read or write an entry use the key that the caller has put
-// there. Only cell takes its key as a parameter, and it sets keyBuf only on a cache miss.
+// The type is large on purpose. A lookup or a write touches all these parts, and each of them can evict from or
+// invalidate the others. The state of each part is a type of its own, and core has the methods that span several parts.
+//
+// The field keyBuf is an implicit argument: the methods that find, read or write an entry use the key that the caller
+// has put there. Only the method cell takes its key as a parameter, and it sets keyBuf only on a cache miss.
 type core struct {
 	stack
 	keys, values Codec
@@ -61,17 +64,17 @@ type core struct {
 	passed       slab.Ref                 // scratch: a value passed between the core and the typed store
 	moving       slab.Ref                 // scratch: a value that is moving to the young generation
 	flat         bool                     // a value holds no pointer: all its memory is in the entry
-	typicalBytes uint32                   // average size of the last sealed values: the estimate for values not yet encoded
+	typicalBytes uint32                   // average size of the last encoded values, as an estimate for new ones
 	layout       layout                   // nil: keys are the same in the changelog and in the backing store
 	clock        *clock                   // nil: rows do not expire
 
 	young, old     *generation
 	rotations      uint64            // how often young has been replaced or swept
-	dirty          []uint32          // entries of young that the open buffer has changed, in order of their first change
+	dirty          []uint32          // indexes of the dirty entries in young, in order of their first change
 	dirtyBytes     int64             // memory of these entries
-	journal        journal           // holds the open buffer's rows instead of dirty, in a store with duplicates
+	journal        journal           // replaces the dirty entries in a window store with duplicates
 	order          dirtyOrder        // sorts the dirty entries or the journal for scans
-	keyCache       *keyRowCache      // the per-key row cache; nil if the store has none
+	keyCache       *keyRowCache      // nil if the store has no key cache
 	live           *liveRows         // all rows in key order; nil unless scans have skipped many deleted keys
 	encodings      map[string][]byte // with -tags invariants: the encoding of each value when it was set
 	fold           *fold             // collects changelog records during a restore; otherwise nil
@@ -129,7 +132,7 @@ func (s *core) cell(key []byte) (*entry, error) {
 	return s.load(hash)
 }
 
-// cellIfAny is cell for keyBuf, but if the key has no value, it returns nil and leaves the cache unchanged.
+// cellIfAny returns the cell of keyBuf. If the key has no value, it returns nil and leaves the cache unchanged.
 func (s *core) cellIfAny() (*entry, error) {
 	hash := s.hash(s.keyBuf)
 	for _, g := range [...]*generation{s.young, s.old} {
@@ -152,8 +155,8 @@ func (s *core) cellIfAny() (*entry, error) {
 	return s.fill(hash, body, true)
 }
 
-// cellToSet is cell for keyBuf, for a caller that sets the cell without reading it. It duplicates the fast path of
-// cell, to save a call.
+// cellToSet returns the cell of keyBuf, for a caller that sets the cell without reading it. It duplicates the fast path
+// of the method cell, to save a call.
 func (s *core) cellToSet() (*entry, error) {
 	if w := &s.prefetching; w.nextSet < uint(len(w.found)) {
 		index := w.found[w.nextSet] - 1
@@ -166,8 +169,8 @@ func (s *core) cellToSet() (*entry, error) {
 	return s.cellUnread(cellBlind)
 }
 
-// cellUnread returns the cell of keyBuf without reading the write buffers or the backing store. state is cellBlind if
-// the caller will overwrite the cell, and 0 if the key is known to have no value.
+// cellUnread returns the cell of keyBuf without reading the write buffers or the backing store. Pass cellBlind if the
+// caller will overwrite the cell, and 0 if the key is known to have no value.
 func (s *core) cellUnread(state uint8) (*entry, error) {
 	hash := s.hash(s.keyBuf)
 	s.prefetching.lookedUp(hash)
@@ -193,7 +196,7 @@ func (s *core) needsRead(hash uint64) bool {
 	return s.cached(hash) == nil && (s.fold != nil || s.needsBase(hash, s.keyBuf))
 }
 
-// want adds keyBuf to w if only the backing store can have it.
+// want adds keyBuf to the batch, if only the backing store can have its value.
 func (s *core) want(w *readBatch) {
 	hash := s.hash(s.keyBuf)
 	if s.needsRead(hash) { // fetch returns the error during a restore
@@ -202,7 +205,7 @@ func (s *core) want(w *readBatch) {
 	}
 }
 
-// fetch reads w into the cache.
+// fetch reads the keys of the batch into the cache.
 func (s *core) fetch(w *readBatch) error {
 	if len(w.keys) == 0 {
 		return nil
@@ -318,7 +321,7 @@ func (s *core) cached(hash uint64) *entry {
 	if was == nil || was.state&cellLoaded == 0 {
 		return nil
 	}
-	head := *was // add may evict it
+	head := *was // copy the entry, because adding the new one may evict it
 	s.values.slab.Copy(s.moving, was.value())
 	s.old.unload(was)
 	if e == nil {
@@ -360,7 +363,7 @@ func (s *core) fill(hash uint64, body []byte, ok bool) (*entry, error) {
 			return nil, s.failed(err)
 		}
 	}
-	e.Timestamp, e.OK, e.state = timestamp, ok, cellLoaded|cellLent // a serde may keep what it returns
+	e.Timestamp, e.OK, e.state = timestamp, ok, cellLoaded|cellLent // a serde may keep a reference to the value
 	return e, nil
 }
 

@@ -16,12 +16,16 @@ type ahead struct {
 	lookups int64         // lookups that no write buffer could serve
 }
 
-// A hintStream tracks one sequence of hints, which are the keys that a [Prefetcher] announces, such as the keys of one
-// input. Sequences advance at different speeds, and some predict badly. So a stream's keys are read ahead only if most
-// of its last list was looked up, and the next list has at most twice as many keys as were looked up.
+// A hintStream tracks one sequence of hints, such as the keys of one input. Hints are the keys of upcoming lookups,
+// which a [Prefetcher] announces. The stream collects the hinted keys that are not in memory in a list, and reads their
+// values in one batch.
+//
+// Sequences advance at different speeds, and some predict badly. So a list is read only if most keys of the previous
+// list were really looked up. It has at most twice as many keys as were looked up.
 type hintStream struct {
 	rows rowsOf
-	cold func(row []byte) (key []byte, hash uint64, ok bool) // returns the key that a lookup of row would read from the backing store
+	// cold returns the key that a lookup of row would read from the backing store, if any.
+	cold func(row []byte) (key []byte, hash uint64, ok bool)
 	list aheadList
 	fit  int // how many keys fit in the next list, estimated from the values of the last one
 
@@ -49,7 +53,8 @@ func (s *core) newHintStream(rows rowsOf) *hintStream {
 	}}
 }
 
-// readAhead takes the next hints of a stream, and builds a new list when the last one is used up. later may be nil.
+// readAhead takes the next hints of a stream, and builds a new list when the last one is used up. The iterator yields
+// the hints after those, and may be nil.
 func (s *core) readAhead(l *hintStream, next [][]byte, later iter.Seq[[]byte]) {
 	a := &s.ahead
 	next = next[:min(len(next), prefetchKeys)]
@@ -85,7 +90,7 @@ func (s *core) readList(l *hintStream, later iter.Seq[[]byte], maxKeys, limit in
 	}
 }
 
-// add adds to the list the keys of hints whose lookup would read the backing store.
+// add adds the hinted keys to the list, if their lookup would read the backing store.
 func (l *hintStream) add(hints [][]byte) {
 	l.span += len(hints)
 	for _, hint := range hints {
@@ -150,7 +155,7 @@ func (a *ahead) invalidate(hash uint64, key []byte) {
 	}
 }
 
-// forget empties all lists. Call it before any change of the backing store that invalidate does not cover.
+// forget empties all lists. Call it before the backing store changes, unless invalidate is called for each changed key.
 func (a *ahead) forget() {
 	for _, l := range a.streams {
 		l.forget()

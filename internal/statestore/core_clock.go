@@ -12,7 +12,7 @@ import (
 )
 
 // marks are the time metadata of a store whose rows expire. They are stored as one extra record, in the backing store
-// and in the changelog.
+// and in the changelog. The time of a row is the start of its window, or the end of its session.
 type marks struct {
 	observed int64  // highest time seen; NoTime at first
 	reach    int64  // upper bound of the times of all rows; NoTime if there never was a row
@@ -31,7 +31,7 @@ const (
 
 var noMarks = marks{observed: NoTime, reach: NoTime}
 
-// append appends the body that is stored under marksKey: the timestamp of the record, then m.
+// append appends the value that is stored under marksKey: the timestamp of the record, then m.
 func (m marks) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(m.stamp()))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(m.observed))
@@ -52,8 +52,8 @@ func parseMarks(body []byte) (marks, error) {
 	}, nil
 }
 
-// withObserved returns m with an observed time. A changelog written by Kafka Streams has none, so the time of the
-// latest row is used.
+// withObserved returns m with its observed time filled in, if that is missing. A changelog written by Kafka Streams has
+// no observed time, so the time of the latest row is used.
 func (m marks) withObserved() marks {
 	if m.observed == NoTime {
 		m.observed = m.reach
@@ -61,8 +61,8 @@ func (m marks) withObserved() marks {
 	return m
 }
 
-// stamp returns the timestamp of the record that holds m. It is close to those of the newest rows, so
-// that the changelog's retention does not delete the record before them.
+// stamp returns the timestamp of the record that holds m. It is close to the timestamps of the newest rows, so that the
+// changelog's retention does not delete this record before those rows.
 func (m marks) stamp() int64 { return max(m.observed, 0) }
 
 var (
@@ -73,7 +73,7 @@ var (
 	marksRecord = []byte("clock")
 )
 
-// A rowLayout is the layout of a store whose rows have a time.
+// A rowLayout is the key layout of a store whose rows have a time.
 type rowLayout interface {
 	layout
 	// Time returns the time of a row from its stored key.
@@ -91,25 +91,27 @@ type rowLayout interface {
 	Least() int
 }
 
-// A clock decides which rows of a store have expired.
+// A clock tracks the highest event time that a store has observed, and decides from it which rows have expired. It does
+// not read the wall clock.
 type clock struct {
 	rows      rowLayout
 	retention int64 // ms; 0: rows never expire
-	needed    int64 // ms for which the store's operator reads a row; 0: until it expires
-	segment   int64 // ms: expired rows are removed from the backing store by whole segments
+	needed    int64 // ms for which the store's operator still reads a row; 0: until it expires
+	segment   int64 // ms; expired rows are removed from the backing store in time spans of this length
 
 	limit func(int64) int64 // see LimitTime; nil: none
 
-	loaded    bool // now has been read from the store
-	now       marks
-	sealed    marks         // as of the last Seal
-	committed marks         // as of the last Commit
-	released  int64         // later rows do not expire; math.MaxInt64 if no row waits for Release
-	waiting   *releaseIndex // index of the rows that wait for Release; nil: none do
-	written   marks         // as in the committed part of the changelog
-	floor     int64         // rows up to and including this time have expired, as of now
-	refused   int64         // number of changes rejected because their row had expired
-	err       error         // error of a read in a method without an error result; Seal returns it
+	loaded    bool  // the marks have been read from the store
+	now       marks // the current marks
+	sealed    marks // as of the last Seal, which is the start of a commit
+	committed marks // as of the last Commit
+	// A store may keep rows from expiring until its method Release has passed them to the operator.
+	released int64         // later rows do not expire; math.MaxInt64 if no row waits for Release
+	waiting  *releaseIndex // index of the rows that wait for Release; nil if none do
+	written  marks         // as in the committed part of the changelog
+	floor    int64         // rows up to and including this time have expired
+	refused  int64         // number of changes rejected because their row had expired
+	err      error         // error of a read in a method without an error result; Seal returns it
 
 	restored  marks // of the rows seen during a restore
 	discarded int64 // see keyRowCache.discardedUpTo
@@ -123,7 +125,7 @@ func newClock(rows rowLayout, retention, segment int64) *clock {
 	}
 }
 
-// keptFor returns how long rows are kept, in ms: at least needed, or forever (0) if retention is 0.
+// keptFor returns how long rows are kept, in ms: the greater of its arguments, or 0 (forever) if retention is 0.
 func keptFor(retention, needed int64) int64 {
 	if retention <= 0 {
 		return 0
@@ -139,8 +141,8 @@ func (k *clock) floorOf(observed int64) int64 {
 	return min(observed-k.retention, k.released)
 }
 
-// unneeded returns the time up to which rows have expired, or are kept only for queries. It keeps rows for 1.5 times
-// k.needed, because the most delayed records of sliding windows look back that far.
+// unneeded returns the time up to which the operator needs no rows: they have expired, or are kept only for interactive
+// queries. It allows 1.5 times k.needed, because the most delayed records of sliding windows look back that far.
 func (k *clock) unneeded() int64 {
 	span := k.needed + k.needed/2
 	if span <= 0 || k.now.observed < NoTime+span {
@@ -155,7 +157,7 @@ func (k *clock) set(m marks) {
 	k.floor = k.floorOf(m.observed)
 }
 
-// at returns a clock of the same store with the marks m. It is safe for concurrent use.
+// at returns a copy of the clock's configuration with the marks m. It is safe for concurrent use.
 func (k *clock) at(m marks) *clock {
 	c := newClock(k.rows, k.retention, k.segment)
 	c.set(m)
@@ -212,7 +214,7 @@ func (s *core) readClock() error {
 		return s.failed(err)
 	}
 	m = m.withObserved()
-	early := k.now.observed // set by an Observe that failed to read the marks
+	early := k.now.observed // a time that Observe has set while the marks could not be read
 	k.sealed, k.committed, k.written, k.inherited = m, m, m, m.reach
 	k.set(m)
 	k.observe(early)
@@ -258,7 +260,7 @@ func (k *clock) segments(lo, hi int64) ([]int64, bool) {
 	return list, true
 }
 
-// expired reports whether the row with the stored key has expired, given floor.
+// expired reports whether the row with the given stored key has a time up to floor.
 func (k *clock) expired(key []byte, floor int64) bool { return expiredRow(k.rows, key, floor) }
 
 func expiredRow(rows rowLayout, key []byte, floor int64) bool {

@@ -12,12 +12,12 @@ import (
 )
 
 // A fold compacts changelog records during a restore: it collects them, and returns the last record of each key, in key
-// order. It appends records as they come and sorts at the end, because a changelog consists of one sorted run per
-// commit, and a hash table would cost a CPU cache miss per record.
+// order. It appends records as they come and sorts them at the end. That is cheap, because a changelog consists of one
+// sorted run per commit. A hash table would cost a CPU cache miss per record.
 type fold struct {
-	rows      WriteBuffer // only recs and data
+	rows      WriteBuffer // only the fields recs and data are used
 	sortedLen int         // length of the prefix of rows that is sorted and has no duplicate keys
-	marks     []byte      // the value for marksKey, with its timestamp; nil: none
+	marks     []byte      // the store's time metadata, as stored under marksKey; nil if there is none
 	added     int64       // bytes of all records added, including replaced ones
 }
 
@@ -59,7 +59,8 @@ func (f *fold) sort() {
 	}
 }
 
-// sortWithout is sort, but also drops the records for which needless returns true. needless may be nil.
+// sortWithout is like sort, but also drops the records for which the given function returns true. The function may be
+// nil.
 func (f *fold) sortWithout(needless func(key []byte, removed bool) bool) {
 	l := &f.rows
 	items := keysort.Numbered(make([]keysort.Item, 2*l.Len()), l.Len())

@@ -13,18 +13,21 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A join store only adds rows, so its open buffer needs no cache entries. Each row is encoded when it is put, while its
-// value is still in the CPU cache, and Seal copies the rows block by block. The resulting buffer stays in insertion
-// order (buffer_order.go). A call that needs cache entries, such as Delete, converts the rows to entries, and the store
-// then uses entries until the next Seal.
+// The changes of a store since the last [Core.Seal] are its open buffer. Usually they are entries in the store's cache,
+// which Seal encodes. A join store only adds rows, so it needs no such entries. It encodes each row into a journal when
+// the row is put, while its value is still in the CPU cache. Seal then copies the rows block by block, in insertion
+// order (buffer_order.go).
+//
+// A call that does need cache entries, such as Delete, converts the journal's rows to entries. The store then uses
+// entries until the next Seal.
 
-// A journal is the open buffer of a store with duplicates. It has rows only while the store has no dirty entries.
+// A journal is the open buffer of a window store with duplicates. It has rows only while no cache entry is changed.
 type journal struct {
 	rows     journalRows // a row's position is its sequence number minus that of the first row
 	values   slab.Slice  // of each row
-	fresh    []bool      // of each row: it did not exist before
+	fresh    []bool      // for each row, whether it certainly did not exist before
 	earliest int64       // earliest time of a row; undefined without rows
-	uncached int64       // memory of the values that are not in the key cache
+	uncached int64       // memory of the values that the store's key cache (keycache.go) does not hold
 	kept     int         // capacity of values at the last reset
 }
 
@@ -32,7 +35,7 @@ func (s *core) newJournal() journal { return journal{values: s.values.slab.Make(
 
 func (j *journal) len() int { return j.values.Len() }
 
-// bytes returns the memory of the open buffer, and the spare capacity left from earlier buffers.
+// bytes returns the memory of the journal's rows, and the spare capacity left from earlier commits.
 func (j *journal) bytes() (open, spare int64) {
 	capacity := j.values.Cap()
 	if capacity == 0 {
@@ -63,8 +66,9 @@ func (j *journal) freeSpare() {
 	}
 }
 
-// appendRow adds a row with the next sequence number to the journal and the key cache. It returns false, and adds
-// nothing, if the row needs an entry: either other rows have entries, or v cannot be encoded, which Seal will report.
+// appendRow adds a row with the next sequence number to the journal and the key cache. It returns false and adds
+// nothing if the row needs a cache entry instead. That is the case if other rows already have entries, or if v cannot
+// be encoded. Seal later reports the encoding error.
 func (s *core) appendRow(layout keyenc.Window, key []byte, time int64, v slab.Ref, timestamp int64) bool {
 	if len(s.dirty) > 0 || s.fold != nil {
 		return false
@@ -101,7 +105,7 @@ func (s *core) cacheNewRow(key []byte, r *cachedRow, v slab.Ref) (fresh bool) {
 	return h.isFresh(p, r.time)
 }
 
-// readJournal fills in r if the journal has the row whose key is in keyBuf.
+// readJournal fills in r and returns true, if the journal has the row whose key is in s.keyBuf.
 func (s *core) readJournal(r *cachedRow) bool {
 	j, at := &s.journal, uint32(r.rest)-s.clock.sealed.seq
 	if int64(at) >= int64(j.len()) || !bytes.Equal(j.rows.key(int(at)), s.keyBuf) {
@@ -130,7 +134,7 @@ func (s *core) sealJournal(marksChanged bool) (*WriteBuffer, error) {
 	return l, nil
 }
 
-// checkJournal compares each value with its encoding at the Put.
+// checkJournal checks that no value was modified after its Put, by encoding each value again.
 func (s *core) checkJournal() error {
 	j := &s.journal
 	invariant.Check(s.clock.now.seq-s.clock.sealed.seq == uint32(j.len()), "store %s: rows and numbers are not in step", s.name)
@@ -163,7 +167,7 @@ func (s *core) sealUnexpired(marksChanged bool) *WriteBuffer {
 	return l
 }
 
-// spillJournal turns the journal's rows into dirty entries.
+// spillJournal turns the journal's rows into changed cache entries.
 func (s *core) spillJournal() {
 	j := &s.journal
 	if j.len() == 0 {
@@ -178,7 +182,7 @@ func (s *core) spillJournal() {
 		}
 		s.markDirty(c)
 	}
-	s.indexLoose() // no row of the key cache points to them
+	s.indexLoose() // the entries must be in the hash table, because the key cache does not point to them
 	j.rows.reset()
 	s.journal, s.order = s.newJournal(), dirtyOrder{}
 }

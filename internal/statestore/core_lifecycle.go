@@ -55,7 +55,7 @@ type Misses struct {
 	Filtered int64 // a filter showed that the key is new, or has no rows in the time range
 	Batched  int64 // the key was read ahead, in a batch
 	Single   int64 // the key was read by itself
-	Packed   int64 // the packed rows in memory served the lookup
+	Packed   int64 // an in-memory copy of the encoded rows served the lookup (stack_packed.go)
 	Long     int64 // the key has too many rows to cache, so some were read by a scan
 }
 

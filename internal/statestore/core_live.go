@@ -10,15 +10,16 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A scan steps over every deleted key between its bounds, and begins by copying the open buffer's changes in that
-// range. In a store that is used as a queue, that soon is a thousand times the rows returned. Once scans have wasted
-// enough work, a key-value store copies all its live rows into a tree, if they fit, and scans read only the tree. It
-// drops the tree when maintaining it has cost more than the scans have saved.
+// An ordinary scan steps over every deleted key between its bounds, and begins by copying the latest changes in that
+// range. In a store that is used as a queue, a scan may soon visit a thousand times as many keys as it returns. Once
+// scans have wasted enough work, a key-value store copies all its live rows, which are those that are not deleted, into
+// a tree in memory, if they fit. Scans then read only the tree. The store drops the tree when maintaining it has cost
+// more than the scans have saved.
 //
-// Only stores with [KeyValueStore.ExpectScans] do this. The DSL's operators know where their rows are, and would only
-// pay the cost.
+// Only stores with [KeyValueStore.ExpectScans] build the tree. The DSL's operators do not set that hint: they start
+// their scans where their rows are, so the tree would cost them time and save none.
 
-// Costs, in units of one deleted key that a scan steps over.
+// Costs, as multiples of the cost of stepping over one deleted key.
 const (
 	costOfGathered = 8  // a row that is read into the tree
 	costOfChange   = 4  // a change of the tree
@@ -32,7 +33,7 @@ const minWasteLimit, maxWasteLimit = 1 << 12, 1 << 26
 // A scanWaste counts the work that scans have wasted since the last try to build the tree.
 type scanWaste struct {
 	counts bool         // if false, the store never builds the tree
-	keys   atomic.Int64 // added when a scan ends
+	keys   atomic.Int64 // keys that scans have skipped or copied needlessly; updated when a scan ends
 	scans  int64
 	limit  int64
 }
@@ -53,10 +54,10 @@ func (w *scanWaste) take() (all, each int64, ok bool) {
 	return all, each, true
 }
 
-// liveRows holds all rows of a store, including the open buffer's. Keys and rows are only appended, so a scan needs
-// only a copy-on-write clone of the tree.
+// liveRows holds all rows of a store, including uncommitted ones. Keys and rows are only appended, so a scan needs only
+// a copy-on-write clone of the tree to have a snapshot.
 type liveRows struct {
-	tree   *keyTree // pos is the index in rows
+	tree   *keyTree // the field pos of each key is its index in rows
 	keys   arena
 	rows   []liveRow  // including rows that have been replaced or deleted
 	values slab.Slice // of rows
@@ -128,8 +129,8 @@ func (s *core) openRange(sp span, o Order) *rowScan {
 	return sc
 }
 
-// gather reads all rows into the tree, unless that would cost more than scans have wasted. It ignores an error, which
-// the next scan reports.
+// gather reads all rows into the tree, unless that would cost more than scans have wasted. Its arguments are the total
+// waste and the waste per scan. It ignores an error, because the next scan reports it.
 func (s *core) gather(wasted, each int64) {
 	l := &liveRows{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, maxCredit: max(wasted, 8*each)}
 	l.values, l.rowBytes = s.values.slab.Make(0), s.values.slab.Size()+int64(unsafe.Sizeof(liveRow{})+unsafe.Sizeof(dirtyKey{}))
@@ -146,13 +147,16 @@ func (s *core) gather(wasted, each int64) {
 	}
 }
 
-// updateLive applies a change of c to the live rows. It is called before markDirty.
+// updateLive applies a change of c to the live rows. It is called before markDirty, so it can tell whether this is the
+// first change of c since the last Seal.
 func (s *core) updateLive(c *entry) {
 	l, key := s.live, s.young.key(c)
 	if !c.OK {
 		l.tree.remove(liveKey(key, 0))
 	} else if l.tree.set(l.add(key, liveRow{c.Timestamp, s.valueBytes(c.value())}, c.lend())) && c.state&cellDirty == 0 {
-		c.state |= cellFresh // Put did not read the old value. If the row is deleted before the next Seal, it needs no tombstone
+		// The tree shows that the key is new, which Put does not know. If the row is deleted before the next Seal, it
+		// needs no tombstone.
+		c.state |= cellFresh
 	}
 	limit := s.liveLimit()
 	full := l.bytes > limit

@@ -13,7 +13,8 @@ import (
 // end early.
 const minFound, maxFound = 12, 256
 
-// A liveScan reads a snapshot of the live rows of a store.
+// A liveScan reads one key range from the in-memory tree of a store's rows (core_live.go). It sees the tree as it was
+// when the scan began.
 type liveScan struct {
 	tree  *keyTree // nil: all keys of the range have been read from the tree
 	left  keyRange // the part of the scan that has not been read from the tree
@@ -24,7 +25,7 @@ type liveScan struct {
 	then  *liveScan // the scan of the next range
 }
 
-// openLiveScans returns a linked list of scans, one for each range of the span, or nil if it has none.
+// openLiveScans returns a linked list of scans, one for each key range in sp, or nil if there is none.
 func openLiveScans(tree *keyTree, sp *span, o Order) (first *liveScan) {
 	for _, r := range slices.Backward(ordered(sp.ranges, o)) {
 		sc := openLiveScan(tree, r, sp.direction(r, o))
@@ -33,7 +34,8 @@ func openLiveScans(tree *keyTree, sp *span, o Order) (first *liveScan) {
 	return first
 }
 
-// openLiveScan reads the first keys at once. A short scan then needs no copy of the tree.
+// openLiveScan opens a scan, and reads the first keys at once. If these are all keys of the range, the scan needs no
+// copy of the tree.
 func openLiveScan(tree *keyTree, r keyRange, o Order) *liveScan {
 	sc := &liveScan{tree: tree, left: r, order: o}
 	if sc.find(sc.first[:0]); sc.tree != nil {
@@ -82,7 +84,7 @@ func (sc *liveScan) find(buf []dirtyKey) {
 	})
 }
 
-// nextLive is next for a scan of live rows.
+// nextLive does the work of rowScan.next for a scan that reads the tree.
 func (sc *rowScan) nextLive() bool {
 	for sc.live != nil {
 		if d := sc.live.next(); d == nil {

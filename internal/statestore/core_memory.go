@@ -4,12 +4,17 @@ package statestore
 
 import "github.com/millrace/millrace/internal/statestore/budget"
 
+// This file bounds the memory of a store's entry cache. The cache has a young and an old [generation]. An entry is
+// dirty if it has changed since the last [Core.Seal], and otherwise clean. Only clean entries can be evicted.
+
 // cacheBytes returns the current memory limit for clean entries.
 func (s *core) cacheBytes() int64 {
 	limit := s.share.Cache(s.opt.CacheBytes)
 	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2) + s.liveBytes()
 	if s.keyCache != nil {
-		beside += min(s.keyCache.times.Bytes(), limit/2) // the key cache needs the rest, or even the most recent join partner is read from disk
+		// Charge at most half of the limit. The key cache needs the other half, or even the most recent join partner
+		// would be read from disk.
+		beside += min(s.keyCache.times.Bytes(), limit/2)
 	}
 	if s.packed.rows != nil {
 		beside = min(beside+s.packed.rows.Bytes(), limit/16*15)
@@ -17,7 +22,7 @@ func (s *core) cacheBytes() int64 {
 	return max(limit-beside, min(limit, budget.LeastCache))
 }
 
-// add adds an entry for keyBuf to the young generation. If the cache is full, it first evicts old entries.
+// add adds an entry for the key in s.keyBuf to the young generation. If the cache is full, it first evicts old entries.
 func (s *core) add(hash uint64, vlen uint32) *entry {
 	if s.mostlyVoid() {
 		s.forgetVoid()
@@ -29,7 +34,7 @@ func (s *core) add(hash uint64, vlen uint32) *entry {
 	return s.young.add(hash, s.keyBuf, vlen)
 }
 
-// evict drops the oldest unchanged entries, until the others take about limit bytes.
+// evict drops the oldest clean entries, until the remaining clean ones take about limit bytes.
 func (s *core) evict(limit int64) {
 	clean := s.young.bytes - s.dirtyBytes
 	if clean > limit && clean > s.dirtyBytes/2 {

@@ -60,7 +60,8 @@ type merge struct {
 	err     error
 }
 
-// addBuffer adds the records [lo, hi) of a buffer. more is an upper bound on the number of sources still to be added.
+// addBuffer adds the records [lo, hi) of a buffer. The last argument is an upper bound on the number of sources still
+// to be added.
 func (m *merge) addBuffer(l *records, lo, hi, more int) {
 	if m.cursors == nil {
 		m.cursors = make([]cursor, 0, min(1+more, usualSources))
@@ -75,7 +76,8 @@ func (m *merge) addBuffer(l *records, lo, hi, more int) {
 // usualSources is the number of sources that suffices for most short scans.
 const usualSources = 4
 
-// stack adds the write buffers, which are given oldest first, and the backing store, which may be nil.
+// stack adds the write buffers and the backing store as sources. The buffers are given oldest first, and the backing
+// store may be nil.
 func (m *merge) stack(buffers []*WriteBuffer, base BackingStore, r keyRange) error {
 	if base != nil {
 		it, err := base.Iterate(r.lower, r.upper, m.order)

@@ -11,12 +11,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A dirtyOrder provides the keys of the open buffer in key order, for scans. Inserting a key into a tree costs much
-// more than checking it in a linear search, so keys enter the tree only after they have been searched often.
+// A dirtyOrder provides a store's dirty keys in key order, for scans. A key is dirty if it has changed since the last
+// [Core.Seal]. Inserting a key into a tree costs much more than checking it in a linear search, so keys enter the tree
+// only after they have been searched often.
 type dirtyOrder struct {
 	tree     *keyTree     // nil: it has no keys
 	prefix   commonPrefix // of most keys in the tree
-	sorted   int          // changes before this position are in the tree
+	sorted   int          // the dirty keys before this position are in the tree
 	searched int          // total number of checks of the keys that are not in the tree
 	found    []dirtyKey   // of the last scan; the next one uses its memory
 }
@@ -27,11 +28,11 @@ const searchesPerSort = 16
 // fewUnsorted is the number of new keys up to which a scan inserts them into an existing tree at once.
 const fewUnsorted = 4
 
-// dirtyKey is a key of the open buffer, with its position in core.dirty or in the journal.
+// dirtyKey is a dirty key, with its position in core.dirty or in core.journal.
 type dirtyKey struct {
 	key  []byte
 	pos  int
-	head uint64 // set for the tree
+	head uint64 // a number that decides most comparisons; set only in the tree
 }
 
 // inTree returns a key in the form that the tree stores.
@@ -75,8 +76,8 @@ func (s *core) sortDirty() {
 	o.sorted, o.searched = s.changed(), 0
 }
 
-// dirtyKeys returns the dirty keys in r, in scan order, valid until its next call. It may omit the keys after the first
-// sp.maxRows rows.
+// dirtyKeys returns the dirty keys in r, in scan order. The result is valid until the next call of dirtyKeys. It may
+// omit the keys after the first sp.maxRows rows.
 func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	o, whole := &s.order, r
 	unsorted := s.changed() - o.sorted
@@ -101,7 +102,7 @@ func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 		s.sortDirty()
 		keys, _ = s.sortedKeys(whole, sp, order)
 	case found > 0:
-		o.searched += found * searchesPerSort / 4 // sorting them is part of the cost
+		o.searched += found * searchesPerSort / 4 // sorting the keys that were found counts toward the cost of searching
 		slices.SortFunc(keys, func(a, b dirtyKey) int { return bytes.Compare(a.key, b.key) })
 		if order == Backward {
 			slices.Reverse(keys)
@@ -110,7 +111,8 @@ func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 	return keys
 }
 
-// sortedKeys is dirtyKeys for the keys in the tree. It also returns the part of r that the scan can reach.
+// sortedKeys is like dirtyKeys, but returns only keys that are in the tree. It also returns the part of r that the scan
+// can reach before it has sp.maxRows rows.
 func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRange) {
 	keys, rows := s.order.found[:0], 0
 	take := func(d dirtyKey) bool {
@@ -138,13 +140,13 @@ func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRan
 	return keys, r
 }
 
-// A snapshot is a copy of changes of the open buffer, made when a scan began.
+// A snapshot is a copy of dirty keys and their values, made when a scan began.
 type snapshot struct {
 	records // in key order, with empty values
 	values  slab.Slice
 }
 
-// snapshot copies the open buffer's changes in r, a range of sp. It returns nil if there are none.
+// snapshot copies the dirty keys and values in r, which is one range of sp. It returns nil if there are none.
 func (s *core) snapshot(r keyRange, sp *span, o Order) *snapshot {
 	if sp.unchanged {
 		return nil

@@ -8,6 +8,9 @@ import (
 	"fmt"
 )
 
+// A restore collects changelog records in a [fold], which keeps the last record of each key. Whenever the fold is
+// large, it is written to the backing store in one bulk load.
+
 // Restore implements [Core].
 func (s *core) Restore(recs []Change, h Header) error {
 	if s.fold == nil {
@@ -35,7 +38,7 @@ func (s *core) Restore(recs []Change, h Header) error {
 	return s.loadFold()
 }
 
-// foldChange adds c to the fold, under its stored key.
+// foldChange adds a changelog record to the fold. It converts the record's key to the key in the backing store.
 func (s *core) foldChange(c Change) error {
 	if s.clock != nil && bytes.Equal(c.Key, marksRecord) {
 		if len(c.Value) != marksLen {
@@ -102,8 +105,8 @@ func (s *core) applyFold() error {
 	return s.loadFold()
 }
 
-// foldMarks updates the marks in the fold from the restored rows. The last rows may have been written without the marks
-// of their commit, and a changelog of Kafka Streams has no marks.
+// foldMarks updates the store's time metadata (see [marks]) in the fold, from the restored rows. That is needed because
+// the changelog may end before the metadata of its last commit, and a changelog of Kafka Streams has no such metadata.
 func (s *core) foldMarks() error {
 	if s.clock == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A span describes the key ranges of a scan.
+// A span describes which rows a scan reads.
 type span struct {
 	ranges    []keyRange            // in key order
 	keys      keyorder.Order        // key-value stores only: the order of the keys within a range
@@ -24,7 +24,7 @@ type span struct {
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	maxRows   int                   // maximum number of rows; 0: no limit
 	few       bool                  // readRows fails if there are too many rows to copy: see maxCopiedRows
-	unchanged bool                  // the open buffer has none of the rows
+	unchanged bool                  // none of the rows has changed since the last Seal
 	unwritten bool                  // the backing store has none of the rows
 }
 
@@ -39,8 +39,8 @@ func (sp *span) add(lower, upper []byte) {
 	sp.ranges = append(sp.ranges, keyRange{lower, upper})
 }
 
-// segments adds the ranges of the times from lo to hi, in a store whose rows are ordered by segment,
-// key, time. If there is one key, the times limit the ranges as well.
+// segments adds the key ranges for the times from lo to hi. It is for stores whose rows are ordered by time segment,
+// then by key, then by time. If only one key is scanned, each range is also narrowed to these times.
 func (sp *span) segments(k *clock, lo, hi int64, keys escapedKeys) {
 	list, few := k.segments(lo, hi)
 	if !few || keys.all() {
@@ -53,7 +53,7 @@ func (sp *span) segments(k *clock, lo, hi int64, keys escapedKeys) {
 	}
 }
 
-// addSegment adds the ranges in segment n; see segments.
+// addSegment adds the key ranges within segment number n.
 func (sp *span) addSegment(n, lo, hi int64, keys escapedKeys) {
 	for _, p := range keys.parts[:keys.n] {
 		lower, upper := p.First, p.Last
@@ -82,7 +82,7 @@ func successor(prefix []byte) []byte {
 // A part is one range of a scan.
 type part struct {
 	merge
-	open *snapshot // the open buffer's changes in the range, merged as the newest source; nil if there are none
+	open *snapshot // the changes since the last Seal, which are the newest source; nil if there are none
 }
 
 // A rowScan reads encoded keys and decoded values.
@@ -90,20 +90,20 @@ type rowScan struct {
 	name   string
 	values *Codec
 	parts  []part  // one per range, in the order of the scan
-	cached rowList // replaces parts in a scan of the key cache: the remaining rows (keycache_scan.go)
+	cached rowList // the remaining rows of a scan from the key cache (keycache_scan.go); replaces parts
 	accept func(key []byte) bool
 	waste  *atomic.Int64 // accumulates the keys that the scan has skipped or copied needlessly; may be nil
 	err    error
 
-	live       *liveScan // replaces parts in a scan of the live rows
+	live       *liveScan // a scan of the in-memory tree of rows (core_live.go); replaces parts
 	liveRows   []liveRow
 	liveValues slab.Slice
 
 	returned, maxRows int // rows returned so far, and the span's limit
 	sorted            sortedRows
 
-	key       []byte   // valid until next
-	value     slab.Ref // the same
+	key       []byte   // valid until the next row
+	value     slab.Ref // valid until the next row
 	timestamp int64
 	decoded   slab.Slice // scratch for one decoded value; allocated on first use
 }
@@ -111,14 +111,14 @@ type rowScan struct {
 // sortedRows are the rows that a scan of windowed keys has read ahead.
 type sortedRows struct {
 	*keyorder.Sorter            // nil: the scan needs none
-	timestamps       []int64    // by slot
-	values           slab.Slice // the same
+	timestamps       []int64    // indexed by the Sorter's slots
+	values           slab.Slice // indexed likewise
 	left             int        // rows that the scan may still return
 }
 
-// openScan opens a scan of the store as it is now, open buffer included.
+// openScan opens a scan of the store as it is now, including uncommitted changes.
 func (s *core) openScan(sp span, o Order) *rowScan {
-	if s.keyCache == nil { // a store with a key cache has many buffers on purpose
+	if s.keyCache == nil { // scans trigger merges, but a store with a key cache keeps many buffers on purpose
 		s.scans += len(sp.ranges)
 	}
 	return s.openScanOf(s.buffers, sp, o)
@@ -149,15 +149,16 @@ func (s *core) openScanOf(buffers []*WriteBuffer, sp span, o Order) *rowScan {
 	return sc
 }
 
-// openView opens a scan of the committed data. It is safe for concurrent use. where computes the span from the commit's
-// time metadata, if the store's rows expire.
+// openView opens a scan of the committed data. It is safe for concurrent use. The given function computes the span. If
+// the store's rows expire, it receives the time metadata of the commit.
 func (s *core) openView(o Order, where func(marks) (span, error)) *rowScan {
 	sc := &rowScan{name: s.name, values: &s.values}
 	sc.fail(s.openCommitted(func(seen committedBuffers) error { return s.openBuffers(sc, seen, o, where) }, sc.close))
 	return sc
 }
 
-// openTimed is openScan for a store whose rows expire. where computes the span from the clock.
+// openTimed is openScan for a store whose rows expire. The given function computes the span from the store's [clock],
+// which knows which rows have expired.
 func (s *core) openTimed(o Order, where func(*clock) (span, error)) *rowScan {
 	if err := s.ensureClock(); err != nil {
 		return &rowScan{err: err}
@@ -169,7 +170,7 @@ func (s *core) openTimed(o Order, where func(*clock) (span, error)) *rowScan {
 	return s.openScan(sp, o)
 }
 
-// openTimedView is openView for a store whose rows expire. where computes the span from the clock.
+// openTimedView is openView for a store whose rows expire. The given function computes the span, as in openTimed.
 func (s *core) openTimedView(o Order, where func(*clock) (span, error)) *rowScan {
 	return s.openView(o, func(m marks) (span, error) { return where(s.clock.at(m)) })
 }
@@ -232,12 +233,13 @@ func (sc *rowScan) next() bool {
 	return false
 }
 
-// sortBy makes nextByKey return at most rows rows, in the order of sorter. sorter may be nil.
+// sortBy makes nextByKey return at most the given number of rows, in the order of the sorter, which may be nil.
 func (sc *rowScan) sortBy(sorter *keyorder.Sorter, rows int) {
 	sc.sorted = sortedRows{Sorter: sorter, values: sc.values.slab.Make(0), left: rows}
 }
 
-// nextByKey is next for a key-value store, whose windowed keys may be stored out of order.
+// nextByKey moves to the next row of a key-value store. If its keys are windowed, they may be stored out of order, so
+// it sorts them.
 func (sc *rowScan) nextByKey() bool {
 	s := &sc.sorted
 	if s.Sorter == nil {
@@ -273,7 +275,7 @@ func (sc *rowScan) nextByKey() bool {
 	return true
 }
 
-// rescan returns a [keyorder.Sorter.Rescan] that reads the scans that open returns.
+// rescan returns a function for [keyorder.Sorter.Rescan]. Its argument opens the scans.
 func rescan(open func(span) *rowScan) func([]byte, func([]byte) error) error {
 	return func(prefix []byte, each func([]byte) error) error {
 		rows := open(prefixSpan(prefix))

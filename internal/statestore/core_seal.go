@@ -15,6 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
+// This file has the steps of a commit. The cache entries that have changed since the last Seal are dirty, and together
+// form the open buffer. Seal encodes them into an immutable write buffer, whose rows go to the changelog. Then either
+// Commit confirms that buffer, or Discard drops it. If the store's rows expire, the buffer also carries the store's
+// time metadata, called its [marks].
+
 // Seal implements [Core].
 func (s *core) Seal() (*WriteBuffer, error) {
 	if s.clock != nil && s.clock.err != nil {
@@ -29,7 +34,7 @@ func (s *core) Seal() (*WriteBuffer, error) {
 	if err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", err))
 	}
-	if s.keyCache == nil { // a key cache serves most lookups, so its buffers need no index
+	if s.keyCache == nil { // with a key cache (keycache.go), few lookups reach the buffers
 		l.allowIndex(s.seed)
 	}
 	s.addSealed(l)
@@ -40,7 +45,7 @@ func (s *core) Seal() (*WriteBuffer, error) {
 		s.cachedBuffers++
 		for _, index := range gone {
 			if e := s.young.at(index); s.clock != nil {
-				s.young.unload(e) // unload it, because Discard may reset the observed time and revive the row
+				s.young.unload(e) // an expired row must be read again if Discard resets the observed time
 			} else {
 				e.state &^= cellDirty | cellFresh
 			}
@@ -76,7 +81,7 @@ func (s *core) newBuffer(rows int, data []byte, marksChanged bool) *WriteBuffer 
 		l.rows, l.floor = s.clock.rows, s.clock.floor
 		s.encodeMarks(l, marksChanged)
 	}
-	if s.keyCache != nil || s.clock == nil { // only these stores track cellFresh
+	if s.keyCache != nil || s.clock == nil { // only these stores track which keys are new
 		l.fresh = make([]bool, len(l.recs), cap(l.recs))
 	}
 	return l
@@ -108,12 +113,13 @@ func (s *core) encodeMarks(l *WriteBuffer, changed bool) {
 	l.recs = append(l.recs, r)
 }
 
-// changes returns the dirty entries to seal, in key order, and those to leave out because they were added and removed,
-// or have expired. size estimates the bytes of the live entries and the marks. scratch has capacity for twice the dirty
-// entries.
+// changes returns the dirty entries in two lists. The first has the entries to encode, in key order. The second has
+// those to leave out, because they were added and removed, or have expired. The last result estimates the encoded size
+// of the first list and the marks. The scratch slice must have capacity for twice the dirty entries.
 //
-// Each pass over the entries of a large table misses the CPU cache, so this pass also sets the key heads for the sort.
-// It guesses that the keys have a common prefix of the same length as at the last Seal.
+// Each pass over the entries of a large table misses the CPU cache. So this one pass also extracts the bytes by which
+// the sort compares keys: those after the keys' common prefix. It guesses that this prefix is as long as at the last
+// Seal.
 func (s *core) changes(scratch []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
 	live, size = scratch, marksBytes
 	var prefix []byte
@@ -152,7 +158,8 @@ func (s *core) changes(scratch []keysort.Item) (live []keysort.Item, gone []uint
 	return keysort.SortHeaded(live, key), gone, size
 }
 
-// encodeAll appends the entries to the write buffer and marks them as clean. After an error they are as before.
+// encodeAll appends the entries to the write buffer, and clears their dirty flags. After an error the entries are
+// unchanged.
 func (s *core) encodeAll(l *WriteBuffer, live []keysort.Item) error {
 	done := false
 	defer func() { // also if a serde panics
@@ -213,7 +220,7 @@ func (s *core) encode(l *WriteBuffer, e *entry) error {
 	return nil
 }
 
-// setValueBytes updates the memory of the entry's value outside the entry.
+// setValueBytes records how much memory the entry's value points to.
 func (s *core) setValueBytes(e *entry, vlen uint32) {
 	if s.flat || e.vlen == vlen {
 		return
@@ -252,7 +259,7 @@ func (s *core) Discard() {
 	s.forgetDirty()
 	if s.clock != nil && s.clock.loaded {
 		if s.clock.waiting != nil {
-			s.hold() // Release may have returned some rows since the commit
+			s.hold() // rows that Release has returned since the commit must not expire yet
 		}
 		s.clock.set(s.clock.committed)
 		s.clock.sealed = s.clock.written
@@ -288,7 +295,7 @@ func (s *core) oldOf(c *entry) (v slab.Ref, timestamp int64, ok bool, err error)
 		return c.lend(), c.Timestamp, c.OK, nil
 	}
 	key := s.young.key(c)
-	return s.decoded(s.buffers, s.hash(key), key) // a loose entry has no hash
+	return s.decoded(s.buffers, s.hash(key), key) // not every entry stores its hash
 }
 
 // decoded returns the value of key from the write buffers or the backing store, valid until the next call on the store.

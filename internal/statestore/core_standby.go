@@ -4,10 +4,12 @@ package statestore
 
 import "fmt"
 
-// The restore of a standby never ends. The changelog records that it has collected (see fold) stay in memory like
-// committed write buffers, and within their limit, because a new table for each second of the changelog would keep the
-// backing store compacting. A standby has no commits that remove expired rows, so each write to the backing store does
-// that.
+// A standby is a store whose restore never ends. It collects changelog records in a [fold], which keeps the last record
+// of each key. Writing them to the backing store every second would create a new table each time, and keep the backing
+// store compacting. So the records wait in memory, within the same limit as an active store's committed write buffers.
+//
+// An active store removes expired rows after its commits. A standby has no commits, so it removes them whenever it
+// writes to the backing store.
 
 // A standbyState is the extra restore state of a standby.
 type standbyState struct {
@@ -16,8 +18,8 @@ type standbyState struct {
 }
 
 const (
-	// The fold is sorted whenever it has grown by sortFactor. Few keys then take little memory, and many keys are
-	// rarely sorted twice.
+	// The fold is sorted, which drops replaced records, whenever it has grown by sortFactor. So a store with few keys
+	// takes little memory, and a store with many keys rarely sorts a record twice.
 	sortFactor = 4
 	minSort    = 512 << 10
 )
@@ -52,8 +54,9 @@ func (s *core) boundStandby(limit int64) error {
 	return s.loadFold()
 }
 
-// compactStandby sorts the fold and drops expired rows. It also drops the tombstones of rows that are later than every
-// row in the backing store: a session leaves such a tombstone with each record.
+// compactStandby sorts the fold and drops expired rows. It also drops the tombstone of a row that is later than every
+// row in the backing store, because there is nothing to delete. A growing session leaves such a tombstone with each
+// record.
 func (s *core) compactStandby() error {
 	if s.clock == nil {
 		s.fold.sort()
@@ -71,5 +74,6 @@ func (s *core) compactStandby() error {
 	return nil
 }
 
-// standbyClock returns the clock of a standby, in which no row waits for Release.
+// standbyClock returns the clock that decides which rows of a standby have expired. Unlike an active store's clock, it
+// does not wait for Release.
 func (s *core) standbyClock() *clock { return s.clock.at(marks{observed: s.standby.observed}) }

@@ -16,18 +16,19 @@ const NoTime int64 = math.MinInt64
 // Timed is the [Core] of a store whose rows expire. It tracks the highest time that it has seen.
 type Timed interface {
 	Core
-	// ObservedTime returns the highest time that the store has seen, in Observe or in a row that was
-	// put. [NoTime] if there was none.
+	// ObservedTime returns the highest time that the store has seen, in Observe or in a row that was put. It returns
+	// [NoTime] if there was none.
 	ObservedTime() int64
 	// Observe moves the observed time to t, ms since the Unix epoch. Rows whose time is not after
 	// ObservedTime - retention expire. An earlier t has no effect.
 	Observe(t int64)
-	// LimitTime makes the store pass each time through limit before observing it. A row with a later time is still
-	// stored.
+	// LimitTime makes the store observe limit(t) in place of each time t. A row whose time is later than that result is
+	// still stored.
 	LimitTime(limit func(t int64) int64)
 	// Resume sets the observed time to that of the last commit. Call it after Restored, before the store is used.
 	// Without transactions, a changelog may end with records that were never committed. Their observed time is too
-	// high, so reprocessed records would find their rows expired. Without Resume, the changelog's time applies.
+	// high, so reprocessed records would find their rows expired. Without a call of Resume, the store keeps the
+	// changelog's time.
 	Resume(observed int64)
 }
 
@@ -76,9 +77,9 @@ func (s *timedCore) Resume(observed int64) {
 	s.publish()
 }
 
-// Outlived reports whether all rows have expired at the observed time, both those in the backing store and those
-// restored so far. Call it before Restored. If it returns true, the deletion of the changelog's oldest records has lost
-// no data that the store needs.
+// Outlived reports whether all rows have expired at the given observed time, both those in the backing store and those
+// restored so far. Call it before Restored. If it returns true, it does not matter that the broker has deleted the
+// changelog's oldest records: the store needs none of them.
 func (s *timedCore) Outlived(observed int64) (bool, error) {
 	k := s.clock.at(marks{observed: observed})
 	inBase, err := s.readMarks(nil)
@@ -88,8 +89,8 @@ func (s *timedCore) Outlived(observed int64) (bool, error) {
 // Refused returns how many changes were rejected since the store was opened, because their row had expired.
 func (s *timedCore) Refused() int64 { return s.clock.refused }
 
-// rowCell returns the cell of keyBuf, whose time is t. If the row has expired, it returns an empty cell that Set
-// rejects.
+// rowCell returns the cell of the row whose key is in s.keyBuf, and whose time is t. If the row has expired, it returns
+// an empty cell that Set rejects.
 func (s *timedCore) rowCell(t int64) (*entry, error) {
 	if t <= s.clock.floor {
 		s.entries.whole.Clear(slab.RefTo(s.expired))
@@ -99,8 +100,8 @@ func (s *timedCore) rowCell(t int64) (*entry, error) {
 	return s.cell(s.keyBuf)
 }
 
-// putRow sets the row of keyBuf to s.passed, without reading the old value. If ok is false, it removes the row. key, t
-// and rest are the parts of keyBuf: see [rowLayout].
+// putRow sets the row whose key is in s.keyBuf to the value in s.passed, without reading the old value. If ok is false,
+// it removes the row. The first three arguments are the parts of that key: see [rowLayout].
 func (s *timedCore) putRow(key []byte, t, rest int64, ok bool, timestamp int64) (bool, error) {
 	if !s.clock.admit(t) {
 		return false, nil
@@ -121,7 +122,7 @@ func (s *timedCore) putRow(key []byte, t, rest int64, ok bool, timestamp int64) 
 	return true, nil
 }
 
-// admit reports whether the row of c may be changed, and counts it if not.
+// admit reports whether the row of c may be changed. If the row has expired, it counts the rejection.
 func (s *timedCore) admit(c *entry) bool {
 	if c == s.expired {
 		s.clock.refused++
@@ -166,8 +167,8 @@ func (s *timedCore) parseRow(row []byte) (key []byte, time, rest int64, err erro
 	return key, time, rest, err
 }
 
-// ready loads the clock if necessary, and then returns err, the error of encoding a key. Every operation begins with
-// it.
+// ready loads the store's time metadata if necessary. It then returns its argument, which is the error from encoding a
+// key. Every operation begins with this call.
 func (s *timedCore) ready(err error) error {
 	if failed := s.ensureClock(); failed != nil {
 		return failed
@@ -192,7 +193,7 @@ func (s *timedCore) remove(e *entry, timestamp int64) bool {
 	return ok
 }
 
-// eachDirtyRow is eachDirty with the parts of each row's key.
+// eachDirtyRow is like eachDirty, but passes the parts of each changed row's key.
 func (s *timedCore) eachDirtyRow(fn func(key []byte, time, rest int64, e *entry) error) error {
 	return s.eachDirty(func(row []byte, e *entry) error {
 		key, time, rest, err := s.parseRow(row)
@@ -203,7 +204,7 @@ func (s *timedCore) eachDirtyRow(fn func(key []byte, time, rest int64, e *entry)
 	})
 }
 
-// await adds a row of an encoded key to the index of those that wait for Release.
+// await registers a row of an encoded key, so that Release finds the row when it is due.
 func (s *timedCore) await(key []byte, err error, time int64) error {
 	if err == nil {
 		s.clock.waiting.add(time, key)

@@ -12,18 +12,22 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 )
 
+// An operator that emits final results needs each window or session once more after it has ended. The store's method
+// Release returns such rows, and a row does not expire until then.
+
 // A releaseIndex lists the rows that wait for Release, sorted by the time at which Release must check them. To bound
 // its memory, it may omit later rows. A scan of the store finds those when they are due.
 type releaseIndex struct {
 	keys         expiryqueue.Queue
-	completeUpTo int64 // keys has all waiting rows up to this time, and no others
+	completeUpTo int64 // the queue has all waiting rows up to this time, and no others
 	limit        func() int64
 	soon         func(keys [][]byte) // prefetches keys shortly before they are due
-	ended        []waitingRow        // rows taken from keys for Release, in its order
-	given        int                 // number of rows of ended that have been returned
+	ended        []waitingRow        // rows taken from the queue, in the order in which Release returns them
+	given        int                 // how many of those Release has returned
 }
 
-// A waitingRow is an entry of the index. If it is a session, its end may have moved past time since it was added.
+// A waitingRow is an entry of the index. A session may have grown since its entry was added, and then ends after the
+// entry's time.
 type waitingRow struct {
 	time int64
 	key  []byte // encoded
@@ -31,7 +35,7 @@ type waitingRow struct {
 
 const (
 	endedBytes = 32      // size of a waitingRow
-	keptEnded  = 8 << 10 // a longer ended list is freed after a Release
+	keptEnded  = 8 << 10 // a longer list of ended rows is freed after a Release
 )
 
 // add adds a row of a key.
@@ -52,12 +56,13 @@ func (w *releaseIndex) dropLater() {
 	}
 }
 
-// due reports whether the index has a row to check by the time to.
+// due reports whether the index has a row to check at or before the given time.
 func (w *releaseIndex) due(to int64) bool { return w.given < len(w.ended) || w.keys.Due(to) }
 
-// takeDue moves the rows that have ended at or before to from w.keys to w.ended. It sorts them by segment, key and
-// time, like a scan of the store. hasEnded reports whether a row has ended; if not, it must add the row again with a
-// later time. If the rows exceed the memory limit, takeDue leaves them all to the scan.
+// takeDue moves the rows that have ended by the given time from w.keys to w.ended. It sorts them by time segment, key
+// and time, as a scan of the store would. The function hasEnded reports whether a row has ended. For a row that has
+// not, that function must add the row to the index again, with a later time. If the due rows exceed the memory limit,
+// takeDue empties the index, so that a scan has to find them.
 func (w *releaseIndex) takeDue(to, segment int64, hasEnded func(waitingRow) (bool, error)) (failed error) {
 	w.ended, w.given = w.ended[:0], 0
 	n := w.keys.Count(to)
@@ -90,7 +95,8 @@ func sortAsScanned(rows []waitingRow, segment int64) {
 	})
 }
 
-// giveEnded calls give for each row of w.ended that has not been returned yet. It passes each chunk to prepare first.
+// giveEnded passes each row of w.ended that has not been returned yet to the function give. It works in chunks, and
+// passes each chunk to the function prepare first.
 func (w *releaseIndex) giveEnded(prepare func([]waitingRow), give func(waitingRow) error) error {
 	for some := range slices.Chunk(w.ended[w.given:], prefetchKeys) {
 		prepare(some)
@@ -107,8 +113,8 @@ func (w *releaseIndex) giveEnded(prepare func([]waitingRow), give func(waitingRo
 	return nil
 }
 
-// reset prepares the index of a store in which all rows up to released have been released. empty means that the store
-// has no rows at all.
+// reset empties the index. All rows up to the given time have been released already. The second argument is true if the
+// store has no rows at all.
 func (w *releaseIndex) reset(released int64, empty bool) {
 	*w = releaseIndex{completeUpTo: released, limit: w.limit, soon: w.soon}
 	if empty {
@@ -122,7 +128,7 @@ func (s *core) hold() {
 	s.clock.waiting = &releaseIndex{completeUpTo: NoTime, limit: s.waitingBytes, soon: s.prefetchDue}
 }
 
-// waitingBytes returns the memory limit of the index: half of the cache's.
+// waitingBytes returns the memory limit of the index, which is half the limit of the store's cache.
 func (s *core) waitingBytes() int64 { return min(s.cacheBytes()/2, expiryqueue.MostBytes) }
 
 // release lets rows up to the time t expire.
@@ -131,7 +137,7 @@ func (k *clock) release(t int64) {
 	k.floor = k.floorOf(k.now.observed)
 }
 
-// releaseIfNoneDue releases rows up to the time to, if the index shows that none of them waits. It
+// releaseIfNoneDue lets rows up to the given time expire, if the index shows that none of them waits for Release. It
 // reports whether it did.
 func (k *clock) releaseIfNoneDue(to int64) bool {
 	if to > k.released && (to > k.waiting.completeUpTo || k.waiting.due(to)) {
@@ -141,8 +147,9 @@ func (k *clock) releaseIfNoneDue(to int64) bool {
 	return true
 }
 
-// releaseAll calls give for each row of the index that has ended at or before to. It then calls scan for the rows that
-// the index omits. If give fails or panics, the next call continues with the following row.
+// releaseAll passes each indexed row that has ended by the given time to the function give. It then calls the function
+// scan to release the rows that the index omits. If give fails or panics, the next call continues with the following
+// row.
 func (k *clock) releaseAll(to int64, hasEnded func(waitingRow) (bool, error), prepare func([]waitingRow), give func(waitingRow) error, scan func(after int64) error) error {
 	w := k.waiting
 	for w.due(to) {
@@ -156,7 +163,7 @@ func (k *clock) releaseAll(to int64, hasEnded func(waitingRow) (bool, error), pr
 		}
 	}
 	if after := w.completeUpTo; to > after {
-		w.completeUpTo = math.MaxInt64 // scan adds the later rows that it finds
+		w.completeUpTo = math.MaxInt64 // the scan adds all later rows to the index
 		if err := scan(after); err != nil {
 			return err
 		}

@@ -8,6 +8,9 @@
 //	committed buffers  encoded and frozen                    acknowledged; merged in memory until they are written
 //	backing store      bytes on disk or in memory            has a [Header] with its changelog position
 //
+// The open buffer collects the changes since the last commit began. At the start of a commit, [Core.Seal] encodes and
+// freezes it. When the changelog has acknowledged its records, [Core.Commit] makes it a committed buffer.
+//
 // A read goes from top to bottom, and the newest value wins. The changelog has everything that is committed, and the
 // backing store writes data and header atomically. So after a crash at any moment, the header has the changelog offset
 // up to which the backing store is complete. The changelog is the only log: no backing store has a write-ahead log.
@@ -18,14 +21,14 @@
 // # Caches
 //
 // Decoded values stay in the entry cache after a commit, so a hot key is read from a hash table without decoding
-// (cache.go). Seal sweeps expired and dropped keys out of it (cache_sweep.go). Short-lived keys leave it even before a
-// commit (cache_churn.go). Stores divide their [Budget] by size, so small stores leave their share to large ones
-// (package budget).
+// (cache.go). Seal removes expired and dropped keys from the cache (cache_sweep.go). Short-lived keys leave it even
+// before a commit (cache_churn.go). Stores divide their [Budget] by size, so small stores leave their share to large
+// ones (package budget).
 //
 // Stream joins, sessions and sliding windows read all recent rows of a key for each record. Their stores keep these
 // rows decoded and sorted in a per-key row cache, called the key cache (keycache.go):
 //
-//   - It knows the time from which it is complete, so a key without recent rows costs no further read.
+//   - It knows after which time it has all rows of a key, so a key without recent rows costs no further read.
 //   - Short scans of one key copy their rows from it (keycache_scan.go). Other window stores enable it once they are
 //     fetched often (window_listing.go).
 //   - Rows that are added and removed between two commits never enter the entry cache's hash table (keycache_loose.go).
@@ -48,8 +51,8 @@
 //
 // # Avoiding writes
 //
-// Committed buffers are merged in memory, so a key is written once per many commits, usually in a finished table. With
-// a key cache, the newer half of the buffers waits longer, since most of its rows are deleted or expire first
+// Committed buffers are merged in memory, so a key is written once per many commits, usually by a bulk load. In a store
+// with a key cache, the newer half of the buffers waits longer, since most of its rows are deleted or expire first
 // (stack_lag.go). The records of a standby wait in the same way (core_standby.go). A buffer is freed once all its rows
 // have expired, and gets a hash table only if many lookups reach it (buffer_index.go). Lookups skip the buffers whose
 // keys are all still cached.
@@ -60,12 +63,13 @@
 // # Scans
 //
 // A scan searches every buffer, so frequent scans cause early merges (stack_lag.go). If the scans of a user's key-value
-// store step over many deleted keys, as in a queue, the store keeps its live rows in a tree (core_live.go).
+// store step over many deleted keys, as in a queue, the store keeps its remaining rows in a tree (core_live.go).
 //
 // # Files
 //
 // All kinds of store share the type core (core_*.go), with its write buffers (stack*.go, buffer*.go), its entry cache
 // (cache*.go) and its key cache (keycache*.go). It has no type parameters. The files *_core.go add the key layout of
-// each kind, and the engine drives the result as a [Core]. keyvalue.go, window.go, session.go and list.go are the typed
-// stores. Go compiles their methods in each program, so they only convert: see docs/internals/decisions/generics.md.
+// each kind, and the engine drives the result as a [Core]. The typed stores are in keyvalue.go, window.go, session.go
+// and list.go. Go compiles their methods again in each program, so these methods only convert their arguments and call
+// the core: see docs/internals/decisions/generics.md.
 package statestore

@@ -15,7 +15,7 @@ var (
 	ErrLocked = errors.New("state: directory is in use")
 	// ErrRestoring means that a store was used between Restore and Restored.
 	ErrRestoring = errors.New("state: store is being restored")
-	// ErrOrder means that write buffers were not committed in the order in which they were sealed.
+	// ErrOrder means that write buffers were not committed in the order in which [Core.Seal] returned them.
 	ErrOrder = errors.New("state: write buffer committed out of order")
 	// ErrModified means that a value was modified after it was given to a store. It is detected only with -tags
 	// invariants.

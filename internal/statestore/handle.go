@@ -21,7 +21,7 @@ type Definition struct {
 	Keys, Values       serdecore.Untyped // if not valid, the default serde of the type applies
 	History            time.Duration     // of a versioned store
 
-	// New opens the store with the given serdes, and attaches its public form: see [Bind].
+	// New opens the store with the given serdes, and attaches the typed store that users get: see [Bind].
 	New func(keys, values serdecore.Untyped, base BackingStore, opt Options) Core
 }
 
@@ -51,7 +51,8 @@ func (d Definition) Open(base BackingStore, opt Options) (Core, error) {
 	return d.New(keys, values, base, opt), nil
 }
 
-// Past returns the definition of the earlier values of a versioned store. app may be nil.
+// Past returns the definition of the second store, which holds the earlier values of a versioned store. The argument
+// may be nil.
 func (d Definition) Past(app *schemabinding.Uses) Past {
 	keys, values, err := d.serdesIn(app)
 	if err != nil && d.New == nil { // Open reports the error
@@ -75,7 +76,7 @@ func SerdesOf[K, V any](h any) (serde.Serde[K], serde.Serde[V], error) {
 // serdesIn returns the serdes that the store uses in an application, and records that use for the schema registry.
 func (d Definition) serdesIn(app *schemabinding.Uses) (keys, values serdecore.Untyped, err error) {
 	if keys, values, err := d.serdes(); err == nil {
-		d.Keys, d.Values = keys.Kept(app, true), values.Kept(app, false) // serdes makes them lossless again
+		d.Keys, d.Values = keys.Kept(app, true), values.Kept(app, false) // the method serdes makes them lossless again
 	}
 	return d.serdes()
 }

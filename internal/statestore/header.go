@@ -11,7 +11,7 @@ import (
 )
 
 // Format is the version of the layout of keys and values that this package writes. A backing store with another version
-// is set aside.
+// is set aside and rebuilt.
 const Format = 1
 
 // NoEpoch is the LeaderEpoch of a header whose records carried none.

@@ -12,11 +12,12 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// journalRows are the encoded rows of a journal: key | timestamp int64 | value. They are stored in pooled blocks, so
-// that adding rows never copies earlier ones. After a Seal, the blocks return to the pool.
+// journalRows are the encoded rows that a join store has added since the last [Core.Seal] (see [journal]). Each row is
+// key | timestamp int64 | value. They are stored in pooled blocks, so that adding rows never copies earlier ones. After
+// a Seal, the blocks return to the pool.
 type journalRows struct {
 	recs   []journalRec
-	blocks []*[]byte // each has the length of its rows
+	blocks []*[]byte // the length of each block covers just its rows
 	free   []byte    // empty; its capacity is the rest of the last block
 	held   int       // capacity of the blocks
 	recent int       // size of the last row added, even if that was before a commit
@@ -49,8 +50,8 @@ func (j *journalRows) addBlock(need int) {
 	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
 }
 
-// add adds a row that was appended to the result of available. It needs unsafe to check whether two possibly empty
-// slices begin at the same address.
+// add adds a row that the caller has appended to the slice from the method available. It needs unsafe to check whether
+// two possibly empty slices begin at the same address.
 func (j *journalRows) add(row []byte, klen int) {
 	if unsafe.SliceData(row) != unsafe.SliceData(j.free) {
 		if cap(j.free) < len(row) {
@@ -88,7 +89,7 @@ func (j *journalRows) appendTo(l *records, i int) {
 	l.data = append(l.data, j.row(i)...)
 }
 
-// appendAllTo appends all rows to a write buffer's records, whose data move to new memory.
+// appendAllTo appends all rows to a write buffer's records. It copies the records' existing data to new memory.
 func (j *journalRows) appendAllTo(l *records) {
 	off := len(l.data)
 	for _, r := range j.recs {

@@ -14,7 +14,8 @@ import (
 // JSON.
 var ErrUnordered = keyorder.ErrUnordered
 
-// keySpan returns the span of the keys from first to last in a key-value store. For suffix, see [Span.Suffix].
+// keySpan returns the key ranges to scan for the keys from first to last in a key-value store. For suffix, see
+// [Span.Suffix].
 func keySpan(o keyorder.Order, suffix int, first, last []byte) span {
 	sp := span{keys: o}
 	if suffix > 0 && (first != nil || last != nil) {
@@ -31,7 +32,8 @@ func keySpan(o keyorder.Order, suffix int, first, last []byte) span {
 	return sp
 }
 
-// direction returns how a scan in order o reads one of the span's ranges.
+// direction returns the direction in which a scan in order o reads the bytes of one range. Negative floats are stored
+// in reverse.
 func (sp *span) direction(r keyRange, o Order) Order {
 	switch {
 	case !sp.keys.Reverses(r.lower):
@@ -64,7 +66,8 @@ func escaped(key []byte) []byte {
 	return keyenc.Escape(append(make([]byte, 0, 2*len(key)+2), key...), 0)
 }
 
-// escapedBounds returns the keys between bounds. Without bounds they are in the order of the backing store.
+// escapedBounds returns the escaped form of the bounds. Without bounds, the keys are scanned in the order of the
+// backing store.
 func (s *timedCore) escapedBounds(b bounds) (escapedKeys, error) {
 	o, err := keyorder.Bytes, b.err
 	if err == nil && (b.first != nil || b.last != nil) && !oneKey(b.first, b.last) {
@@ -79,7 +82,7 @@ func (s *timedCore) KeyOrder() keyorder.Encoding { return s.keyOrder().Timed() }
 // all reports whether there are no bounds.
 func (e escapedKeys) all() bool { return e.n == 1 && e.parts[0].First == nil && e.parts[0].Last == nil }
 
-// has reports whether b begins with one of the keys.
+// has reports whether b begins with an escaped key that is within the bounds.
 func (e escapedKeys) has(b []byte) bool {
 	for _, p := range e.parts[:e.n] {
 		if bytes.Compare(b, p.First) >= 0 && (p.Last == nil || bytes.Compare(b, p.Last) < 0 || bytes.HasPrefix(b, p.Last)) {

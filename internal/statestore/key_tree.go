@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A keyTree holds dirty or live keys in order. It hides the library's generic type, which every package that uses a store would
-// compile again: see docs/internals/decisions/generics.md.
+// A keyTree is a B-tree of keys, for scans of a store's latest changes (core_order.go) or of all its rows
+// (core_live.go). It hides the library's generic type, which every package that uses a store would otherwise compile
+// again: see docs/internals/decisions/generics.md.
 type keyTree struct{ hidden any } // a *dirtyTree
 
 type dirtyTree = btree.BTreeG[dirtyKey]
@@ -54,8 +55,8 @@ func (t *keyTree) copy() *keyTree { return &keyTree{t.hidden.(*dirtyTree).Copy()
 //go:noinline
 func (t *keyTree) load(d dirtyKey) { t.hidden.(*dirtyTree).Load(d) }
 
-// walk calls take for the keys from first on, until it returns false. A backward walk without a first key begins with
-// the greatest.
+// walk passes the keys to the given function, starting at first, until the function returns false. A backward walk
+// without a first key begins with the greatest key.
 //
 //go:noinline
 func (t *keyTree) walk(first dirtyKey, order Order, take func(dirtyKey) bool) {

@@ -8,13 +8,14 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A keyRowCache, or key cache, holds the decoded rows of each key, sorted by time. Stores that read all rows of a key
-// for each record have one: those of stream joins, sessions and sliding windows. Every change of a row, including in
-// the open buffer, is applied to it too.
+// A keyRowCache, or key cache, holds the decoded rows of each key, sorted by time. The stores of stream joins, sessions
+// and sliding windows have one, because they read all rows of a key for each record. Every change of a row is applied
+// to the key cache at once, before it is committed.
 //
-// The cache knows which rows it lacks: for each key, it has all rows after a certain time. A lookup from a later time
-// reads neither write buffers nor backing store. If records arrive roughly in time order, that covers nearly all
-// lookups. Idle keys are evicted with their generation (keycache_evicted.go).
+// The cache knows which rows it lacks: for each key, it has all rows after a certain time. A lookup that starts after
+// that time reads neither write buffers nor backing store. If records arrive roughly in time order, that covers nearly
+// all lookups. The keys are in a young and an old [generation], and idle keys are evicted with the old one
+// (keycache_evicted.go).
 type keyRowCache struct {
 	young, old           *generation // the value of an entry is a keyRows
 	rowType, valueType   *slab.Type
@@ -22,27 +23,29 @@ type keyRowCache struct {
 	sessions             bool  // cachedRow.rest is the start of the session
 	numbered             bool  // cachedRow.rest is a sequence number, which is unique in the store
 	long                 longKeys
-	bypassScans          int64 // number of coming scans, of any key, that bypass the cache: keys with over maxCopiedRows rows are too many to track
+	// bypassScans is how many of the coming scans read no rows into the cache. It applies to all keys, because the keys
+	// with over maxCopiedRows rows are too many to track.
+	bypassScans int64
 	evictions
 	// discardedUpTo is the latest time of any row that was discarded before its commit. The changelog may still have
-	// such a row, so its deletion must be written.
+	// such a row. So deleting a row up to this time always writes a tombstone, even if the row seems to be new.
 	discardedUpTo int64
 
-	// The remaining fields describe the open buffer. Its loose entries are not in the entry cache's hash table, and are
-	// reachable only from a row of the key cache. Most rows that are put are new, and most rows that are removed are
-	// recent, so the hash table would rarely be used.
+	// The remaining fields describe the open buffer: the rows that have changed since the last [Core.Seal]. Each such
+	// row also has an entry in the store's entry cache. Most of these entries are loose, which means that they are not
+	// in the entry cache's hash table, and only the key cache's row points to them (keycache_loose.go).
 	indexed      int      // entries of core.dirty before this position are in the hash table
 	hashedUpTo   int64    // no entry in the hash table has a later time
 	free         []uint32 // loose entries whose rows were removed
-	needsIndex   bool     // rows that pointed to loose entries may be gone, so those entries must be indexed
-	hidden       bool     // the open buffer may have changed rows that the cache lacks
-	rotated      bool     // the old generation may have changes of the open buffer
+	needsIndex   bool     // cached rows may be gone, so their loose entries must go into the hash table
+	hidden       bool     // the open buffer may have changes of rows that the key cache lacks
+	rotated      bool     // the old generation may have rows that the open buffer has changed
 	reuseEntries bool     // reuse the entry of a row that was put and removed within the open buffer
 }
 
 // keyRows holds the cached rows of one key.
 type keyRows struct {
-	since int64   // all rows after this time are in rows, and no others
+	since int64   // the list has all rows after this time, and no others
 	rows  rowList // in order of time and rest; the first ones may have expired
 	bytes int64   // this key's part of the key cache's youngBytes or oldBytes
 }
@@ -53,14 +56,14 @@ var keyCacheEntries = entryType{slab.TypeOf[Cell[keyRows]](), slab.TypeOf[keyRow
 // keyRows returns the value of an entry of a key cache.
 func (e *entry) keyRows() *keyRows { return slab.As[keyRows](e.value()) }
 
-// A cachedRow is a row without its value, which follows it in a [rowList]. time is the start of a window or the end of
-// a session. rest orders rows with the same key and time: it is the sequence number of a duplicate, or the start of a
-// session.
+// A cachedRow is a row without its value, which follows it in a [rowList]. The field time is the start of a window or
+// the end of a session. The field rest orders rows with the same key and time: it is the sequence number of a
+// duplicate, or the start of a session.
 type cachedRow struct {
 	time, rest int64
 	timestamp  int64
 	vlen       uint32 // memory of the value outside the row
-	cell       uint32 // index + 1 of its entry in the open buffer, which may since have been reused for another row
+	cell       uint32 // index + 1 of its entry in the open buffer; that entry may since have been reused
 }
 
 // value returns the value of a row that is in a list.
@@ -75,7 +78,7 @@ func newKeyCache(rows, values *slab.Type) *keyRowCache {
 	return h
 }
 
-// forget drops all rows. Rows up to completeAfter may exist in write buffers and backing store.
+// forget drops all rows. The argument is the latest time of any row in the write buffers and the backing store.
 func (h *keyRowCache) forget(completeAfter int64) {
 	h.young, h.old = keyCacheEntries.newGeneration(), keyCacheEntries.newGeneration()
 	h.youngBytes, h.oldBytes, h.needsIndex, h.hidden = 0, 0, true, true
@@ -168,12 +171,12 @@ type rowPosition struct {
 type rowStatus struct {
 	found bool
 	known bool // the cache has all rows of this time, so a row that is not found does not exist
-	first bool // the key has no row at all after completeAfter
+	first bool // the key has no row at all after evictions.completeAfter
 }
 
 // seek returns the position of a row that is about to change.
 func (h *keyRowCache) seek(hash uint64, key []byte, time, rest int64) rowPosition {
-	if time <= h.unneededUpTo { // the change may exist only in the key cache
+	if time <= h.unneededUpTo { // the change may exist only here, so no row may be dropped as unneeded
 		h.unneededUpTo = never
 	}
 	g := h.find(hash, key)
@@ -192,8 +195,8 @@ func (h *keyRowCache) seek(hash uint64, key []byte, time, rest int64) rowPositio
 	return rowPosition{}
 }
 
-// put adds or replaces a row. fresh reports that the row certainly did not exist. Rows up to floor have
-// expired; limit is the memory for all rows.
+// put adds or replaces a row, and reports whether the row certainly did not exist. Rows up to the time floor have
+// expired. The limit is the memory for all rows.
 func (h *keyRowCache) put(hash uint64, key []byte, r *cachedRow, v slab.Ref, floor, limit int64) (fresh bool) {
 	h.trim(limit)
 	p := h.seek(hash, key, r.time, r.rest)
@@ -204,8 +207,9 @@ func (h *keyRowCache) put(hash uint64, key []byte, r *cachedRow, v slab.Ref, flo
 	return !p.found
 }
 
-// set writes a row at the position that seek returned. The row is later than floor. Expired and unneeded rows are
-// dropped only when their space is needed, since checking the oldest row costs another CPU cache miss.
+// set writes a row at the position that seek returned. The row must be later than floor. Old rows, which have expired
+// or which the operator no longer reads, are dropped only when their space is needed, since checking the oldest row
+// costs another CPU cache miss.
 func (h *keyRowCache) set(p rowPosition, hash uint64, key []byte, r *cachedRow, v slab.Ref, floor, limit int64) {
 	g := p.held
 	if floor = max(floor, h.unneededUpTo); g == nil {
@@ -239,7 +243,7 @@ func (h *keyRowCache) set(p rowPosition, hash uint64, key []byte, r *cachedRow, 
 	}
 }
 
-// remove removes a row. fresh reports that the row certainly did not exist.
+// remove removes a row, and reports whether the row certainly did not exist.
 func (h *keyRowCache) remove(hash uint64, key []byte, time, rest int64) (fresh bool) {
 	p := h.seek(hash, key, time, rest)
 	h.unset(p)
@@ -257,7 +261,8 @@ func (h *keyRowCache) unset(p rowPosition) {
 	g.rows.Delete(p.at, p.at+1)
 }
 
-// rowsFrom returns the rows of a key from time lo on, valid until the next call. Those up to since are missing.
+// rowsFrom returns the cached rows of a key from time lo on, valid until the next call. The second result is the time
+// after which the cache is complete. Rows up to that time may be missing.
 func (h *keyRowCache) rowsFrom(hash uint64, key []byte, lo int64) (rows rowList, since int64) {
 	h.askedFrom = min(h.askedFrom, lo)
 	g := h.find(hash, key)
@@ -283,11 +288,11 @@ func (h *keyRowCache) peekFrom(hash uint64, key []byte, lo int64) (rowList, bool
 	return g.rows.from(at), true
 }
 
-// fill caches rows, which are all rows of a key from time lo on. It takes ownership of the list. The caller has checked
-// fitsKeyCache.
+// fill caches the given list, which must have all rows of a key from time lo on. It takes ownership of the list. The
+// caller has checked fitsKeyCache.
 func (h *keyRowCache) fill(hash uint64, key []byte, lo int64, rows rowList, limit int64) {
 	h.trim(limit)
-	h.times.DropNote(hash) // later changes in the cache would not update the note
+	h.times.DropNote(hash) // the note on the key's only evicted row would become outdated
 	g, n := h.find(hash, key), rows.bytes()
 	if g == nil {
 		g = h.addNew(hash, key)
@@ -336,8 +341,9 @@ func (r *cachedRow) before(time, rest int64) bool {
 	return r.time < time || r.time == time && r.rest < rest
 }
 
-// makeRoom frees capacity for one row, and returns how many rows up to floor it has removed. The list grows by only
-// half, because its spare capacity fills with expired rows, which keep their values alive.
+// makeRoom makes room for one more row, by removing expired rows or growing the list. It returns how many rows it has
+// removed. The list grows by only half, because its spare capacity fills with expired rows, which keep their values
+// alive.
 func (g *keyRows) makeRoom(floor int64) int {
 	n := g.rows.Len()
 	dropped := g.drop(floor, n/8)

@@ -9,22 +9,27 @@ import (
 	"github.com/millrace/millrace/internal/statestore/latest"
 )
 
-// The window of a join or the gap of a session often spans more rows than the key cache holds. Even then, most keys
-// that are looked up have no uncached row: they are new, or their partner arrived a moment ago. So the cache remembers
-// the time of each evicted key's newest row: exactly in 18 to 32 bytes, or approximately in 2. Only lookups that reach
-// back to that time read the write buffers and the backing store. If the key has only that row, it is read by a point
-// lookup, which unlike a scan skips the other tables on disk.
+// The key cache (keycache.go) holds the recent rows of each key. The window of a join or the gap of a session often
+// spans more rows than fit, so keys are evicted. Even then, most keys that are looked up have no uncached row: they are
+// new, or their join partner arrived a moment ago.
+//
+// To recognize these keys, the cache remembers the time of each evicted key's newest row. An exact time takes 18 to 32
+// bytes, and an approximate one 2 bytes. Only lookups that reach back to that time read the write buffers and the
+// backing store. If the key has only one row, the cache also keeps a note, which is a number that identifies the row.
+// That row is then read by a point lookup, which unlike a scan skips the other tables on disk.
 
 // evictions summarizes the keys that are not in the key cache.
 type evictions struct {
-	completeAfter int64        // no uncached key has a later row, unless it is in times
-	times         latest.Table // by key hash: the time of the newest row, and the result of noteOf
-	timesLimit    int64        // bytes
-	unneededUpTo  int64        // clock.unneeded at the last Seal; never if the open buffer has changed such a row
-	askedFrom     int64        // earliest time of the lookups since the last eviction; notAsked: there was none
-	askedLast     int64        // earliest time of the last lookup that missed the cache
+	completeAfter int64        // an uncached key has no later row, unless the key is in the table below
+	times         latest.Table // by key hash, the time of the newest row and its note
+	timesLimit    int64        // the memory limit of that table, in bytes
+	// unneededUpTo is the time up to which the operator reads no rows, as of the last Seal. It is reset to the minimum
+	// time if such a row has changed since.
+	unneededUpTo int64
+	askedFrom    int64 // earliest time that a lookup has asked for since the last eviction, or notAsked
+	askedLast    int64 // earliest time that the last cache miss asked for
 
-	unsurveyed int64 // rows up to this time predate the cache, and no survey has been tried (keycache_survey.go)
+	unsurveyed int64 // rows up to this time are older than the cache, and await a survey (keycache_survey.go)
 	futile     int64 // number of scans of those rows that found nothing
 }
 
@@ -57,7 +62,7 @@ func (v *evictions) stale() int64 {
 	return stale
 }
 
-// evict records the keys of a generation that is being dropped.
+// evict remembers the newest time of each key in g, a part of the key cache that is being dropped.
 func (h *keyRowCache) evict(g *generation) {
 	stale, newest, wanted := h.stale(), h.times.Newest(), 0
 	h.askedFrom = notAsked
@@ -82,8 +87,8 @@ func (h *keyRowCache) evict(g *generation) {
 	}
 }
 
-// noteOf returns a number, called a note, that identifies a key's only row after completeAfter. It returns 0 if the key
-// may have more rows. The note and the row's time are enough to rebuild the row's stored key.
+// noteOf returns the note that identifies a key's only row after completeAfter. It returns 0 if the key may have more
+// rows. The note and the row's time are enough to rebuild the row's stored key.
 func (h *keyRowCache) noteOf(g *keyRows) uint32 {
 	n := g.rows.Len()
 	if g.since > h.completeAfter || n == 0 || n > 1 && g.rows.at(n-2).time > h.completeAfter {
@@ -100,8 +105,8 @@ func (h *keyRowCache) note(time, rest int64) uint32 {
 	return 0
 }
 
-// shortRest converts cachedRow.rest to a small number: the start of a session becomes its length. It is its own
-// inverse.
+// shortRest converts the field rest of a [cachedRow] to a small number: the start of a session becomes its length.
+// Applying it again restores the original.
 func (h *keyRowCache) shortRest(time, rest int64) int64 {
 	if h.sessions {
 		return time - rest
@@ -109,12 +114,14 @@ func (h *keyRowCache) shortRest(time, rest int64) int64 {
 	return rest
 }
 
-// recall reads the one uncached row of a key, if the key has only one after completeAfter. newer are the key's cached
-// rows, those after since. It returns all rows, or none if the key needs a scan.
+// recall reads the one uncached row of a key, if the key has only one after completeAfter. The argument newer has the
+// key's cached rows, which are those after the time since. The result is the recalled row followed by the cached rows,
+// or an empty list if the key needs a scan.
 func (s *core) recall(hash uint64, key []byte, since int64, newer rowList) (rowList, error) {
 	h := s.keyCache
 	time, note := h.times.Of(hash)
-	// Without sequence numbers, the note of a colliding key could match a row of a cached key.
+	// The note may belong to another key with the same hash. Without unique sequence numbers, it could then happen to
+	// match a row of this key, so it is not used if the key is cached.
 	if note == 0 || time != since || !h.numbered && h.find(hash, key) != nil {
 		return rowList{}, nil
 	}
@@ -145,7 +152,7 @@ func (s *core) evictedRow(key []byte) (row []byte, hash uint64, ok bool) {
 	return s.keyBuf, s.hash(s.keyBuf), true
 }
 
-// encodeRow sets keyBuf.
+// encodeRow puts the stored key of a row into s.keyBuf.
 func (s *core) encodeRow(key []byte, time, rest int64) {
 	switch layout := s.clock.rows.(type) {
 	case keyenc.Window:
@@ -179,7 +186,8 @@ func (s *core) readRow(key []byte, r *cachedRow) (ok bool, err error) {
 	return err == nil, s.failed(err)
 }
 
-// openRow returns the dirty entry of the row in keyBuf, which the key cache lacks, or nil.
+// openRow returns the entry of the row in s.keyBuf if that row has changed since the last Seal, and otherwise nil. The
+// row must be one that the key cache lacks.
 func (s *core) openRow() *entry {
 	if len(s.dirty) == 0 || !s.keyCache.hidden {
 		return nil

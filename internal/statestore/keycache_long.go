@@ -4,13 +4,13 @@ package statestore
 
 import "github.com/millrace/millrace/internal/debug/invariant"
 
-// A long key has more rows than its share of the key cache holds, or so many that inserting a late row would move
-// thousands of them. The cache keeps only its newest rows. A lookup of older rows reads just the time range that it
-// needs, a page at a time.
+// The key cache (keycache.go) holds the rows of each key in a sorted list. A key is called long if its rows exceed its
+// share of that cache, or are so many that inserting a late row would move thousands of them. The cache keeps only the
+// newest rows of a long key. A lookup of older rows reads just the time range that it needs, in pages of bounded size.
 
 const (
 	maxMoved       = 4 << 10 // maximum rows that an insertion moves; more would cost as much as a scan
-	movesPerListed = 64      // moved rows that cost as much as returning and processing one row
+	movesPerListed = 64      // moving this many rows costs as much as returning and processing one row
 	minPageBytes   = 1 << 20
 	scanBytes      = 256     // fixed cost of a lookup, as bytes of rows read in the same time
 	maxLongKeys    = 1 << 10 // maximum number of long keys tracked
@@ -18,9 +18,10 @@ const (
 
 // longKeys tracks the long keys of a key cache.
 type longKeys struct {
-	// credit has, by key hash, how many bytes the key's lookups may read before one tries to cache its rows again.
+	// credit holds, by key hash, how many bytes the key's lookups may still read. Once the credit is used up, the next
+	// lookup tries again to cache the key's rows.
 	credit map[uint64]int64
-	listed int // rows of the longest recent lookup
+	listed int // the most rows that a recent lookup has returned
 }
 
 // add records a key whose rows, of the given size, did not fit in the cache.
@@ -43,9 +44,9 @@ func (l *longKeys) spend(hash uint64, bytes int64) {
 // list records how many rows a lookup of any key has returned.
 func (l *longKeys) list(rows int) { l.listed = max(rows, l.listed-1) }
 
-// shorten drops the older rows of a key, if an insertion at position at would move too many rows. It reports whether it
-// did: the cache then no longer covers the time of the new row. Sessions are never dropped, because a lookup needs all
-// later sessions.
+// shorten drops the older rows of a key, if an insertion at the given position would move too many rows. It reports
+// whether it did. If so, the new row is older than all cached rows, and is not cached either. Sessions are never
+// dropped, because a lookup needs all later sessions.
 func (h *keyRowCache) shorten(hash uint64, g *keyRows, at int) bool {
 	last := g.rows.Len() - max(maxMoved, movesPerListed*h.long.listed) - 1
 	if last < at || h.sessions {
@@ -66,7 +67,7 @@ func (s *core) pageBytes() int64 {
 	return max(s.cacheBytes()/8, minPageBytes)
 }
 
-// longRows is missingRows for a long key.
+// longRows does the work of missingRows for a long key: it reads at most one page, and does not cache it.
 func (s *core) longRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
 	rows, end, err := s.readRows(key, lo, min(hi, since), upTo)
 	if s.keyCache.long.spend(hash, rows.bytes()); err != nil || end < since {
@@ -76,7 +77,7 @@ func (s *core) longRows(hash uint64, key []byte, lo, hi, since int64, newer rowL
 	return rows, hi, nil
 }
 
-// shed drops the rows up to floor, frees their capacity, and returns the bytes freed.
+// shed drops the rows up to the time floor, frees their capacity, and returns the bytes freed.
 func (g *keyRows) shed(floor int64) int64 {
 	was := g.bytes
 	if g.drop(floor, 0) > 0 && 2*g.rows.Cap() > 3*g.rows.Len() {

@@ -9,9 +9,13 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// setRow sets the row of keyBuf to s.passed, or removes it if ok is false, without reading its old value. It is for
-// stores with a key cache. The cached row points to its entry, so most entries can be loose: not in the entry cache's
-// hash table. key, time and rest are the parts of keyBuf.
+// A row that has changed since the last [Core.Seal] has an entry in the store's entry cache. In a store with a key
+// cache (keycache.go), the cached row points to that entry, so the entry need not be in the entry cache's hash table.
+// Such an entry is called loose. The hash table would rarely help: most rows that are put are new, and most rows that
+// are removed are recent, and so in the key cache.
+
+// setRow sets the row whose key is in s.keyBuf to the value in s.passed, without reading its old value. If ok is false,
+// it removes the row. The first three arguments are the parts of that key: see [rowLayout].
 func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) error {
 	if s.fold != nil {
 		return s.failed(ErrRestoring)
@@ -53,7 +57,8 @@ func (s *core) setRow(key []byte, time, rest int64, ok bool, timestamp int64) er
 	return nil
 }
 
-// positionOf trims the key cache before a row changes, and returns the hash of the row's key and its position.
+// positionOf is called before a row changes. It keeps the key cache within its limit, and returns the hash of the row's
+// key and the row's position in the cache.
 func (s *core) positionOf(key []byte, time, rest int64) (hash uint64, p rowPosition) {
 	h := s.keyCache
 	h.trim(s.keyCacheLimit)
@@ -67,8 +72,8 @@ func (h *keyRowCache) isFresh(p rowPosition, time int64) bool {
 	return p.known && !p.found && time > h.discardedUpTo
 }
 
-// rowEntry returns the entry of keyBuf, whose row is at p, and adds it if there is none. fresh means that the row is
-// being put, and did not exist before the open buffer.
+// rowEntry returns the entry of the row in s.keyBuf, and adds one if there is none. p is the row's position in the key
+// cache. The argument fresh is true if the row is being put, and did not exist at the last Seal.
 func (s *core) rowEntry(p rowPosition, time int64, fresh bool) *entry {
 	if p.found {
 		if e := s.entryOf(p.held.rows.at(p.at).cell); e != nil {
@@ -78,8 +83,9 @@ func (s *core) rowEntry(p rowPosition, time int64, fresh bool) *entry {
 	if !p.known {
 		s.indexLoose()
 	}
-	// The key cache points to every entry that is not in the hash table. A reusable entry must not represent a row from
-	// an earlier buffer.
+	// A new loose entry is safe if the row has no entry yet. The key cache points to no entry for it, and the
+	// conditions on the time and the old generation rule out one in a hash table. If entries are reused, the row must
+	// also be new: an entry that may be reused must not stand for a row that existed at the last Seal.
 	h := s.keyCache
 	if (fresh || p.found && !h.reuseEntries) && time > h.hashedUpTo && s.old.n == 0 {
 		return s.looseEntry()
@@ -109,7 +115,7 @@ func (s *core) entryOf(cell uint32) *entry {
 	return e
 }
 
-// looseEntry returns a loose entry for keyBuf: a released one if possible, else a new one.
+// looseEntry returns a loose entry for s.keyBuf. If possible, it reuses one that releaseEntry has freed.
 func (s *core) looseEntry() *entry {
 	if invariant.Enabled {
 		invariant.Check(!s.young.has(s.hash(s.keyBuf), s.keyBuf), "store %s: a second entry for a row", s.name)

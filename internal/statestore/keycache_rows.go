@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A Row is one of the rows of a key.
+// A Row is one window or session of a key.
 type Row[V any] struct {
 	Start     int64 // of the window or session, ms since the Unix epoch
 	End       int64 // of a session: its last ms, inclusive
@@ -56,7 +56,8 @@ func (l rowList) bytes() int64 {
 	return n
 }
 
-// useKeyCache enables the key cache. needed is how far back lookups reach, in ms.
+// useKeyCache enables the key cache, which holds the recent rows of each key (keycache.go). The argument is how far
+// back lookups reach, in ms.
 func (s *core) useKeyCache(needed int64) {
 	s.clock.needed = needed
 	s.keyCache, s.maxCommitted, s.keepNewer = newKeyCache(s.rowType, s.values.slab), maxCommittedWithKeyCache, true
@@ -85,7 +86,7 @@ func (s *core) reach() int64 {
 }
 
 // updateKeyCache applies a change of c to the key cache. It is called before markDirty, so it can tell whether this is
-// the first change in the open buffer.
+// the first change of c since the last Seal.
 func (s *core) updateKeyCache(c *entry) {
 	row := s.young.key(c)
 	rows := s.clock.rows
@@ -115,7 +116,7 @@ func (s *core) valueBytes(v slab.Ref) uint32 {
 	}
 }
 
-// cellFromKeyCache returns the cell of keyBuf if the key cache knows its value, else nil.
+// cellFromKeyCache returns the cell of the row in s.keyBuf if the key cache knows its value, and otherwise nil.
 func (s *core) cellFromKeyCache(hash uint64) *entry {
 	rows := s.clock.rows
 	key, time, rest := s.keyCacheKey(s.keyBuf), rows.Time(s.keyBuf), rows.Rest(s.keyBuf)
@@ -134,16 +135,16 @@ func (s *core) cellFromKeyCache(hash uint64) *entry {
 	return e
 }
 
-// cachedRows returns the rows of an encoded key from time lo to end, valid until the next call on the store. end is at
-// least hi, unless the rows fill more than a page (keycache_long.go). Rows that the key cache lacks are read from the
-// span that upTo returns.
+// cachedRows returns the rows of an encoded key from time lo up to the returned time. That time is at least hi, unless
+// the rows are too many to return at once (keycache_long.go). The rows are valid until the next call on the store. Rows
+// that the key cache lacks are read by a scan, whose key ranges the function upTo returns.
 func (s *core) cachedRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows rowList, end int64, err error) {
 	if s.keyCache == nil {
 		return s.readRows(key, lo, hi, upTo)
 	}
 	hash := s.hash(key)
 	s.prefetching.lookedUp(hash)
-	lo = max(lo, never+1) // no row has the time never, and fill needs lo-1
+	lo = max(lo, never+1) // so that lo-1 does not overflow; no row has the minimum time
 	newer, since := s.keyCache.rowsFrom(hash, key, lo)
 	if lo > since {
 		if newer.Len() == 0 && lo <= s.keyCache.times.Newest() {
@@ -154,7 +155,8 @@ func (s *core) cachedRows(key []byte, lo, hi int64, upTo func(hi int64) (span, e
 	return s.missingRows(hash, key, lo, hi, since, newer, upTo)
 }
 
-// missingRows is cachedRows for a key whose rows are cached only after since.
+// missingRows does the work of cachedRows if the cache has only the key's rows after the time since. Those rows are in
+// the argument newer.
 func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
 	h := s.keyCache
 	h.askedLast = lo
@@ -188,7 +190,8 @@ func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer r
 	return rows, end, nil
 }
 
-// readRows reads the uncached rows of one key, from time lo to end. end is hi, unless a page fills up first.
+// readRows reads the uncached rows of one key, from time lo up to the returned time. That time is hi, unless the rows
+// exceed pageBytes first.
 func (s *core) readRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (list rowList, end int64, err error) {
 	sp, err := upTo(hi)
 	if err != nil {

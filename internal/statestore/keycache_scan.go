@@ -8,8 +8,9 @@ import (
 )
 
 // A scan searches every write buffer and the backing store, and merges the results. For a few rows of one key, that
-// costs ten times as much as copying them from the key cache. A long scan does not use the cache, since it may end
-// early.
+// costs ten times as much as copying them from the key cache, which holds the recent rows of each key (keycache.go). So
+// short scans copy their rows. A long scan does not, because the caller may stop it early, and most of the copy would
+// be wasted.
 
 const (
 	maxCopiedRows  = 256     // maximum rows that a scan copies from the key cache, or reads into it
@@ -19,8 +20,8 @@ const (
 
 var errMany = errors.New("too many rows to read at once")
 
-// fewRows is cachedRows for a few rows. It returns false if there are many, or after an error: the caller then opens a
-// regular scan, which reports that error. upTo returns the span of the times from lo to hi.
+// fewRows is like cachedRows, but returns false if there are many rows, or after an error. The caller then opens a
+// regular scan, which reports that error. The function upTo returns the key ranges to scan for the times from lo to hi.
 func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, error)) (rowList, bool) {
 	h := s.keyCache
 	if h == nil || s.fold != nil {
@@ -42,8 +43,8 @@ func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, 
 	return rows, err == nil && end >= hi
 }
 
-// copyCached opens a scan over a copy of a key's cached rows that have a time in [from, to] and a rest up to maxRest.
-// It returns nil if fewRows fails, or if there are many rows.
+// copyCached opens a scan over a copy of a key's cached rows that have a time in [from, to]. It skips the rows whose
+// field rest (see [cachedRow]) exceeds maxRest. It returns nil if fewRows fails, or if there are many rows.
 func (s *core) copyCached(key []byte, from, to, maxRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan {
 	if s.keyCache == nil || s.ensureClock() != nil {
 		return nil

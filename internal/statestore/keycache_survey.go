@@ -2,8 +2,9 @@
 
 package statestore
 
-// When the key cache evicts a key, it remembers the time of that key's newest row (keycache_evicted.go). So it can
-// usually tell that a key has no row in a time range, without scanning the backing store.
+// The key cache holds the recent rows of each key. When it evicts a key, it remembers the time of that key's newest row
+// (keycache_evicted.go). So it can usually tell that a key has no row in a time range, without scanning the backing
+// store.
 //
 // A store that is opened with existing rows has no such times for them, so any key might have one of those rows. Until
 // the rows have left the join window, the first lookup of each key must scan the backing store, and for a new key that

@@ -60,7 +60,7 @@ func encodingFailed(store, what string, err error) error {
 	return failedIn(store, fmt.Errorf("%s: %w", what, err))
 }
 
-// bounds are the first and the last encoded key of a scan. Nil leaves an end open.
+// bounds are the first and the last encoded key of a scan. A nil bound leaves that end open.
 type bounds struct {
 	first, last []byte
 	err         error // of their encoding

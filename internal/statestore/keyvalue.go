@@ -11,9 +11,10 @@ import (
 )
 
 // A KeyValueStore holds the latest value of each key, with its timestamp. Keys are equal if their encodings are.
-// Neither the caller nor a reader may modify a value after it is stored.
+// Neither the caller nor a reader may modify a value after it is stored. The changes since the last [Core.Seal], which
+// begins a commit, are called the open buffer.
 //
-// It belongs to one worker, except for the view that Committed returns.
+// The store belongs to one worker, except for the view that Committed returns.
 type KeyValueStore[K, V any] struct {
 	c    *KeyValueCore
 	keys typedKeys[K]
@@ -37,8 +38,8 @@ func (*KeyValueStore[K, V]) on(c Core) Store {
 // Name implements [Store].
 func (s *KeyValueStore[K, V]) Name() string { return s.c.name }
 
-// Cell returns the cell of key. If key is not in the cache, its value is read from the write buffers and the backing
-// store. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the store.
+// Cell returns the cache entry of key. If key is not in the cache, its value is read from the write buffers and the
+// backing store. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the store.
 func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
 	e, err := s.c.cellOf(s.keys.encode(key))
 	return cellAt[V](e), err
@@ -51,7 +52,7 @@ func (s *KeyValueStore[K, V]) Set(c *Cell[V], v V, timestamp int64) {
 }
 
 // Unset removes the key of c, which Cell returned. The changelog gets a tombstone with the timestamp, even if the key
-// had no value, unless the key was first set after the last Seal.
+// had no value. The exception is a key that was added after the last Seal, and so never reached the changelog.
 func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) {
 	s.c.unset((*entry)(&c.cellHead), timestamp)
 }
@@ -85,7 +86,7 @@ func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
 }
 
 // EachDirty calls fn for each key that the open buffer has changed, in order of the first change, until fn fails. c is
-// valid during the call. fn calls no method of the store except OldOf.
+// valid during the call. fn must call no method of the store except OldOf.
 func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error {
 	return s.c.EachDirty(&s.keys.key, func(e *entry) error { return fn(s.keys.key, cellAt[V](e)) })
 }
@@ -99,7 +100,8 @@ func (s *KeyValueStore[K, V]) ExpectChurn() { s.c.ExpectChurn() }
 // sorted tree: see [KeyValueStore.Range].
 func (s *KeyValueStore[K, V]) ExpectScans() { s.c.waste.counts = true }
 
-// CellAt is Cell for a key that the caller has encoded. That is faster than a serde that wraps another one.
+// CellAt is like Cell, for a key that the caller has encoded. For a composite key, that is faster than a serde that
+// wraps another one.
 func (s *KeyValueStore[K, V]) CellAt(encoded []byte) (*Cell[V], error) {
 	e, err := s.c.cell(encoded)
 	return cellAt[V](e), err
@@ -114,8 +116,8 @@ func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
 	return cellAt[V](e), err
 }
 
-// A Bookmark finds the cell of a key again without a lookup. It may be kept for any time. The zero Bookmark finds
-// nothing.
+// A Bookmark lets the store find the cell of a key again without a lookup. It may be kept for any time. The zero
+// Bookmark finds nothing.
 type Bookmark struct {
 	rotations uint64
 	end       uint32 // index of the entry + 1

@@ -48,8 +48,9 @@ func (s *KeyValueCore) Serdes() string { return s.keys.name + "," + s.values.nam
 // KeyOrder returns the order of the keys.
 func (s *KeyValueCore) KeyOrder() keyorder.Encoding { return s.keyOrder() }
 
-// Reserve reserves a total of bytes for an index that the caller keeps next to the store. They count as part of the
-// store's cache. If they exceed the store's share, it reserves nothing and returns false.
+// Reserve reserves memory for an index that the caller keeps next to the store. The argument is the index's total size,
+// which counts as part of the store's cache. If it exceeds the store's share of memory, Reserve reserves nothing and
+// returns false.
 func (s *KeyValueCore) Reserve(bytes int64) bool {
 	ok := bytes <= s.share.Beside(s.opt.CacheBytes)
 	if v := &s.packedView; ok && v.rows != nil && bytes > s.share.Room(s.opt.CacheBytes, 0)-v.bytes() {
@@ -63,7 +64,8 @@ func (s *KeyValueCore) Reserve(bytes int64) bool {
 	return ok
 }
 
-// The methods below that take a key and an error take the results of [typedKeys.encode], and return that error.
+// Several methods below take a key and an error, so that the results of [typedKeys.encode] can be passed directly. If
+// that error is not nil, they return it.
 
 func (s *KeyValueCore) cellOf(key []byte, err error) (*entry, error) {
 	if err != nil {
@@ -72,7 +74,7 @@ func (s *KeyValueCore) cellOf(key []byte, err error) (*entry, error) {
 	return s.cell(key)
 }
 
-// seek sets keyBuf.
+// seek makes key the current key, s.keyBuf.
 func (s *KeyValueCore) seek(key []byte, err error) error {
 	s.keyBuf = append(s.keyBuf[:0], key...)
 	return err
@@ -107,7 +109,7 @@ func (s *KeyValueCore) remove(e *entry, timestamp int64, drop bool) {
 	}
 }
 
-// removeKey is remove for the key in keyBuf. err is the result of seek.
+// removeKey removes the key in s.keyBuf. The argument err is the result of seek.
 func (s *KeyValueCore) removeKey(err error, timestamp int64, drop bool) error {
 	if err != nil {
 		return err
@@ -143,7 +145,7 @@ func (s *KeyValueCore) bookmarked(b Bookmark) *entry {
 	return nil
 }
 
-// scan opens a scan of up to maxRows rows between bounds. 0 means no limit.
+// scan opens a scan of the rows between the bounds. It returns at most maxRows rows, or all if maxRows is 0.
 func (s *KeyValueCore) scan(maxRows int, b bounds, o Order) *rowScan {
 	sp, err := s.span(b, o)
 	if err != nil {

@@ -9,23 +9,24 @@ import (
 	"github.com/millrace/millrace/internal/statestore/pack"
 )
 
-// A packedView is an in-memory copy of the encoded rows (see [packed]) for the readers of the committed view. Readers
-// take no lock, so the rows are immutable once they are published. A commit marks its keys as changed instead, and
-// readers look those keys up in the write buffers and the backing store.
+// A packedView is an in-memory copy of a store's encoded rows (see [packed]), for goroutines that read committed data.
+// A scan of the backing store fills it. Readers take no lock, so the rows are immutable once they are published. A
+// commit therefore does not update them, but marks its keys as changed. Readers look marked keys up in the write
+// buffers and the backing store.
 type packedView struct {
 	rows     *markedRows                // nil: there are none
-	ready    atomic.Pointer[markedRows] // the same, once the scan has ended
+	ready    atomic.Pointer[markedRows] // the same rows, published once the scan has ended
 	rowBytes int64                      // average size of key and value in the last scan
-	unpaid   atomic.Int64               // remaining calls of [RawView.Get] until they have cost as much as that scan
-	filling  bool                       // from PackEarly to the next PackView
+	unpaid   atomic.Int64               // a new scan waits for this many more calls of [RawView.Get]
+	filling  bool                       // true from PackEarly to the next PackView
 }
 
 // markedRows are packed rows with the keys that have changed since their scan began.
 type markedRows struct {
 	packed
 	early    bool            // the rows were packed as they were written, before any lookup needed them
-	expected int64           // rows, by the backing store's estimate
-	marks    []atomic.Uint32 // one bit for each bucket of hashes
+	expected int64           // the backing store's estimate of the number of rows
+	marks    []atomic.Uint32 // one bit for each bucket of hashes, set if a key in it has changed
 	marked   int64           // bits that are set
 }
 
@@ -80,7 +81,8 @@ func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bo
 	return body[stampLen:], int64(binary.BigEndian.Uint64(body)), true, true
 }
 
-// follows reports whether the rows are being filled from writes to the backing store. Readers do not see them yet.
+// follows reports whether the rows are being filled from writes to the backing store, after PackEarly. Readers do not
+// see these rows yet.
 func (v *packedView) follows() bool { return v.filling && v.rows != nil }
 
 // endEarly publishes the rows that PackEarly has collected.
@@ -141,7 +143,7 @@ func (s *stack) scanView(maxBytes int64) bool {
 	return v.rows.scanning
 }
 
-// markView marks the keys of a write buffer, before readers see it.
+// markView marks the keys of a write buffer as changed. It is called before readers see that buffer.
 func (s *stack) markView(l *WriteBuffer) {
 	rows := s.packedView.rows
 	for i := 0; rows != nil && !s.packedView.filling && i < l.Len(); i++ {
@@ -162,8 +164,8 @@ func (v *packedView) bytes() int64 {
 	return v.rows.rows.Bytes() + 4*int64(len(v.rows.marks))
 }
 
-// dropView drops the packed rows of the view. Rows from PackEarly do not count toward the store's future share of
-// memory.
+// dropView drops the packed rows of the view. If they came from PackEarly, it also resets the store's peak size, so
+// that they do not raise its future share of memory.
 func (s *stack) dropView() {
 	v := &s.packedView
 	if v.rows != nil && v.rows.early {

@@ -19,12 +19,12 @@ const KindList = "list"
 // A ListStore holds a list of values for each key, each value with a timestamp. Values are added at the end and dropped
 // from the front. Neither the caller nor a reader may modify a value after it is stored. It belongs to one worker.
 //
-// The values of a list are numbered rows, starting at 1. One more row after them holds the numbers at which the list
-// begins and ends. Append, DropFront and Len read only that row. An empty list has no rows.
+// Each value of a list is a row, and these rows are numbered from 1. One more row after them holds the numbers at which
+// the list begins and ends. Append, DropFront and Len read only that row. An empty list has no rows.
 type ListStore[K, V any] struct {
 	c    *listCore
 	keys typedKeys[K]
-	head []byte // the escaped key of the current list
+	head []byte // the escaped key of the list that the current call works on
 }
 
 // A listCore is the [Core] of a [ListStore].
@@ -154,7 +154,7 @@ func (s *ListStore[K, V]) At(key K, i int) (v V, timestamp int64, ok bool, err e
 }
 
 // Each calls fn for the values in the list of key, in order, until fn fails. Values that are not in the cache are read
-// from the backing store in one call. fn calls no method of the store.
+// from the backing store in one call. fn must call no method of the store.
 func (s *ListStore[K, V]) Each(key K, fn func(v V, timestamp int64) error) error {
 	ends, err := s.ends(key)
 	if err != nil {
@@ -271,7 +271,7 @@ func (s *ListStore[K, V]) value(seq uint64) (*Cell[listRow[V]], error) {
 	return c, err
 }
 
-// seek sets keyBuf to a row of the current list.
+// seek puts the stored key of a row of the current list into s.c.keyBuf.
 func (s *ListStore[K, V]) seek(seq uint64) {
 	s.c.keyBuf = binary.BigEndian.AppendUint64(append(s.c.keyBuf[:0], s.head...), seq)
 }

@@ -105,7 +105,7 @@ type memoryBase struct {
 	size atomic.Int64 // bytes applied since Flush
 }
 
-// enter enters the gate and returns the current state. The caller must leave the gate.
+// enter returns the current state, and keeps the DB from closing until the caller calls b.gate.Leave.
 func (b *memoryBase) enter() (*memoryState, error) {
 	if !b.gate.Enter() {
 		return nil, ErrClosed

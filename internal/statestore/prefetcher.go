@@ -4,9 +4,10 @@ package statestore
 
 import "iter"
 
-// A Prefetcher takes the encoded keys of a store's next lookups, up to 64, as a hint. It changes no result. later, if
-// not nil, yields the keys of the following calls, which stay valid until this call returns. A store that often reads
-// its backing store occasionally takes thousands of these keys, and reads them in one batch.
+// A Prefetcher takes the encoded keys of a store's next lookups, up to 64, as a hint. It changes no result. The
+// iterator, if not nil, yields the keys of the following calls. Those keys stay valid until this call returns. If a
+// store often reads its backing store, it sometimes takes thousands of keys from the iterator, and reads them in one
+// batch.
 //
 // Each sequence of lookups needs its own Prefetcher. The engine has one for each input that leads to a store.
 type Prefetcher func(keys [][]byte, later iter.Seq[[]byte])
@@ -15,7 +16,7 @@ type Prefetcher func(keys [][]byte, later iter.Seq[[]byte])
 func (s *KeyValueCore) Prefetcher() Prefetcher { return s.newPrefetcher(prefetchEntries, rowsOf{}) }
 
 // PrefetcherOf returns a new [Prefetcher] for lookups that are interleaved with others. The encoded key of each lookup
-// is prefix, hint and suffix, concatenated.
+// is the hinted key with the given prefix and suffix.
 func (s *KeyValueCore) PrefetcherOf(prefix, suffix []byte) Prefetcher {
 	l := s.newHintStream(rowsOf{nth: func(key []byte, _ int) []byte {
 		s.keyBuf = append(append(append(s.keyBuf[:0], prefix...), key...), suffix...)
@@ -29,8 +30,9 @@ func (s *KeyValueCore) PrefetcherOf(prefix, suffix []byte) Prefetcher {
 	}
 }
 
-// Prefetcher returns a new [Prefetcher] for the rows in the window that was used last and, with an Advance, in the
-// earlier windows that overlap it. Once the store has a key cache, it prefetches for Fetch and AppendRows instead.
+// Prefetcher returns a new [Prefetcher] for the rows in the window that was used last. For hopping windows, it also
+// covers the earlier windows that overlap that one. Once the store caches its rows per key, it prefetches that cache
+// instead, for Fetch and AppendRows.
 func (s *WindowCore) Prefetcher() Prefetcher {
 	listed := s.keyCachePrefetcher()
 	if s.keyCache != nil {
@@ -45,7 +47,7 @@ func (s *WindowCore) Prefetcher() Prefetcher {
 		return s.keyBuf
 	}})
 	return func(keys [][]byte, later iter.Seq[[]byte]) {
-		if s.keyCache != nil { // window_listing.go
+		if s.keyCache != nil { // the store may have enabled the cache since: see window_listing.go
 			listed(keys, later)
 		} else {
 			single(keys, later)

@@ -18,13 +18,13 @@ import (
 // A RawView reads the committed rows of any kind of store as bytes, for queries that forward them. It takes no lock,
 // and is safe for concurrent use alongside the worker. After the DB is closed, its methods return [ErrClosed].
 //
-// A row is identified by its place: its encoded key with the times of its window or session. Places sort by key, then
-// time, or by time first in a window store with ByTime. The store's DecodeRow decodes them.
+// A row is identified by its place: its encoded key with the times of its window or session. Places sort by key and
+// then by time. In a window store with ByTime, they sort by time first. The store's DecodeRow decodes them.
 type RawView struct {
 	stack *stack
 	clock *clock // nil: rows do not expire
-	// ranges returns the key ranges of a span, each sorted by place, and how many bytes of a stored key precede the
-	// place.
+	// ranges returns the key ranges to scan for a Span. Each range is sorted by place. The second result is how many
+	// bytes of a stored key precede the place.
 	ranges func(k *clock, s Span) (sp span, before int)
 }
 
@@ -48,8 +48,8 @@ type Span struct {
 	First, Last []byte
 	// Prefix selects the keys that begin with First, and ignores Last. It is only for key-value stores.
 	Prefix bool
-	// From and To are ms since the Unix epoch: the first and the last start of windows, or the earliest end and
-	// the latest start of sessions.
+	// From and To are ms since the Unix epoch. For windows they are the first and the last start. For sessions they are
+	// the earliest end and the latest start.
 	From, To int64
 	Order    Order
 	// Keys is the order of the keys. Default: the order of their encodings.
@@ -157,7 +157,7 @@ func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
 	return sp, 8
 }
 
-// eachSegment adds a range for each segment of the times from lo to hi. There are few: a segment is half of
+// eachSegment adds a key range for each time segment from lo to hi. There are few segments, because each covers half of
 // the time for which rows are kept.
 func (sp *span) eachSegment(k *clock, lo, hi int64, keys escapedKeys) {
 	last := keyenc.SegmentOf(hi, k.segment)
@@ -166,7 +166,7 @@ func (sp *span) eachSegment(k *clock, lo, hi int64, keys escapedKeys) {
 	}
 }
 
-// Get returns the value of an encoded key, which the caller owns. ok is false if there is none. Only for
+// Get returns the value of an encoded key. The caller owns the value. ok is false if there is none. Get is only for
 // key-value stores.
 func (v RawView) Get(key []byte) (value []byte, timestamp int64, ok bool, err error) {
 	if unpaid := &v.stack.packedView.unpaid; unpaid.Load() > 0 {

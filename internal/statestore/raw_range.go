@@ -7,11 +7,11 @@ import (
 	"fmt"
 )
 
-// A rawRange reads a range of a backing store and of the write buffers above it.
+// A rawRange implements [RawRows] for one key range of a backing store, merged with its committed write buffers.
 type rawRange struct {
 	view   RawView
 	accept func(row []byte) bool
-	before int // bytes of a row's key before its place
+	before int // length of the key prefix that Place leaves out
 	rows   merge
 	row    *cursor
 	body   []byte

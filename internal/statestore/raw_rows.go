@@ -26,7 +26,8 @@ type RawRows interface {
 	Close() error
 }
 
-// Merge merges several parts of a span's rows. Each part must be in the order of the span, and so is the result.
+// Merge merges several iterators over parts of the span's rows. Each must be in the order of the span, and the result
+// is in that order too.
 func (s Span) Merge(parts ...RawRows) RawRows {
 	return &mergedRows{order: s.Order, keys: s.Keys, parts: parts}
 }

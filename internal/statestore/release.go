@@ -8,8 +8,11 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A releaser receives a released row: its encoded key, its time and rest as in [rowLayout], its value and its
-// timestamp.
+// An operator that emits final results needs each window or session once more after it has ended. Release returns such
+// rows, and lets them expire afterwards. It finds them in an index by time (core_waiting.go), or else by a scan.
+
+// A releaser receives a released row: its encoded key, the two numbers that [rowLayout] calls Time and Rest, its value
+// and its timestamp.
 type releaser = func(key []byte, time, rest int64, v slab.Ref, timestamp int64) error
 
 // release is [WindowStore.Release].
@@ -33,7 +36,7 @@ func (s *WindowCore) release(to int64, fn releaser) error {
 	})
 }
 
-// releaseScanned releases the rows of a scan up to a time, and adds the later ones to the index.
+// releaseScanned releases the scanned rows up to the given time, and adds the later ones to the index.
 func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
 	defer rows.close() //nolint:errcheck // rows.err is returned
 	for at := (timedScan{store: s}); ; {
@@ -51,7 +54,7 @@ func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
 	}
 }
 
-// inKeyCache returns a row if it is in the key cache, else nil.
+// inKeyCache returns a row if the store's per-key cache (keycache.go) has it, and otherwise nil.
 func (s *WindowCore) inKeyCache(r waitingRow) *cachedRow {
 	if s.keyCache == nil || s.options.Duplicates { // Cell rejects a store with duplicates
 		return nil
@@ -104,8 +107,8 @@ func (s *SessionCore) release(to int64, fn releaser) error {
 	})
 }
 
-// findEnded sets s.ended to the sessions that contain the time of r. They are unlikely to be read again, so it does not
-// renew them in the key cache.
+// findEnded sets s.ended to the sessions of r's key that contain the time of r. They are unlikely to be read again, so
+// this read does not delay their eviction from the key cache.
 func (s *SessionCore) findEnded(r waitingRow) error {
 	s.ended.Slice = s.ended.UpTo(0)
 	take := func(rows rowList) {

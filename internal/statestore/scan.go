@@ -53,7 +53,7 @@ type Scan[K, V any] struct{ keyScan[K, V] }
 // scan has then freed its resources.
 func (sc *Scan[K, V]) Next() bool { return sc.rows.nextByKey() && sc.take(sc.rows.key) }
 
-// Seq returns the scan for a range clause, which closes it at its end. Check Err afterwards.
+// Seq returns the rows for a range loop, and closes the scan when the loop ends. Check Err afterwards.
 func (sc *Scan[K, V]) Seq() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		defer sc.Close()
@@ -69,7 +69,8 @@ type timedScan struct {
 	started    bool
 }
 
-// next moves rows to the next row, and returns its encoded key. same reports that the last row had this key.
+// next advances the given scan, and returns the encoded key of the new row. The result same is true if the previous row
+// had that key too.
 func (t *timedScan) next(rows *rowScan) (key []byte, same, ok bool) {
 	if r := rows.nextCached(); r != nil {
 		t.time, t.rest, same, t.started = r.time, r.rest, t.started, true

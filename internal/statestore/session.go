@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A SessionStore holds the latest value of each key, session start and session end, with its timestamp. The end is
-// inclusive. Sessions expire by their end: see [Timed]. Neither the caller nor a reader may modify a value after it is
-// stored.
+// A SessionStore holds the latest value of each session, with its timestamp. A session is identified by its key, start
+// and end. The end is inclusive. Sessions expire by their end: see [Timed]. Neither the caller nor a reader may modify
+// a value after it is stored.
 //
 // It belongs to one worker, except for the view that Committed returns.
 type SessionStore[K, V any] struct {
@@ -68,16 +68,16 @@ func (s *SessionStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
 	return s.c.remove((*entry)(&c.cellHead), timestamp)
 }
 
-// OldOf returns the value that the row of c had at the last Seal, when the open buffer began. For an unchanged row that
-// is the value of c. c stays valid.
+// OldOf returns the value that the row of c had at the last [Core.Seal], which began the last commit. For an unchanged
+// row that is the value of c. c stays valid.
 func (s *SessionStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
 	return *slab.As[V](old), timestamp, ok, err
 }
 
-// Cell returns the cell of a session. If the session is not in the cache, its value is read from the write buffers and
-// the backing store. The cell is valid until the next call on the store. The cell of an expired session is empty, and
-// Set rejects it.
+// Cell returns the cache entry of a session. If the session is not in the cache, its value is read from the write
+// buffers and the backing store. The cell is valid until the next call on the store. The cell of an expired session is
+// empty, and Set rejects it.
 func (s *SessionStore[K, V]) Cell(key K, start, end int64) (*Cell[V], error) {
 	k, err := s.keys.encode(key)
 	e, err := s.c.cellOf(k, err, start, end)
@@ -105,9 +105,9 @@ func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, e
 	return s.c.put(k, err, start, end, false, timestamp)
 }
 
-// EachDirty calls fn for each session that the open buffer has changed, in order of the first change, until fn fails.
-// Sessions that have expired since are included. c is valid during the call. fn calls no method of the store except
-// OldOf.
+// EachDirty calls fn for each session that has changed since the last Seal, in order of the first change, until fn
+// fails. It includes sessions that have expired after their change. c is valid during the call. fn must call no method
+// of the store except OldOf.
 func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[V]) error) error {
 	return s.c.eachDirtyRow(func(k []byte, end, start int64, e *entry) error {
 		key, err := s.keys.decode(k)
@@ -124,14 +124,14 @@ func (s *SessionStore[K, V]) Released(t int64) { s.c.Released(t) }
 // NextRelease is [WindowStore.NextRelease].
 func (s *SessionStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
 
-// Await registers a new session of key that begins at the time at, and does not merge with another. Release finds it by
-// that time, however long it grows. It is for stores with UntilReleased.
+// Await registers a new session of key, so that Release finds it. Call it with the session's start, if the session does
+// not merge with another. Release finds the session however long it grows. Await is for stores with UntilReleased.
 func (s *SessionStore[K, V]) Await(key K, at int64) error {
 	k, err := s.keys.encode(key)
 	return s.c.await(k, err, at)
 }
 
-// Release is [WindowStore.Release] by the ends of sessions.
+// Release is like [WindowStore.Release]: it calls fn once for each session that has ended by the given time.
 func (s *SessionStore[K, V]) Release(to int64, fn func(key K, start, end int64, v V, timestamp int64) error) error {
 	return s.c.release(to, func(k []byte, end, start int64, v slab.Ref, timestamp int64) error {
 		key, err := s.keys.decode(k)

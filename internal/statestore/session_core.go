@@ -23,8 +23,8 @@ type SessionOptions struct {
 	// Needed and UntilReleased are as in [WindowOptions].
 	Needed        int64
 	UntilReleased bool
-	// Brief lets EachDirty skip sessions that were put and removed since the last Seal. They need no
-	// memory then.
+	// Brief lets EachDirty skip sessions that were put and removed since the last commit began. The store can then
+	// reuse their memory at once.
 	Brief bool
 }
 
@@ -58,8 +58,8 @@ func (s *SessionCore) sessions() *SessionCore { return s }
 // Kind implements [Core].
 func (s *SessionCore) Kind() string { return KindSession }
 
-// Serdes implements [Core]: the names of the serdes of key and value, the gap, and the length of segments, which
-// changes the bytes in a backing store.
+// Serdes implements [Core]. The result has the names of the serdes of key and value, the gap, and the length of the
+// time segments. That length is part of the format because the stored keys begin with the segment's number.
 func (s *SessionCore) Serdes() string {
 	return fmt.Sprintf("%s,%s,gap=%d,segment=%d", s.keys.name, s.values.name, s.options.Gap, int64(s.rows))
 }
@@ -67,7 +67,8 @@ func (s *SessionCore) Serdes() string {
 // Options returns the options that the store was opened with.
 func (s *SessionCore) Options() SessionOptions { return s.options }
 
-// The methods below that take a key and an error take the results of [typedKeys.encode], and return that error.
+// Several methods below take a key and an error, so that the results of [typedKeys.encode] can be passed directly. If
+// that error is not nil, they return it.
 
 func (s *SessionCore) cellOf(key []byte, err error, start, end int64) (*entry, error) {
 	if err := s.ready(err); err != nil {
@@ -77,7 +78,7 @@ func (s *SessionCore) cellOf(key []byte, err error, start, end int64) (*entry, e
 	return s.rowCell(end)
 }
 
-// put sets a session to s.passed, or removes it if ok is false.
+// put sets a session to the value in s.passed, or removes it if ok is false.
 func (s *SessionCore) put(key []byte, err error, start, end int64, ok bool, timestamp int64) (bool, error) {
 	if err := s.ready(err); err != nil {
 		return false, err
@@ -86,7 +87,7 @@ func (s *SessionCore) put(key []byte, err error, start, end int64, ok bool, time
 	return s.putRow(key, end, start, ok && !s.values.isNull(s.passed), timestamp)
 }
 
-// findKey is scan for the bounds of one key, whose rows may come from the key cache.
+// findKey opens a scan of one key. The rows may come from the store's per-key cache (keycache.go).
 func (s *SessionCore) findKey(key bounds, earliestEnd, latestStart int64, o Order) *rowScan {
 	if key.err == nil {
 		if held := s.copyCached(key.first, earliestEnd, math.MaxInt64, latestStart, o, func(lo, hi int64) (span, error) {
@@ -106,7 +107,8 @@ func (s *SessionCore) scanCommitted(keys bounds, earliestEnd, latestStart int64,
 	return s.openTimedView(o, func(k *clock) (span, error) { return s.span(k, keys, earliestEnd, math.MaxInt64, latestStart) })
 }
 
-// eachPage calls take with the sessions of a key that end at earliestEnd or later, as many at a time as memory holds.
+// eachPage passes the sessions of a key that end at earliestEnd or later to the given function, in chunks that fit in
+// memory.
 func (s *SessionCore) eachPage(key []byte, err error, earliestEnd int64, take func(rowList)) error {
 	if err := s.ready(err); err != nil {
 		return err
@@ -124,7 +126,8 @@ func (s *SessionCore) eachPage(key []byte, err error, earliestEnd int64, take fu
 	return nil
 }
 
-// span returns the span of the sessions of some keys and times, without those that have expired by k.
+// span returns the key ranges to scan for the given keys and times. It leaves out the sessions that have expired
+// according to k.
 func (s *SessionCore) span(k *clock, b bounds, earliestEnd, latestEnd, latestStart int64) (span, error) {
 	keys, err := s.escapedBounds(b)
 	if err != nil {
@@ -139,7 +142,8 @@ func (s *SessionCore) span(k *clock, b bounds, earliestEnd, latestEnd, latestSta
 	return sp, nil
 }
 
-// acceptSessions selects the sessions that end in [lo, hi] and start at latestStart or earlier, of some keys.
+// acceptSessions returns a filter for the sessions of the given keys that end in [lo, hi] and start at latestStart or
+// earlier.
 func acceptSessions(layout keyenc.Session, lo, hi, latestStart int64, keys escapedKeys) func(row []byte) bool {
 	return func(row []byte) bool {
 		if len(row) < layout.Least() {

@@ -10,14 +10,13 @@ import (
 )
 
 // FindSessions scans the sessions of key that end at earliestEnd or later and start at latestStart or earlier, in order
-// of end, then start: those that may be merged with one from earliestEnd + gap to latestStart - gap. The scan sees the
-// store as it is at this call, open buffer included, and no later changes. It must be closed unless it is read to its
-// end.
+// of end, then start. To find the sessions that a record at time t merges, pass t-gap and t+gap. The scan sees the
+// store as it is at this call, including uncommitted changes. It must be closed unless it is read to its end.
 func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return s.scan(s.c.findKey(s.keys.only(key), earliestEnd, latestStart, o))
 }
 
-// AppendSessions appends the sessions of a forward FindSessions to dst. Recent sessions are in memory: then it
+// AppendSessions appends the sessions of a forward FindSessions to dst. For recent sessions, which are in memory, it
 // allocates nothing and reads neither write buffers nor backing store.
 func (s *SessionStore[K, V]) AppendSessions(dst []Row[V], key K, earliestEnd, latestStart int64) ([]Row[V], error) {
 	k, err := s.keys.encode(key)
@@ -38,8 +37,8 @@ func (s *SessionStore[K, V]) Fetch(key K, o Order) *SessionScan[K, V] {
 }
 
 // FindRange is FindSessions for the keys from first to last, both included, which compare as in [KeyValueStore.Range].
-// An absent bound leaves that end open. The sessions are in the order of the backing store: by segment of their end,
-// encoded key, end, start. A segment is half of the retention, but at least a minute.
+// An absent bound leaves that end open. The sessions are sorted by the time segment of their end, then by encoded key,
+// end and start. A segment is half of the retention, but at least a minute.
 func (s *SessionStore[K, V]) FindRange(first, last opt.V[K], earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return s.scan(s.c.scan(s.keys.bounds(first, last), earliestEnd, latestStart, o))
 }

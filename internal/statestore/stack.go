@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/keyhash"
 )
 
-// A stack is the part of a store that handles only bytes: the backing store, and the sealed write buffers above it. It
-// belongs to the worker, except for view and packedView.ready.
+// A stack is the part of a store that handles only bytes: the backing store, and the write buffers above it. Each write
+// buffer holds encoded changes that the backing store does not have yet. [Core.Seal] adds one at the start of each
+// commit. The stack belongs to the worker, except for the fields view and packedView.ready.
 type stack struct {
 	name          string
 	base          BackingStore
@@ -21,18 +22,18 @@ type stack struct {
 	seed          *keyhash.Seed
 	buffers       []*WriteBuffer // oldest first: the committed ones, then the uncommitted ones
 	committed     int            // number of committed buffers
-	cachedBuffers int            // number of newest buffers whose keys are all in the young generation of the cache
+	cachedBuffers int            // lookups skip this many newest buffers, because their keys are all cached
 	commits       []commit       // one for each committed buffer
 	maxCommitted  int            // at this number of committed buffers, some are merged
-	keepNewer     bool           // write only the older half of them: most rows are deleted or expire before their turn
+	keepNewer     bool           // write only the older half; most newer rows are deleted or expire first
 	header        Header         // of the last commit
-	headerPending bool           // the backing store does not have header yet
+	headerPending bool           // the backing store does not have that header yet
 	bufferBytes   int64          // memory of all write buffers
-	laggingBytes  int64          // memory of the committed buffers, without that of a restore
+	laggingBytes  int64          // memory of the committed buffers, except the last batch of a restore
 	prunedBefore  []byte         // rows before this key were removed from the backing store since it was opened
-	writtenUpTo   int64          // with a clock: no row of the backing store has a later time
+	writtenUpTo   int64          // if rows expire, no row of the backing store has a later time
 	baseReads     int            // lookups that went to the backing store or its filter since it was last written
-	cold          bool           // there were many such reads before the last write: the state is larger than the cache
+	cold          bool           // such lookups were frequent, so the state is larger than the cache
 	lookups       int64          // all lookups of single keys, including cache hits
 	scans         int            // ranges that the worker has scanned since the last commit
 	packed        packed
@@ -42,17 +43,17 @@ type stack struct {
 	top           keyBound
 	filter        keyFilter
 	ahead         ahead
-	resumed       *marks // marks set by Resume, until the next commit
+	resumed       *marks // the time metadata that Resume has set, until the next commit
 	// loading is the last batch of a restore, until the backing store has it. Its buffer is buffers[0].
 	loading *loading
-	// view is read by other goroutines; nil: everything committed is in the backing store.
+	// view is the committed data for other goroutines. It is nil if all committed data is in the backing store.
 	view atomic.Pointer[committedBuffers]
 }
 
 // committedBuffers is an immutable view of the committed data that may not be in the backing store yet.
 type committedBuffers struct {
 	buffers []*WriteBuffer // oldest first; one is dropped only after the backing store has it
-	resumed *marks         // marks that replace those of write buffers and backing store; nil: none do
+	resumed *marks         // if not nil, replaces the time metadata of buffers and backing store
 }
 
 // A commit describes a committed write buffer that has not been written yet.
@@ -62,7 +63,7 @@ type commit struct {
 }
 
 // The limits on the number of committed buffers. An uncached key is looked up in each of them. A store with a key cache
-// rarely needs that, so it may have more.
+// (keycache.go) rarely needs such lookups, so it may have more buffers.
 const (
 	maxCommittedBuffers      = 8
 	maxCommittedWithKeyCache = 32
@@ -80,8 +81,8 @@ func (s *stack) hash(key []byte) uint64 { return s.seed.Sum(key) }
 // there are none.
 func (s *stack) uncachedBuffers() []*WriteBuffer { return s.buffers[:len(s.buffers)-s.cachedBuffers] }
 
-// lookup appends the timestamp and value of key to dst, from the buffers or the backing store. buffers must include
-// every buffer that may have the key.
+// lookup appends the timestamp and value of key to dst, from the given buffers or the backing store. The list must
+// include every buffer that may have the key.
 func (s *stack) lookup(dst []byte, buffers []*WriteBuffer, hash uint64, key []byte) ([]byte, bool, error) {
 	if body, ok, found := inBuffers(buffers, hash, key); found {
 		return append(dst, body...), ok, nil
@@ -127,7 +128,7 @@ func (s *stack) inBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error
 	return s.readBase(dst, hash, key)
 }
 
-// readBase reads a key from the backing store, unless that was done ahead.
+// readBase reads a key from the backing store, unless its value was already read ahead.
 func (s *stack) readBase(dst []byte, hash uint64, key []byte) ([]byte, bool, error) {
 	if body, ok, read := s.ahead.find(hash, key); read {
 		s.misses.Batched++
@@ -157,7 +158,8 @@ func inBuffers(buffers []*WriteBuffer, hash uint64, key []byte) (body []byte, ok
 	return nil, false, false
 }
 
-// forgetKeys drops all cached knowledge of the backing store's keys. It is called when a restore writes to it.
+// forgetKeys drops all cached knowledge of the backing store's keys. It is called when a restore writes to the backing
+// store.
 func (s *stack) forgetKeys() {
 	s.top.known, s.writtenUpTo = false, Latest
 	s.filter.drop()
@@ -173,7 +175,8 @@ func (s *stack) addSealed(l *WriteBuffer) {
 
 // commit marks l, the oldest buffer that is not committed, as committed.
 func (s *stack) commit(l *WriteBuffer, h Header) error {
-	limit := s.lagBesidePack(s.share.Lag(s.opt.ApplyBytes, s.laggingBytes, s.cold)) // computed first, while the budget still has this size
+	// Compute the limit before laggingBytes grows, while that field still agrees with what the budget was last told.
+	limit := s.lagBesidePack(s.share.Lag(s.opt.ApplyBytes, s.laggingBytes, s.cold))
 	if l != nil {
 		if s.committed >= len(s.buffers) || s.buffers[s.committed] != l {
 			return fmt.Errorf("commit store %s: %w", s.name, ErrOrder)
@@ -201,11 +204,12 @@ func (s *stack) committedView() committedBuffers {
 	return committedBuffers{}
 }
 
-// openCommitted calls open until the iterators that it opens see exactly one commit. It calls drop before each retry.
-// It is safe for concurrent use.
+// openCommitted opens iterators that see exactly one commit. It calls the function open, and retries if the view has
+// changed meanwhile. Before each retry it calls the function drop, to close the iterators. It is safe for concurrent
+// use.
 //
-// The worker writes buffers to the backing store, and then drops them from the view. If the view is unchanged after
-// open, the iterators see nothing that these buffers lack. Otherwise they may see a later commit than the buffers.
+// The worker writes buffers to the backing store, and then drops them from the view. So if the view is unchanged, the
+// backing store has no change that is newer than the view's buffers. Otherwise it may have a later commit than they do.
 func (s *stack) openCommitted(open func(committedBuffers) error, drop func() error) error {
 	for {
 		seen := s.view.Load()
@@ -218,7 +222,7 @@ func (s *stack) openCommitted(open func(committedBuffers) error, drop func() err
 	}
 }
 
-// committedMarks returns the marks of a committed view.
+// committedMarks returns the store's time metadata as of a committed view.
 func (s *stack) committedMarks(seen committedBuffers) (marks, error) {
 	if seen.resumed != nil {
 		return *seen.resumed, nil

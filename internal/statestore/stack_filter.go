@@ -9,24 +9,24 @@ import (
 	"github.com/millrace/millrace/internal/statestore/bloom"
 )
 
-// A keyFilter is a Bloom filter of all keys in the backing store. On disk, each table has a filter of its own, and a
-// lookup of a new key checks them all. Order ids, records that are not duplicates, and join keys without a match are
-// such keys.
+// A keyFilter is a Bloom filter of all keys in the backing store. It speeds up lookups of keys that the store does not
+// have, such as new order ids or join keys without a match. Without it, such a lookup checks the separate filter of
+// every table on disk.
 //
 // A store builds the filter once many lookups find nothing. It scans the backing store in short steps, each of which
-// costs about as much as the futile lookups since the last step. So a start waits for no scan, and nothing is
-// persisted. Written keys are added. Deleted and expired keys stay, until the filter is too full and is rebuilt. If the
-// first write to a backing store is large, the filter is built from that write, without a scan.
+// costs about as much as the futile lookups since the last step. So starting a task needs no scan, and the filter need
+// not be persisted. Written keys are added. Deleted and expired keys stay, until the filter is too full and is rebuilt.
+// If the first write to a backing store is large, the filter is built from that write, without a scan.
 type keyFilter struct {
 	bits      *bloom.Filter // nil: there is none
-	complete  bool          // bits has all keys of the backing store
-	unscanned []byte        // otherwise bits has the keys below this one
-	scanned   int64         // keys so far
+	complete  bool          // the filter has all keys of the backing store
+	unscanned []byte        // an incomplete filter has the keys below this one
+	scanned   int64         // keys scanned so far
 	minKeys   int64         // lower bound on the number of keys, after the backing store's estimate proved too low
-	rest      int64         // steps to wait before the next call of About, which may visit every table
+	rest      int64         // steps to wait before counting the keys again, which may visit every table
 	onTrial   bool          // built from the first write, and not yet shown to be needed
 
-	lookups, absent int64 // since the last step: lookups that missed the buffers, and how many of them found nothing
+	lookups, absent int64 // lookups since the last step that missed the buffers, and those that found nothing
 }
 
 const (
@@ -37,8 +37,8 @@ const (
 	filterFromShare = 8                   // a filter is built if at least one in this many lookups finds nothing
 	filterIdle      = 256 << 10           // it is dropped after this many lookups without a step
 
-	filterRoomyBits, filterLeastBits = 64, 6    // bits per key of a new filter: preferred, and minimum
-	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill ratio at which it is rebuilt if it can grow, and in any case
+	filterRoomyBits, filterLeastBits = 64, 6    // preferred and minimum bits per key of a new filter
+	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill ratios that cause a rebuild, with and without room to grow
 )
 
 // lacks reports that the backing store certainly does not have the key.
@@ -64,7 +64,7 @@ func (s *stack) countLookup(found bool) {
 	}
 }
 
-// stepFilter creates the filter or drops an unfit one, and continues the scan.
+// stepFilter creates the filter, or drops it if it is too full or too large. It then continues the scan.
 func (s *stack) stepFilter() {
 	f, limit := &s.filter, s.share.Beside(s.opt.CacheBytes)/2
 	f.rest, f.onTrial = f.rest-1, false
@@ -79,8 +79,8 @@ func (s *stack) stepFilter() {
 }
 
 // filterBefore is called before a write of the given number of rows. If the backing store is empty and many of the rows
-// were looked up, it creates the filter. The next write drops the filter unless it was needed, since keys may come in
-// ascending order.
+// were looked up, it creates the filter on trial. The next large write drops that filter unless lookups have needed it.
+// They do not need it if keys come in ascending order (stack_top.go).
 func (s *stack) filterBefore(rows int64) {
 	switch f := &s.filter; {
 	case f.onTrial && rows >= filterFromKeys:
@@ -96,7 +96,7 @@ func (f *keyFilter) begin(keys, limit int64) {
 	f.rest = max(keys, filterFromKeys) / filterStepKeys
 	if keys >= filterFromKeys && keys*filterLeastBits/8 <= limit {
 		size := keys * filterRoomyBits / 8
-		if size > limit/4 { // growing to the limit later would not be worth another scan
+		if size > limit/4 { // take the whole limit now; growing to it later would not be worth another scan
 			size = limit
 		}
 		f.bits = bloom.New(size)

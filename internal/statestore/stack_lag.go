@@ -9,12 +9,12 @@ import (
 	"slices"
 )
 
-// The changelog has all committed data, so the backing store may lag behind. Committed buffers wait in memory and are
-// merged there. Each key is then written once per many commits, in key order, and usually as part of one finished
-// table.
+// The changelog has all committed data, so the backing store may lag behind. The write buffer of each commit waits in
+// memory, and is merged with those of later commits. Each key is then written once per many commits, in key order, and
+// usually by a bulk load that creates a whole table file.
 
-// loadBytes is the size from which changes are written with Load. Building a table costs less per key than Apply, but
-// has a fixed cost.
+// loadBytes is the size from which changes are written with [BackingStore.Load]. Load costs less per key than Apply,
+// but has a higher fixed cost.
 const loadBytes = 512 << 10
 
 // boundLag keeps the committed buffers within limit bytes, and their number within maxCommitted.
@@ -35,8 +35,8 @@ func (s *stack) boundLag(limit int64) error {
 // mergedPerSearch is about how many records are merged in the time that a scan spends on one more write buffer.
 const mergedPerSearch = 6
 
-// mergeScanned merges the newest committed buffers, if searching them separately has cost the scans since the last
-// commit more than the merge would.
+// mergeScanned merges the newest committed buffers if that pays off for scans. It compares the cost of the merge with
+// the time that the scans since the last commit have spent on searching these buffers separately.
 func (s *stack) mergeScanned() {
 	scans, from, size := s.scans, s.committed, 0
 	s.scans = 0
@@ -50,8 +50,8 @@ func (s *stack) mergeScanned() {
 	}
 }
 
-// dropExpired frees the oldest committed buffers if all their rows have expired. One write buffer with their marks and
-// their header takes their place.
+// dropExpired frees the oldest committed buffers if all their rows have expired. It replaces them by one buffer that
+// has only their time metadata and their header.
 func (s *stack) dropExpired() {
 	if s.committed == 0 || s.loading != nil {
 		return
@@ -66,8 +66,9 @@ func (s *stack) dropExpired() {
 	}
 }
 
-// mergeStart returns the first of the newest committed buffers that are worth merging: none is larger than all newer
-// ones together. A key is therefore copied a logarithmic number of times.
+// mergeStart returns the index from which the committed buffers are worth merging. It picks the oldest buffer that is
+// no larger than all newer ones together, or else the last two buffers. A key is therefore copied a logarithmic number
+// of times.
 func (s *stack) mergeStart() int {
 	first := 0
 	if s.loading != nil {
@@ -85,8 +86,8 @@ func (s *stack) mergeStart() int {
 }
 
 // freeMemory merges the committed buffers if that brings them below three quarters of limit, and otherwise writes them
-// to the backing store. With keepNewer it leaves the newer half alone: those rows may still expire or be deleted, and
-// then need never be written.
+// to the backing store. If s.keepNewer is set, it leaves the newer half of the buffers alone. Their rows may still
+// expire or be deleted, and then need never be written.
 func (s *stack) freeMemory(limit int64) error {
 	if err := s.waitLoaded(); err != nil {
 		return err
@@ -113,8 +114,8 @@ func (s *stack) apply() error {
 }
 
 // merge returns the last change of each key in the committed buffers [from, to). It skips rows that have expired as of
-// the last commit, even if these write buffers end with an earlier one: a restore from there also restores the later
-// observed time.
+// the last commit, even if these buffers belong to earlier commits. That is safe after a crash, because the restore
+// replays the later commits, and the rows then count as expired again.
 func (s *stack) merge(from, to int) *merged {
 	gone := func([]byte) bool { return false }
 	if s.committed > 0 && s.buffers[s.committed-1].rows != nil {
@@ -185,7 +186,8 @@ func (s *stack) write(m *merged) error {
 	return nil
 }
 
-// applyAndPrune applies w to the backing store, and removes the rows before keep in the same step. Both may be nil.
+// applyAndPrune applies w to the backing store, and in the same step removes the rows whose keys are less than the key
+// keep. Both w and keep may be nil.
 func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
 	if bytes.Compare(keep, s.prunedBefore) > 0 {
 		w = cmp.Or(w, &Writes{})
@@ -203,7 +205,8 @@ func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
 	return nil
 }
 
-// noteWritten updates the filter, the packed rows and the read-ahead lists for changes to the backing store.
+// noteWritten is called with the changes that go to the backing store. It updates what the store knows about the
+// backing store's contents: the Bloom filter, the packed rows and the values that were read ahead.
 func (s *stack) noteWritten(m *merged) {
 	followers := make([]*packed, 0, 2)
 	if s.packed.rows != nil {
@@ -241,7 +244,8 @@ func (s *stack) noteWritten(m *merged) {
 	}
 }
 
-// newestKeepFrom returns the keepFrom of the newest buffer that has one, else nil.
+// newestKeepFrom returns the key before which all rows have expired, according to the newest buffer that has such a
+// key. It returns nil if no buffer has one.
 func newestKeepFrom(buffers []*WriteBuffer) []byte {
 	for _, l := range slices.Backward(buffers) {
 		if l.keepFrom != nil {

@@ -16,11 +16,11 @@ type loading struct {
 	err    error         // valid once done is closed
 }
 
-// minLoading sets the size below which a buffer is loaded synchronously: RestoreBytes / minLoading.
+// minLoading is a divisor. A batch that is smaller than RestoreBytes / minLoading is loaded synchronously.
 const minLoading = 16
 
-// addRestored takes the last part of a restore. It is loaded in the background once no other store is being restored.
-// If it is small, or memory is short, it is loaded before addRestored returns.
+// addRestored takes the last batch of a restore. The batch is loaded in the background once no other store is being
+// restored. If it is small, or memory is short, it is loaded before addRestored returns.
 func (s *stack) addRestored(l *WriteBuffer) error {
 	if !s.headerPending {
 		return nil
@@ -65,7 +65,7 @@ func (s *stack) pollLoading() {
 	}
 }
 
-// waitLoaded waits until the backing store has the last part of the restore.
+// waitLoaded waits until the backing store has the last batch of the restore.
 func (s *stack) waitLoaded() error {
 	p := s.loading
 	if p == nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A packed is an in-memory copy of the encoded rows of a backing store on disk. It replaces most of the entry cache,
-// and holds up to twice as many rows. A lookup in it costs a tenth of a read of the backing store, plus the decoding.
+// A packed is an in-memory copy of the encoded rows of a backing store on disk. It takes most of the memory of the
+// store's cache of decoded entries, and holds up to twice as many rows in it. A lookup in it costs a tenth of a read of
+// the backing store, plus the decoding.
 //
 // It is filled by a scan that runs in steps between reads, and later writes to the backing store update it. Nothing is
 // evicted: rows that do not fit are left out. stack_packing.go decides when a store has one.
@@ -34,16 +35,17 @@ const (
 	packStepRows  = 4 << 10 // rows per step of the scan
 	packStepBytes = 4 << 20 // bytes after which a step ends early
 
-	// The entry cache admits the row of one in this many lookups. These are primes, so that a cyclic access pattern
-	// rarely aligns with them.
+	// While a store has packed rows, only one in this many lookups adds its row to the cache of decoded entries. The
+	// numbers are primes, so that a cyclic access pattern rarely aligns with them.
 	packAdmitsOneOf       = 17
-	packAdmitsOneCopiedOf = 257 // if a hit saves only a copy of the value
+	packAdmitsOneCopiedOf = 257 // applies if decoding a value only copies it
 )
 
 // complete reports whether all rows of the backing store are packed.
 func (p *packed) complete() bool { return p.rows != nil && !p.scanning && !p.partial }
 
-// find returns the stored body of key. known is false if the packed rows cannot tell.
+// find returns the stored timestamp and value of key. The last result is false if the packed rows cannot tell whether
+// the key exists.
 func (p *packed) find(hash uint64, key []byte) (body []byte, ok, known bool) {
 	if p.rows == nil {
 		return nil, false, false
@@ -52,7 +54,7 @@ func (p *packed) find(hash uint64, key []byte) (body []byte, ok, known bool) {
 	return body, ok, ok || p.complete()
 }
 
-// note applies a change of the backing store.
+// note updates the packed rows for a change of the backing store.
 func (p *packed) note(hash uint64, c Write, limit int64) {
 	if p.written++; c.Delete {
 		p.rows.Delete(hash, c.Key)
@@ -86,11 +88,11 @@ func (p *packed) drop() { *p = packed{} }
 // packLimit returns the memory limit of the packed rows. The rest of the store's share is for the hottest decoded rows.
 func (s *stack) packLimit() int64 { return s.share.Room(s.opt.CacheBytes, 0) / 16 * 15 }
 
-// packCeiling returns the size at which packed rows are dropped. It is above packLimit, which fluctuates with the other
-// stores.
+// packCeiling returns the size at which packed rows are dropped. It leaves a margin above packLimit, because that limit
+// fluctuates with the memory of other stores.
 func (s *stack) packCeiling() int64 { return s.packLimit() / 8 * 9 }
 
-// packedBytes returns the memory of the packed rows, also those of the view.
+// packedBytes returns the memory of the packed rows, including the copy for queries (keyvalue_packed.go).
 func (s *stack) packedBytes() int64 { return s.packed.rows.Bytes() + s.packedView.bytes() }
 
 // dropUnfitPack drops the packed rows if they exceed their ceiling, or if write buffers take all memory, as they do
@@ -102,7 +104,7 @@ func (s *stack) dropUnfitPack() {
 	}
 }
 
-// lagBesidePack returns the memory limit of the committed buffers, reduced to leave space for packed rows.
+// lagBesidePack reduces the usual memory limit of the committed write buffers, to leave space for packed rows.
 func (s *stack) lagBesidePack(usual int64) int64 {
 	if s.packedBytes() == 0 || s.opt.CacheBytes > 0 {
 		return usual
@@ -112,7 +114,8 @@ func (s *stack) lagBesidePack(usual int64) int64 {
 }
 
 // passesCache reports whether the next read-only lookup should bypass the entry cache. With packed rows, adding one
-// entry and evicting another costs more than most entries save. A hot row is still admitted soon enough.
+// entry and evicting another costs more than most entries save. A hot row is looked up so often that it soon enters the
+// cache anyway.
 func (s *stack) passesCache() bool {
 	switch {
 	case s.packed.rows == nil:
@@ -123,7 +126,7 @@ func (s *stack) passesCache() bool {
 	return s.lookups%packAdmitsOneOf != 0
 }
 
-// peek returns the value of keyBuf, and adds nothing to the cache.
+// peek returns the value of the key in s.keyBuf, and adds nothing to the cache.
 func (s *core) peek() (v slab.Ref, timestamp int64, ok bool, err error) {
 	hash := s.hash(s.keyBuf)
 	s.lookups++

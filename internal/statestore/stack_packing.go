@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/pack"
 )
 
-// A packing decides when a key-value store keeps an in-memory copy of its encoded rows (see [packed]). Packing begins
-// once it would cost less than the reads of the backing store, and at least half of the rows fit. It ends if too many
-// reads remain, or if the entry cache could hold all keys in use.
+// A packing decides when a key-value store packs its rows, that is, keeps an in-memory copy of their encoded form (see
+// [packed]). The store tries packing once that would cost less than its reads of the backing store, and at least half
+// of the rows fit. It stops if too many reads remain, or if the cache of decoded entries could hold all keys in use.
 type packing struct {
 	entryBytes int64 // size of a decoded row in the cache; 0: the store never packs
 	outside    bool  // values take memory outside their entries
@@ -18,14 +18,14 @@ type packing struct {
 	period packPeriod
 	rest   int64 // periods until the next try
 
-	began        int64   // stack.lookups, when the try began
+	began        int64   // the value of stack.lookups when the current try began
 	decodedBytes int64   // size of an average decoded row at that time
 	maxReads     float64 // reads per lookup up to which packing pays off
 }
 
-// A packPeriod counts the reads of the backing store that find a row.
+// A packPeriod is the interval between two decisions. It counts the reads of the backing store that find a row.
 type packPeriod struct {
-	began                      int64 // stack.lookups
+	began                      int64 // the value of stack.lookups at the start
 	reads, keyBytes, bodyBytes int64
 	evicted                    bool // the cache was full
 }
@@ -33,19 +33,19 @@ type packPeriod struct {
 const (
 	packPeriodReads = 4 << 10 // reads after which a store decides again
 	packStepReads   = 128     // reads after which the scan takes a step
-	packUsualRow    = 1 << 10 // longer rows take about as much memory decoded
-	packSample      = 4       // lookups per packed row over which the keys in use are counted
+	packUsualRow    = 1 << 10 // longer rows are not packed, since they take about as much memory as decoded ones
+	packSample      = 4       // the keys in use are counted during this many lookups per packed row
 	packRest        = 16      // reads per packed row before packing is tried again
 
-	// Approximate costs in ns: a row from the backing store, a packed row, and one decoded byte.
+	// Approximate costs in ns of reading a row from the backing store, reading a packed row, and decoding one byte.
 	baseCost, packedCost, decodeCost = 2500, 200, 5
-	// The extra cost of a written row, in reads of the backing store. Packed rows leave little memory for write
-	// buffers, so the backing store compacts more often.
+	// The extra cost that packing adds to a written row, as a fraction of a read of the backing store. Packed rows
+	// leave little memory for write buffers, so the backing store compacts more often.
 	writeCost = 0.4
 )
 
-// allowPacking enables packing for a store whose rows do not expire. An in-memory backing store is hardly slower than
-// packed rows, so it never packs.
+// allowPacking enables packing for a store whose rows do not expire. It does nothing if the backing store is in memory,
+// because reading that is hardly slower than reading packed rows.
 func (s *core) allowPacking() {
 	if _, inMemory := s.base.(*memoryBase); !inMemory {
 		s.packing = packing{entryBytes: s.entries.bytes(&entry{}), outside: !s.flat, decodes: s.values.length == nil}

@@ -13,7 +13,7 @@ type keyBound struct {
 	key    []byte
 	empty  bool  // the backing store has no key
 	passed int64 // lookups that the bound has saved
-	known  bool  // false until the first lookup, and after a restore has written
+	known  bool  // false until the first lookup, and again after a restore has written rows
 }
 
 // beyondBase reports whether key is greater than all keys of the backing store. After an error it returns false, so the

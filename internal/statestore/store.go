@@ -12,14 +12,15 @@ type Store interface {
 	Name() string
 
 	core() Core
-	// on returns a store of the same kind and types on c, or nil if c has others. It does not use its receiver.
+	// on returns a typed store on c, of the same kind and types as the receiver. It returns nil if c has another kind
+	// or other types. It does not use the receiver's value.
 	on(c Core) Store
 }
 
 // CoreOf returns the core of s.
 func CoreOf(s Store) Core { return s.core() }
 
-// Bind attaches public, the form of s that package state gives to users, to the core of s. It returns that core.
+// Bind attaches a value to the core of s: the form of s that package state gives to users. It returns that core.
 func Bind(s Store, public any) Core {
 	c := s.core()
 	*c.bound() = public
@@ -57,7 +58,7 @@ func otherTypes(c Core) string {
 // A Core is a store without its types, as the engine drives it. It belongs to one worker. Other goroutines may read
 // only its committed view.
 //
-// A change passes through these stages:
+// The open buffer collects the changes between two commits. A change passes through these stages:
 //
 //	Set -> open buffer -> Seal -> sealed buffer -> Commit -> committed buffer -> backing store
 //	           \------------ Discard -------/
@@ -66,7 +67,7 @@ type Core interface {
 	Name() string
 	// Kind is the kind of store: "keyvalue", "window", "session", "list".
 	Kind() string
-	// Serdes returns the format fingerprint for a [Header], which names the encodings of keys and values.
+	// Serdes returns the format fingerprint for a [Header]. The fingerprint names the encodings of keys and values.
 	Serdes() string
 
 	// Dirty returns the number of keys that the open buffer has changed.
@@ -95,23 +96,25 @@ type Core interface {
 	// offset after the records. It retains none of their slices.
 	Restore(recs []Change, h Header) error
 	// Follow turns the restore into that of a standby, which may go on indefinitely. Call it before the first Restore,
-	// and again as the observed time advances. Until Restored, records stay in memory like committed buffers; Apply and
-	// Flush write them. Rows that have expired at the observed time are then deleted, even if they wait for Release, so
-	// the store must never be resumed at an earlier time. With [NoTime], no rows are deleted.
+	// and again whenever the observed event time advances. Until Restored, records stay in memory like committed
+	// buffers, and Apply and Flush write them. Each write deletes the rows that have expired at the observed time, even
+	// those that an active store would keep for its method Release. So the store must never be resumed at an earlier
+	// time. With [NoTime], no rows are deleted.
 	Follow(observed int64)
 	// Restored ends the restore, and the store may be used. The last restored records may still be loading in the
 	// background. The next call that changes the backing store, such as Flush or Close, waits for that load and returns
 	// its error.
 	Restored() error
 
-	// Bytes returns the memory of the open, sealed and committed buffers, and the memory of clean entries, which Shrink
+	// Bytes returns the memory of the open, sealed and committed buffers, and the memory of the caches, which Shrink
 	// can free. The size of values that are not encoded yet is estimated.
 	Bytes() (dirty, cached int64)
-	// Lagging returns the part of the dirty Bytes that is committed but not written yet.
+	// Lagging returns the memory of the committed buffers that are not in the backing store yet. It is included in the
+	// first result of Bytes.
 	Lagging() int64
-	// Misses returns the counts since the store was opened.
+	// Misses returns the counts of cache misses since the store was opened.
 	Misses() Misses
-	// Shrink evicts clean entries until they take no more than about target bytes.
+	// Shrink evicts unchanged cache entries until the caches take no more than about target bytes.
 	Shrink(target int64)
 	// Trim evicts entries if the [Budget] is tight and the store exceeds its share, because other stores have grown. A
 	// store that gets new keys does this by itself.
@@ -125,6 +128,6 @@ type Core interface {
 
 // A Change is one record of a changelog.
 type Change struct {
-	Key, Value []byte // Value nil: a tombstone
-	Timestamp  int64  // ms since the Unix epoch: the record's, and the value's
+	Key, Value []byte // a nil Value is a tombstone
+	Timestamp  int64  // of the record and of its value, in ms since the Unix epoch
 }

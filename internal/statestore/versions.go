@@ -42,9 +42,9 @@ type VersionedStore[K, V any] struct {
 	value, old V
 }
 
-// VersionsIn returns a versioned store built from two stores: latest has the latest values, and past, opened by
-// [Past.Open], the earlier ones. For each rejected value it calls refused, if not nil, with the number of ms by which
-// the value is too old.
+// VersionsIn returns a versioned store built from two stores. The first holds the latest values. The second holds the
+// earlier ones, and is opened by [Past.Open]. The function refused, if not nil, is called for each rejected value, with
+// the number of ms by which the value is too old.
 func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
 	c := NewVersionedCore(latest, past, refused)
 	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {
@@ -83,14 +83,15 @@ func (s *VersionedStore[K, V]) ChangedAfter(key K, at int64) (bool, error) {
 	return s.c.ChangedAfter(&s.key, at)
 }
 
-// Put sets the value that key has from a time on, until the time of the next one. That time is returned: [Latest] if
-// there is none. kept is false if the value is rejected, because it is older than the history.
+// Put sets the value of key from the given time until the time of its next value. It returns the time of that next
+// value, or [Latest] if there is none. The result kept is false if v is rejected because it is older than the history.
 func (s *VersionedStore[K, V]) Put(key K, v V, from int64) (to int64, kept bool, err error) {
 	w, err := s.Write(key, opt.Some(v), from)
 	return w.To, !w.Refused, err
 }
 
-// Delete ends the value of key at a time, and returns that value. ok is false if there was none.
+// Delete ends the validity of the value that key has at the given time, and returns that value. ok is false if there
+// was none.
 func (s *VersionedStore[K, V]) Delete(key K, at int64) (v Version[V], ok bool, err error) {
 	if v, ok, err = s.GetAsOf(key, at); err == nil {
 		_, err = s.Write(key, opt.None[V](), at)

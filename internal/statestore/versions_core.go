@@ -4,8 +4,8 @@ package statestore
 
 import "github.com/millrace/millrace/internal/statestore/slab"
 
-// A VersionedCore is a [VersionedStore] without types. Keys and values are as for
-// [KeyValueCore.Get].
+// A VersionedCore is a [VersionedStore] without type parameters. Its methods take keys and values as pointers in an
+// any, and a nil value means no value.
 type VersionedCore struct {
 	latest  *KeyValueCore
 	past    history
@@ -72,7 +72,7 @@ func (s *VersionedCore) ChangedAfter(k any, at int64) (bool, error) {
 	return ok, err
 }
 
-// A Replaced is a [Written] without the old value.
+// A Replaced is the result of Write. It is like a [Written], but does not hold the old value.
 type Replaced struct {
 	Refused bool
 	To      int64
@@ -102,7 +102,8 @@ func (s *VersionedCore) Write(k, value any, from int64, old any) (w Replaced, er
 	return w, err
 }
 
-// write sets the value of a key, whose entry is e, starting at the time from. It returns when that value ends.
+// write sets the value of a key from the given time on, and returns when that value ends. e is the key's entry in the
+// store of latest values.
 func (s *VersionedCore) write(key []byte, e *entry, value any, from int64) (to int64, err error) {
 	latest, since := s.latest, sinceOf(e)
 	to = Latest

@@ -21,13 +21,13 @@ type history interface {
 	admit(at int64) (late int64)
 	// covers reports whether a time is within the history.
 	covers(at int64) bool
-	// endsAfter returns the first earlier value of key that ended after at, and its end. since is as for insert, and
-	// must be after at.
+	// endsAfter returns the first earlier value of key that ended after the given time, and the time of its end. The
+	// argument since is when the latest value began, or Latest if there is none. It must be after the given time.
 	endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error)
-	// keep adds a value that was valid until to.
+	// keep adds a value that was valid until the given time.
 	keep(key []byte, p pastValue, to int64) error
-	// insert adds a value, and returns when the next value of key begins. since is when the latest value began, or
-	// Latest if there is none. Nothing is added if the result is Latest.
+	// insert adds a value, and returns when the next value of key begins. The argument since is as for endsAfter.
+	// Nothing is added if the result is Latest.
 	insert(key []byte, p pastValue, since int64) (to int64, err error)
 	// end records that key was deleted at the given time.
 	end(key []byte, at int64) error
@@ -40,7 +40,7 @@ type pastValue struct {
 	value []byte
 }
 
-// A pastStore is a history in a window store: the start of a row is the time when its value ended.
+// A pastStore implements history with a window store. A row's window start is the time when its value ended.
 type pastStore struct {
 	*WindowCore
 	typed   *WindowStore[[]byte, pastValue]
@@ -102,11 +102,12 @@ func (s *pastStore) covers(at int64) bool {
 	return observed == NoTime || at >= observed-s.options.Retention
 }
 
-// maxSteps is how many lookups of earlier values cost less than a scan.
+// maxSteps is the number of lookups of earlier values beyond which a scan is cheaper.
 const maxSteps = 4
 
-// endsAfter steps back from the latest value, since a value ends when the next one begins unless its key is deleted. It
-// scans only if the time is many values back, or before a deletion. If it scans often, the store enables its key cache.
+// endsAfter looks up one earlier value after another, starting from the latest value. It can do so because each value
+// ends when the next one begins, unless the key was deleted in between. It scans only if the time is many values back,
+// or before a deletion. If it scans often, the window store starts to cache its rows per key.
 func (s *pastStore) endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error) {
 	if at >= max(s.ObservedTime(), s.clock.now.reach) {
 		return p, 0, false, nil

@@ -19,7 +19,7 @@ type Write struct {
 // they must not change until Apply or Load has returned. The last write to a key wins. The zero value is ready to use.
 // It is not safe for concurrent use.
 type Writes struct {
-	merged merged // the first changes, left in their buffers: a Write takes more memory than a short row
+	merged merged // the first changes; they stay in their write buffers, which saves memory
 	list   []Write
 	bytes  int64
 	ranges bool
@@ -37,7 +37,7 @@ func (w *Writes) Delete(key []byte) {
 	w.bytes += int64(len(key))
 }
 
-// DeleteRange adds the removal of all keys of [lower, upper). Not for a Load.
+// DeleteRange adds the removal of all keys in [lower, upper). A batch with such a removal cannot be passed to Load.
 func (w *Writes) DeleteRange(lower, upper []byte) {
 	w.list = append(w.list, Write{Key: lower, Value: upper, Range: true})
 	w.bytes += int64(len(lower) + len(upper))
