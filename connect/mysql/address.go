@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// An address is the URL, merged with the options that override it.
+// An address holds the server and credentials from the source's URL, merged with the options that override them.
 type address struct {
 	network, host, target    string
 	user, password, database string
@@ -23,7 +23,7 @@ type address struct {
 
 func (s Source) address() (address, error) {
 	u, err := url.Parse(cmp.Or(s.URL, "mysql://"))
-	switch { // the parser's error would show the password
+	switch { // do not return err itself, which would show the password
 	case err != nil || u.Scheme != "mysql" && u.Scheme != "mariadb" || u.Opaque != "" || u.Fragment != "" || strings.Contains(u.Path, "@"):
 		return address{}, errors.New("url: write it as mysql://user:password@host:port/database, with %-escapes for special characters")
 	case u.RawQuery != "":

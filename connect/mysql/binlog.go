@@ -16,33 +16,33 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-const firstPos = 4 // of the first event in a file
+const firstPos = 4 // the position of the first event in a log file
 
-// A binlog reads the binary log as a replica does, on the caller's goroutine. The library's BinlogSyncer is not used:
-// it can't report when the server is idle, and it closes with a KILL that may hit another client's connection after a
-// server restart.
+// A binlog reads the binary log as a replica does, on the caller's goroutine. It replaces the BinlogSyncer of go-mysql,
+// which has two flaws: BinlogSyncer can't report when the server is idle, and it closes its connection with a KILL
+// statement that may hit another client's connection after a server restart.
 type binlog struct {
 	server *server
-	id     uint32       // the server ends an earlier connection with the same id
-	idle   func() error // see socket
+	id     uint32       // the replica's server id; the server closes any earlier connection with the same id
+	idle   func() error // called when the server has nothing to send; see socket
 
 	conn   *conn
 	parser *replication.BinlogParser
-	at     point  // after the last event
-	stamp  string // which server created at.File, and when
+	at     point  // the log position after the last event
+	stamp  string // identifies the log file at.File by the server that created it and the time
 	ended  bool   // the last event was a clean end of file
 
 	unpacked []*replication.BinlogEvent // the rest of a compressed transaction
 	bodies   [][]byte                   // the row data of events that are parsed but not yet returned
 }
 
-// An event is a binary log event. The rows of a rows event are not decoded yet.
+// An event is a binary log event. If it is a rows event, the field rows holds its row data, not yet decoded.
 type event struct {
 	*replication.BinlogEvent
 	rows []byte
 }
 
-// open connects, and reads up to the first event after from.
+// open connects, and positions the reader so that [binlog.next] returns the first event after the position from.
 func (b *binlog) open(ctx context.Context, from point) (err error) {
 	b.close()
 	if b.conn, err = b.server.dialer.dial(ctx); err != nil {
@@ -50,7 +50,7 @@ func (b *binlog) open(ctx context.Context, from point) (err error) {
 	}
 	b.conn.socket.idle, b.conn.socket.timeout = b.idle, b.server.dialer.timeout
 	b.at, b.stamp, b.unpacked, b.bodies = from, "", nil, nil
-	if from.Pos > math.MaxUint32 { // the request's position has only 32 bits
+	if from.Pos > math.MaxUint32 { // the request has only 32 bits for a position, so read the file from its start
 		b.at.Pos = firstPos
 	}
 	b.newParser()
@@ -94,7 +94,9 @@ func (b *binlog) request() error {
 		return err
 	}
 	var flags uint16
-	if b.conn.mariaDB() { // from 11.4 on, events lack their position, so the sizes of all events must be summed
+	// Request the annotation events too. From MariaDB 11.4 on, events lack their position, so the reader must see every
+	// event and add up their sizes.
+	if b.conn.mariaDB() {
 		flags = replication.BINLOG_SEND_ANNOTATE_ROWS_EVENT
 	}
 	packet := binary.LittleEndian.AppendUint32([]byte{0, 0, 0, 0, proto.COM_BINLOG_DUMP}, uint32(b.at.Pos))
@@ -155,7 +157,8 @@ func (b *binlog) read() (e *replication.BinlogEvent, err error) {
 		}
 	}()
 	e, err = b.parser.Parse(packet[1:])
-	if bad, ok := errors.AsType[*replication.EventError](err); ok { // its text contains all the event's data
+	// Shorten the error, whose text contains all the event's data.
+	if bad, ok := errors.AsType[*replication.EventError](err); ok {
 		err = fmt.Errorf("malformed %v: %s", bad.Header.EventType, bad.Err)
 	}
 	return e, err
@@ -176,8 +179,8 @@ func (b *binlog) advance(h *replication.EventHeader) {
 	}
 }
 
-// rotate switches to another file. logged means that the rotate event is the end of the old file, and was not
-// synthesized by the server.
+// rotate switches to another log file. The flag logged means that the rotate event is really stored at the end of the
+// old file, as opposed to being made up by the server for this reader.
 func (b *binlog) rotate(to point, logged bool) {
 	if to.File == b.at.File {
 		return
@@ -190,7 +193,8 @@ func (b *binlog) rotate(to point, logged bool) {
 }
 
 // skipTorn continues in the next file after a partial event, which MariaDB was writing when it crashed. The server has
-// rolled the transaction back, but leaves it in the log. skipTorn returns a placeholder for the new file's first event.
+// rolled the event's transaction back, but has left it in the log. skipTorn returns an empty stand-in for the format
+// description event that begins the new file.
 func (b *binlog) skipTorn(ctx context.Context, cause error) (event, error) {
 	files, err := b.server.logFiles()
 	i := slices.IndexFunc(files, func(end point) bool { return end.File == b.at.File })

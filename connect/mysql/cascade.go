@@ -7,10 +7,10 @@ import (
 	"fmt"
 )
 
-// checkCascades returns an error for each foreign key of a captured table that changes rows without logging them. It
-// checks one table, or all tables if only is nil.
+// checkCascades returns an error for each foreign key of a captured table that cascades deletes or updates. The binary
+// log lacks the rows that such a key changes. The parameter only names one table to check, or is nil to check all.
 func (r *reader) checkCascades(only *name) error {
-	if r.server.settings["innodb_native_foreign_keys"] == "OFF" { // MySQL 9.6 logs these rows
+	if r.server.settings["innodb_native_foreign_keys"] == "OFF" { // with this setting, MySQL 9.6 logs cascades
 		return nil
 	}
 	query := "SELECT CONSTRAINT_SCHEMA, TABLE_NAME, CONSTRAINT_NAME, UPDATE_RULE, DELETE_RULE FROM information_schema.REFERENTIAL_CONSTRAINTS " +

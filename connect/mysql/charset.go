@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// A charset converts text from the log to UTF-8. It has the server convert each character once, so that the result
-// matches a snapshot's in every character set. A nil charset is UTF-8 or binary.
+// A charset converts text from the binary log to UTF-8. It asks the server to convert each distinct character, and
+// caches the answer. The server also converts the text of snapshots, so both agree in every character set. A nil
+// charset stands for UTF-8 or binary data, and converts nothing.
 type charset struct {
 	server *server
 	name   string
@@ -31,7 +32,8 @@ func (s *server) charset(name string) *charset {
 // charsetOf returns the name of the character set of a collation.
 func (s *server) charsetOf(collation uint64) (string, error) {
 	rows, err := s.query("SELECT CHARACTER_SET_NAME FROM information_schema.COLLATIONS WHERE ID = ?", collation)
-	if err == nil && len(rows) == 0 && s.mariaDB() { // its newer collations apply to several character sets
+	// MariaDB lists its newer collations in another table, because each applies to several character sets.
+	if err == nil && len(rows) == 0 && s.mariaDB() {
 		rows, err = s.query("SELECT CHARACTER_SET_NAME FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY WHERE ID = ?", collation)
 	}
 	if err == nil && len(rows) == 0 {

@@ -23,8 +23,8 @@ type column struct {
 // A kind holds the properties of a base type, such as "decimal".
 type kind struct {
 	changeType change.Type
-	wire       byte // the type in a table map
-	size       int  // bytes of an integer, or of a type with its own binary encoding
+	wire       byte // the type's code in the binary log's table map events
+	size       int  // size in bytes, for numbers and for types with a fixed binary encoding, such as UUID
 }
 
 func kindOf(base string) (kind, bool) {
@@ -91,7 +91,7 @@ type field struct {
 	length   int    // 12 in that example
 	unsigned bool
 	excluded bool     // left out of events
-	labels   []string // of an ENUM or SET
+	labels   []string // the allowed values of an ENUM or SET
 	charset  *charset
 	text     []byte // scratch buffer for a value
 }
@@ -112,13 +112,13 @@ func newField(c column) (field, error) {
 		}
 	}
 	if t.take("(") {
-		f.length, _ = strconv.Atoi(t.next()) // 0 for a label
+		f.length, _ = strconv.Atoi(t.next()) // stays 0 for an ENUM or SET, which has labels here
 	}
 	return f, nil
 }
 
-// selected returns the SELECT expression for a snapshot. With the bare column, the server would round floats and
-// zero-fill decimals.
+// selected returns the expression with which a snapshot selects the column. The bare column name is not always enough,
+// because the server would round floats and zero-fill decimals.
 func (f *field) selected() string {
 	switch {
 	case f.excluded:
@@ -133,7 +133,7 @@ func (f *field) selected() string {
 	return quote(f.name)
 }
 
-// hasWireType reports whether a type in a table map matches the field.
+// hasWireType reports whether a type code from a table map event matches the field.
 func (f *field) hasWireType(wire byte) bool {
 	return wire == f.wire || f.base == "vector" && wire == proto.MYSQL_TYPE_VARCHAR // MariaDB logs VECTOR as VARCHAR
 }

@@ -43,7 +43,8 @@ func (d *dialer) dial(ctx context.Context) (*conn, error) {
 	if c.mariaDB() {
 		noLimit = "max_statement_time = 0"
 	}
-	// The timeouts are long because the server must wait while the broker is slow, or while another connection is read.
+	// The timeouts are long because the server must keep waiting while the source is held up by a slow broker, or is
+	// reading from another connection.
 	err = c.exec("SET NAMES utf8mb4", "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", fmt.Sprintf(
 		"SET time_zone = '+00:00', sql_mode = '', autocommit = 1, sql_big_selects = 1, sql_select_limit = 18446744073709551615, "+
 			"net_write_timeout = 86400, wait_timeout = 2147483, lock_wait_timeout = %d, %s", max(1, d.lockWait/time.Second), noLimit))
@@ -122,7 +123,8 @@ func (c *conn) variables(show string) (map[string]string, error) {
 	return values, err
 }
 
-// explain returns the socket's error instead of err if there is one, because the library keeps only its text.
+// explain returns the socket's error instead of err, if there is one. The MySQL client library keeps only the text of
+// that error.
 func (c *conn) explain(err error) error {
 	if err != nil && c.socket.err != nil {
 		return c.socket.err
@@ -138,18 +140,20 @@ func code(err error) uint16 {
 	return 0
 }
 
-// How long a socket waits for data before it calls idle. The longer wait saves a commit per write to other tables.
+// A socket calls its idle function after waiting this long for data. The source's idle function commits. The short wait
+// applies if records are waiting for that commit. Otherwise the long wait applies, so that writes to tables that are
+// not captured do not each cause a commit.
 const (
 	idleAfter       = 25 * time.Millisecond
 	urgentIdleAfter = time.Millisecond
 )
 
-// A socket detects a server that is idle, and one that has stopped responding.
+// A socket is a connection that detects when the server is idle, and when it has stopped responding.
 type socket struct {
 	net.Conn
 	timeout time.Duration
-	idle    func() error // if set, it is called before a longer wait
-	urgent  bool         // records are waiting for the next call of idle
+	idle    func() error // if set, called when no data has arrived for a short time
+	urgent  bool         // records are waiting for a commit, so use urgentIdleAfter
 	err     error        // why a read has failed
 }
 

@@ -14,9 +14,9 @@ import (
 // A definition is a table's schema, as the server reports it.
 type definition struct {
 	Columns []column `json:"columns,omitempty"` // empty if there is no such table
-	Hidden  int      `json:"hidden,omitempty"`  // extra columns in the log, for MariaDB's UNIQUE ... USING HASH
+	Hidden  int      `json:"hidden,omitempty"`  // extra columns that MariaDB logs for UNIQUE ... USING HASH
 	engine  string
-	rowless bool // a sequence or a view
+	rowless bool // the name belongs to a sequence or a view, which has no rows to capture
 }
 
 func (d definition) equal(other definition) bool {
@@ -27,8 +27,8 @@ func (d definition) has(name string) bool {
 	return slices.ContainsFunc(d.Columns, func(c column) bool { return c.Name == name })
 }
 
-// define returns the definition of a table, and a log position at which it is valid. If there is no such table, the
-// position is from before the lookup.
+// define returns the current definition of a table, and a log position at which that definition is valid. If there is
+// no such table, define returns an empty definition and the end of the log as of just before the lookup.
 func (s *server) define(n name) (d definition, at point, err error) {
 	if at, err = s.logEnd(); err != nil {
 		return d, at, err
@@ -91,7 +91,8 @@ func (s *server) describe(n name) (d definition, err error) {
 	return d, err
 }
 
-// checkCapturable returns an error if the server does not log a table's changes, and warns if its labels may be wrong.
+// checkCapturable returns an error if the server does not log a table's changes. It also warns if the values of an ENUM
+// or SET column may come out wrong, because the information schema shows some characters as "?".
 func (s *server) checkCapturable(n name, d definition) error {
 	for _, c := range d.Columns {
 		if strings.Contains(c.Native, "?") && c.Charset == "utf8mb4" && s.settings["binlog_row_metadata"] != "FULL" {

@@ -4,8 +4,8 @@ package mysql
 
 import "slices"
 
-// checkColumns returns an error if an entry of the column lists matches nothing. It is called before a table is sent
-// with a new schema, because an excluded column may have been renamed.
+// checkColumns returns an error if an entry of "column.include.list" or "column.exclude.list" matches no column. It is
+// called before a table is sent with a new schema, so that an excluded column does not leak after being renamed.
 func (c *catalog) checkColumns() error {
 	if c.filter.columns.All() {
 		return nil
@@ -37,7 +37,8 @@ func (t *table) excluded() (names []string) {
 	return names
 }
 
-// applyColumnLists applies changes made to the column lists since the last run.
+// applyColumnLists handles any change that the user has made to the include and exclude lists of columns since the last
+// run. An affected table may get a new snapshot.
 func (r *reader) applyColumnLists() error {
 	for _, n := range r.names() {
 		t := r.tables[n]

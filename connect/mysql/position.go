@@ -12,13 +12,17 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A position is the place in the log up to which everything was sent.
+// A position is the place in the binary log up to which everything was sent. It is stored in the connector's offsets.
 type position struct {
 	point
-	Steps    int              `json:"steps,omitempty"`       // how many steps of the transaction at the point were sent too
-	Stamp    string           `json:"created_by,omitempty"`  // identifies the file among others of the same name
-	Server   string           `json:"server_uuid,omitempty"` // MySQL only
-	Prepared map[string]point `json:"prepared,omitempty"`    // where the undecided XA transactions start; never changed in place
+	// Steps counts what was also sent of the transaction that starts at the point. A step is a rows event or a
+	// statement.
+	Steps  int    `json:"steps,omitempty"`
+	Stamp  string `json:"created_by,omitempty"`  // the log file's server id and creation time
+	Server string `json:"server_uuid,omitempty"` // MySQL only
+	// Prepared holds the start of each XA transaction that is prepared but not yet committed or rolled back. The map is
+	// never changed in place.
+	Prepared map[string]point `json:"prepared,omitempty"`
 }
 
 var errGap = errors.New("changes may be missing: to take new snapshots, delete the connector's offsets or set snapshot.mode to when_needed")
@@ -36,7 +40,7 @@ func (r *reader) start(ctx context.Context) error {
 		return err
 	}
 	for _, n := range r.names() {
-		if !r.filter.has(n) { // if it is included again, it will have missed changes
+		if !r.filter.has(n) { // forget it: if it is included again later, it will have missed changes
 			if err := r.forget(n); err != nil {
 				return err
 			}
@@ -62,8 +66,8 @@ func (r *reader) start(ctx context.Context) error {
 	return r.begin(ctx)
 }
 
-// begin starts at the end of the log. Tables known from an earlier run get a snapshot too, which truncates the dropped
-// ones.
+// begin starts at the end of the log, with new snapshots. Tables known from an earlier run also get a snapshot, so that
+// a truncation is sent for any that have been dropped.
 func (r *reader) begin(ctx context.Context) error {
 	end, err := r.server.logEnd()
 	if err != nil {
@@ -86,8 +90,8 @@ func (r *reader) begin(ctx context.Context) error {
 	return r.mark()
 }
 
-// resume continues at the stored position. It returns errGap unless the server's log still reaches from there to
-// everything that was read.
+// resume continues at the stored position. It returns errGap if the server's log no longer contains that position, or
+// any other position that the stored state refers to.
 func (r *reader) resume(ctx context.Context) error {
 	if id := r.server.settings["server_uuid"]; r.at.Server != "" && r.at.Server != id {
 		return fmt.Errorf("the offsets belong to server %s, but this is %q: %w", r.at.Server, id, errGap)
@@ -111,7 +115,8 @@ func (r *reader) resume(ctx context.Context) error {
 			return fmt.Errorf("the binary log was read up to %v but ends at %d, so it has lost its tail or is another server's: %w", p, files[i].Pos, errGap)
 		}
 	}
-	// Check the file from its start first: in another file of that name, the position may be inside an event.
+	// Open the file at its start first, to check that it is the same file. In a different file with the same name, the
+	// stored position may be in the middle of an event.
 	if err := r.open(ctx, firstPos); err != nil {
 		return err
 	}
@@ -124,7 +129,7 @@ func (r *reader) resume(ctx context.Context) error {
 	return r.open(ctx, r.at.Pos)
 }
 
-// open opens the position's file at pos, and checks that the file was not replaced.
+// open opens the log file of the current position at the offset pos, and checks that the file was not replaced.
 func (r *reader) open(ctx context.Context, pos uint64) error {
 	if err := r.binlog.open(ctx, point{r.at.File, pos}); err != nil {
 		return err

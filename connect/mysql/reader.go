@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	maxBuffered = 16 << 20 // bytes of a transaction's rows in memory; a larger one is read twice
-	maxPrepared = 256      // XA transactions in memory; the others are read twice
+	maxBuffered = 16 << 20 // bytes of a transaction's rows kept in memory; a larger transaction is read twice
+	maxPrepared = 256      // prepared XA transactions kept in memory; further ones are read twice
 )
 
-// A reader is one run of a source.
+// A reader is one run of a source. It sends the snapshots of the tables and follows the binary log.
 type reader struct {
 	Source
 	catalog
 	log     *slog.Logger
 	encoder *change.Encoder
 
-	binlog, again binlog // again reads a transaction a second time
+	binlog, again binlog // binlog is the main connection; again reads a transaction a second time
 	ahead         lookahead
 	at            position
 	prepared      map[string]bufferedTx
 
-	listed   []name // the server's tables at a restart; see catchUp
+	listed   []name // the server's tables when this run resumed, at log position listedAt; see catchUp
 	listedAt point
 	pending  bool // a snapshot may be due
 
@@ -42,7 +42,7 @@ type reader struct {
 // A bufferedTx is a transaction that has been read to its end.
 type bufferedTx struct {
 	*transaction
-	steps []step // the steps that may concern the connector; nil if they are too large
+	steps []step // the rows events and statements that may matter; nil if they exceed maxBuffered
 	bytes int
 }
 
@@ -90,7 +90,7 @@ func capture(ctx context.Context, s Source, log *slog.Logger, out connect.Output
 	return err
 }
 
-// advance sends the snapshots that are due, and the next transaction.
+// advance sends any snapshots that are due, and then reads and sends the next transaction.
 func (r *reader) advance(ctx context.Context) error {
 	if err := r.catchUp(); err != nil {
 		return err
@@ -110,15 +110,15 @@ func (r *reader) advance(ctx context.Context) error {
 	default:
 		err = r.send(ctx, tx, tx.transaction)
 	}
-	if err != nil || r.at.point == r.binlog.at { // a synthesized event does not move the position
+	if err != nil || r.at.point == r.binlog.at { // events that the server makes up do not move the position
 		return err
 	}
 	r.at.point, r.at.Steps, r.at.Stamp = r.binlog.at, 0, r.binlog.stamp
 	return r.mark()
 }
 
-// catchUp adds the tables that were listed at a restart and are still unknown once the reader has reached listedAt. The
-// log did not show their creation, so they appeared through a change of options or privileges.
+// catchUp starts to capture the tables in r.listed that are still unknown when the reader reaches r.listedAt. The log
+// has not shown the creation of these tables, so a change of options or privileges must have made them visible.
 func (r *reader) catchUp() error {
 	if r.listed == nil || r.at.before(r.listedAt) {
 		return nil
@@ -131,7 +131,7 @@ func (r *reader) catchUp() error {
 // read reads a transaction to its end.
 func (r *reader) read(ctx context.Context, from *binlog) (h bufferedTx, err error) {
 	h.transaction, err = from.transaction(ctx, func(s step) error {
-		if s.number%1024 == 1023 { // don't make earlier transactions wait for a long one
+		if s.number%1024 == 1023 { // commit, so that earlier transactions do not wait for this long one
 			if err := r.out.Commit(); err != nil {
 				return err
 			}
@@ -155,8 +155,8 @@ func (r *reader) nameIn(s step) name {
 	return r.server.fold(name{string(s.rows.Table.Schema), string(s.rows.Table.Table)})
 }
 
-// send applies the steps of tx that were not sent before a restart. commit is the transaction that makes them take
-// effect: tx itself, or the XA COMMIT if tx was prepared.
+// send sends the changes of tx, except those that were sent before a restart. The parameter commit is the transaction
+// that makes the changes take effect: tx itself, or the XA COMMIT if tx was prepared.
 func (r *reader) send(ctx context.Context, tx bufferedTx, commit *transaction) error {
 	if tx.bytes == 0 {
 		return nil
@@ -193,7 +193,7 @@ func (r *reader) send(ctx context.Context, tx bufferedTx, commit *transaction) e
 	return nil
 }
 
-// prepare remembers a prepared XA transaction until it is decided.
+// prepare remembers a prepared XA transaction until it is committed or rolled back.
 func (r *reader) prepare(tx bufferedTx) {
 	if len(r.prepared) < maxPrepared && tx.bytes <= maxBuffered/maxPrepared {
 		r.prepared[tx.xid] = tx

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// applyRows sends the rows of an event, unless a snapshot has them or will have them.
+// applyRows sends the rows of a rows event. It skips them if a past or scheduled snapshot of the table covers them.
 func (r *reader) applyRows(ctx context.Context, s step) error {
 	n := r.nameIn(s)
 	t, err := r.ready(ctx, n, s.rows.Table)
@@ -39,7 +39,8 @@ func isFull(bitmap []byte, count int) bool {
 	return true
 }
 
-// ready returns table n with a definition that matches the table map, or nil if its rows are skipped.
+// ready returns the table named n, with a definition that matches m. The table map m is the log event that lists the
+// column types of the following rows. ready returns nil if the table's rows are to be skipped.
 func (r *reader) ready(ctx context.Context, n name, m *replication.TableMapEvent) (*table, error) {
 	if r.tables[n] == nil {
 		if !r.filter.has(n) {
@@ -65,17 +66,19 @@ func (r *reader) ready(ctx context.Context, n name, m *replication.TableMapEvent
 	return t, r.relabel(t, m)
 }
 
-// concerns reports whether the current transaction applies to t, because no snapshot covers it.
+// concerns reports whether the current transaction must be applied to t. It must not if a snapshot of t already
+// includes the transaction, or if a new snapshot is due.
 func (r *reader) concerns(t *table) bool { return t.State != due && !r.at.before(t.Since) }
 
 func (r *reader) sendRows(t *table, s step) error {
 	e := s.rows
-	e.Table.SignednessBitmap = nil // the fields know the signedness, and the library would build a map for each row
+	// Drop the bitmap, from which the library would build a map for each row. The table's fields know their signedness.
+	e.Table.SignednessBitmap = nil
 	if err := e.DecodeData(0, s.data); err != nil {
-		return fmt.Errorf("%.120s", err.Error()) // the rest of the text is the event's data
+		return fmt.Errorf("%.120s", err.Error()) // cut the text short: the rest is the event's data
 	}
 	rows := e.Rows
-	e.Rows, e.SkippedColumns = nil, nil // the event lives as long as its transaction
+	e.Rows, e.SkippedColumns = nil, nil // free the rows: the event is kept until its transaction is done
 	for i, values := range rows {
 		row := &r.after
 		updates := e.Type() == replication.EnumRowsEventTypeUpdate

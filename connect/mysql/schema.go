@@ -11,7 +11,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// applyStatement applies a statement that affects tables.
+// applyStatement handles a statement in the binary log that affects tables, such as ALTER TABLE or TRUNCATE.
 func (r *reader) applyStatement(ctx context.Context, s statement) error {
 	names := s.tables
 	switch {
@@ -116,11 +116,12 @@ func (r *reader) accept(t *table, d definition) error {
 	return r.adopt(t, d)
 }
 
-// resolve finds the definition that a table has in the current transaction. It uses the server's current definition if
-// the rest of the log does not change it, or else the one in the table map m. If neither works, it schedules a
-// snapshot. If m is nil, resolve may leave the table unresolved until its next rows.
+// resolve finds the definition that a table had at the time of the current transaction. It uses the server's present
+// definition if the rest of the log does not change it. Otherwise it uses the definition in m, the table map event that
+// precedes the table's rows. If neither works, resolve schedules a snapshot. If m is nil, resolve may leave the table
+// unresolved until its next rows.
 func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapEvent) error {
-	if err := r.out.Commit(); err != nil { // the lookahead may take long
+	if err := r.out.Commit(); err != nil { // commit first, because searching the rest of the log may take long
 		return err
 	}
 	was := t.definition
@@ -160,7 +161,8 @@ func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapE
 	return r.follow(t)
 }
 
-// follow marks a table's definition as valid. For a new table, it first sends a truncation with the columns.
+// follow marks a table's definition as valid, so that its rows are sent. For a new table, it first sends a truncation
+// event, which announces the columns.
 func (r *reader) follow(t *table) error {
 	if t.State == created {
 		if err := r.encoder.Truncate(t.events); err != nil {
@@ -173,11 +175,11 @@ func (r *reader) follow(t *table) error {
 // A lookahead finds the DDL statements in a part of the log that the reader has not reached.
 type lookahead struct {
 	binlog binlog
-	last   map[name]point // the end of the last statement that changed the definition of a table or database
+	last   map[name]point // by table or database, the end of the last statement that changed its definition
 }
 
-// changes reports whether a statement between two points changes the definition of a table. from must not decrease
-// between calls.
+// changes reports whether a statement between the log positions from and to changes the definition of table n. The
+// position from must not decrease between calls.
 func (l *lookahead) changes(ctx context.Context, n name, from, to point) (bool, error) {
 	b := &l.binlog
 	if b.at.before(from) {

@@ -20,11 +20,11 @@ type server struct {
 	dialer   *dialer
 	log      *slog.Logger
 	settings map[string]string
-	status   string // the statement that returns the end of the log
+	status   string // the SHOW statement that returns the end of the log on this server
 	charsets map[string]*charset
 }
 
-// check reads the server's settings, and returns an error for each one that keeps changes out of the log.
+// check reads the server's settings, and returns an error for each setting that keeps changes out of the binary log.
 func (s *server) check() (err error) {
 	s.settings, err = s.variables("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format', 'binlog_row_image', " +
 		"'binlog_row_value_options', 'binlog_row_metadata', 'sync_binlog', 'server_uuid', 'lower_case_table_names', 'innodb_native_foreign_keys')")
@@ -42,7 +42,7 @@ func (s *server) check() (err error) {
 		}
 	}
 	s.status = "SHOW MASTER STATUS"
-	if _, err = s.query(s.status); code(err) == proto.ER_PARSE_ERROR { // MySQL 8.4
+	if _, err = s.query(s.status); code(err) == proto.ER_PARSE_ERROR { // MySQL 8.4 has renamed the statement
 		s.status = "SHOW BINARY LOG STATUS"
 	}
 	return errors.Join(errs...)
@@ -139,7 +139,8 @@ func parsePoint(file, pos string) (point, error) {
 	return point{file, n}, nil
 }
 
-// before compares the lengths of the file names first, because binlog.1000000 follows binlog.999999.
+// before reports whether p is earlier in the log than q. It compares the lengths of the file names first, because
+// binlog.1000000 follows binlog.999999.
 func (p point) before(q point) bool {
 	return cmp.Or(cmp.Compare(len(p.File), len(q.File)), cmp.Compare(p.File, q.File), cmp.Compare(p.Pos, q.Pos)) < 0
 }

@@ -18,8 +18,8 @@ import (
 // errMoved means that a snapshot must be retried.
 var errMoved = errors.New("the table's definition or the server's log position keeps changing")
 
-// snapshots sends the snapshots that are due. A table stays due until its last row is sent, so a commit is safe at any
-// time, and a restart repeats that table's snapshot.
+// snapshots sends the snapshot of each table that needs one (whose state is due). A table stays in that state until its
+// last row is sent. It is therefore safe to commit at any time: a restart repeats the unfinished snapshot.
 func (r *reader) snapshots(ctx context.Context) error {
 	if !r.pending {
 		return nil
@@ -36,7 +36,9 @@ func (r *reader) snapshots(ctx context.Context) error {
 				return err
 			}
 			defer c.close()
-			r.binlog.close() // if left idle, it would hold a server file open, and a proxy might close it
+			// Close the log connection during the snapshots. An idle one would hold a file open on the server, and a
+			// proxy might drop it.
+			r.binlog.close()
 		}
 		if err = r.retry(ctx, func() error { return r.snapshot(c, t) }); err != nil {
 			return fmt.Errorf("snapshot of %v: %w", n, err)
@@ -63,7 +65,8 @@ func (r *reader) retry(ctx context.Context, try func() error) error {
 }
 
 func (r *reader) snapshot(c *conn, t *table) (err error) {
-	if err := r.commit(); err != nil { // locks may take a while, and an earlier try may have sent records
+	// Commit first: waiting for locks may take a while, and an earlier try may have sent records.
+	if err := r.commit(); err != nil {
 		return err
 	}
 	d, at, err := r.server.define(t.name)
@@ -74,15 +77,16 @@ func (r *reader) snapshot(c *conn, t *table) (err error) {
 		return r.snapshotNothing(t, d, at)
 	}
 	defer func() {
-		if err == nil || code(err) != 0 || errors.Is(err, errMoved) { // otherwise the connection may be in the middle of a result
+		// After any other error, the connection may be in the middle of a result and cannot run statements.
+		if err == nil || code(err) != 0 || errors.Is(err, errMoved) {
 			err = errors.Join(err, c.exec("ROLLBACK", "UNLOCK TABLES"))
 		}
 	}()
 	if at, err = r.openReadView(c, t.name, d.engine); err != nil {
 		return err
 	}
-	// MariaDB sends a transaction to replicas before it commits it, so the reader may have skipped a transaction that
-	// the view lacks.
+	// Retry if the table has changed, or if the snapshot's position is behind the reader's. MariaDB sends a transaction
+	// to replicas before committing it, so the reader may have skipped a transaction that the snapshot lacks.
 	if held, err := r.server.describe(t.name); err != nil {
 		return err
 	} else if !held.equal(d) || held.engine != d.engine || at.before(r.at.point) {
@@ -101,7 +105,7 @@ func (r *reader) snapshot(c *conn, t *table) (err error) {
 	return r.set(t, following)
 }
 
-// snapshotNothing is the snapshot of a table that is missing, or is a view or a sequence.
+// snapshotNothing takes the place of a snapshot for a table that does not exist, or that is a view or a sequence.
 func (r *reader) snapshotNothing(t *table, d definition, at point) error {
 	r.encoder.At(change.Origin{Time: time.Now().UnixMilli(), File: at.File, Pos: at.Pos})
 	if err := r.sendDropped(t); err != nil {
@@ -119,7 +123,8 @@ func (r *reader) copyRows(c *conn, t *table, at point) (count int, err error) {
 	for i := range t.fields {
 		selected[i] = t.fields[i].selected()
 	}
-	// Store the columns first, so that a truncation is sent if the table is dropped during a restart.
+	// Store the table's columns first. If the source stops now and the table is dropped, the next run then knows to
+	// send a truncation.
 	if err := r.set(t, due); err != nil {
 		return 0, err
 	}

@@ -59,7 +59,7 @@ func Plugins() connect.Plugins {
 	}}
 }
 
-// MaxTasks returns 1: a server has one binary log.
+// MaxTasks returns 1, because a server has only one binary log.
 func (Source) MaxTasks() int { return 1 }
 
 // Check validates the options without connecting.
@@ -100,7 +100,7 @@ func (s Source) changesOnly() bool { return s.Snapshot == "no_data" || s.Snapsho
 
 // A filter selects tables and columns.
 type filter struct {
-	database                   string // of the URL
+	database                   string // the database in the URL, or ""
 	databases, tables, columns namelist.Filter
 }
 
@@ -116,8 +116,9 @@ func (f filter) has(n name) bool {
 		(f.database == "" || f.database == n.Database) && f.databases.Has(n.Database) && f.tables.Has(n.String())
 }
 
-// Compression returns "snappy": each event repeats its table's columns.
+// Compression returns "snappy". Events compress well, because each repeats its table's columns.
 func (Source) Compression() string { return "snappy" }
 
-// KeepsHistory returns true: a sink that is added later needs the snapshot, and all changes since.
+// KeepsHistory returns true, so that the topics are created with unlimited retention. A sink that is added later needs
+// the snapshot and all changes since.
 func (Source) KeepsHistory() bool { return true }

@@ -28,10 +28,10 @@ const (
 	create
 	createIfMissing
 	drop
-	amend    // adds a foreign key or all-NULL columns; the rows do not change
-	redefine // changes columns, key or name, or changes rows through partitions
+	amend    // adds a foreign key, or columns that are NULL in all rows
+	redefine // changes the columns, key or name, or changes rows by altering partitions
 	truncate
-	write    // INSERT, UPDATE or the like, logged as text
+	write    // INSERT, UPDATE or the like, logged as SQL instead of as rows
 	incident // the server reports that its log lacks changes
 )
 
@@ -39,11 +39,12 @@ const (
 type statement struct {
 	verb   verb
 	tables []name
-	id     string // of a savepoint or an XA transaction
+	id     string // the name of a savepoint, or the id of an XA transaction
 	begins bool   // it starts a transaction
 }
 
-// statement parses a query of the log in the character set and the SQL mode of its session.
+// statement parses a query event of the binary log, using the character set and SQL mode of the session that ran the
+// query.
 func (s *server) statement(e *replication.QueryEvent) (statement, error) {
 	if string(e.Query) == "BEGIN" {
 		return statement{begins: true}, nil
@@ -66,7 +67,7 @@ func (s *server) statement(e *replication.QueryEvent) (statement, error) {
 	return parsed, nil
 }
 
-// loadStatement parses a raw LOAD DATA event. Its layout is that of a query event, with 13 more bytes after the first
+// loadStatement parses a raw LOAD DATA event. Its body is that of a query event, with 13 extra bytes inserted at offset
 // 13.
 func (s *server) loadStatement(raw []byte) (statement, error) {
 	body := raw[replication.EventHeaderSize:]
@@ -80,7 +81,8 @@ func (s *server) loadStatement(raw []byte) (statement, error) {
 	return s.statement(&e)
 }
 
-// session reads the first status variables of a query event, up to the collation of the client.
+// session reads two settings from the status variables of a query event: whether backslash escapes are enabled, and the
+// client's collation.
 func session(vars []byte) (escapes bool, collation uint64) {
 	const flags, sqlMode, autoIncrement, charsets, catalog, noBackslashEscapes = 0, 1, 3, 4, 6, 1 << 20
 	escapes = true
@@ -197,7 +199,8 @@ func parseAlter(t tokens, database string) statement {
 		t.next()
 	}
 	t.take("NOWAIT")
-	relists := t.has("REORGANIZE", "PARTITION") && t.has("VALUES", "IN") // it deletes the rows that the new lists leave out
+	// Reorganizing LIST partitions deletes the rows that the new value lists leave out.
+	relists := t.has("REORGANIZE", "PARTITION") && t.has("VALUES", "IN")
 	for _, clause := range t.clauses() {
 		switch {
 		case ignores || relists || !keepsRows(clause) && !addsNulls(clause):
@@ -237,8 +240,8 @@ func keepsRows(t tokens) bool {
 		"ANALYZE", "OPTIMIZE", "REBUILD", "REORGANIZE", "COALESCE", "PARTITION", "REMOVE")
 }
 
-// addsNulls reports whether a clause of ALTER TABLE is known to add columns that are NULL in all rows. A TIMESTAMP may
-// have a default that the statement does not show.
+// addsNulls reports whether a clause of ALTER TABLE is known to add columns that are NULL in all rows. A TIMESTAMP
+// column does not count, because it may get a default that the statement does not show.
 func addsNulls(t tokens) bool {
 	if !t.take("ADD") {
 		return false

@@ -15,23 +15,24 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A state determines how a table's next rows in the log are handled.
+// A state determines what the source does with a table's next rows in the binary log.
 type state string
 
 const (
-	following state = "following" // send them: the definition is valid
-	due       state = "snapshot"  // skip them: a snapshot will have them
-	created   state = "created"   // resolve the definition first, and announce it with a truncation
-	altered   state = "altered"   // resolve the definition first
-	rowless   state = "rowless"   // skip them: the table is a sequence
+	following state = "following" // send the rows; the table's definition is valid
+	due       state = "snapshot"  // skip the rows; a coming snapshot will have them
+	created   state = "created"   // first find the definition, and announce it with a truncation event
+	altered   state = "altered"   // first find the new definition
+	rowless   state = "rowless"   // skip the rows; the table is a sequence
 )
 
 // A tablePosition is a table's state, as stored in the offsets.
 type tablePosition struct {
 	State state `json:"state"`
-	Since point `json:"since"` // earlier events are skipped
-	// Excluded are the columns left out of the table's events. They stay out until the next snapshot, even if the
-	// options no longer name them: the options can't name a dropped column, but the log may still have its values.
+	Since point `json:"since"` // the log position of the snapshot; earlier events are skipped
+	// Excluded lists the columns left out of the table's events. They stay out until the next snapshot, even if the
+	// options no longer name them. A user must remove a dropped column from the options, but the unread part of the log
+	// may still have its values.
 	Excluded []string `json:"excluded,omitempty"`
 	definition
 }
@@ -43,10 +44,11 @@ type table struct {
 
 	fields  []field
 	events  *change.Table
-	checked *replication.TableMapEvent // the last table map that matched
+	checked *replication.TableMapEvent // the last table map that matched the definition
 }
 
-// fits reports whether a table map has the types of the table's columns.
+// fits reports whether a table map, the log event that lists the column types of the following rows, matches the
+// table's columns.
 func (t *table) fits(m *replication.TableMapEvent) bool {
 	if len(m.ColumnType) != len(t.fields)+t.Hidden {
 		return false
@@ -61,7 +63,8 @@ func (t *table) fits(m *replication.TableMapEvent) bool {
 
 // A catalog stores the tables in the connector's offsets: one [connect.Part] per table, and one for the list of names.
 //
-// Any call of Mark may commit, so every change must leave a state from which the log can be read again.
+// Any call of [connect.Output.Mark] may commit. So after every single change, the stored state must be one from which a
+// restarted source can resume.
 type catalog struct {
 	out    connect.Output
 	server *server
@@ -123,7 +126,8 @@ func (c *catalog) events(n name, columns []change.Column) *change.Table {
 	return change.NewTable(change.Origin{Connector: "mysql", Name: c.prefix, Database: n.Database, Table: n.Table}, columns)
 }
 
-// relabel takes ENUM and SET labels from a table map if the information schema shows them with a "?".
+// relabel repairs the allowed values (labels) of ENUM and SET columns. The information schema shows some characters as
+// "?", so relabel takes such labels from the table map m instead.
 func (c *catalog) relabel(t *table, m *replication.TableMapEvent) error {
 	for i, one := range t.Columns {
 		if len(m.ColumnName) == 0 || !strings.Contains(one.Native, "?") {
@@ -146,7 +150,7 @@ func (c *catalog) set(t *table, s state) error {
 	return c.out.Mark(c.part(t.name), t.tablePosition)
 }
 
-// put stores a state for tables, and adds those that are new.
+// put stores the state s for the named tables, and adds the tables that are new.
 func (c *catalog) put(s state, names ...name) error {
 	known := len(c.tables)
 	for _, n := range names {
@@ -163,7 +167,8 @@ func (c *catalog) put(s state, names ...name) error {
 	return c.out.Mark(c.namesPart(), tableNames{c.names()})
 }
 
-// forget removes a table. Its name leaves the stored list when another table is added.
+// forget removes a table. Its name stays in the stored list of names until the list is next written, when another table
+// is added.
 func (c *catalog) forget(n name) error {
 	delete(c.tables, n)
 	return c.out.Mark(c.part(n), nil)

@@ -12,8 +12,9 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// definitionIn returns the definition in a table map logged with binlog_row_metadata=FULL. The map shows MariaDB's UUID
-// and INET as BINARY, so these types are taken from the column of the same name in similar.
+// definitionIn returns the table definition in a table map, the binary log event that describes the columns of the
+// following rows. The event must have been logged with binlog_row_metadata=FULL. A table map shows MariaDB's UUID and
+// INET types as BINARY. To recover these types, definitionIn looks for a column of the same name in the list similar.
 func (s *server) definitionIn(m *replication.TableMapEvent, similar []column) (d definition, err error) {
 	collations, labelCollations, unsigned := m.CollationMap(), m.EnumSetCollationMap(), m.UnsignedMap()
 	for i, columnName := range m.ColumnNameString() {
@@ -43,7 +44,7 @@ func (s *server) definitionIn(m *replication.TableMapEvent, similar []column) (d
 	return d, nil
 }
 
-// nativeIn returns the SQL type of column i of a table map.
+// nativeIn returns the SQL type of column i of a table map. The parameter set is the column's character set.
 func (s *server) nativeIn(m *replication.TableMapEvent, i int, set string) (string, error) {
 	meta := int(m.ColumnMeta[i])
 	high, low := meta>>8, meta&0xff
@@ -74,7 +75,7 @@ func (s *server) nativeIn(m *replication.TableMapEvent, i int, set string) (stri
 		}
 		return base, nil
 	}
-	return fmt.Sprintf("number %d", m.ColumnType[i]), nil // newField rejects it
+	return fmt.Sprintf("number %d", m.ColumnType[i]), nil // an unknown type, which newField will reject
 }
 
 func (s *server) stringType(prefix string, bytes int, set string) (string, error) {
@@ -89,7 +90,8 @@ func (s *server) stringType(prefix string, bytes int, set string) (string, error
 	return fmt.Sprintf("%schar(%d)", prefix, bytes), err
 }
 
-// labelsIn returns the labels of column i of a table map, if it has them.
+// labelsIn returns the allowed values of column i of a table map, if the column is an ENUM or SET and the map lists
+// them.
 func (s *server) labelsIn(m *replication.TableMapEvent, i int, set string) ([]string, error) {
 	labels := slices.Concat(m.EnumStrValueMap()[i], m.SetStrValueMap()[i])
 	for j, label := range labels {

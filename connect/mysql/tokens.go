@@ -10,11 +10,11 @@ type token struct {
 	quoted bool
 }
 
-// tokens are the rest of a statement.
+// tokens holds the tokens of a SQL statement that have not been parsed yet.
 type tokens []token
 
-// split returns the tokens of a statement, including those in versioned comments such as /*!40005 ... */. escapes
-// enables backslash escapes in strings.
+// split returns the tokens of a statement, including those in versioned comments such as /*!40005 ... */. If the flag
+// escapes is set, a backslash in a string starts an escape sequence.
 func split(sql string, escapes bool) (all tokens) {
 	for sql != "" {
 		n := 1
@@ -70,7 +70,8 @@ func unquote(sql string, escapes bool) (string, int) {
 	return string(text), len(sql)
 }
 
-// take consumes a sequence of keywords or punctuation, if the tokens begin with all of it.
+// take consumes the given sequence of keywords or punctuation, and reports true, if the tokens begin with the whole
+// sequence.
 func (t *tokens) take(words ...string) bool {
 	if len(*t) < len(words) {
 		return false
@@ -127,7 +128,7 @@ func (t *tokens) name(database string) name {
 	return name{database, first}
 }
 
-// clauses splits at the commas outside of parentheses.
+// clauses splits the tokens at the commas outside of parentheses.
 func (t tokens) clauses() (all []tokens) {
 	depth, from := 0, 0
 	for i, one := range t {

@@ -12,28 +12,28 @@ import (
 	"github.com/google/uuid"
 )
 
-// A transaction is a group of events that take effect together, a standalone statement, or a single event outside of
-// both.
+// A transaction is the unit in which the source reads the binary log. It is a group of events that take effect
+// together, or a standalone statement, or a single event that belongs to neither.
 type transaction struct {
 	start    point
 	gtid     string
-	time     int64    // of the commit, ms since the Unix epoch
-	count    int      // of its steps
+	time     int64    // the commit time, ms since the Unix epoch
+	count    int      // the number of steps
 	undone   [][2]int // half-open ranges of the steps that were rolled back
-	xid      string   // of an XA transaction
-	prepared bool     // it takes effect at a later XA COMMIT
-	decision verb     // xaCommit or xaRollback, if it decides a prepared one
+	xid      string   // the id of an XA transaction
+	prepared bool     // the changes take effect only at a later XA COMMIT
+	decision verb     // xaCommit or xaRollback, if this statement ends a prepared XA transaction
 
-	open       bool // it continues after the current statement
+	open       bool // the transaction continues after the current statement
 	savepoints map[string]int
 }
 
-// A step is a rows event or a statement.
+// A step is one change in a transaction: a rows event or a statement.
 type step struct {
-	number    int // in its transaction, from 0
+	number    int // the step's index in its transaction, from 0
 	rows      *replication.RowsEvent
-	data      []byte // of rows
-	partial   bool   // rows has partial JSON updates
+	data      []byte // the undecoded rows of the rows event
+	partial   bool   // the rows event has partial JSON updates
 	statement statement
 }
 
@@ -50,7 +50,7 @@ func (b *binlog) transaction(ctx context.Context, each func(step) error) (*trans
 		if err != nil {
 			return nil, err
 		}
-		if tx.time == 0 || b.conn.mariaDB() { // MySQL's GTID event has the exact time
+		if tx.time == 0 || b.conn.mariaDB() { // on MySQL, keep the more exact time from the GTID event
 			tx.time = int64(e.Header.Timestamp) * 1000
 		}
 		s, done := step{number: tx.count}, false
@@ -81,7 +81,7 @@ func (b *binlog) transaction(ctx context.Context, each func(step) error) (*trans
 			done = true
 		case *replication.GenericEvent:
 			if done = e.Header.EventType == replication.XA_PREPARE_LOG_EVENT; done {
-				tx.prepared = len(body.Data) > 0 && body.Data[0] == 0 // else ONE PHASE
+				tx.prepared = len(body.Data) > 0 && body.Data[0] == 0 // false for XA COMMIT ... ONE PHASE
 			} else if e.Header.EventType == replication.INCIDENT_EVENT {
 				s.statement.verb, done = incident, !tx.open
 			}
@@ -120,7 +120,7 @@ func (tx *transaction) control(s statement) (last bool) {
 			tx.savepoints = map[string]int{}
 		}
 		tx.savepoints[s.id] = tx.count
-	case rollbackTo: // a savepoint before the transaction's first row may be missing
+	case rollbackTo: // a savepoint before the first row may not be logged, and then counts as 0
 		tx.undone = append(tx.undone, [2]int{tx.savepoints[s.id], tx.count})
 	case xaCommit, xaRollback:
 		tx.xid, tx.decision = s.id, s.verb

@@ -34,7 +34,8 @@ func (f *field) addSelected(row *change.Row, v *proto.FieldValue) error {
 	return nil
 }
 
-// addLogged adds a value of the binary log to a row. The result equals that of addSelected.
+// addLogged adds a value from the binary log to a row. It produces the same JSON as addSelected does for the same value
+// in a snapshot.
 func (f *field) addLogged(row *change.Row, value any) (err error) {
 	switch v := value.(type) {
 	case nil:
@@ -116,7 +117,7 @@ func (f *field) addEncoded(row *change.Row, text []byte) error {
 	return f.addText(row, text)
 }
 
-// addText adds a value that is UTF-8 or binary. text may be f.text.
+// addText adds a value that is UTF-8 or binary. The argument text may alias f.text.
 func (f *field) addText(row *change.Row, text []byte) error {
 	switch {
 	case f.changeType == change.Decimal, f.changeType == change.Int:
@@ -184,7 +185,8 @@ func (f *field) temporal(text []byte) []byte {
 	return f.text
 }
 
-// compact normalizes a MySQL JSON document, so that the server's and the library's output are the same.
+// compact normalizes a MySQL JSON document, so that it has the same text in a snapshot, where the server formats it,
+// and in the binary log, where the client library does.
 func compact(document []byte) ([]byte, error) {
 	if len(document) == 0 { // a NOT NULL column that got no value
 		return []byte("null"), nil
@@ -208,7 +210,8 @@ func compact(document []byte) ([]byte, error) {
 	}
 }
 
-// normalizeNumber gives a double an exponent only if it is huge or tiny. Integers and decimals keep their digits.
+// normalizeNumber formats a floating-point number with an exponent only if it is huge or tiny. Integers and decimals
+// keep their digits.
 func normalizeNumber(number []byte) []byte {
 	if !bytes.ContainsAny(number, "eE") && !bytes.HasSuffix(number, []byte(".0")) {
 		return number

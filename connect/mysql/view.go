@@ -10,13 +10,14 @@ import (
 
 const (
 	openView   = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
-	quietTries = 100 // attempts to find a pause in XA transactions, each up to four round trips
+	quietTries = 100 // attempts to open a view between XA transactions; each takes up to four round trips
 )
 
-// openReadView gives c a consistent view of a table, and returns the log position that matches the view.
+// openReadView starts a consistent read of a table on c, for a snapshot. It returns the position in the binary log that
+// matches the rows that c then sees (its view).
 func (r *reader) openReadView(c *conn, n name, engine string) (at point, err error) {
 	switch {
-	case engine != "InnoDB": // other engines have no row versions
+	case engine != "InnoDB": // other engines keep no row versions, so lock the table
 		if err := c.exec("LOCK TABLES " + n.quoted() + " READ"); err != nil {
 			return at, fmt.Errorf("a table of %s needs a lock, so the user needs the privilege LOCK TABLES: %w", engine, err)
 		}
@@ -25,7 +26,7 @@ func (r *reader) openReadView(c *conn, n name, engine string) (at point, err err
 		if err = r.server.viewBetweenXACommits(c); err == nil {
 			at, err = c.viewPoint()
 		}
-	default: // MySQL does not report a view's log position, so writers are blocked while it is opened
+	default: // MySQL does not report a view's log position, so block writers while opening the view
 		if err := r.server.exec("FLUSH TABLES " + n.quoted() + " WITH READ LOCK"); err != nil {
 			return at, fmt.Errorf("MySQL needs a short lock, so the user needs the privileges RELOAD and LOCK TABLES: %w", err)
 		}
@@ -40,9 +41,10 @@ func (r *reader) openReadView(c *conn, n name, engine string) (at point, err err
 	return at, c.lockMetadata(n)
 }
 
-// viewBetweenXACommits opens a view on MariaDB while no XA COMMIT runs. The server logs that statement before InnoDB
-// commits, and a view can open in between: its log position would then be after a transaction that its rows lack.
-// Commits are blocked only if no pause in the XA transactions is found.
+// viewBetweenXACommits opens a view on MariaDB at a moment when no XA COMMIT is running. The server logs an XA COMMIT
+// before InnoDB commits it. A view that opened in between would have a log position after the transaction, but would
+// lack the transaction's rows. viewBetweenXACommits first looks for a pause in the XA transactions, and blocks commits
+// only if it finds none.
 func (s *server) viewBetweenXACommits(c *conn) error {
 	for range quietTries {
 		if quiet, err := s.viewInPause(c); err != nil || quiet {
@@ -59,8 +61,9 @@ func (s *server) viewBetweenXACommits(c *conn) error {
 	return errors.Join(err, s.exec("BACKUP STAGE END"))
 }
 
-// viewInPause opens a view, and reports whether it is certain that no XA COMMIT ran meanwhile. The server counts that
-// statement when it starts, and lists its transaction as prepared until it ends.
+// viewInPause opens a view, and reports whether it is certain that no XA COMMIT ran meanwhile. An XA COMMIT that starts
+// during the call raises the counter Com_xa_commit. One that started earlier shows in XA RECOVER, which lists its
+// transaction until the commit ends.
 func (s *server) viewInPause(c *conn) (bool, error) {
 	const begun = "SHOW GLOBAL STATUS LIKE 'Com_xa_commit'"
 	before, err := s.variables(begun)
@@ -77,8 +80,8 @@ func (s *server) viewInPause(c *conn) (bool, error) {
 	return maps.Equal(before, after), err
 }
 
-// viewPoint returns the log position of a MariaDB consistent snapshot. It queries until two results agree, because
-// another session's SHOW STATUS shares these variables.
+// viewPoint returns the log position of a MariaDB consistent snapshot. It queries until two results agree, because a
+// concurrent SHOW STATUS in another session can overwrite the variables that hold the position.
 func (c *conn) viewPoint() (point, error) {
 	for last := (point{}); ; {
 		status, err := c.variables("SHOW SESSION STATUS LIKE 'binlog_snapshot_%'")

@@ -19,11 +19,12 @@ import (
 )
 
 const (
-	// originField is the document field that names the source partition of a row, so that a truncation can find the
-	// document. For a snapshot row, "@" and the snapshot's time follow, so that the end of the snapshot can find all
-	// other documents.
+	// originField is a field that the sink adds to the documents of change events. It names the Kafka partition that
+	// the row came from, so that a truncation can find that partition's documents. For a row of a snapshot, the
+	// partition is followed by "@" and the snapshot's time. At the end of the snapshot, the sink can then find the
+	// documents that the snapshot did not write.
 	originField = "__origin"
-	// maxIDBytes is the server's limit. One longer id fails the whole request.
+	// maxIDBytes is the server's limit on document ids. A single longer id would fail the whole request.
 	maxIDBytes = 512
 )
 
@@ -33,10 +34,10 @@ type kind int
 const (
 	skip     kind = iota
 	put           // write a whole document
-	patch         // write a document that lacks its unchanged columns
+	patch         // write a document for an update that omits its unchanged columns
 	remove        // delete the document with the id
 	truncate      // delete all documents from the record's partition
-	begin         // a snapshot begins, and the documents stay
+	begin         // a snapshot begins; the existing documents stay for now
 	sweep         // a snapshot ends: delete the partition's documents that it did not write
 	abandon       // a snapshot ends without some of its rows
 )
@@ -48,10 +49,10 @@ type action struct {
 	id       []byte
 	document []byte // a JSON object on one line
 	record   connect.Record
-	snapshot string // at the end of a snapshot, the originField of its documents
+	snapshot string // for the end of a snapshot, the originField value of the snapshot's documents
 
 	replaces bool // a snapshot row, which must replace an existing document despite write.method=create
-	evicted  bool // that document's deletion has been sent
+	evicted  bool // with replaces: the deletion of the existing document has been sent
 }
 
 // An address identifies a document.
@@ -101,7 +102,7 @@ type mapper struct {
 	written []byte          // the JSON of those columns
 }
 
-// fill completes an action from its record. An error is caused by the record.
+// fill completes an action from its record. Any error means that the record is bad.
 func (m *mapper) fill(a *action) (err error) {
 	r := &a.record
 	keyed := len(r.Key) > 0 && !m.sink.IgnoreKey
@@ -164,7 +165,7 @@ func (m *mapper) fillObject(a *action, keyed bool) error {
 	return nil
 }
 
-// originOf returns the originField for an event.
+// originOf returns the value of originField for an event.
 func originOf(r *connect.Record, e *rows.Event) []byte {
 	origin := httpclient.AppendPartition(nil, r)
 	if time := e.Source.Get("ts_ms"); !time.Null() && (e.Op == change.Read || e.Op == change.SnapshotEnd) && !e.Debezium {
@@ -187,8 +188,8 @@ func (m *mapper) fillRow(a *action, e *rows.Event, fields rows.Row) {
 }
 
 func (m *mapper) lacksColumns(e *rows.Event, fields rows.Row) bool {
-	if e.Columns == nil { // the parser has removed Debezium's placeholders from the row
-		all, _ := m.parser.Row(fields.Get("after")) // it was parsed before
+	if e.Columns == nil { // compare with the raw row, which still has Debezium's placeholders
+		all, _ := m.parser.Row(fields.Get("after")) // cannot fail: it was parsed before
 		return len(all) > len(e.After)
 	}
 	return len(m.columnsOf(e)) > len(e.After)
@@ -204,8 +205,8 @@ func (m *mapper) columnsOf(e *rows.Event) []change.Column {
 	return m.columns
 }
 
-// complete turns a patch into a put by adding the missing fields from the previous document, except those of dropped
-// columns.
+// complete turns a patch into a put. It takes the missing fields from before, the previous version of the document. It
+// leaves out the fields of columns that have been dropped.
 func (m *mapper) complete(a *action, before []byte) {
 	// These can't fail: the parser or the server has accepted each input before.
 	fields, _ := m.parser.Row(a.record.Value)
@@ -237,7 +238,7 @@ func object(row rows.Row) []byte {
 	return append(text, '}')
 }
 
-// oneLine returns valid JSON without line breaks, which end a document in a bulk request.
+// oneLine removes the line breaks from valid JSON, because a line break ends a document in a bulk request.
 func oneLine(document []byte) []byte {
 	if bytes.IndexByte(document, '\n') >= 0 {
 		document, _ = jsontext.AppendFormat(nil, document, jsontext.PreserveRawStrings(true))

@@ -14,12 +14,12 @@ import (
 
 // An outcome is the server's result for one action.
 type outcome struct {
-	Index  string   `json:"_index"` // behind an alias or a data stream, the index that has the document
+	Index  string   `json:"_index"` // the real index, even if the action named an alias or a data stream
 	Status int      `json:"status"`
 	Error  *failure `json:"error"`
 }
 
-// An item has its outcome under the verb of the action.
+// An item is one entry of a bulk response. Only the field for the action's operation is set.
 type item struct {
 	Index  outcome `json:"index"`
 	Create outcome `json:"create"`
@@ -27,7 +27,8 @@ type item struct {
 	Delete outcome `json:"delete"`
 }
 
-// send returns when every action has taken effect or is rejected. It changes the actions.
+// send sends the actions, and returns when each has taken effect or been rejected. It may modify the elements of the
+// slice.
 func (w *writer) send(ctx context.Context, actions []action) error {
 	for len(actions) > 0 {
 		n, size := 1, len(actions[0].document)
@@ -42,8 +43,8 @@ func (w *writer) send(ctx context.Context, actions []action) error {
 	return nil
 }
 
-// sendBatch sends actions, and retries those that the server is too busy for. It splits a request that is too large in
-// half.
+// sendBatch sends actions in one request, and retries those that the server is too busy for. If the request is too
+// large, sendBatch sends each half separately.
 func (w *writer) sendBatch(ctx context.Context, actions []action) error {
 	var rejectErr error // returned by Reject, and never retried
 	err := w.cluster.client.Retry(ctx, func() (err error) {
@@ -89,10 +90,11 @@ func (w *writer) bulk(ctx context.Context, actions []action) ([]item, error) {
 	return response.Items, nil
 }
 
-// classify returns the actions to send again, and a temporary error if they must wait. Later actions on the same ids
-// are included even if they succeeded, because otherwise the repeated action would win. final ends the task.
+// classify examines the response to a bulk request. It returns the actions to send again. These include any later
+// actions on the same document ids, even successful ones, because a repeated action would otherwise overwrite them. The
+// result busy is a temporary error, set if the retry must wait. The result final is an error that ends the task.
 func (w *writer) classify(actions []action, items []item) (again []action, busy, final error) {
-	behind := map[string]bool{} // by id alone, since an index may have several names
+	behind := map[string]bool{} // ids with an action to repeat; not by index, which may have several names
 	for i, it := range items {
 		a, o := &actions[i], cmp.Or(it.Index, it.Create, it.Update, it.Delete)
 		conflict := o.Status == http.StatusConflict
@@ -102,7 +104,7 @@ func (w *writer) classify(actions []action, items []item) (again []action, busy,
 		switch {
 		case httpclient.Busy(o.Status) || conflict && w.sink.Method == "upsert":
 			busy, behind[string(a.id)] = httpclient.Temporary(fmt.Errorf("index %q: %w", a.index, o.Error)), true
-		case conflict && a.replaces: // a data stream has no other way to replace a document
+		case conflict && a.replaces: // delete and create again: a data stream cannot overwrite a document
 			if a.evicted {
 				busy = httpclient.Temporary(fmt.Errorf("index %q: %w", a.index, o.Error))
 			}

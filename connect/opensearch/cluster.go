@@ -13,15 +13,15 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// A cluster sends requests to one node, and moves to the next when a request fails.
+// A cluster sends requests to one OpenSearch node, and moves on to the next node when a request fails.
 type cluster struct {
 	client *httpclient.Client
 	urls   []string
 	at     int
 }
 
-// call sends a request once, and decodes the response. A []byte body is sent as JSON lines; any other is encoded as
-// JSON.
+// call sends a request once, and decodes the response. A body of type []byte is sent as JSON lines. Any other body is
+// encoded as JSON.
 func (c *cluster) call(ctx context.Context, method, path string, body, response any) (err error) {
 	r := httpclient.Request{Method: method, URL: strings.TrimRight(c.urls[c.at%len(c.urls)], "/") + path}
 	switch body := body.(type) {
@@ -61,12 +61,12 @@ func (f *failure) Error() string {
 
 const noIndex = "index_not_found_exception"
 
-// ofDocument reports whether the document caused the error, and not the index or the connector's options.
+// ofDocument reports whether the error was caused by the document, as opposed to the index or the connector's options.
 func (f *failure) ofDocument() bool {
 	switch f.Type {
 	case "mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception", "x_content_parse_exception":
 		return true
-	case "illegal_argument_exception": // also the type of errors of aliases, data streams and pipelines
+	case "illegal_argument_exception": // aliases, data streams and pipelines cause this type too, so check the text
 		for _, words := range []string{"mapper [", "object mapping", "Limit of ", "immense term"} {
 			if strings.Contains(f.Reason, words) {
 				return true

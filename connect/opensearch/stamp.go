@@ -14,17 +14,23 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// aliased is the identity of an alias or a data stream. Its indexes may come and go.
+// A stamp is a short string that the worker commits with a partition's offset (see [connect.Stamper]). This sink's
+// stamps have the form "INDEX IDENTITY", where the identity is the index's UUID. A changed UUID shows that the index
+// was recreated.
+
+// aliased is the identity of an alias or a data stream, which has no single UUID because its indexes may come and go.
 const aliased = "alias"
 
-// rejectedSuffix ends a partition's stamp if one of its records was rejected since its last snapshot began.
+// rejectedSuffix is appended to a partition's stamp if a record of the partition was rejected since the partition's
+// last snapshot began.
 const rejectedSuffix = " rejected"
 
 // Stamp implements [connect.Stamper].
 func (w *writer) Stamp(ctx context.Context, stamps map[connect.Partition]string) ([]connect.Partition, error) {
 	for p, stamp := range stamps {
 		index, had := strings.CutSuffix(stamp, rejectedSuffix)
-		if stamps[p] = index; !w.unstamped[p] { // another task may have owned the partition meanwhile
+		// Unless this task has newer information, trust the stamp: another task may have owned the partition meanwhile.
+		if stamps[p] = index; !w.unstamped[p] {
 			w.rejected[p] = had
 		}
 	}
@@ -37,7 +43,7 @@ func (w *writer) Stamp(ctx context.Context, stamps map[connect.Partition]string)
 	return lost, err
 }
 
-// stampIndexes sets each stamp to "INDEX IDENTITY" for the index of the partition's last record. It returns the
+// stampIndexes sets each partition's stamp from the index that received the partition's last record. It returns the
 // partitions whose index was deleted or recreated.
 func (w *writer) stampIndexes(ctx context.Context, stamps map[connect.Partition]string) (lost []connect.Partition, _ error) {
 	identities := map[string]string{}
@@ -69,7 +75,8 @@ func (w *writer) stampIndexes(ctx context.Context, stamps map[connect.Partition]
 	return lost, nil
 }
 
-// identify returns the UUID of an index, aliased, or "" if nothing has that name.
+// identify returns the UUID of an index. It returns the constant aliased for an alias or a data stream, and "" if
+// nothing has that name.
 func (w *writer) identify(ctx context.Context, index string) (string, error) {
 	var found map[string]struct {
 		Settings struct {

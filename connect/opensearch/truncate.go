@@ -14,12 +14,13 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// truncate deletes the documents that earlier records of a partition wrote. The event is in every partition, and each
-// deletes only its own documents, because the others may be far ahead or behind. The deletions use the event's offset
-// as their version, which _delete_by_query can't do. A sweep keeps the documents that its snapshot wrote.
+// truncate applies a truncation event, or the end of a complete snapshot. It deletes the documents that earlier records
+// of the event's partition wrote, except those of the snapshot that is ending. Every partition has a copy of the event,
+// and each copy deletes only its own partition's documents, because the other partitions may be far ahead or behind.
+// truncate does not use _delete_by_query, because the deletions need the event's offset as their version.
 func (w *writer) truncate(ctx context.Context, event *action) error {
 	if event.record.Offset == 0 && w.sink.versioned() {
-		return nil // the beginning of the first snapshot
+		return nil // the partition's first record, so there is nothing to delete
 	}
 	if err := w.deleteAll(ctx, event, func(h hit) bool { return h.origin() != event.snapshot }); err != nil {
 		return fmt.Errorf("truncate the index %q: %w", event.index, err)
@@ -28,8 +29,8 @@ func (w *writer) truncate(ctx context.Context, event *action) error {
 	return nil
 }
 
-// abandon ends an incomplete snapshot. The old documents stay. Snapshot rows without a key have replaced none of them
-// and would be duplicates, so they are deleted.
+// abandon ends a snapshot that lacks some rows. The old documents stay. If the table has no key, the snapshot's
+// documents have not replaced the old ones but duplicate them, so abandon deletes the snapshot's documents.
 func (w *writer) abandon(ctx context.Context, end *action) error {
 	w.task.Log.Warn("rows of the snapshot were rejected, so old documents stay until a snapshot is complete", "index", end.index)
 	place := string(httpclient.AppendPartition(nil, &end.record)) + "+"
@@ -50,9 +51,10 @@ func (w *writer) abandon(ctx context.Context, end *action) error {
 	return nil
 }
 
-// deleteAll deletes the scanned documents for which matches returns true.
+// deleteAll scans the documents of the event's partition, and deletes those for which the function matches returns
+// true.
 func (w *writer) deleteAll(ctx context.Context, event *action, matches func(hit) bool) error {
-	var failed error // the deletions have retries of their own
+	var failed error // kept from Retry, because send does its own retries
 	err := w.cluster.client.Retry(ctx, func() error {
 		return w.scan(ctx, event, func(hits []hit) bool {
 			var deletions []action
@@ -94,8 +96,9 @@ type page struct {
 	} `json:"hits"`
 }
 
-// scan passes the documents that earlier records of the event's partition wrote to each, a page at a time. After an
-// error the scan must restart, because a scroll does not repeat a page.
+// scan finds the documents that earlier records of the event's partition wrote. It calls the function each with one
+// page of them at a time. After an error the scan must start over, because the server's scroll API does not repeat a
+// page.
 func (w *writer) scan(ctx context.Context, event *action, each func([]hit) bool) error {
 	index, origin := "/"+url.PathEscape(event.index), string(httpclient.AppendPartition(nil, &event.record))
 	var p page
@@ -128,8 +131,8 @@ func (w *writer) scan(ctx context.Context, event *action, each func([]hit) bool)
 	}
 }
 
-// search returns a query that matches at least the documents of an origin, whether the field is mapped as text, as a
-// keyword or not at all.
+// search returns a query for the documents whose originField names the given partition. The query may match other
+// documents too. It works whether the field is mapped as text, as a keyword or not at all.
 func search(origin string, size int) map[string]any {
 	type object = map[string]any
 	return object{"size": size, "sort": []string{"_doc"}, "version": true, "_source": []string{originField}, "query": object{"bool": object{"should": []object{

@@ -14,21 +14,22 @@ import (
 	"github.com/millrace/millrace/connect/internal/httpclient"
 )
 
-// A writer buffers actions, and sends them in sequential requests.
+// A writer translates records into actions, which are operations on documents. It buffers the actions and sends them in
+// bulk requests, one request at a time.
 type writer struct {
 	sink    Sink
 	task    *connect.Task
 	cluster cluster
 	mapper  mapper
 
-	topic, index string // of the last record
+	topic, index string // the last record's topic, and the index for that topic
 	pending      []action
 	pendingBytes int
 	warned       time.Time                    // when a conflict was last logged
 	rejected     map[connect.Partition]bool   // a record was rejected since the partition's last snapshot began
-	unstamped    map[connect.Partition]bool   // rejected is newer than the partition's stamp
-	written      map[connect.Partition]string // the index of the last record since the last stamp
-	forbidden    bool                         // the sink may not read index settings
+	unstamped    map[connect.Partition]bool   // the entry in rejected has changed since the last call of Stamp
+	written      map[connect.Partition]string // the index last written to, since the last call of Stamp
+	forbidden    bool                         // the sink lacks permission to read index settings
 }
 
 func (w *writer) Write(ctx context.Context, records []connect.Record) error {
@@ -108,8 +109,8 @@ func (w *writer) Close() error {
 	return nil
 }
 
-// completePatches turns the pending patches into whole documents, because the server's partial update accepts no
-// external version.
+// completePatches turns the pending patches, which lack their unchanged columns, into whole documents. The sink cannot
+// use the server's partial update, which accepts no external version.
 func (w *writer) completePatches(ctx context.Context) error {
 	if !slices.ContainsFunc(w.pending, func(a action) bool { return a.kind == patch }) {
 		return nil
@@ -138,7 +139,8 @@ func (w *writer) completePatches(ctx context.Context) error {
 	return nil
 }
 
-// fetch reads the current documents, including those that are not refreshed yet.
+// fetch reads the current documents at the wanted addresses. Unlike a search, it also finds documents that were written
+// since the index's last refresh.
 func (w *writer) fetch(ctx context.Context, wanted []address, into map[address][]byte) error {
 	var response struct {
 		Docs []struct {

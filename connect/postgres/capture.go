@@ -13,21 +13,21 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A capture is one run of a source.
+// A capture is one run of a source. It alternates between following the replication stream and sending snapshots.
 type capture struct {
 	Source
 	offsetStore
 	log     *slog.Logger
 	events  *change.Encoder
 	lists   filter
-	db      *conn // for the catalog and for single rows
+	db      *conn // the connection for reading the catalog and single rows
 	server  server
 	managed bool // the source manages the publication
 	watch   watch
-	next    *snapshot // the snapshot to send once the stream reaches its point
-	first   bool      // there is a slot, but no snapshot has ended yet
+	next    *snapshot // the snapshot to send once the stream reaches the snapshot's LSN, or nil
+	first   bool      // the slot exists, but no snapshot has been completed yet
 	warned  map[string]bool
-	busy    map[string]retry // by statement
+	busy    map[string]retry // statements that found their table busy, with their backoff
 }
 
 func (c *capture) run(ctx context.Context, out connect.Output) (err error) {
@@ -110,8 +110,9 @@ func (c *capture) gapAtStart(s *slot, p *publication) string {
 	return ""
 }
 
-// begin finds the first position. The publication comes before the slot, because the server decodes a change with the
-// catalog of its time. The slot comes before the snapshot, so that no change falls between them.
+// begin sets up a capture from scratch, and stores its first position. It updates the publication before it creates the
+// slot, because the server decodes each change with the catalog as it was at that time. It creates the slot before it
+// opens the snapshot, so that no change falls between the two.
 func (c *capture) begin(ctx context.Context, s *slot) error {
 	entries, tables, err := c.syncPublication(ctx)
 	if err != nil {
@@ -136,7 +137,7 @@ func (c *capture) begin(ctx context.Context, s *slot) error {
 	if err != nil {
 		return err
 	}
-	if c.next != nil { // the topics begin with the snapshot
+	if c.next != nil { // skip the changes before the snapshot, which already includes them
 		point = c.next.point
 	}
 	c.at = position{System: c.server.System, timeline: c.server.History.current(), LSN: point}

@@ -18,7 +18,7 @@ type name struct {
 
 func (n name) String() string { return n.Schema + "." + n.Table }
 
-// key returns a string that is unique for each name. It is quoted only if necessary.
+// key returns a string that is unique for each name. The schema and table are quoted only if necessary.
 func (n name) key() string {
 	if strings.ContainsAny(n.Schema+n.Table, `."`) {
 		return n.quoted()
@@ -32,27 +32,29 @@ func (n name) quoted() string { return identifier(n.Schema) + "." + identifier(n
 type table struct {
 	storage
 	Partitioned bool
-	Partitions  []storage // of all levels, by OID
+	Partitions  []storage // the partitions at all levels, sorted by OID
 	Columns     []column  // the published columns
-	Derived     []derived // generated columns that the publication lacks, unless it has a column list
-	Unsent      bool      // it has generated columns that the publication lacks
+	Derived     []derived // generated columns that the source must compute; none if the publication lists columns
+	Unsent      bool      // the table has generated columns that the publication lacks
 	KeyID       uint32    // the OID of the primary key
 	Attributes  int64     // changes whenever a column is altered
 	Dropped     int       // the number of dropped columns
-	Filled      []string  // the added columns that have a value in existing rows
-	Labels      []string  // of the columns' enums, by OID
-	Fields      []string  // of the columns' composite types
+	Filled      []string  // the columns that were added with a value for the existing rows
+	Labels      []string  // the labels of the columns' enum types, sorted by OID
+	Fields      []string  // the fields of the columns' composite types
 	Excluded    nameSet   // the columns that the options leave out
-	Member      uint32    // the OID of its entry in the publication, if it has one
+	Member      uint32    // the OID of the table's entry in the publication, or 0
 }
 
-// A storage is a table or a partition.
+// A storage describes one relation: a table or one of its partitions.
 type storage struct {
 	name
 	OID      uint32
-	File     uint32   // changes with a truncation or a rewrite
-	Identity string   // pg_class.relreplident
-	Key      []string // sorted: the columns of the replica identity's index, or else of a primary key that can be one
+	File     uint32 // pg_class.relfilenode, which changes with a truncation or a rewrite
+	Identity string // pg_class.relreplident
+	// Key lists, sorted by name, the columns of the replica identity's index. Without such an index, it lists those of
+	// the primary key, if that key could serve as the replica identity.
+	Key []string
 }
 
 const fullIdentity = "f"
@@ -77,8 +79,8 @@ func keyAmong(key []string, columns []column) []string {
 	return key
 }
 
-// unidentified returns the table and partitions whose replica identity does not identify the row of an update or
-// deletion.
+// unidentified returns those of the table and its partitions whose replica identity is not enough to tell which row was
+// updated or deleted.
 func (t *table) unidentified() (parts []storage) {
 	key := t.key()
 	for _, s := range t.parts() {
@@ -89,8 +91,8 @@ func (t *table) unidentified() (parts []storage) {
 	return parts
 }
 
-// readable reports whether the stream fully describes a published table's changes. That includes a table without any
-// replica identity, because the server then rejects updates and deletions.
+// readable reports whether the replication stream fully describes a published table's changes. A table without any
+// replica identity also counts as readable, because the server rejects its updates and deletions.
 func (t *table) readable() bool {
 	return len(t.unidentified()) == 0 ||
 		!slices.ContainsFunc(t.parts(), func(s storage) bool { return s.Identity == fullIdentity || len(s.Key) > 0 })
@@ -98,7 +100,8 @@ func (t *table) readable() bool {
 
 func (t *table) parts() []storage { return append([]storage{t.storage}, t.Partitions...) }
 
-// selectFrom returns a query for some columns of the table's own rows. Inheriting tables are captured separately.
+// selectFrom returns a query for some columns of the table. The query omits the rows of inheriting tables, which are
+// captured separately.
 func (t *table) selectFrom(columns []column) string {
 	names := make([]string, len(columns))
 	for i, c := range columns {
@@ -111,7 +114,7 @@ func (t *table) selectFrom(columns []column) string {
 	return "SELECT " + strings.Join(names, ", ") + from + t.quoted()
 }
 
-// storageFields selects a storage from pg_class c.
+// storageFields is the SQL select list for the fields of a [storage], from pg_class with the alias c.
 const storageFields = `
 (SELECT nspname FROM pg_namespace WHERE oid = c.relnamespace) AS schema, c.relname AS table, c.oid::int8,
 c.relfilenode::int8 AS file, c.relreplident AS identity,
@@ -119,7 +122,8 @@ ARRAY(SELECT attname FROM pg_index i JOIN pg_attribute ON attrelid = i.indrelid 
 	WHERE i.indrelid = c.oid AND i.indimmediate
 	AND CASE c.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END ORDER BY 1) AS key`
 
-// describeQuery reads only catalogs, so it sees the snapshot of its transaction and waits for no table.
+// describeQuery selects the fields of a [table]. It reads only catalog tables, so its result is consistent with its
+// transaction's snapshot, and it never waits for a table lock.
 const describeQuery = `
 SELECT ` + storageFields + `, c.relkind = 'p' AS partitioned, r.oid::int8 AS member, a.*,
 	(SELECT oid::int8 FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS keyid,

@@ -21,7 +21,7 @@ func (s *stream) sendTruncation(ctx context.Context, body []byte) error {
 		return err
 	}
 	var tables []*change.Table
-	for _, oid := range m.RelationIDs { // relation may commit, so call it before the first event
+	for _, oid := range m.RelationIDs { // look up all tables before the first event, because a lookup may commit
 		r, err := s.relation(ctx, oid)
 		if err != nil {
 			return err
@@ -77,7 +77,8 @@ func (s *stream) sendRow(ctx context.Context, kind pglogrepl.MessageType, body [
 	return s.events.Update(r.format.events, before, after)
 }
 
-// encode fills a row, and returns it.
+// encode fills row from the fields of a change, and returns row. If onlyIdentity is set, only the columns of the
+// replica identity have values.
 func (r *relation) encode(row *change.Row, fields []field, onlyIdentity bool) *change.Row {
 	row.Reset()
 	for i, place := range r.places {
@@ -90,7 +91,8 @@ func (r *relation) encode(row *change.Row, fields []field, onlyIdentity bool) *c
 	return row
 }
 
-// fillFromBefore takes unchanged values from the old row, and reports whether some are still lacking.
+// fillFromBefore fills in the large (TOAST) values that an update omits because they are unchanged. It takes them from
+// the old row, and reports whether some are still lacking.
 func (m *rowChange) fillFromBefore() (lacking bool) {
 	for i, f := range m.after {
 		if f.unchanged && m.old != 0 && m.before[i].text != nil {
@@ -102,16 +104,17 @@ func (m *rowChange) fillFromBefore() (lacking bool) {
 	return lacking
 }
 
-// lookUp queries the values that the log lacks. If whole is set, these are all unchanged (TOAST) values: the row's key
-// is new, so no consumer has them. Otherwise they are only the generated columns that could not be computed.
+// lookUp reads from the table the values that a change in the log lacks. If the flag whole is set, it reads all
+// unchanged large (TOAST) values, because the row's key is new and so no consumer has them. Otherwise it reads only the
+// generated columns that could not be computed.
 //
-// The table may be ahead of the stream. If the values have changed again, or the row has moved or is gone, a later
-// event reports that.
+// The table may be ahead of the stream. That does no harm: if the values have changed again, or the row has a new key
+// or is gone, a later event reports it.
 func (s *stream) lookUp(ctx context.Context, r *relation, fields []field, whole bool) error {
 	if r.now == nil || len(r.key) == 0 {
 		return nil
 	}
-	var places []int // in the format
+	var places []int // indexes of the wanted columns in r.sent
 	var wanted []column
 	var conditions []string
 	for i, place := range r.places {
@@ -130,7 +133,8 @@ func (s *stream) lookUp(ctx context.Context, r *relation, fields []field, whole 
 	sql := r.now.selectFrom(wanted) + " WHERE " + strings.Join(conditions, " AND ") + " LIMIT 1"
 	result := s.readRow(ctx, r, sql)
 	switch err := result.Err; {
-	case lockedOrAltered(err) || hasCode(err, "22", "42") && !hasCode(err, codeNoPrivilege): // bad data or bad SQL: the key's type has changed
+	// Classes 22 (bad data) and 42 (bad SQL) mean here that the key's type has changed.
+	case lockedOrAltered(err) || hasCode(err, "22", "42") && !hasCode(err, codeNoPrivilege):
 		r.now = nil
 		return s.scheduleSnapshot(r)
 	case err != nil:
@@ -146,7 +150,8 @@ func (s *stream) lookUp(ctx context.Context, r *relation, fields []field, whole 
 	return nil
 }
 
-// readRow runs a query. While its table is locked, it keeps the stream alive.
+// readRow runs a query on r's table. While the table is locked, readRow retries, and keeps the replication connection
+// alive.
 func (s *stream) readRow(ctx context.Context, r *relation, sql string) *pgconn.Result {
 	for {
 		result := s.db.pg.ExecParams(ctx, sql, nil, nil, nil, nil).Read()

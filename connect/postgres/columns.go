@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// checkColumns returns an error if an entry of the column lists matches nothing. It is called before a table is sent
-// with a new schema, because an excluded column may have been renamed.
+// checkColumns returns an error if an entry of "column.include.list" or "column.exclude.list" matches no column. It is
+// called before a table is sent with a new schema, so that an excluded column does not leak after being renamed.
 func (c *capture) checkColumns(ctx context.Context, db *conn) error {
 	if c.lists.columns.All() {
 		return nil
@@ -46,7 +46,8 @@ func (c *capture) exclude(t *table) {
 	}
 }
 
-// A nameSet is a comparable set of column names: each is quoted, and ends in a zero byte.
+// A nameSet is a set of column names, encoded as a string so that it is comparable. Each name is quoted and ends in a
+// zero byte.
 type nameSet string
 
 func (s nameSet) has(col column) bool {
@@ -58,7 +59,7 @@ func (s nameSet) without(columns []column) []column {
 	return slices.DeleteFunc(slices.Clone(columns), s.has)
 }
 
-// checkKey returns an error unless the columns of events include the table's key.
+// checkKey returns an error unless the columns to be sent include the table's whole key.
 func checkKey(n name, columns []column, key []string) error {
 	if len(keyAmong(key, columns)) < len(key) {
 		return fmt.Errorf("the column lists leave out a part of the key (%s) of %v, which its events need: include it, or exclude the table", strings.Join(key, ", "), n)

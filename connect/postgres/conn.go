@@ -18,11 +18,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// lockWait is the default lock_timeout of statements. The stream is stalled during that wait.
+// lockWait is the default lock_timeout of statements. It is short because the source does not read the replication
+// stream while a statement waits.
 const lockWait = 500 * time.Millisecond
 
-// settings make every session format values in the same way, whatever the server, database or role has set. With
-// row_security off, a policy makes a snapshot fail instead of hiding rows.
+// settings is the SQL that makes every session format values in the same way, whatever the server, database or role has
+// set. It also turns row_security off, so that a row-level policy makes a snapshot fail instead of silently hiding
+// rows.
 const settings = `
 SET search_path = pg_catalog; SET client_encoding = 'UTF8'; SET standard_conforming_strings = on;
 SET DateStyle = 'ISO, YMD'; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex;
@@ -98,12 +100,13 @@ func (c *conn) exec(ctx context.Context, sql string) error {
 	return c.explain(c.pg.Exec(ctx, sql).Close())
 }
 
-// execAsUser runs a statement with the role's own search path, on which the user's queries and triggers rely.
+// execAsUser runs a statement with the role's default search_path and row_security, because the user's queries and
+// triggers rely on them.
 func (c *conn) execAsUser(ctx context.Context, sql string) error {
 	return c.exec(ctx, "SET LOCAL search_path TO DEFAULT; SET LOCAL row_security TO DEFAULT; "+sql)
 }
 
-// query returns the rows of a query, whose columns have the names of T's fields.
+// query returns the rows of a query as values of T. The query's columns must be named like T's fields.
 func query[T any](ctx context.Context, c *conn, sql string) ([]T, error) {
 	result := c.pg.ExecParams(ctx, "SELECT to_json(result) FROM ("+sql+") result", nil, nil, nil, nil).Read()
 	if result.Err != nil {
@@ -118,7 +121,8 @@ func query[T any](ctx context.Context, c *conn, sql string) ([]T, error) {
 	return rows, nil
 }
 
-// value returns the value of an expression, which may be followed by FROM. It returns zero if there is no row.
+// value returns the value of a SQL expression, which may be followed by a FROM clause. It returns the zero value if
+// there is no row.
 func value[T any](ctx context.Context, c *conn, expression string) (T, error) {
 	rows, err := query[struct{ Value T }](ctx, c, "SELECT (SELECT "+expression+") AS value")
 	if len(rows) == 0 {
@@ -161,7 +165,7 @@ type socket struct {
 
 func (s socket) Read(p []byte) (int, error) {
 	timeout := s.of.readTimeout.Load()
-	_ = s.SetReadDeadline(time.Now().Add(time.Duration(timeout))) // Read reports a closed socket
+	_ = s.SetReadDeadline(time.Now().Add(time.Duration(timeout))) // on a closed socket, the Read below fails too
 	n, err := s.Conn.Read(p)
 	if n > 0 {
 		s.of.silence.Store(0)
@@ -172,7 +176,7 @@ func (s socket) Read(p []byte) (int, error) {
 }
 
 func (s socket) Write(p []byte) (int, error) {
-	_ = s.SetWriteDeadline(time.Now().Add(s.of.timeout)) // Write reports a closed socket
+	_ = s.SetWriteDeadline(time.Now().Add(s.of.timeout)) // on a closed socket, the Write below fails too
 	return s.Conn.Write(p)
 }
 
@@ -194,5 +198,5 @@ func lockedOrAltered(err error) bool {
 
 func identifier(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
 
-// literal relies on standard_conforming_strings.
+// literal quotes text as a SQL string. It relies on standard_conforming_strings, which every session turns on.
 func literal(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }

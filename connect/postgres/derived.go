@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// A derived is a generated column that the stream lacks: every generated column before PostgreSQL 18, and virtual ones
-// since. Its expression is immutable, so the server can recompute it from the values of a change.
+// A derived is a generated column that the replication stream lacks. Before PostgreSQL 18 the stream lacks all
+// generated columns, and since then only the virtual ones. The column's expression is immutable, so the source can ask
+// the server to recompute the value from the other values of a change.
 type derived struct {
 	column
 	Version uint32 // the OID of the expression, which changes when the expression does
 	Inputs  []input
-	// Foreign is set if the expression calls a function that is not built in. The source does not run other users' code
-	// with its own privileges, so it reads such a column from the table.
+	// Foreign is set if the expression calls a function that is not built in. The source reads such a column from the
+	// table instead of recomputing it, so as not to run other users' code with its own privileges.
 	Foreign bool
 }
 
@@ -26,8 +27,9 @@ type input struct {
 	Collate string // a COLLATE clause, or ""
 }
 
-// derivedField is a part of describeQuery. The tree of an expression names its columns and functions by number, and
-// the numbers of built-in functions have up to four digits.
+// derivedField is the part of describeQuery that selects a table's derived columns. It searches the text of each
+// expression's parse tree, which refers to columns and functions by number. A function number with five or more digits
+// is not built in.
 const derivedField = `
 ARRAY(SELECT json_build_object('name', attname, 'number', attnum, 'type', atttypid::int8, 'modifier', atttypmod,
 		'version', d.oid::int8, 'foreign', adbin::text ~ ':(op)?funcid [0-9]{5}|COERCETODOMAIN|:varattno -',
@@ -48,13 +50,13 @@ func (t *table) all() []column {
 
 // A formula computes a derived column of a relation.
 type formula struct {
-	sql    string   // "" if the column must be read from the table
-	inputs []int    // the indexes of its parameters in the relation's columns
-	types  []uint32 // of its parameters
+	sql    string   // the query that computes the column; "" if the column must be read from the table
+	inputs []int    // for each parameter of the query, its index in the relation's columns
+	types  []uint32 // the type OIDs of the parameters
 }
 
-// addDerived adds the table's current derived columns to a relation. A column whose inputs were altered after this
-// point of the stream is left out until the snapshot that the change triggers.
+// addDerived adds the table's current derived columns to a relation. It leaves out a column whose inputs were altered
+// later than the stream's current position. That alteration triggers a snapshot, which will include the column.
 func (s *stream) addDerived(ctx context.Context, r *relation, excluded func(column) bool) error {
 	if r.now == nil {
 		return nil
@@ -82,8 +84,8 @@ func (s *stream) addDerived(ctx context.Context, r *relation, excluded func(colu
 	return nil
 }
 
-// compile fills a formula's query and types. It uses the base types of domains, because domain checks are other users'
-// code too.
+// compile fills a formula's query and types. It replaces domains with their base types, because a domain's checks would
+// also run other users' code.
 func (s *stream) compile(ctx context.Context, r *relation, d derived, f *formula) error {
 	columns, parameters := []column{d.column}, make([]string, len(d.Inputs))
 	for i, in := range d.Inputs {
@@ -103,8 +105,8 @@ func (s *stream) compile(ctx context.Context, r *relation, d derived, f *formula
 	return s.db.explain(result.Err)
 }
 
-// derive appends the fields of the derived columns to a row. A column that is not computed is marked as unchanged, and
-// unknown reports whether it may in fact have changed.
+// derive computes the derived columns of a row, and appends them to its fields. A column that it does not compute is
+// marked as unchanged. The result unknown reports whether such a column may in fact have changed.
 func (s *stream) derive(ctx context.Context, r *relation, fields []field, onlyIdentity bool) (_ []field, unknown bool, err error) {
 	for _, f := range r.derived {
 		var values [][]byte
@@ -124,7 +126,9 @@ func (s *stream) derive(ctx context.Context, r *relation, fields []field, onlyId
 				computed = field{text: result.Rows[0][0]}
 			} else if s.db.pg.IsClosed() {
 				return nil, false, fmt.Errorf("compute a generated column of %v: %w", r.name, s.db.explain(result.Err))
-			} else { // the row is older than the expression or a type; the error may quote an excluded value
+			} else {
+				// The row must be older than the expression or one of its types. The error is not reported, because
+				// it may quote the value of an excluded column.
 				unknown = true
 				if err := s.scheduleSnapshot(r); err != nil {
 					return nil, false, err

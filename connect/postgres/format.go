@@ -17,7 +17,8 @@ import (
 
 const moneyOID = 790
 
-// A format turns the values of a table from PostgreSQL's text into JSON, for both snapshots and the stream.
+// A format turns the values of a table from PostgreSQL's text format into JSON. Snapshots and the replication stream
+// both use it.
 type format struct {
 	events     *change.Table
 	types      []baseType
@@ -32,7 +33,8 @@ type baseType struct {
 	changeType change.Type
 }
 
-// typesQuery returns a row for each given type and modifier. A dropped type is reported as text.
+// typesQuery returns the [baseType] of each given pair of type OID and type modifier. A dropped type is reported as
+// text.
 const typesQuery = `
 WITH RECURSIVE chain(place, depth, id, modifier) AS (
 	SELECT place, 0, id, modifier FROM unnest('{%s}'::oid[], '{%s}'::int[]) WITH ORDINALITY AS c(id, modifier, place)
@@ -131,8 +133,9 @@ func appendTimestamp(dst, text []byte) []byte {
 	return dst
 }
 
-// appendMoney appends an amount as a plain number. Its symbols depend on lc_monetary, which can't be set to "C": that
-// would also move the decimal point.
+// appendMoney appends a value of type money as a plain number, with scale digits after the point. It keeps only the
+// digits and the sign, because the other symbols depend on lc_monetary. The session can't simply set lc_monetary to
+// "C", because that would change the scale of the stored values.
 func appendMoney(dst, text []byte, scale int) []byte {
 	if bytes.ContainsAny(text, "-(\u2212") {
 		dst = append(dst, '-')

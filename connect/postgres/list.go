@@ -12,21 +12,22 @@ import (
 type entry struct {
 	name
 	OID         uint32
-	Parent      uint32 // if it is a partition
+	Parent      uint32 // the OID of the parent table, if this is a partition
 	Partitioned bool
-	Extension   bool // it belongs to an extension
-	Unlogged    bool // the log has none of its changes
-	Member      bool // the publication names it
-	Covered     bool // the publication has all tables, or all of its schema
+	Extension   bool // the table belongs to an extension
+	Unlogged    bool // the write-ahead log has none of the table's changes
+	Member      bool // the publication names the table
+	Covered     bool // the publication covers all tables, or this table's whole schema
 	ViaRoot     bool // the publication has publish_via_partition_root
-	published   bool // the stream has changes under its name
+	published   bool // the replication stream reports changes under this table's name
 }
 
-// ordinary reports whether the source may add the table to the publication: it is no partition, and not part of an
-// extension.
+// ordinary reports whether the source may add the table to the publication. It may unless the table is a partition or
+// part of an extension.
 func (e entry) ordinary() bool { return e.Parent == 0 && !e.Extension }
 
-// listQuery avoids pg_publication_tables, which waits for table locks in some versions.
+// listQuery selects the fields of an [entry] for each table. It avoids pg_publication_tables, which waits for table
+// locks in some versions.
 const listQuery = `
 SELECT n.nspname AS schema, c.relname AS table, c.oid::int8, c.relkind = 'p' AS partitioned, p.pubviaroot AS viaroot,
 	c.relpersistence = 'u' AND c.relkind = 'r' AS unlogged,
@@ -38,8 +39,8 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_publi
 WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
 ORDER BY 1, 2`
 
-// list returns the database's logged tables, sorted by name. An unlogged table that should be captured causes an error
-// or a warning.
+// list returns the database's tables, sorted by name, except the unlogged ones. If the options select an unlogged
+// table, list returns an error or logs a warning, depending on "unlogged.tables".
 func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
 	inSchema := "false"
 	if c.server.Version >= version15 {
@@ -75,7 +76,8 @@ func (c *capture) list(ctx context.Context, db *conn) ([]entry, error) {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.Unlogged }), nil
 }
 
-// wants reports whether the options and the publication select a table or one of its partition ancestors.
+// wants reports whether the options and the publication select a table, or any partitioned table that it is a partition
+// of.
 func (c *capture) wants(e entry, byOID map[uint32]*entry) bool {
 	for up := &e; up != nil; up = byOID[up.Parent] {
 		if c.manages(*up) || !c.managed && up.published && c.includes(up.name) {

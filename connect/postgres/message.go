@@ -9,11 +9,11 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// A rowChange is an Insert, Update or Delete message of pgoutput. It is parsed here because pglogrepl allocates twice
-// per value.
+// A rowChange is an Insert, Update or Delete message of pgoutput. This package parses these messages itself, because
+// the parser of pglogrepl allocates twice per value.
 type rowChange struct {
 	relation      uint32
-	old           byte // 'K' if before has only the replica identity, 'O' if it has all columns, 0 if there is none
+	old           byte // the kind of the old row: 'K' for only the replica identity, 'O' for all columns, 0 for none
 	hasAfter      bool
 	before, after []field
 }
@@ -26,9 +26,9 @@ type field struct {
 
 var errMalformed = errors.New("the server has sent a malformed change")
 
-// parse reads a message without its first byte.
+// parse reads a message, given without its first byte. The layout is:
 //
-//	relation uint32 | optional: 'K' or 'O', tuple | optional: 'N', tuple
+//	relation uint32 | optional old row: 'K' or 'O', tuple | optional new row: 'N', tuple
 func (m *rowChange) parse(data []byte) (err error) {
 	if len(data) < 5 {
 		return errMalformed
@@ -51,9 +51,9 @@ func (m *rowChange) parse(data []byte) (err error) {
 	return nil
 }
 
-// appendTuple appends the fields of the tuple that data begins with.
+// appendTuple appends the fields of the tuple that data begins with. The layout of a tuple is:
 //
-//	count uint16 | for each: 'n', or 'u', or 't', length uint32, text
+//	count uint16 | for each field: 'n' (null), or 'u' (unchanged), or 't' followed by length uint32 and text
 func appendTuple(dst []field, data []byte) (_ []field, rest []byte, err error) {
 	if len(data) < 2 {
 		return nil, nil, errMalformed

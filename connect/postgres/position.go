@@ -27,13 +27,14 @@ func (l *lsn) UnmarshalText(text []byte) error {
 	return err
 }
 
-// A position records how much of the stream was sent.
+// A position records how much of the replication stream was sent.
 type position struct {
 	System string `json:"system"`
 	timeline
-	LSN lsn `json:"lsn"` // all transactions that commit before it were sent
-	// The first Done changes of the transaction that commits at Next were sent too. The server resends a transaction
-	// from its start.
+	LSN lsn `json:"lsn"` // all transactions that commit before this LSN were sent
+	// Next and Done describe a transaction that was partly sent. Next is its commit LSN, and Done is the number of its
+	// changes that were sent. The source skips these changes after a restart, when the server resends the whole
+	// transaction.
 	Next lsn   `json:"next,omitempty"`
 	Done int64 `json:"done,omitempty"`
 }
@@ -45,23 +46,25 @@ func (p *position) reach(point lsn) {
 	}
 }
 
-// A state records the version of a table that its topic reflects. [table] explains the fields.
+// A state describes a table as it was last sent to its topic. By comparing the state with the catalog, the source finds
+// out whether the table needs a new snapshot. See [table] for the meaning of the fields.
 type state struct {
-	Stale      bool   `json:"stale,omitempty"` // it needs a snapshot
+	Stale      bool   `json:"stale,omitempty"` // the table needs a snapshot
 	OID        uint32 `json:"oid"`
 	Member     uint32 `json:"member,omitempty"`
 	KeyID      uint32 `json:"key,omitempty"`
 	File       uint32 `json:"file,omitempty"`
 	Attributes int64  `json:"attributes,omitempty"`
-	Drops      int    `json:"drops,omitempty"`  // one more than table.Dropped; 0 in a state that was stored without it
+	Drops      int    `json:"drops,omitempty"`  // table.Dropped + 1; 0 in an old state that lacks the count
 	Shape      digest `json:"shape,omitzero"`   // the columns in the catalog
 	Columns    digest `json:"columns,omitzero"` // the columns of the last event
 	Partitions digest `json:"partitions,omitzero"`
 	Labels     digest `json:"labels,omitzero"`
 	Fields     digest `json:"fields,omitzero"`
 	Derived    digest `json:"derived,omitzero"`
-	// Excluded columns stay out until the next snapshot, even if the options no longer name them: the options can't
-	// name a dropped column, but the stream may still have its values.
+	// Excluded lists the columns left out of the table's events. They stay out until the next snapshot, even if the
+	// options no longer name them. A user must remove a dropped column from the options, but the unread part of the
+	// stream may still have its values.
 	Excluded nameSet `json:"excluded,omitempty"`
 }
 
@@ -74,9 +77,10 @@ func stateOf(t *table) state {
 	}
 }
 
-// onlyAddedNulls reports whether t differs from the state at most by added columns that started as NULL in all rows
-// (unless the table was rewritten). The stream may have seen these columns already. No column may have been dropped
-// since, because it could have had the same name.
+// onlyAddedNulls reports whether the columns of t are those of the state, plus at most some added columns that started
+// as NULL in all rows. Events with the added columns may already have been sent. The result is false if any column was
+// dropped, because an added column could have the same name. A rewrite of the table, which can also fill an added
+// column, is not detected here.
 func (s state) onlyAddedNulls(t *table) bool {
 	if !extends(t.Columns, s.Shape) || !extends(signature(t.Columns, t.key()), s.Columns) {
 		return false
@@ -114,13 +118,13 @@ func digestOf[T any](list []T) digest {
 	return digest{uint32(len(list)), sum.Sum32()}
 }
 
-// extends reports whether a list begins with the list that d summarizes.
+// extends reports whether list begins with the items that d summarizes.
 func extends[T any](list []T, d digest) bool {
 	return int64(d[0]) <= int64(len(list)) && digestOf(list[:d[0]]) == d
 }
 
-// An offsetStore keeps the source's positions in the output. Each table has its own [connect.Part], so that the
-// frequent marks of the stream stay small. One more part lists the tables.
+// An offsetStore keeps the source's positions in its [connect.Output]. The stream's position is stored often, so it has
+// a small [connect.Part] of its own. Each table's state has another part, and one more part lists the tables.
 type offsetStore struct {
 	out        connect.Output
 	stream     connect.Part
@@ -154,7 +158,7 @@ func (o *offsetStore) load(out connect.Output, prefix string) (found bool, err e
 	return found, err
 }
 
-// mark marks the stream's position if it has moved.
+// mark passes the stream's position to [connect.Output.Mark], if the position has changed.
 func (o *offsetStore) mark() error {
 	if o.at == o.marked {
 		return nil
@@ -170,9 +174,9 @@ func (o *offsetStore) commit() error {
 	return o.out.Commit()
 }
 
-// The following methods may commit, so the stream's position must have been marked.
+// Each of the following methods may commit. Call mark first, so that the stream's position matches the records sent.
 
-// register adds tables to the list. A new table has no OID yet, and so needs a snapshot.
+// register adds tables to the list. A new table gets an empty state, whose zero OID makes the source take a snapshot.
 func (o *offsetStore) register(names ...name) error {
 	known := len(o.tables)
 	for _, n := range names {
@@ -205,7 +209,7 @@ func (o *offsetStore) markStale(n name) error {
 	return o.set(n, s)
 }
 
-// forget removes the tables for which gone returns true.
+// forget removes the tables for which the function gone returns true.
 func (o *offsetStore) forget(gone func(name) bool) error {
 	known := len(o.tables)
 	for _, n := range o.names() {
@@ -223,7 +227,7 @@ func (o *offsetStore) forget(gone func(name) bool) error {
 	return o.markIndex()
 }
 
-// hasSent reports whether the snapshot of any table has ended.
+// hasSent reports whether the snapshot of at least one table has been completed.
 func (o *offsetStore) hasSent() bool {
 	return slices.ContainsFunc(o.names(), func(n name) bool { return o.tables[n].Shape != digest{} })
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// Preview sends the snapshots that a first start would send, for a dry run. It creates no slot or publication, and
-// alters no table.
+// Preview is used in a dry run. It sends the snapshots that the source would send on its first start, but it creates no
+// slot or publication, and alters no table.
 func (s Source) Preview(ctx context.Context, task *connect.Task, out connect.Output) error {
 	return s.with(ctx, task, out, (*capture).preview)
 }
@@ -45,7 +45,8 @@ func (c *capture) preview(ctx context.Context, out connect.Output) error {
 	for _, t := range tables {
 		wanted := t.readable()
 		if c.managed {
-			wanted, _ = c.ensureIdentity(t, func(name, uint32, string) (bool, error) { return true, nil }) // only the callback could fail
+			// Pretend that every ALTER TABLE succeeds. With this callback, ensureIdentity cannot fail.
+			wanted, _ = c.ensureIdentity(t, func(name, uint32, string) (bool, error) { return true, nil })
 		}
 		if !wanted {
 			continue

@@ -12,11 +12,11 @@ import (
 // A publication describes the source's publication.
 type publication struct {
 	AllTables bool
-	Complete  bool // it has all four kinds of changes
-	ViaRoot   bool // the changes of partitions have their table's name
+	Complete  bool // it publishes inserts, updates, deletions and truncations
+	ViaRoot   bool // changes of a partition are published under its partitioned table's name
 }
 
-// findPublication returns nil if there is none.
+// findPublication returns the source's publication, or nil if it does not exist.
 func (c *capture) findPublication(ctx context.Context) (*publication, error) {
 	found, err := query[*publication](ctx, c.db, `SELECT puballtables AS alltables, pubviaroot AS viaroot,
 		pubinsert AND pubupdate AND pubdelete AND pubtruncate AS complete FROM pg_publication WHERE pubname = `+literal(c.Publication))
@@ -26,7 +26,8 @@ func (c *capture) findPublication(ctx context.Context) (*publication, error) {
 	return found[0], nil
 }
 
-// adoptPublication decides whether the source keeps the publication up to date. p is nil if there is none yet.
+// adoptPublication sets c.managed, which says whether the source keeps the publication's list of tables up to date. p
+// is nil if the publication does not exist yet.
 func (c *capture) adoptPublication(p *publication) error {
 	if c.managed = c.Autocreate == "filtered" && (p == nil || !p.AllTables); p == nil && !c.managed {
 		return fmt.Errorf("there is no publication %q: create it, or set publication.name or publication.autocreate.mode", c.Publication)
@@ -34,7 +35,7 @@ func (c *capture) adoptPublication(p *publication) error {
 	return nil
 }
 
-// preparePublication adopts the publication, and creates it if p is nil.
+// preparePublication calls adoptPublication, and creates the publication if p is nil.
 func (c *capture) preparePublication(ctx context.Context, p *publication) error {
 	if err := c.adoptPublication(p); err != nil {
 		return err
@@ -55,8 +56,9 @@ func (c *capture) preparePublication(ctx context.Context, p *publication) error 
 	return nil
 }
 
-// publish makes the publication contain exactly the included tables that have a replica identity. For any other
-// published table, the server would reject the user's updates and deletions. A busy table is left for a later call.
+// publish makes the publication contain exactly the included tables that have a replica identity. A table without one
+// must not be published, because the server would then reject the user's updates and deletions on it. A table that is
+// locked is left for a later call.
 func (c *capture) publish(ctx context.Context, entries []entry, tables []*table) (changed bool, err error) {
 	alter := func(n name, oid uint32, sql string) (bool, error) {
 		done, err := c.alterTable(ctx, n, oid, sql)
@@ -105,7 +107,7 @@ func (c *capture) ensureIdentity(t *table, alter func(name, uint32, string) (boo
 	return true, nil
 }
 
-// A retry is the backoff state of a statement that found its table busy.
+// A retry is the backoff state of a statement whose table was busy, that is, locked or being altered.
 type retry struct {
 	at    time.Time
 	pause time.Duration
@@ -118,7 +120,7 @@ func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string
 	if time.Now().Before(last.at) {
 		return false, nil
 	}
-	// Another table may have taken the name since the catalog was read.
+	// Check the table's OID after the statement: another table may have taken the name since the catalog was read.
 	check := fmt.Sprintf("BEGIN IF %s::regclass::oid <> %d THEN RAISE undefined_table; END IF; END", literal(n.quoted()), oid)
 	err := c.alter(ctx, sql, "DO "+literal(check), "must own the table and the publication")
 	if !lockedOrAltered(err) && !hasCode(err, codeNoObject, codeDuplicate) {
@@ -131,11 +133,12 @@ func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string
 	return false, nil
 }
 
-// alterWait is longer than the default deadlock_timeout, after which autovacuum releases its lock.
+// alterWait is how long a DDL statement waits for its lock. It is longer than the default deadlock_timeout, because
+// autovacuum gives up its lock once a statement has waited that long.
 const alterWait = 1500 * time.Millisecond
 
-// alter runs and logs a DDL statement. If check fails afterwards, the change is rolled back. need describes the
-// required privilege, for the error message.
+// alter runs and logs a DDL statement. The SQL in check runs next, in the same transaction, so that its failure rolls
+// the change back. The text in need describes the required privilege, for the error message.
 func (c *capture) alter(ctx context.Context, sql, check, need string) error {
 	err := c.db.execAsUser(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d; %s; %s", min(alterWait, c.Timeout/2).Milliseconds(), sql, check))
 	switch {

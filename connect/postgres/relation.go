@@ -11,23 +11,24 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// A relation is a table as of a position in the stream. The catalog may be ahead of it.
+// A relation is a table as the replication stream describes it at its current position. The table may since have
+// changed in the catalog.
 type relation struct {
 	name
 	oid      uint32
 	columns  []column
-	identity []bool // for each column: it is part of the replica identity
+	identity []bool // for each column, whether it is part of the replica identity
 	full     bool
 
-	// These are set at the relation's first change, because the stream also announces partitions that have no changes
-	// of their own.
+	// The following fields are set when the relation's first change arrives, and not when the stream announces the
+	// relation. The stream also announces partitions that never have changes of their own.
 	resolved bool
-	format   *format   // nil if it is not captured
-	derived  []formula // their fields follow those of the stream
-	sent     []column  // the format's columns
+	format   *format   // nil if the table is not captured
+	derived  []formula // generated columns that the source computes; appended to the stream's fields
+	sent     []column  // the columns that events have
 	places   []int     // the index of each sent column in a row's fields
 	key      []string
-	now      *table // the current catalog entry; nil if rows can't be looked up
+	now      *table // the table's current catalog entry; nil if its rows can't be looked up
 }
 
 func (s *stream) announce(body []byte) error {
@@ -44,7 +45,7 @@ func (s *stream) announce(body []byte) error {
 	return nil
 }
 
-// relation returns a table that is about to have an event, or nil if it is not captured.
+// relation returns the relation that a change refers to, or nil if that table is not captured.
 func (s *stream) relation(ctx context.Context, oid uint32) (*relation, error) {
 	r := s.relations[oid]
 	if r == nil {
@@ -97,8 +98,9 @@ func (s *stream) resolve(ctx context.Context, r *relation) error {
 	return s.reconcile(r)
 }
 
-// keyOf returns a relation's key columns. With REPLICA IDENTITY FULL, the stream does not name them. The catalog's key
-// is then trusted only if the last snapshot had it too, because it may not have been valid at this position.
+// keyOf returns a relation's key columns. With REPLICA IDENTITY FULL, the stream does not name them, so keyOf takes the
+// primary key from the catalog. But that key may have been added after the stream's current position, so keyOf uses it
+// only if the table already had it at its last snapshot.
 func (s *stream) keyOf(r *relation) (key []string) {
 	if r.full {
 		if r.now == nil || s.snapshotsAltered() && r.now.KeyID != s.tables[r.name].KeyID {
@@ -114,8 +116,9 @@ func (s *stream) keyOf(r *relation) (key []string) {
 	return key
 }
 
-// reconcile marks a table as stale if its OID or its columns differ from those in the topic. Until the snapshot, its
-// changes are sent after a truncation. If it has only gained columns, the next catalog poll decides.
+// reconcile compares a relation with the table that its topic holds. If the OID or the columns differ, reconcile sends
+// a truncation and schedules a snapshot. The table's changes are still sent in the meantime. If the table has only
+// gained columns, reconcile leaves the decision about a snapshot to the next catalog poll.
 func (s *stream) reconcile(r *relation) error {
 	was, columns := s.tables[r.name], signature(r.columns, r.key)
 	if was.OID == r.oid && (was.Columns == digestOf(columns) || !s.snapshotsAltered()) {

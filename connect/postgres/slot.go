@@ -27,7 +27,7 @@ type server struct {
 	Standby    bool
 	Database   string
 	User       string
-	MoneyScale int // the digits of money after the decimal point
+	MoneyScale int // the number of digits after the decimal point in the type money
 	identity
 }
 
@@ -67,13 +67,13 @@ func (c *capture) dialReplication(ctx context.Context) (*conn, error) {
 
 // A slot describes the source's replication slot.
 type slot struct {
-	Ours      bool // it is for pgoutput and this database
-	Lost      bool // the server has removed log that the slot needs
-	Decoded   bool // statistics show reads on this server; standbys and restores don't inherit them
+	Ours      bool // the slot uses pgoutput and belongs to this database
+	Lost      bool // the server has removed a part of the log that the slot needs
+	Decoded   bool // the slot has been read on this server; a standby or restored server starts with false
 	Confirmed lsn
 }
 
-// findSlot returns nil if there is none.
+// findSlot returns the source's replication slot, or nil if it does not exist.
 func (c *capture) findSlot(ctx context.Context) (*slot, error) {
 	decoded := "false"
 	if c.server.Version >= version14 {
@@ -90,7 +90,8 @@ func (c *capture) findSlot(ctx context.Context) (*slot, error) {
 	return found[0], nil
 }
 
-// awaitSlot waits until the slot has no reader. The server needs a moment to notice that the last one has gone.
+// awaitSlot waits until the slot has no reader. The server needs a moment to notice that the previous reader has
+// disconnected.
 func (c *capture) awaitSlot(ctx context.Context) error {
 	err := c.db.await(ctx, "count(*) = 0 FROM pg_replication_slots WHERE active AND slot_name = "+literal(c.Slot))
 	if errors.Is(err, errPending) {
@@ -99,7 +100,7 @@ func (c *capture) awaitSlot(ctx context.Context) error {
 	return err
 }
 
-// gap returns why the slot can't resume at the position, or "".
+// gap returns the reason why the slot can't resume at the stored position without missing changes, or "" if it can.
 func (c *capture) gap(s *slot) string {
 	switch {
 	case c.at.System != c.server.System:
@@ -123,7 +124,8 @@ func gapError(gap string) error {
 	return fmt.Errorf("%s, so changes may be missing: to start over with a snapshot, delete the connector's offsets or set snapshot.mode=when_needed", gap)
 }
 
-// ensureSlot returns the position of the source's slot. It creates the slot if old is nil or lost.
+// ensureSlot returns the position of the source's slot. The parameter old is the existing slot. If it is nil or Lost,
+// ensureSlot creates a new slot.
 func (c *capture) ensureSlot(ctx context.Context, old *slot) (lsn, error) {
 	if old != nil && !old.Lost {
 		return old.Confirmed, nil
@@ -147,8 +149,9 @@ func (c *capture) ensureSlot(ctx context.Context, old *slot) (lsn, error) {
 	}
 }
 
-// createSlot returns the consistent point of a new slot, and the name of its snapshot. The server waits for all open
-// transactions that have written. If that takes longer than wait, the error is codeLocked.
+// createSlot creates a slot, and returns its consistent point (the LSN at which it starts) and the name of its
+// snapshot. The server first waits for all open transactions that have written. If they outlast the duration wait, the
+// error has the code codeLocked.
 func (c *conn) createSlot(ctx context.Context, name string, wait time.Duration, options pglogrepl.CreateReplicationSlotOptions) (point lsn, snapshot string, err error) {
 	if err := c.exec(ctx, fmt.Sprint("SET lock_timeout = ", wait.Milliseconds())); err != nil {
 		return 0, "", err

@@ -15,18 +15,22 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// markRows is how many rows of a snapshot are sent between two marks.
+// markRows is how many rows of a snapshot are sent between two calls of [connect.Output.Mark], each of which may
+// commit.
 const markRows = 32
 
-// A snapshot is a transaction that sees exactly the transactions that commit before a point of the log.
+// A snapshot is a read-only transaction that sees exactly the transactions that committed before a certain LSN, its
+// point.
 type snapshot struct {
-	db     *conn
-	point  lsn
-	time   time.Time
-	tables map[uint32]uint32 // the tables to send, all published before the point: table.Member by OID
+	db    *conn
+	point lsn
+	time  time.Time
+	// tables maps the OID of each table to send to its table.Member. All these tables were published before the point.
+	tables map[uint32]uint32
 }
 
-// openSnapshot opens a snapshot for tables. It returns nil if open transactions keep the server from creating one.
+// openSnapshot opens a snapshot for the given tables. It returns nil if open transactions keep the server from creating
+// one.
 func (c *capture) openSnapshot(ctx context.Context, tables []*table) (*snapshot, error) {
 	exporter, err := c.dialReplication(ctx)
 	if err != nil {
@@ -67,7 +71,7 @@ func (c *capture) closeSnapshot() {
 	}
 }
 
-// sendSnapshot sends c.next, whose point the stream has reached.
+// sendSnapshot sends the tables of the snapshot c.next. The replication stream must have reached the snapshot's point.
 func (c *capture) sendSnapshot(ctx context.Context) error {
 	defer c.closeSnapshot()
 	s := c.next
@@ -112,7 +116,7 @@ func (c *capture) sendSnapshot(ctx context.Context) error {
 	return c.commit()
 }
 
-// sendDropped ends the topics of tables that are gone with a truncation.
+// sendDropped sends a truncation for each table that no longer exists, and forgets the table.
 func (c *capture) sendDropped(names []name) error {
 	for _, n := range names {
 		c.log.Info("the table is gone", "table", n.String())
@@ -126,9 +130,10 @@ func (c *capture) sendDropped(names []name) error {
 	return c.forget(func(n name) bool { return slices.Contains(names, n) })
 }
 
-// sendTable sends a table's snapshot. A table that has been changed since the point is left for a later snapshot.
+// sendTable sends a table's snapshot. A table that has been altered since the snapshot's point is left for a later
+// snapshot.
 func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
-	if err := c.markStale(t.name); err != nil { // it stays stale if this is interrupted
+	if err := c.markStale(t.name); err != nil { // if this is interrupted, the table still needs a snapshot
 		return err
 	}
 	unchanged, err := c.lock(ctx, db, t)
@@ -145,8 +150,8 @@ func (c *capture) sendTable(ctx context.Context, db *conn, t *table) error {
 	return db.exec(ctx, "ROLLBACK TO unlocked")
 }
 
-// lock keeps a table from being altered, and reports whether its definition is still the one in the snapshot. A table
-// that was rewritten or truncated after the point would appear empty.
+// lock keeps a table from being altered, and reports whether its definition is still the one in the snapshot. The check
+// matters because a table that was rewritten or truncated after the snapshot's point appears empty in the snapshot.
 func (c *capture) lock(ctx context.Context, db *conn, t *table) (bool, error) {
 	if err := db.exec(ctx, t.selectFrom(t.Excluded.without(t.all()))+" LIMIT 0"); lockedOrAltered(err) {
 		return false, c.commit()
@@ -174,7 +179,8 @@ func (c *capture) sendRows(ctx context.Context, db *conn, t *table) error {
 	var row change.Row
 	count := 0
 	sql := t.selectFrom(columns) + " WHERE " + cmp.Or(filter, "true")
-	rows := db.pg.ExecParams(ctx, sql, nil, nil, nil, nil) // not closed on errors, since Close reads all rows; closing db ends it
+	// After an error, rows is not closed, because Close would read all remaining rows. Closing db ends the query.
+	rows := db.pg.ExecParams(ctx, sql, nil, nil, nil, nil)
 	for ; rows.NextRow(); count++ {
 		row.Reset()
 		for i, text := range rows.Values() {
@@ -199,7 +205,7 @@ func (c *capture) sendRows(ctx context.Context, db *conn, t *table) error {
 	return c.set(t.name, stateOf(t))
 }
 
-// rowFilter returns the publication's row filter for a table that db has locked, or "".
+// rowFilter returns the publication's row filter for a table, or "". The session db must hold a lock on the table.
 func (c *capture) rowFilter(ctx context.Context, db *conn, t *table) (string, error) {
 	if c.server.Version < version15 {
 		return "", nil

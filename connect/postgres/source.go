@@ -95,10 +95,11 @@ func (s Source) Check() error {
 	return errors.Join(errs...)
 }
 
-// MaxTasks returns 1: a slot has one reader.
+// MaxTasks returns 1, because a replication slot can have only one reader.
 func (Source) MaxTasks() int { return 1 }
 
-// Consumes returns true: reading creates a slot and a publication, and moves the slot. A dry run calls [Source.Preview].
+// Consumes returns true, because reading changes the database: it creates a slot and a publication, and advances the
+// slot. A dry run therefore calls [Source.Preview] instead of Read.
 func (Source) Consumes() bool { return true }
 
 // Read sends snapshots and changes until ctx ends.
@@ -106,7 +107,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	return s.with(ctx, task, out, (*capture).run)
 }
 
-// with connects, and runs job.
+// with connects to the database, and calls the function job with a new capture.
 func (s Source) with(ctx context.Context, task *connect.Task, out connect.Output, job func(*capture, context.Context, connect.Output) error) error {
 	s, err := connect.Complete(s)
 	if err != nil {
@@ -125,7 +126,7 @@ func (s Source) with(ctx context.Context, task *connect.Task, out connect.Output
 	return cmp.Or(ctx.Err(), err)
 }
 
-// slotOf returns a valid name that differs for each prefix.
+// slotOf returns the default slot name for a topic prefix. Different prefixes get different names.
 func slotOf(prefix string) string {
 	name := "millrace_" + prefix
 	if validSlot.MatchString(name) {
@@ -186,8 +187,9 @@ func (c *capture) includes(n name) bool {
 	return c.lists.schemas.Has(n.Schema) && c.lists.tables.Has(n.String())
 }
 
-// Compression returns "snappy": each event repeats its table's columns.
+// Compression returns "snappy". Events compress well, because each repeats its table's columns.
 func (Source) Compression() string { return "snappy" }
 
-// KeepsHistory returns true: a sink that is added later needs the snapshot, and all changes since.
+// KeepsHistory returns true, so that the topics are created with unlimited retention. A sink that is added later needs
+// the snapshot and all changes since.
 func (Source) KeepsHistory() bool { return true }

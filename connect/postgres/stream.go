@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// confirmEvery is how often the position is committed, also inside a transaction, and confirmed to the server.
+	// confirmEvery is how often the source commits its position and confirms it to the server, even in the middle of a
+	// database transaction.
 	confirmEvery = time.Second
 	// idleAfter is how long the server must be silent before pending changes are committed early.
 	idleAfter = time.Millisecond
 )
 
-// A stream is one connection to the slot.
+// A stream is one connection that reads changes from the replication slot.
 type stream struct {
 	*capture
 	session   *conn
@@ -32,16 +33,16 @@ type stream struct {
 	dirty     bool // changes have arrived since the server was last idle
 	pace      pace.Pace
 
-	open    bool // between Begin and Commit
+	open    bool // a transaction is open: its Begin has arrived, but not its Commit
 	begin   pglogrepl.BeginMessage
-	count   int64 // of the transaction's changes so far
+	count   int64 // the number of the transaction's changes so far
 	visible bool  // other sessions are known to see the transaction
 
 	message       rowChange
 	before, after change.Row
 }
 
-// follow sends changes until the position has reached the point of a snapshot.
+// follow sends changes until a snapshot is waiting in c.next and the stream has reached that snapshot's LSN.
 func (c *capture) follow(ctx context.Context) (err error) {
 	if err := c.awaitSlot(ctx); err != nil {
 		return err
@@ -62,8 +63,8 @@ func (c *capture) follow(ctx context.Context) (err error) {
 	return nil
 }
 
-// attach starts replication. The server would silently skip ahead to the slot's position, so attach checks the slot
-// afterwards, when nobody else can move it.
+// attach starts replication at the stored position. If the slot is already past that position, the server silently
+// skips ahead. So attach checks the slot's position, and does so after starting, when nobody else can move the slot.
 func (s *stream) attach(ctx context.Context) error {
 	if now, err := s.session.identify(ctx); err != nil {
 		return err
@@ -110,7 +111,8 @@ func (s *stream) step(ctx context.Context) error {
 		timeout = max(idleAfter, min(s.confirmAt.Sub(now), s.Poll))
 	}
 	s.session.readTimeout.Store(int64(timeout))
-	received, err := s.session.pg.ReceiveMessage(context.Background()) // ctx closes the socket, which avoids a cost per message
+	// Passing ctx here would cost time for each message. The socket is closed anyway when ctx ends.
+	received, err := s.session.pg.ReceiveMessage(context.Background())
 	switch m := received.(type) {
 	case *pgproto3.CopyData:
 		return s.handle(ctx, m.Data)
@@ -134,8 +136,8 @@ func (s *stream) step(ctx context.Context) error {
 	return nil
 }
 
-// confirm commits the position, and lets the server remove the log before it. If the server has been silent, it
-// requests a reply.
+// confirm commits the position, and tells the server that it may remove the log before that position. If the server has
+// been silent, confirm also asks it for a reply.
 func (s *stream) confirm(now time.Time) error {
 	s.confirmAt = now.Add(min(confirmEvery, s.Timeout/4))
 	if err := s.commit(); err != nil {
@@ -198,7 +200,8 @@ func (s *stream) beginTransaction(body []byte) error {
 		return err
 	}
 	commit := lsn(s.begin.FinalLSN)
-	if s.next != nil && commit >= s.next.point { // the server resends it after the snapshot
+	// This transaction comes after the waiting snapshot, so stop here. The server resends it when the stream reopens.
+	if s.next != nil && commit >= s.next.point {
 		s.at.reach(s.next.point)
 		return nil
 	}
@@ -222,8 +225,8 @@ func (s *stream) sendOnce(ctx context.Context, kind pglogrepl.MessageType, body 
 	return err
 }
 
-// awaitVisible waits until other sessions see the open transaction. The stream can be ahead of them, by a moment or
-// by the wait for a synchronous standby.
+// awaitVisible waits until other sessions see the changes of the open transaction. The stream can deliver a transaction
+// before they do: usually only a moment before, but longer if the commit waits for a synchronous standby.
 func (s *stream) awaitVisible(ctx context.Context) error {
 	if s.visible {
 		return nil

@@ -11,11 +11,12 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// A timeline is a branch of the log. A promoted standby begins a new one, and reuses the LSNs that the old primary
-// wrote after the fork. Two standbys may choose the same number, so the fork is part of the identity.
+// A timeline is a branch of the write-ahead log. A promoted standby begins a new timeline, in which it reuses the LSNs
+// that the old primary wrote after the fork. Two standbys may choose the same timeline number, so a timeline is
+// identified by its number together with its fork.
 type timeline struct {
-	Number int32 `json:"timeline,omitempty"` // 0 in a position that was stored without one
-	Fork   lsn   `json:"fork,omitempty"`     // where it begins
+	Number int32 `json:"timeline,omitempty"` // 0 in an old position that was stored without a timeline
+	Fork   lsn   `json:"fork,omitempty"`     // the LSN at which the timeline begins
 }
 
 // A history is a server's timelines, from the first to the current one.
@@ -42,7 +43,7 @@ func parseHistory(file string, current int32) (history, error) {
 	return append(h, timeline{current, fork}), nil
 }
 
-// gap returns why a position is not part of this history, or "".
+// gap returns the reason why a stored position is not part of this history, or "" if it is.
 func (h history) gap(p position) string {
 	switch i := slices.Index(h, p.timeline); {
 	case p.Number == 0 || i == len(h)-1:
@@ -57,11 +58,13 @@ func (h history) gap(p position) string {
 	return ""
 }
 
-// proves reports whether a slot shows that a position stored without a timeline is part of this history.
+// proves checks an old position that was stored without a timeline. It reports whether the slot s shows that the
+// position is part of this history.
 //
-// The source has advanced the slot, so the position is on the slot's timeline or a later one. But a slot that is
-// created after a failover is on the new timeline too. The slot counts as the source's original if it has been read, or
-// is exactly at the position.
+// The source advances its slot, so the position is on the slot's timeline or a later one. That reasoning fails for a
+// slot that was created after a failover, which is on the new timeline whatever the position's. So on any timeline but
+// the first, the slot must be the one that the source has used. It counts as such if it has been read on this server,
+// or if it is exactly at the position.
 func (h history) proves(p position, s *slot) bool {
 	for _, t := range h {
 		if t.Fork < s.Confirmed {
@@ -87,7 +90,7 @@ func (c *conn) identify(ctx context.Context) (identity, error) {
 
 // An identity identifies a server's log.
 type identity struct {
-	System  string // identifies the cluster, with its standbys
+	System  string // the system identifier, which a primary shares with its standbys
 	History history
 	End     lsn
 }

@@ -9,26 +9,29 @@ import (
 	"time"
 )
 
-// A watch is the state that the source keeps between catalog polls.
+// A watch holds the state of the source's periodic work. The source polls the catalog to find the tables that need a
+// snapshot, and optionally runs a heartbeat query.
 type watch struct {
 	nextPoll, nextHeartbeat time.Time // when the next poll and the next heartbeat are due
-	// noticed is the LSN at which a snapshot was found to be needed. The snapshot is not opened until the stream is
-	// close to it, because an open snapshot holds back vacuum while the stream catches up.
+	// noticed is the end of the log at the time when a poll found that a snapshot is needed. The snapshot is not opened
+	// until the stream is close to this LSN, because an open snapshot would hold back vacuum while the stream catches
+	// up.
 	noticed lsn
-	// If open transactions have blocked a snapshot, the next attempt is made once all transaction IDs before blocker
-	// have ended, with a longer wait.
+	// blocker and wait are set when open transactions have blocked a snapshot. The next attempt is made once all
+	// transactions with IDs below blocker have ended. Each attempt may wait longer for open transactions than the last;
+	// wait is the last attempt's limit.
 	blocker int64
 	wait    time.Duration
 }
 
-// runPeriodic runs the heartbeat and the catalog poll if they are due. It is called between transactions, and may open
-// c.next.
+// runPeriodic runs the heartbeat and the catalog poll if they are due. It is called between the stream's transactions.
+// The poll may open a snapshot and store it in c.next.
 func (c *capture) runPeriodic(ctx context.Context, now time.Time) error {
 	beat, look := c.Heartbeat > 0 && !now.Before(c.watch.nextHeartbeat), c.next == nil && !now.Before(c.watch.nextPoll)
 	if !beat && !look {
 		return nil
 	}
-	if err := c.commit(); err != nil { // the output's transaction must not wait for the server
+	if err := c.commit(); err != nil { // so that no Kafka transaction stays open during the queries
 		return err
 	}
 	if beat {
@@ -45,7 +48,7 @@ func (c *capture) runPeriodic(ctx context.Context, now time.Time) error {
 	return c.pollCatalog(ctx)
 }
 
-// pollCatalog compares the catalog with the stored table states, and opens a snapshot for the stale tables.
+// pollCatalog compares the catalog with the stored table states, and opens a snapshot for the tables that need one.
 func (c *capture) pollCatalog(ctx context.Context) error {
 	entries, tables, err := c.syncPublication(ctx)
 	if err != nil || !c.snapshots() {
@@ -80,7 +83,8 @@ func (c *capture) pollCatalog(ctx context.Context) error {
 	return err
 }
 
-// syncPublication brings the publication up to date. It returns all tables of the database, and the captured ones.
+// syncPublication brings the publication up to date. It returns an entry for every table of the database, and a full
+// description of each captured table.
 func (c *capture) syncPublication(ctx context.Context) (entries []entry, tables []*table, err error) {
 	if entries, tables, err = c.candidates(ctx); err != nil {
 		return nil, nil, err
@@ -126,7 +130,7 @@ func (c *capture) candidates(ctx context.Context) ([]entry, []*table, error) {
 // manages reports whether the source should add a table to the publication.
 func (c *capture) manages(e entry) bool { return c.managed && e.ordinary() && c.includes(e.name) }
 
-// missing returns the registered tables that were dropped or renamed.
+// missing returns the tables that the source has stored a state for, but that were dropped or renamed.
 func (c *capture) missing(entries []entry) []name {
 	exists := map[name]bool{}
 	for _, e := range entries {
@@ -135,7 +139,8 @@ func (c *capture) missing(entries []entry) []name {
 	return slices.DeleteFunc(c.names(), func(n name) bool { return exists[n] })
 }
 
-// current reports whether a table's topic has all its rows, or will get them from the stream.
+// current reports whether a table can do without a new snapshot, because its topic already has all its rows or will get
+// them from the stream.
 func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 	was, is := c.tables[t.name], stateOf(t)
 	switch {
@@ -150,12 +155,14 @@ func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 	case !was.onlyAddedNulls(t) || was.KeyID != is.KeyID || was.Fields != is.Fields:
 		return false, nil
 	case was.File != is.File && was.Attributes != is.Attributes:
-		// ALTER COLUMN TYPE ... USING changes both, even if the type stays. TRUNCATE or SET DEFAULT changes only one.
+		// ALTER COLUMN TYPE ... USING changes both File and Attributes, even if the type stays the same. TRUNCATE and
+		// SET DEFAULT each change only one of them.
 		return false, nil
 	case !extends(t.Labels, was.Labels) || !extends(files(t.Partitions), was.Partitions):
 		return false, nil
 	}
-	for _, p := range t.Partitions[was.Partitions[0]:] { // the stream lacks the rows that a partition had when it was attached
+	// A new partition must be empty, because the stream lacks the rows that a partition had when it was attached.
+	for _, p := range t.Partitions[was.Partitions[0]:] {
 		empty, err := value[bool](ctx, c.db, fmt.Sprintf("pg_relation_size(%d) = 0", p.OID))
 		if err != nil && !lockedOrAltered(err) {
 			return false, err
@@ -163,11 +170,11 @@ func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 			return false, nil
 		}
 	}
-	is.Columns = was.Columns // the stream may not have reached an added column
+	is.Columns = was.Columns // the stream may not have reached an added column yet
 	return true, c.set(t.name, is)
 }
 
-// readyForSnapshot reports whether a needed snapshot can be opened now. See watch.
+// readyForSnapshot reports whether a needed snapshot can be opened now. The fields of [watch] explain the conditions.
 func (c *capture) readyForSnapshot(ctx context.Context) (_ bool, err error) {
 	if c.watch.noticed == 0 {
 		if c.watch.noticed, err = value[lsn](ctx, c.db, "pg_current_wal_flush_lsn()"); err != nil {
@@ -180,5 +187,5 @@ func (c *capture) readyForSnapshot(ctx context.Context) (_ bool, err error) {
 	return value[bool](ctx, c.db, fmt.Sprint("txid_snapshot_xmin(txid_current_snapshot()) >= ", c.watch.blocker))
 }
 
-// shortLag is a lag, in bytes of log, that the stream makes up quickly.
+// shortLag is how close, in bytes of log, the stream must be to watch.noticed before a snapshot is opened.
 const shortLag = 16 << 20

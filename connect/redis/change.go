@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// change applies an event to the string or hash of its row.
+// change applies a change event to the Redis string or hash that holds the event's row.
 func (w *writer) change(ctx context.Context, e rows.Event) error {
 	switch marker := e.Op == change.Truncate || e.Op == change.SnapshotEnd; {
 	case marker && w.Truncations == "ignore":
@@ -69,9 +69,9 @@ func (w *writer) remove(key []byte) {
 	}
 }
 
-// written returns the name of the set of keys that change events of the record's partition have written. A truncation
-// is in every partition, and each partition deletes only the keys in its own set. So it does not matter which partition
-// is ahead, and no other key is touched.
+// written returns the name of a Redis set. The set lists the keys that the change events of the current record's
+// partition have written. Every partition has a copy of a truncation event, and each copy deletes only the keys in its
+// partition's set. So it does not matter which partition is ahead, and no unrelated key is deleted.
 func (w *writer) written() string {
 	return reserved + "keys:" + w.task.Connector + ":" + w.cursors[w.record.Origin()].field + ":" + w.record.Topic
 }
@@ -86,8 +86,8 @@ func (w *writer) partial(e rows.Event) bool {
 	return e.Withheld || len(e.After) < w.width
 }
 
-// merged returns the stored row with an update's fields applied. It merges on the client, because Lua's JSON would
-// round numbers.
+// merged returns the stored row with an update's fields applied. The merge is done here instead of in a Lua script,
+// because Lua's JSON library would round numbers.
 func (w *writer) merged(ctx context.Context, key []byte, update rows.Row) (rows.Row, error) {
 	if err := w.Flush(ctx); err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func (w *writer) merged(ctx context.Context, key []byte, update rows.Row) (rows.
 	if err != nil && !errors.Is(err, goredis.Nil) && !goredis.HasErrorPrefix(err, "WRONGTYPE") {
 		return nil, fmt.Errorf("read %.200q: %w", key, err)
 	}
-	row, _ := w.parser.Row([]byte(stored)) // anything but a row is replaced
+	row, _ := w.parser.Row([]byte(stored)) // a value that is not a row counts as empty
 	for _, f := range update {
 		if i := slices.IndexFunc(row, func(old rows.Field) bool { return old.Name == f.Name }); i >= 0 {
 			row[i] = f
@@ -111,8 +111,8 @@ func (w *writer) merged(ctx context.Context, key []byte, update rows.Row) (rows.
 	return row, nil
 }
 
-// truncate deletes the partition's keys in batches, so that Redis serves other clients in between. The offset moves
-// after the last batch.
+// truncate deletes the keys that the record's partition has written. It works in batches, so that Redis serves other
+// clients in between. The stored offset advances only after the last batch.
 func (w *writer) truncate(ctx context.Context, e rows.Event) error {
 	if e.Debezium {
 		if err := w.checkOnlyPartition(ctx); err != nil {

@@ -16,12 +16,12 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// reserved is the prefix of the sink's own keys.
+// reserved is the prefix of the Redis keys that the sink keeps for its own bookkeeping.
 const reserved = "millrace:sink:"
 
-// An offsetStore runs commands and advances offsets atomically. A connector's offsets are a hash: the field
-// "topic:partition" holds "next owner topicID". The owner is a random token that changes whenever a task claims the
-// partition.
+// An offsetStore runs Redis commands and advances the sink's offsets in one atomic step. A connector's offsets are
+// stored in a Redis hash. Each field is named "TOPIC:PARTITION" and has the value "NEXT_OFFSET OWNER TOPIC_ID". The
+// owner is a random token that changes whenever a task claims the partition, which fences the previous task.
 type offsetStore struct {
 	client  *goredis.Client
 	task    *connect.Task
@@ -29,18 +29,18 @@ type offsetStore struct {
 	cursors map[connect.Partition]*cursor
 }
 
-// A cursor is a task's claim on a partition.
+// A cursor is a task's copy of one partition's field in the hash of offsets.
 type cursor struct {
 	field string
 	next  int64  // the offset of the next record, or -1
-	owner string // the rest of the field's value: " owner topicID"
+	owner string // the rest of the field's value, after the offset: " OWNER TOPIC_ID"
 }
 
 // A command is a Redis command. Without arguments, it is a no-op.
 type command struct {
 	args        []any
 	record      *connect.Record
-	movesOffset bool // it moves the offset: once it has run, the record must not be redelivered
+	movesOffset bool // once this command has run, the stored offset advances past the record
 }
 
 func newOffsetStore(client *goredis.Client, task *connect.Task) *offsetStore {
@@ -49,8 +49,8 @@ func newOffsetStore(client *goredis.Client, task *connect.Task) *offsetStore {
 
 func fieldOf(p connect.Partition) string { return p.Topic + ":" + strconv.Itoa(int(p.Number)) }
 
-// claimScript sets the owner ARGV[2] and the topic ID ARGV[3] of the field ARGV[1], and the offset ARGV[4] unless that
-// is empty. It returns the offset, the topic ID, and whether the topic ID has changed.
+// claimScript makes a task the owner of a partition. Its arguments are the field name, the owner, the topic ID, and a
+// new offset or "" to keep the stored one. It returns the offset, the topic ID, and whether the topic ID has changed.
 const claimScript = `
 local at, id = string.match(redis.call('HGET', KEYS[1], ARGV[1]) or '-1 - ', '^(%S+) %S+ (.*)$')
 local anew = id ~= '' and ARGV[3] ~= '' and id ~= ARGV[3]
@@ -108,16 +108,17 @@ func (o *offsetStore) Move(ctx context.Context, offsets map[connect.Partition]in
 	return nil
 }
 
-// runScript runs commands and saves the offsets. It returns how many commands have run, and the error of the next one.
-// Its arguments are:
+// runScript runs commands and saves the offsets. It returns the number of commands that succeeded, and the error of the
+// command that failed, if any. Its arguments are:
 //
 //   - the number of cursors;
 //   - for each cursor, its field, offset and owner;
 //   - for each command, the number of its arguments, the cursor that it moves or 0, that cursor's new offset, and the
 //     arguments.
 //
-// Redis has no rollback, so the offsets must be written whatever fails. A first HSET that changes nothing checks memory
-// and ACLs: once a script has written, Redis rejects none of its commands for lack of memory.
+// Redis has no rollback, so the offsets must be saved even if a command fails. To make sure that they can be, the
+// script first saves them unchanged. That write fails if ACLs forbid it or Redis is out of memory. Once a script has
+// written something, Redis no longer rejects its commands for lack of memory.
 const runScript = `
 local cursors, at = tonumber(ARGV[1]), {}
 for c = 1, cursors do
@@ -146,7 +147,7 @@ end
 save()
 return {tostring(done), failure}`
 
-// maxArguments is the number of values that Lua can unpack, less a margin.
+// maxArguments limits the arguments of one command. It is somewhat below the number of values that Lua can unpack.
 const maxArguments = 7000
 
 var errReply = errors.New("the reply has an unknown form")

@@ -18,15 +18,15 @@ type stream struct {
 	key      string
 	part     connect.Part
 	position position
-	begun    bool // it has a position
+	begun    bool // a position is stored for the stream
 }
 
 // A page holds the next entries of a stream, and the stream's state at the same moment.
 type page struct {
 	entries       []entry
 	exists        bool
-	first, last   id    // of the first remaining entry, and of the last entry ever added
-	length, added int64 // the number of entries now, and ever added
+	first, last   id    // the IDs of the first remaining entry and of the last entry ever added
+	length, added int64 // the number of entries in the stream now, and the number ever added
 }
 
 type entry struct {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// An id is the ID of a stream entry.
+// An id is the ID of an entry in a Redis stream.
 type id struct{ ms, sequence uint64 }
 
 func (i id) String() string {
@@ -20,7 +20,8 @@ func (i id) before(other id) bool {
 	return cmp.Or(cmp.Compare(i.ms, other.ms), cmp.Compare(i.sequence, other.sequence)) < 0
 }
 
-// timestamp returns the ID's time in ms. It returns 0, which means now, for a custom ID that is not a plausible time.
+// timestamp returns the ID's time in ms since the Unix epoch. For a custom ID that is not a plausible time it returns
+// 0, which gives the record the current time.
 func (i id) timestamp() int64 {
 	const year2001, year2286 = 1e12, 1e13
 	if i.ms < year2001 || i.ms >= year2286 {
@@ -44,14 +45,16 @@ func (i *id) UnmarshalText(text []byte) (err error) {
 
 // A position is a place in a stream.
 //
-// IDs are not consecutive, so they can't show whether trimming has passed a position or stopped right at it. Counts
-// can: if the first entry is after the position, unread entries were lost exactly when more than Count were removed.
+// A position includes a count in order to detect lost entries. IDs are not consecutive, so they can't show whether
+// trimming has removed entries after the position or has stopped right at it. The count can: if the stream's first
+// entry is after the position, then unread entries were lost exactly if more than Count entries were removed.
 type position struct {
-	ID    id    `json:"id"`    // of the last entry that was read
-	Count int64 `json:"count"` // the entries ever added up to ID; 0 with a nonzero ID means unknown
+	ID    id    `json:"id"`    // the ID of the last entry that was read
+	Count int64 `json:"count"` // the number of entries ever added up to ID; 0 with a nonzero ID means unknown
 }
 
-// start returns the first position in a stream.
+// start returns the position at which to begin reading a new stream: its end if latest is true, and otherwise its
+// start.
 func (p page) start(latest bool) position {
 	if latest {
 		return position{p.last, p.added}
@@ -59,7 +62,8 @@ func (p page) start(latest bool) position {
 	return position{Count: p.added - p.length}
 }
 
-// check returns the position at which to continue, and a description of the gap before it, or "".
+// check compares the position with a page, which holds the stream's next entries and its counters. It returns the
+// position at which to continue. If entries were lost, it also returns a description of that gap.
 func (at position) check(p page) (_ position, gap string) {
 	removed, beforePage := p.added-p.length, p.added-int64(len(p.entries))
 	passed := p.length == 0 || at.ID.before(p.first)
@@ -71,7 +75,7 @@ func (at position) check(p page) (_ position, gap string) {
 	case at.unknown():
 	case passed && removed > at.Count:
 		return position{at.ID, removed}, fmt.Sprintf("%d entries after %s were trimmed or deleted before they were read", removed-at.Count, at.ID)
-	case len(p.entries) < pageSize && beforePage > at.Count: // entries removed by XDEL are only detectable at the end
+	case len(p.entries) < pageSize && beforePage > at.Count: // XDEL shows only on the stream's last page
 		return position{at.ID, beforePage}, fmt.Sprintf("%d entries up to %s were deleted with XDEL before they were read", beforePage-at.Count, p.last)
 	}
 	return at, ""
@@ -89,7 +93,7 @@ func (at position) after(p page) position {
 		}
 		at.ID = p.entries[n-1].id
 	}
-	if p.exists && n < pageSize { // the end, where the count is exact
+	if p.exists && n < pageSize { // the end of the stream, where the count is known exactly
 		return position{p.last, p.added}
 	}
 	return at

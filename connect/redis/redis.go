@@ -43,8 +43,9 @@ func clientOptions(address, password string) (*goredis.Options, error) {
 	}
 	o.Password = cmp.Or(password, o.Password)
 	o.ReadTimeout = cmp.Or(o.ReadTimeout, timeout)
-	o.Protocol = 2                        // replies are arrays, so the fields of an entry keep their order
-	o.MaxRetries, o.DialerRetries = -1, 1 // the worker restarts the task, which then rereads its offsets
+	// In version 2, replies are arrays instead of maps, so the fields of a stream entry keep their order.
+	o.Protocol = 2
+	o.MaxRetries, o.DialerRetries = -1, 1 // no retries: the worker restarts the task, which rereads its offsets
 	o.DisableIdentity, o.ContextTimeoutEnabled = true, true
 	return o, nil
 }

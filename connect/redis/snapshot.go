@@ -11,26 +11,29 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// seen returns the name of the set of keys that the current snapshot has written from the record's partition. The set
-// contains intact from the start of the snapshot until a record is rejected.
+// seen returns the name of a Redis set. The set lists the keys that the current table snapshot has written from the
+// record's partition. It also has the member named by the constant intact, from the start of the snapshot until a
+// record is rejected.
 func (w *writer) seen() string {
 	return reserved + "snapshot:" + w.task.Connector + ":" + w.cursors[w.record.Origin()].field
 }
 
-// intact marks a snapshot without rejected records. It can't be the key of a row.
+// intact is the set member that marks a snapshot without rejected records. It can't be the key of a row.
 const intact = reserved + "intact"
 
 // WatchesRejections implements [connect.RejectionWatcher].
 func (*writer) WatchesRejections() {}
 
-// noteRejection keeps a running snapshot from deleting keys, because the rejected record may be one of its rows.
+// noteRejection notes that a record was rejected. If a snapshot is in progress, it will then delete no keys at its end,
+// because the rejected record may have been one of its rows.
 func (w *writer) noteRejection() {
 	if w.Truncations == "apply" && !w.appends() {
 		w.add("SREM", w.seen(), intact)
 	}
 }
 
-// endSnapshot deletes the partition's keys that the snapshot has not written. It is safe to repeat after a crash.
+// endSnapshot deletes the keys that earlier records of the partition wrote but the snapshot did not. It is safe to
+// repeat after a crash.
 func (w *writer) endSnapshot(ctx context.Context, e rows.Event) error {
 	if err := w.Flush(ctx); err != nil {
 		return err

@@ -39,7 +39,7 @@ func (s Source) Check() error {
 	return err
 }
 
-// MaxTasks is the number of streams.
+// MaxTasks returns the number of streams.
 func (s Source) MaxTasks() int { return max(1, len(s.Streams)) }
 
 // A reader is one run of a task.
@@ -76,7 +76,8 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		return err
 	}
 	defer r.client.Close()
-	defer context.AfterFunc(ctx, func() { _ = r.client.Close() })() // nothing else ends a blocked read
+	// Closing the client is the only way to interrupt a blocked read.
+	defer context.AfterFunc(ctx, func() { _ = r.client.Close() })()
 	for err == nil {
 		err = r.round(ctx)
 	}
@@ -86,7 +87,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	return err
 }
 
-// round reads a page of each stream, and waits if none has more.
+// round sends the next entries (a page) of each stream. If no stream has more, it commits and waits for new entries.
 func (r *reader) round(ctx context.Context) error {
 	pages, err := readPages(ctx, r.client, r.streams)
 	if err != nil {
@@ -123,7 +124,8 @@ func (r *reader) sendPage(st *stream, p page) (more bool, err error) {
 	} else if gap != "" {
 		r.task.Log.Warn("the source continues after a gap", "stream", st.key, "gap", gap)
 	}
-	if more = at.ID != st.position.ID; !more { // otherwise the page was read from the wrong position
+	// If the position has just been changed, the page was read from the wrong place. Skip it, and read again.
+	if more = at.ID != st.position.ID; !more {
 		for _, e := range p.entries {
 			if err := r.send(st, e); err != nil {
 				return false, err
@@ -185,8 +187,8 @@ func (r *reader) fill(record *connect.Record, pairs []string) (err error) {
 	return nil
 }
 
-// wait blocks until a stream has a new entry, but at most briefly: a recreated stream may have no entry after the
-// position.
+// wait blocks until a stream has a new entry, or for at most two seconds. The limit matters if a stream is recreated:
+// its new entries may have IDs below the position, and would not end the wait.
 func (r *reader) wait(ctx context.Context) error {
 	args := make([]string, 2*len(r.streams))
 	for i, st := range r.streams {

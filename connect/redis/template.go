@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A template makes the Redis key of a record.
+// A template builds the Redis key of a record. It is the parsed form of the option "key", such as "${topic}:${key}".
 type template []piece
 
 // A piece is literal text and the variable after it, if there is one.
@@ -81,7 +81,7 @@ func appendKey(dst []byte, parser *rows.Parser, key []byte, field string) ([]byt
 			dst = append(dst, ':')
 		}
 		for _, c := range []byte(f.Value.Text()) {
-			if c == ':' || c == '\\' { // ("a:b", "c") and ("a", "b:c") are different keys
+			if c == ':' || c == '\\' { // escape, to keep ("a:b", "c") and ("a", "b:c") distinct
 				dst = append(dst, '\\')
 			}
 			dst = append(dst, c)
@@ -90,7 +90,7 @@ func appendKey(dst []byte, parser *rows.Parser, key []byte, field string) ([]byt
 	return dst, nil
 }
 
-// plain returns the content of a JSON string, and anything else as it is.
+// plain unquotes src if it is a JSON string, and otherwise returns it unchanged.
 func plain(src []byte) []byte {
 	if bytes.HasPrefix(src, []byte{'"'}) {
 		if v, err := rows.Scalar(src); err == nil {

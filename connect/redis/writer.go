@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A writer turns records into commands. It buffers none between calls.
+// A writer turns records into Redis commands, and runs them in Lua scripts. It buffers nothing between calls.
 type writer struct {
 	Sink
 	*offsetStore
@@ -25,11 +25,12 @@ type writer struct {
 	commands []command
 	bytes    int
 
-	columns string // of the last change event
+	columns string // the "columns" JSON of the last change event
 	width   int    // the number of those columns
 }
 
-// Redis serves no other client while a script runs. These limits keep that to a few milliseconds.
+// Redis serves no other client while a script runs. These limits on a script's size keep that pause to a few
+// milliseconds.
 const (
 	scriptCommands = 1000
 	scriptBytes    = 4 << 20
@@ -57,8 +58,8 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 		if rejected || r.Rejected {
 			w.noteRejection()
 		}
-		// The record's last command moves the offset. The commands are idempotent, except an append, which moves it
-		// too.
+		// The offset advances with the record's last command. The earlier commands may therefore run again after a
+		// failure, which is safe because they are idempotent. An append is not, so it advances the offset itself.
 		if n := len(w.commands); n == 0 || w.commands[n-1].record != r {
 			w.add()
 		}
@@ -116,7 +117,8 @@ func (w *writer) translate(ctx context.Context) error {
 	return nil
 }
 
-// object returns the fields of the value, or nil if it is not a JSON object or they are not needed.
+// object returns the fields of the current record's value. It returns nil if the value is not a JSON object, or if the
+// options make the fields unnecessary.
 func (w *writer) object() (rows.Row, error) {
 	if w.Type == "list" || w.Type == "stream" && w.ValueField != "" || !rows.IsObject(w.record.Value) {
 		return nil, nil
@@ -128,12 +130,13 @@ func (w *writer) object() (rows.Row, error) {
 	return row, nil
 }
 
-// spreads reports whether the fields of an object become fields in Redis.
+// spreads reports whether each field of a JSON object becomes a field of the Redis hash or stream entry.
 func (w *writer) spreads() bool {
 	return (w.Type == "hash" || w.Type == "stream") && w.ValueField == ""
 }
 
-// pairs returns the fields and values for a hash or an entry. Redis has no null, so such fields are left out.
+// pairs returns the field names and values for a hash or a stream entry. It leaves out null fields, because Redis has
+// no null.
 func (w *writer) pairs(value []byte, row rows.Row) []any {
 	if row == nil || !w.spreads() {
 		return []any{cmp.Or(w.ValueField, "value"), value}
@@ -160,7 +163,8 @@ func (w *writer) replace(key, value []byte, row rows.Row) {
 	}
 }
 
-// addEach adds as many commands as the arguments need, or none.
+// addEach adds the named command for a key with the given arguments. It splits too many arguments over several
+// commands, and adds nothing if there are no arguments.
 func (w *writer) addEach(name string, key any, args []any) {
 	for some := range slices.Chunk(args, maxArguments) {
 		w.add(append([]any{name, key}, some...)...)
@@ -197,7 +201,7 @@ func (w *writer) append(key []byte, row rows.Row) error {
 func (w *writer) entry(row rows.Row) (pairs []any, err error) {
 	r := w.record
 	if r.Value != nil {
-		if pairs = w.pairs(r.Value, row); len(pairs) == 0 { // an entry needs a field
+		if pairs = w.pairs(r.Value, row); len(pairs) == 0 { // an entry needs at least one field
 			pairs = w.pairs(r.Value, nil)
 		}
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A batch turns the ops of one table into few statements. It keeps only the last state of each key. It writes the
-// deletions first, and then the rows, grouped by the columns that they set.
+// A batch turns the ops (parsed records) of one table into few SQL statements. It keeps only the last state of each
+// key. It writes the deletions first, and then the rows, grouped by the columns that they set.
 type batch struct {
 	*dialect
 	tx    session
 	table *table
 
-	key   []*column // the key columns of all rows; empty if the rows are only inserted
+	key   []*column // the key columns of all buffered rows; empty for plain inserts
 	rows  []*row
 	byKey map[string]*row
 	id    []byte
@@ -28,7 +28,7 @@ type batch struct {
 // A row is the net effect of a batch on one key.
 type row struct {
 	key     []any
-	deleted bool  // the key is deleted before values are written
+	deleted bool  // the existing row must be deleted before values are written
 	values  []any // by column index; nil if the row stays deleted
 }
 
@@ -89,8 +89,8 @@ func (b *batch) add(ctx context.Context, o *op) error {
 	return nil
 }
 
-// formerKey returns the old key if an update changes the key, or nil. Sources send no such updates, but key.fields may
-// name any field.
+// formerKey returns the old key if an update changes the key, or nil. A source never sends an update of its own primary
+// key, but the option "key.fields" may choose other fields as the key.
 func (o *op) formerKey() (old rows.Row) {
 	if o.action != put || !slices.ContainsFunc(o.key, func(f rows.Field) bool { return !slices.Equal(o.before.Get(f.Name), f.Value) }) {
 		return nil
@@ -169,7 +169,7 @@ func (b *batch) values(o *op, fields rows.Row) (values []any, err error) {
 	return values, nil
 }
 
-// given returns the columns that have values.
+// given returns the columns whose entries in values are not absent.
 func (b *batch) given(values []any) []*column {
 	return slices.DeleteFunc(slices.Clone(b.table.columns), func(c *column) bool { return values[c.index] == (absent{}) })
 }

@@ -10,8 +10,9 @@ import (
 	"slices"
 )
 
-// commitOrBisect commits ops, except those that are unreadable or cause a dataError, which it rejects. If a record
-// can't be rejected, it commits the ops before that record and returns the error.
+// commitOrBisect commits a batch of ops (parsed records). It rejects the bad ones: those that could not be parsed, and
+// those that cause a dataError in the database. If the connector does not tolerate a rejection, commitOrBisect commits
+// the ops before the bad one and returns the error.
 func (w *writer) commitOrBisect(ctx context.Context, ops []op) error {
 	if !slices.ContainsFunc(ops, op.unreadable) {
 		err := w.commit(ctx, ops)
@@ -19,7 +20,7 @@ func (w *writer) commitOrBisect(ctx context.Context, ops []op) error {
 			return err
 		}
 		for i := range ops {
-			if t := w.tables[ops[i].table]; t != nil { // someone may have altered the table so that the record fits
+			if t := w.tables[ops[i].table]; t != nil { // reread the table: someone may have altered it to fit
 				t.version = unread
 			}
 		}
@@ -44,8 +45,8 @@ func (w *writer) commitOrReject(ctx context.Context, ops []op) error {
 	return w.commit(ctx, ops)
 }
 
-// reject sends an op's dead letter and turns the op into a skip. Its offset must not be committed before
-// awaitDeadLetters returns.
+// reject sends an op's dead letter, and changes the op so that it only advances the offset. That offset must not be
+// committed before awaitDeadLetters returns.
 func (w *writer) reject(o *op, cause error) error {
 	if w.task.RejectAsync == nil {
 		if err := w.task.Reject(o.record, cause); err != nil {
@@ -74,17 +75,17 @@ func (w *writer) awaitDeadLetters() error {
 	return nil
 }
 
-// A batchBisector finds the bad ops of a batch by writing it in chunks. That also restores the record order, which a
-// batch does not keep and a constraint may need.
+// A batchBisector finds the bad ops of a batch by writing the batch in smaller chunks. Smaller chunks also bring the
+// writes back into record order. A whole batch is reordered, which can itself violate a constraint.
 //
 // With savepoints, the chunks share a transaction. A failed chunk halves the size of the next one, and a successful
 // chunk doubles it, so the number of rows sent stays linear in the batch size. Without savepoints, each half of the
 // batch is bisected recursively, in transactions of its own.
 type batchBisector struct {
 	*writer
-	rest      []op  // not yet written
-	size      int   // of the next chunk
-	maxSize   int   // less than the batch size, so that the recursion ends
+	rest      []op  // the ops that are not written yet
+	size      int   // the size of the next chunk
+	maxSize   int   // the largest chunk; less than the batch size, so that the recursion ends
 	rejectErr error // why the first op of rest could not be rejected
 }
 
@@ -109,8 +110,8 @@ func (s *batchBisector) run(ctx context.Context) error {
 	return nil
 }
 
-// nextChunk returns the next ops to write. It rejects the first op if that is unreadable, and stops before the next
-// unreadable op.
+// nextChunk returns the next ops to write. If the first of them could not be parsed, nextChunk rejects it. The chunk
+// ends before any later op that could not be parsed.
 func (s *batchBisector) nextChunk() ([]op, error) {
 	chunk := s.rest[:min(s.size, len(s.rest))]
 	if first := &chunk[0]; first.unreadable() {
@@ -138,7 +139,8 @@ func (s *batchBisector) transact(ctx context.Context) error {
 		if err := s.lockTables(ctx, tx, tables); err != nil {
 			return err
 		}
-		// Saving first locks the partitions before the rows, and keeps a fenced task from sending dead letters.
+		// Save the offsets once before writing. This locks the partitions' offset rows before any data rows, and makes
+		// a fenced task fail before it sends dead letters.
 		if err := moved.save(ctx, tx, s.offsets); err != nil {
 			return err
 		}
@@ -154,7 +156,9 @@ func (s *batchBisector) transact(ctx context.Context) error {
 	case err == nil:
 		moved.committed()
 		return s.rejectErr
-	case isDataError(err), errors.Is(err, errSavepointLost): // SQLite: a deferred foreign key, or ON CONFLICT ROLLBACK
+	// Retry without savepoints. In SQLite, a deferred foreign key fails only at the commit, and ON CONFLICT ROLLBACK
+	// ends the whole transaction.
+	case isDataError(err), errors.Is(err, errSavepointLost):
 		s.rest, s.size, s.rejectErr, s.bisecting = ops, s.maxSize, nil, true
 		return nil
 	}
@@ -189,7 +193,8 @@ func (s *batchBisector) writeChunks(ctx context.Context, tx session, tables []*t
 	return nil
 }
 
-// try writes a chunk and moves its cursors. After a dataError or a schemaMismatch, it has done neither.
+// try writes a chunk and advances its partitions' offsets in moved. If it returns a dataError or a schemaMismatch, it
+// has done neither.
 func (s *batchBisector) try(ctx context.Context, tx session, tables []*table, chunk []op, moved pendingPositions) error {
 	before := moved.snapshot(chunk)
 	live := s.live(chunk, moved)
@@ -203,7 +208,7 @@ func (s *batchBisector) try(ctx context.Context, tx session, tables []*table, ch
 	return err
 }
 
-// savepoint runs do, and rolls back its statements if it returns a dataError.
+// savepoint calls the function do, and rolls back its statements if it returns a dataError.
 func (db *database) savepoint(ctx context.Context, tx session, do func() error) error {
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT millrace"); err != nil {
 		return fmt.Errorf("set a savepoint: %w", err)

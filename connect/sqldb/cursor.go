@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A cursor is a task's claim on a partition. It is fenced once someone else changes the version of the partition's
-// entry.
+// A cursor is a task's view of one partition's row (entry) in the offsets table. The task is fenced once someone else
+// changes the version number in that row.
 type cursor struct {
-	position        // as committed
-	source   string // the table of the last event that was read
+	position        // as last committed
+	source   string // the source table of the last change event that was read
 }
 
 // A position is a partition's entry in the offsets table, with its state decoded.
@@ -27,17 +27,18 @@ type position struct {
 
 type cursorState struct {
 	TopicID string              `json:"topic_id,omitempty"`
-	Source  string              `json:"source,omitempty"` // the table of the last event
-	Tables  map[string]progress `json:"tables,omitempty"` // the tables that have received change events
-	// Rejected is set if a record was rejected since the last truncation.
+	Source  string              `json:"source,omitempty"` // the source table of the last change event
+	Tables  map[string]progress `json:"tables,omitempty"` // by target table that has received change events
+	// Rejected is set if a record was rejected since the partition's last truncation event.
 	Rejected bool `json:"rejected,omitempty"`
 }
 
-// A progress records how far a partition has been applied to one table.
+// A progress records how far a partition has been applied to one target table. A truncation is the change event that
+// empties a table, or that begins a snapshot of it.
 type progress struct {
-	Met    uint64 `json:"met,string,omitempty"`   // the hash of the last truncation that the partition reached
+	Met    uint64 `json:"met,string,omitempty"`   // the hash of the last truncation read from the partition
 	Latest int64  `json:"ms,omitempty"`           // the time of the partition's last applied change
-	Ended  uint64 `json:"ended,string,omitempty"` // the hash of the truncation whose snapshot was read to the end
+	Ended  uint64 `json:"ended,string,omitempty"` // the hash of the truncation that began the last finished snapshot
 }
 
 // Resume fences the former owners of partitions, and returns their offsets.
@@ -80,8 +81,8 @@ func (w *writer) tableDropped(ctx context.Context, at position) (bool, error) {
 	return false, nil
 }
 
-// nameOf returns the table name for an entry. The name has a schema only if table.name.format has one, because a
-// table's own name may contain dots.
+// nameOf parses a table's name as stored in the offsets table. It splits off a schema only if "table.name.format" has
+// one, because a table's own name may contain dots.
 func (w *writer) nameOf(id string) name {
 	if parseName(w.Table).schema == "" {
 		return name{table: id}
@@ -89,8 +90,8 @@ func (w *writer) nameOf(id string) name {
 	return parseName(id)
 }
 
-// claim fences the former owner of a partition by giving its entry a new version. It waits for that owner's open
-// transaction.
+// claim fences the former owner of a partition by giving the partition's entry a new version. It first waits for that
+// owner's open transaction. The function edit may change the position before it is saved.
 func (w *writer) claim(ctx context.Context, p connect.Partition, edit func(*position)) (at position, err error) {
 	var id string
 	if w.task.TopicID != nil {
@@ -120,7 +121,8 @@ func (w *writer) claim(ctx context.Context, p connect.Partition, edit func(*posi
 	return at, err
 }
 
-// Move sets offsets. If a topic is then read from its beginning, its truncations take effect again.
+// Move sets offsets. If a whole topic is moved back to its beginning, Move also forgets which of its truncations were
+// applied, so that they take effect again.
 func (w *writer) Move(ctx context.Context, offsets map[connect.Partition]int64) error {
 	topics := map[string]bool{}
 	for p, offset := range offsets {
@@ -175,7 +177,8 @@ func (p position) clone() *position {
 	return &p
 }
 
-// snapshot returns copies of the positions that ops would move.
+// snapshot returns copies of the positions that the given ops (parsed records) would advance, so that the caller can
+// undo the advance.
 func (a pendingPositions) snapshot(ops []op) pendingPositions {
 	before := pendingPositions{}
 	for i := range ops {

@@ -62,7 +62,8 @@ func (s Sink) connect(ctx context.Context) (*database, error) {
 	return db, nil
 }
 
-// dialectName returns the configured or detected dialect, or "" if detection needs an open pool.
+// dialectName returns the configured dialect, or the one that the driver implies. It returns "" if the dialect is not
+// known before the pool is opened.
 func (s Sink) dialectName() string {
 	if s.DB != nil {
 		return cmp.Or(s.Dialect, dialectOf(fmt.Sprintf("%T", s.DB.Driver())))
@@ -71,7 +72,7 @@ func (s Sink) dialectName() string {
 	return cmp.Or(s.Dialect, dialectOf(driverName))
 }
 
-// dialectOf recognises the name or the Go type of a driver.
+// dialectOf returns the dialect for a driver's name or Go type, or "" if the driver is unknown.
 func dialectOf(driver string) string {
 	switch driver = strings.ToLower(driver); {
 	case strings.HasPrefix(driver, "pgx"), driver == "postgres", driver == "*stdlib.driver", driver == "*pq.driver":
@@ -92,7 +93,7 @@ func (db *database) session() session {
 	return db.pool
 }
 
-// transact runs do in a transaction, and commits unless do returns an error.
+// transact calls the function do in a transaction, and commits unless do returns an error.
 func (db *database) transact(ctx context.Context, do func(tx session) error) error {
 	begin := db.pool.BeginTx
 	if db.conn != nil {
@@ -119,7 +120,8 @@ func (db *database) transact(ctx context.Context, do func(tx session) error) err
 
 func (db *database) close() error {
 	if db.conn != nil {
-		// The session's settings must not leak into the program's pool. Returning this error closes the connection.
+		// Close the connection, so that its session settings do not leak into the program's pool. Returning ErrBadConn
+		// from Raw closes it.
 		_ = db.conn.Raw(func(any) error { return driver.ErrBadConn })
 	}
 	if db.owned {
@@ -128,7 +130,7 @@ func (db *database) close() error {
 	return nil
 }
 
-// each runs a query. For every result row, it scans the values into targets and calls row.
+// each runs a query. For every result row, it scans the values into targets and then calls the function row.
 func each(ctx context.Context, s session, query string, args, targets []any, row func()) error {
 	found, err := s.QueryContext(ctx, query, args...)
 	if err != nil {
@@ -194,7 +196,7 @@ func sqliteSource(address string) (driverName, source string, err error) {
 	return driverName, "file:" + strings.NewReplacer("%", "%25", "#", "%23").Replace(path) + "?" + wait + "&" + query, err
 }
 
-// linked returns the first of the drivers that is registered with database/sql.
+// linked returns the first of the given driver names that is registered with database/sql.
 func linked(drivers ...string) (string, error) {
 	has := sql.Drivers()
 	for _, d := range drivers {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A ddl alters a table that its transaction has locked exclusively. Every operation is safe to repeat after a crash.
+// A ddl alters a target table. Its transaction must have locked the connector's other tasks out of that table. Every
+// operation is safe to repeat after a crash.
 type ddl struct {
 	*writer
 	tx     session
@@ -20,8 +21,9 @@ type ddl struct {
 	native bool // the source's native column types may be used
 }
 
-// grow creates the table, or adds and widens columns, as ops need. It saves the state first: MySQL's DDL commits
-// implicitly, so a crash leaves no column that the state lacks.
+// grow creates the table, or adds and widens columns, as the ops (parsed records) require. It saves the table's state,
+// which lists the sink's columns, before it runs the DDL. MySQL commits DDL implicitly, so with the opposite order a
+// crash could leave a column that the state does not list.
 func (d ddl) grow(ctx context.Context, e entry, ops []*op) error {
 	g, err := d.schemaChangeFor(d.table, ops)
 	if err != nil || !g.needed() {
@@ -60,7 +62,8 @@ func (d ddl) widen(ctx context.Context, g *schemaChange) error {
 	return d.alter(ctx, clauses)
 }
 
-// applyPending gives the table its pending shape.
+// applyPending alters the table to the columns in its state's Pending field, which a truncation event or a snapshot has
+// announced.
 func (d ddl) applyPending(ctx context.Context, e entry) error {
 	state := d.table.state
 	if err := d.reshape(ctx, state.Columns, state.Pending); err != nil {
@@ -71,8 +74,8 @@ func (d ddl) applyPending(ctx context.Context, e entry) error {
 	return err
 }
 
-// reshape applies the difference between the source's old columns and its new shape to the table. Other columns stay as
-// they are.
+// reshape alters the table to follow a change of the source table, whose columns were old and are now to.Columns.
+// Columns that the source never had stay as they are.
 func (d ddl) reshape(ctx context.Context, old []change.Column, to *shape) error {
 	t := d.table
 	if !t.exists() {
@@ -122,18 +125,18 @@ func (d ddl) reshapeColumns(ctx context.Context, old []change.Column, to *shape,
 	return clauses, nil
 }
 
-// rekeys reports whether the shape's key differs from the key of the old columns.
+// rekeys reports whether the key of to.Columns differs from the key of the old columns.
 func rekeys(old []change.Column, to *shape) bool {
 	return len(old) > 0 && !slices.Equal(keyOf(old), keyOf(to.Columns))
 }
 
-// retyped reports whether column c of the shape needs a different type than it had in old.
+// retyped reports whether c, one of to.Columns, needs a different type than it had among the old columns.
 func retyped(old []change.Column, to *shape, c change.Column) bool {
 	was := find(old, c.Name)
 	return was != nil && (*was != c || c.Key && rekeys(old, to)) // a key column's size may depend on the number of key columns
 }
 
-// create creates the table. types overrides column types by column name, and may be nil.
+// create creates the table. The map types, which may be nil, overrides the types of the columns that it names.
 func (d ddl) create(ctx context.Context, s *shape, types map[string]string) error {
 	var definitions []string
 	for _, c := range s.Columns {
@@ -194,7 +197,9 @@ func (d ddl) alter(ctx context.Context, clauses []string) error {
 func (d ddl) run(ctx context.Context, statement string) error {
 	if _, err := d.tx.ExecContext(ctx, statement); err != nil {
 		err = fmt.Errorf("%.300s: %w", statement, err)
-		if strings.HasPrefix(sqlState(err), "23") { // PostgreSQL: a concurrent CREATE violated a catalog constraint
+		// Do not blame a record for this constraint violation. In PostgreSQL it means that a concurrent CREATE has
+		// clashed with this one in the system catalog.
+		if strings.HasPrefix(sqlState(err), "23") {
 			return err
 		}
 		return d.db.classify(err)

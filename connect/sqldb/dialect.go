@@ -20,35 +20,37 @@ type dialect struct {
 	nameFits    func(name string) bool
 	foldsCase   bool   // column names are case-insensitive
 	prologue    string // the first statement of a transaction, or ""
-	shareLock   string // ends a SELECT that takes a shared lock; "" if there is none
-	tableSuffix string // ends CREATE TABLE
-	nullable    string // ends the definition of a column that is not part of the key
-	overriding  string // precedes VALUES
+	shareLock   string // the suffix of a SELECT that takes a shared lock; "" if there is none
+	tableSuffix string // the suffix of CREATE TABLE
+	nullable    string // the suffix of the definition of a column that is not part of the key
+	overriding  string // the text before VALUES in an INSERT
 
 	savepoints    bool     // a transaction can roll back a failed statement and continue
 	checkDeferred []string // statements that check deferred constraints before the commit; it may be empty
 
 	// describe fills in the columns and keys of a table. It leaves them empty if there is no such table.
 	describe func(ctx context.Context, s session, t *table) error
-	// columnType returns the SQL type for a column. keys is the number of primary key columns.
+	// columnType returns the SQL type for a column. The parameter keys is the number of primary key columns.
 	columnType func(c change.Column, keys int) string
-	// native reports whether a source's native type exists here and is safe to put in a statement. It may be nil.
+	// native reports whether a column's type in the source database also exists in this database, and is safe to put in
+	// a statement. The function may be nil.
 	native func(ctx context.Context, s session, connector string, c change.Column) (bool, error)
-	// retype returns the ALTER TABLE clauses that change a column's type. It is nil if ALTER TABLE can only add a
-	// column.
+	// retype returns the ALTER TABLE clauses that change a column's type. The function is nil if the database's ALTER
+	// TABLE can only add a column.
 	retype func(c *column, typ string, key, empty bool) string
 	// dropKey returns the clause that drops the primary key.
 	dropKey func(t *table) string
 	// onConflict returns the clause that makes an INSERT an upsert. It may be nil.
 	onConflict func(key, others []*column) string
-	// oneRow returns the SQL around a condition that limits it to one row. It may be nil.
+	// oneRow returns the SQL to put before and after a WHERE condition, so that the statement affects only one of the
+	// matching rows. The function may be nil.
 	oneRow func(t *table) (before, after string)
 	// number converts the text of a number to a statement argument.
 	number func(c *column, text string) (any, error)
 	// causedByData reports whether an error is caused by a statement's values, or by column names or types.
 	causedByData func(err error) bool
-	// guardDDL locks out other tasks in databases whose DDL commits implicitly, which releases the transaction's locks.
-	// It may be nil.
+	// guardDDL takes a lock that keeps other tasks from altering a table. It is needed in databases that commit
+	// implicitly on DDL, which releases the transaction's own locks. For other databases the function is nil.
 	guardDDL func(ctx context.Context, s session, t *table) (release func(), err error)
 }
 
@@ -78,7 +80,8 @@ func (d *dialect) checkName(name string) error {
 	return nil
 }
 
-// A dataError is a permanent error that one of the records in the batch causes. All other errors restart the task.
+// A dataError is a permanent error caused by one of the records in a batch. The sink finds that record and rejects it.
+// All other errors restart the task.
 type dataError struct{ error }
 
 func (r dataError) Unwrap() error { return r.error }
@@ -88,7 +91,7 @@ func isDataError(err error) bool {
 	return ok
 }
 
-// asTaskError removes the dataError mark, so that the error restarts the task and rejects no record.
+// asTaskError turns a dataError into a plain error, which restarts the task instead of rejecting a record.
 func asTaskError(err error) error {
 	if isDataError(err) {
 		return errors.New(err.Error())

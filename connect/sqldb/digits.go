@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// digitsSuffix ends the name of a digits column. SQLite has no decimal type: a double loses digits, and text sorts
-// above all numbers. So a number that does not fit a double takes two columns. Its own column gets the nearest double,
-// and the digits column gets the exact text.
+// digitsSuffix is appended to a column's name to name its "digits column". SQLite has no decimal type: a double loses
+// digits, and text sorts above all numbers. So the sink stores a number that does not fit a double in two columns. The
+// number's own column gets the nearest double, and the digits column gets the exact text.
 const digitsSuffix = "__digits"
 
 // nearestDouble returns the double nearest to a number, and whether the double loses digits.
@@ -33,7 +33,7 @@ func nearestDouble(text string) (f float64, inexact bool) {
 	return f, math.IsInf(f, 0) || !keepsDigits(f, text)
 }
 
-// mayBeInexact is a cheap pre-check that rules out most values.
+// mayBeInexact reports whether a value might lose digits as a double. It is a cheap check that rules out most values.
 func mayBeInexact(v rows.Value) bool {
 	return (v.Kind() == '0' || v.Kind() == '"') && (len(v) > 15 || bytes.ContainsAny(v, "eEI"))
 }
@@ -52,7 +52,7 @@ func (t *table) splits(o *op, c *column) bool {
 	return true
 }
 
-// split records the columns that need a digits column for an op.
+// split adds to g.inexact the columns that need a digits column in order to store the values of o, a parsed record.
 func (g *schemaChange) split(o *op) {
 	for _, row := range [...]rows.Row{o.row, o.before} {
 		for _, f := range row {
@@ -67,7 +67,8 @@ func (g *schemaChange) split(o *op) {
 	}
 }
 
-// addDigits adds digits columns, and migrates the numbers that earlier releases stored as text.
+// addDigits adds digits columns. It also converts any numbers that earlier releases stored as text into the two-column
+// form.
 func (d ddl) addDigits(ctx context.Context, columns []*column) error {
 	if s := d.table.state.Snapshot; s.at(staging) && s.keyless() {
 		if err := d.addDigitsTo(ctx, d.stagingOf(d.table), columns); err != nil {
@@ -102,7 +103,8 @@ func (t *table) linkDigits() {
 	}
 }
 
-// set stores the argument for v in values, and the exact text too if c has a digits column.
+// set stores the statement argument for the value v in values, at the index of column c. If c has a digits column, set
+// fills in that column's argument too.
 func (b *batch) set(values []any, o *op, c *column, v rows.Value) (err error) {
 	if c.digits != nil {
 		if values[c.digits.index] != (absent{}) {
@@ -123,8 +125,8 @@ func (b *batch) set(values []any, o *op, c *column, v rows.Value) (err error) {
 	return err
 }
 
-// identifying returns the columns that identify a row without a key. A digits column replaces its double, which SQLite
-// may have rounded differently.
+// identifying returns the columns to compare in order to find a row in a table without a key. For a number that is
+// stored in two columns it uses the digits column, because SQLite may have rounded the double differently.
 func (b *batch) identifying(values []any) []*column {
 	return slices.DeleteFunc(b.given(values), func(c *column) bool { return c.digits != nil && values[c.digits.index] != nil })
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// exclusively runs do in a transaction that locks the connector's other tasks out of the table. It refreshes the
-// table's description first.
+// exclusively calls the function do in a transaction that locks the connector's other tasks out of a target table. It
+// first rereads the table's definition and its entry in the offsets table.
 func (w *writer) exclusively(ctx context.Context, t *table, do func(tx session, e entry) error) error {
 	defer func() { t.version = unread }()
 	if w.db.guardDDL != nil {
@@ -30,11 +30,12 @@ func (w *writer) exclusively(ctx context.Context, t *table, do func(tx session, 
 	})
 }
 
-// evolve makes one of the schema changes that ops need. The caller must check the table again afterwards.
+// evolve makes one of the schema changes that a table needs before the ops (parsed records) can be written. More
+// changes may be needed, so the caller must check the table again afterwards.
 func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
 	seen, ending := t.state.Truncation, len(ops) > 0 && ops[0].action == snapshotEnd
-	// The second attempt covers a race with another connector. The third does not use the source's native types, which
-	// may be too large for a row or a key in this database.
+	// Try up to three times. The second attempt covers a race with another connector. The third uses generic column
+	// types instead of the source's own, which may be too large for a row or a key in this database.
 	for _, native := range []bool{true, true, false} {
 		err = w.exclusively(ctx, t, func(tx session, e entry) error {
 			d := ddl{writer: w, tx: tx, table: t, native: native}
@@ -43,7 +44,7 @@ func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
 				return d.applyPending(ctx, e)
 			case t.state.Truncation != seen: // a new truncation may have made the ops obsolete
 				return nil
-			case ending && !t.state.Snapshot.at(standingIn): // another task has done the swap
+			case ending && !t.state.Snapshot.at(standingIn): // another task has already ended the snapshot
 				return nil
 			case ending:
 				return d.swap(ctx, e)
@@ -56,7 +57,8 @@ func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
 			break
 		}
 	}
-	if ending && err != nil { // rejecting the end event would leave the snapshot unfinished forever
+	// Fail the task. If the snapshot's end event were rejected instead, the snapshot would never finish.
+	if ending && err != nil {
 		return fmt.Errorf("end the snapshot of table %s: %w", t.name, asTaskError(err))
 	} else if ending {
 		return w.finishDDL(ctx, t, true)
@@ -64,8 +66,8 @@ func (w *writer) evolve(ctx context.Context, t *table, ops []*op) (err error) {
 	if !isDataError(err) || t.state.Pending == nil {
 		return err
 	}
-	// The pending shape would block every task forever. Drop it, so that rows that need the missing columns are
-	// rejected one by one.
+	// The table can't be altered to the columns in t.state.Pending, and every task would retry that forever. Clear
+	// Pending instead. The rows that need the missing columns are then rejected one by one.
 	w.task.Log.Warn("the table can't get the columns of its truncation", "table", t.id, "error", err)
 	hopeless := t.state.Truncation
 	return w.exclusively(ctx, t, func(tx session, e entry) error {

@@ -19,12 +19,12 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// mysql sets a session up, and returns the dialect of MySQL and MariaDB.
+// mysql configures a session, and returns the dialect of MySQL and MariaDB.
 func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 	for _, setting := range []string{
 		"SET NAMES utf8mb4",
-		// Make a value that does not fit an error, but accept values that a source may hold: zero dates, and 0 in an
-		// AUTO_INCREMENT column.
+		// With this sql_mode, a value that does not fit its column is an error. But the mode accepts two values that a
+		// source table may hold: zero dates, and 0 in an AUTO_INCREMENT column.
 		"SET time_zone = '+00:00', autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION'",
 		"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", // gap locks would deadlock tasks
 	} {
@@ -32,13 +32,13 @@ func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 			return nil, err
 		}
 	}
-	// Keys that differ in case, accents or trailing spaces are different keys.
+	// Use a binary collation, so that keys that differ in case, accents or trailing spaces stay distinct.
 	collation := "utf8mb4_bin"
 	err := each(ctx, conn, "SELECT collation_name FROM information_schema.collations WHERE collation_name IN ('utf8mb4_nopad_bin', 'utf8mb4_0900_bin')",
 		nil, []any{&collation}, func() {})
 	return &dialect{
 		quoteMark: "`", maxParams: 8192, foldsCase: true, savepoints: true, shareLock: " LOCK IN SHARE MODE",
-		nullable:    " NULL", // or a TIMESTAMP may update itself
+		nullable:    " NULL", // without NULL, a TIMESTAMP column may update itself automatically
 		tableSuffix: " ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=" + collation,
 		nameFits: func(name string) bool {
 			return utf8.RuneCountInString(name) <= 64 && !strings.HasSuffix(name, " ") && !strings.ContainsFunc(name, func(r rune) bool { return r > 0xffff })
@@ -66,7 +66,7 @@ func mysql(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 	}, err
 }
 
-// mysqlError matches the text of the driver's error, because this package can't import its type.
+// mysqlError matches the text of the driver's errors. This package imports no driver, so it can't use the error type.
 var mysqlError = regexp.MustCompile(`^Error (\d+)(?: \((\w{5})\))?: `)
 
 // mysqlCodes returns the number and the SQL state of an error, or "".
@@ -83,7 +83,7 @@ func mysqlCodes(err error) (number, state string) {
 func mysqlDataError(err error) bool {
 	number, _ := mysqlCodes(err)
 	return mysqlRowError(err) || slices.Contains([]string{
-		"1059", "1060", "1103", "1166", // names
+		"1059", "1060", "1103", "1166", // invalid column or table names
 		"1063", "1064", "1071", "1074", "1097", "1117", "1118", "1170", "1291", "1425", "1426", "1427", "1439", "4161", // types and sizes
 	}, number)
 }
@@ -91,7 +91,7 @@ func mysqlDataError(err error) bool {
 func mysqlRowError(err error) bool {
 	number, state := mysqlCodes(err)
 	return badData(state) || slices.Contains([]string{
-		"1265", "1364", "1366", "1369", "1526", "3819", // a truncated, missing or bad value; a check; no matching partition
+		"1265", "1364", "1366", "1369", "1526", "3819", // truncated, missing or bad value; failed CHECK; no partition
 		"1267", "3988", // a character that the column's character set lacks
 	}, number)
 }
@@ -109,7 +109,7 @@ func describeMySQL(ctx context.Context, s session, t *table, collation string) e
 			added := t.add(c)
 			added.scale, added.single = scaleOf(c.declared), base == "float"
 			switch added.kind = mysqlKind(base); {
-			case base == "decimal": // text would be compared as a double
+			case base == "decimal": // cast, or the parameter would be compared as a double
 				digits, _, _ := strings.Cut(c.declared, " ")
 				added.equal = [2]string{" = CAST(", " AS " + digits + ")"}
 				added.same = added.equal
@@ -125,7 +125,8 @@ func describeMySQL(ctx context.Context, s session, t *table, collation string) e
 	var index, name string
 	err = each(ctx, s, "SELECT index_name, COALESCE(column_name, '') FROM information_schema.statistics"+mysqlWhere+"AND non_unique = 0",
 		args, []any{&index, &name}, func() { t.addToKey(index, index == "PRIMARY", name) })
-	if len(t.unique) > 1 { // ON DUPLICATE KEY would update a row that matches any unique index
+	// Disable upserts, because ON DUPLICATE KEY would update a row that matches any of the unique indexes.
+	if len(t.unique) > 1 {
 		clear(t.unique)
 	}
 	return err
@@ -170,7 +171,8 @@ func mysqlType(c change.Column, keys int) string {
 	return typ
 }
 
-// mysqlSpelling matches a COLUMN_TYPE, and nothing that could be a constraint, a default or a statement.
+// mysqlSpelling matches a type as COLUMN_TYPE writes it. It rejects anything that could smuggle a constraint, a default
+// or a statement into the DDL.
 var mysqlSpelling = regexp.MustCompile(`^(((tiny|small|medium|big)?int|(tiny|medium|long)?(text|blob)|(var)?(char|binary)|decimal|float|double|bit|` +
 	`year|date|time|datetime|timestamp|json|uuid|inet[46]|(multi)?(point|linestring|polygon)|geometry|geom(etry)?collection)` +
 	`(\(\d+(,\d+)?\))?( unsigned)?( zerofill)?|(enum|set)\(` + mysqlString + `(,` + mysqlString + `)*\))$`)
@@ -183,7 +185,9 @@ func mysqlNative(_ context.Context, _ session, connector string, c change.Column
 }
 
 func mysqlNumber(c *column, text string) (any, error) {
-	if c.kind == change.Int { // given text, BIT would read the digits as bytes, and YEAR would read 0 as 2000
+	// Pass integers as numbers. Given text, a BIT column would read the digits as bytes, and a YEAR column would read 0
+	// as 2000.
+	if c.kind == change.Int {
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			if 0 < n && n < 100 && strings.HasPrefix(c.declared, "year") {
 				return nil, fmt.Errorf("the year %d lacks its century", n)
@@ -192,13 +196,16 @@ func mysqlNumber(c *column, text string) (any, error) {
 		}
 		return strconv.ParseUint(text, 10, 64)
 	}
-	if c.single { // parsed as a double, a float32's shortest text is a different number or out of range
+	// Round to float32 here. The server would parse the text as a double, and get a different number or one that is out
+	// of range.
+	if c.single {
 		return strconv.ParseFloat(text, 32)
 	}
 	return text, nil
 }
 
-// guardMySQL takes a session-level lock, which lasts as long as a killed task's statement still runs.
+// guardMySQL takes a named lock for altering a table. The lock belongs to the session, so even if the task is killed,
+// the lock is held until its running statement ends.
 func guardMySQL(ctx context.Context, s session, t *table) (release func(), err error) {
 	lock := fmt.Sprintf("millrace:%x", xxhash.Sum64String(t.name.String()))
 	var got sql.NullBool
@@ -208,6 +215,6 @@ func guardMySQL(ctx context.Context, s session, t *table) (release func(), err e
 	if !got.Bool {
 		return nil, errors.New("another task has been altering it for five minutes")
 	}
-	// If the release fails, so does the next statement, and the lock ends with the session.
+	// An error from the release is ignored: the next statement will fail too, and the lock ends with the session.
 	return func() { _, _ = s.ExecContext(ctx, "DO RELEASE_LOCK(?)", lock) }, nil
 }

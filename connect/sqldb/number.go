@@ -21,7 +21,7 @@ func (d *dialect) toNumber(c *column, v rows.Value) (_ any, err error) {
 		text = "1"
 	case v.Kind() == 'f':
 		text = "0"
-	case c.kind == change.Int: // MySQL would round a fraction
+	case c.kind == change.Int: // check here, because MySQL would silently round a fraction
 		whole, fraction, _ := strings.Cut(strings.TrimSpace(text), ".")
 		if digits := strings.TrimLeft(whole, "+-"); digits == "" || strings.Trim(digits, "0123456789") != "" || strings.Trim(fraction, "0") != "" {
 			return nil, fmt.Errorf("%.100s is not a whole number", v)
@@ -38,8 +38,9 @@ func (d *dialect) toNumber(c *column, v rows.Value) (_ any, err error) {
 	return d.number(c, text)
 }
 
-// checkFloat rejects a number that the column would change. A user who chose a floating-point column expects fractions
-// to be rounded, but does not expect an integer to change or a number to become zero.
+// checkFloat rejects a number that a floating-point column would change unexpectedly. A user who chose such a column
+// expects fractions to be rounded, but does not expect an integer to change or a number to become zero. If the sink
+// chose the column's type itself, no rounding is accepted.
 func (c *column) checkFloat(text string) error {
 	bits := 64
 	if c.single {
@@ -77,7 +78,7 @@ func (c *column) checkScale(text string) error {
 
 var decimalSize = regexp.MustCompile(`^(?:numeric|decimal)\(\d+,(-?\d+)\)`)
 
-// scaleOf returns the scale of a type as PostgreSQL and MySQL write it, or nil.
+// scaleOf returns the scale of a type such as numeric(12,2) or decimal(12,2). It returns nil for any other type.
 func scaleOf(declared string) *int {
 	m := decimalSize.FindStringSubmatch(declared)
 	if m == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// An offsetsTable accesses one connector's rows in the offsets table. There is an entry for each partition that the
-// connector reads, and one for each table that it writes.
+// An offsetsTable accesses one connector's rows in the offsets table, which the sink keeps in the target database.
+// There is a row (an entry) for each Kafka partition that the connector reads, and one for each table that it writes.
 //
 // Lock order: a transaction locks the entries of its tables first, sorted by name, and then the entries of its
 // partitions.
@@ -26,8 +26,8 @@ type offsetsTable struct {
 
 // An entry is a row of the offsets table.
 type entry struct {
-	name    string // of a topic or a table
-	part    int32  // the partition, or wholeTable
+	name    string // the name of a topic or a target table
+	part    int32  // the partition number, or wholeTable in a table's entry
 	version int64  // incremented by every change
 	next    int64  // the offset of the partition's next record, or -1
 	state   string // a cursorState or a tableState, as JSON
@@ -40,13 +40,14 @@ type tableState struct {
 	Topic      string     `json:"topic,omitempty"`  // the first topic that wrote to the table
 	Shared     bool       `json:"shared,omitempty"` // another topic wrote to it too
 	Truncation truncation `json:"truncation,omitzero"`
-	// Columns are the columns that the topic declared, or that the sink inferred from its fields. The sink drops and
-	// retypes no others.
+	// Columns are the columns that the topic's change events declared, or that the sink inferred from the records'
+	// fields. The sink never drops or retypes any other column.
 	Columns []change.Column `json:"columns,omitempty"`
-	// Pending is the shape that the table must get before the next row is written. Until then, the table is empty or
-	// has a Snapshot.
+	// Pending holds new columns that the table must be altered to before the next row is written. While Pending is set,
+	// the table either is empty or has a Snapshot in progress.
 	Pending *shape `json:"pending,omitempty"`
-	// Snapshot is the snapshot that Truncation began, or nil once it has ended.
+	// Snapshot is the source snapshot in progress, which began with the event in Truncation. It is nil if there is
+	// none.
 	Snapshot *snapshot `json:"snapshot,omitempty"`
 }
 

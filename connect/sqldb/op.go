@@ -26,7 +26,7 @@ const (
 	snapshotEnd // a snapshot ends
 )
 
-// alone reports whether the action has a transaction of its own.
+// alone reports whether a record with this action is written in a transaction of its own.
 func (a action) alone() bool { return a == truncate || a == snapshotEnd }
 
 // An op is a parsed record.
@@ -55,14 +55,14 @@ type op struct {
 
 func (o op) unreadable() bool { return o.parseErr != nil }
 
-// A shape is the source's table schema, as change events declare it. Events with equal columns share one shape.
+// A shape is the schema of the source table, as change events declare it. Events with equal columns share one shape.
 type shape struct {
 	Connector string          `json:"connector"`
 	Columns   []change.Column `json:"columns"`
 	key       []string
 }
 
-// scalarKey names a key that is not an object. No column can have this name.
+// scalarKey is the field name given to a record key that is not a JSON object. No real column can have this name.
 const scalarKey = "\x00"
 
 // A reader parses records into ops.
@@ -70,14 +70,14 @@ type reader struct {
 	Sink
 	dialect *dialect
 	parser  rows.Parser
-	shapes  map[string]*shape  // by their JSON
-	names   map[[2]string]name // by topic and table of the source
+	shapes  map[string]*shape  // cached by their JSON
+	names   map[[2]string]name // target table names, cached by topic and source table
 }
 
-// cacheLimit is the number of shapes, names or tables at which a task clears that cache.
+// cacheLimit bounds each of a task's caches of shapes, names and tables. A cache that reaches this size is cleared.
 const cacheLimit = 10000
 
-// read parses o.record into o. o.from must be set.
+// read parses o.record into o. The field o.from must already be set.
 func (r *reader) read(o *op) (err error) {
 	o.time = o.record.Timestamp
 	switch value := o.record.Value; {
@@ -216,7 +216,8 @@ func (r *reader) recordKey(key []byte) (rows.Row, error) {
 	return rows.Row{{Name: scalarKey, Value: text}}, err
 }
 
-// pick takes each name from the first row that has it, or returns a name that none has.
+// pick returns the named fields, taking each from the first of the rows that has it. If none of the rows has a field,
+// pick returns that field's name as missing.
 func pick(names []string, from ...rows.Row) (picked rows.Row, missing string) {
 	picked = make(rows.Row, len(names))
 	for i, name := range names {

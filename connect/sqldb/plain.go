@@ -12,12 +12,13 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// plain is the dialect of an unknown database: standard SQL, with one row in each statement.
+// plain returns the dialect for an unknown database. It uses standard SQL, with one row in each statement.
 func plain(pool *sql.DB, placeholder string) *dialect {
 	return &dialect{
 		quoteMark: `"`, numbered: strings.TrimRight(placeholder, "?1"), maxParams: 1,
 		nameFits: func(name string) bool { return len(name) <= 128 },
-		// Query outside of the transaction, because an error might abort it.
+		// Describe the table outside of the transaction, because the error for a missing table might abort the
+		// transaction.
 		describe:   func(ctx context.Context, _ session, t *table) error { return describePlain(ctx, pool, t) },
 		columnType: plainType,
 		number: func(c *column, text string) (any, error) {
@@ -33,14 +34,15 @@ func plain(pool *sql.DB, placeholder string) *dialect {
 func describePlain(ctx context.Context, pool *sql.DB, t *table) error {
 	query := "SELECT * FROM " + t.quoted + " WHERE 1 = 0"
 	found, err := pool.QueryContext(ctx, query)
-	for range pool.Stats().OpenConnections + 1 { // each connection may have cached the statement with the old columns
+	// Retry after an error, once for each connection: each may have cached the statement with the table's old columns.
+	for range pool.Stats().OpenConnections + 1 {
 		if err != nil {
 			found, err = pool.QueryContext(ctx, query)
 		}
 	}
 	if err != nil {
-		// There is no standard error for a missing table. Don't guess for a table that the sink created: deletions
-		// would be lost.
+		// There is no standard error for a missing table, so any error is taken to mean that. But for a table that the
+		// sink has created, require a SQLSTATE of class 42. A wrong guess would make the sink skip deletions.
 		if len(t.state.Columns) > 0 && !strings.HasPrefix(sqlState(err), "42") {
 			return err
 		}
@@ -81,7 +83,8 @@ func kindByName(declared string) change.Type {
 	}[strings.TrimSpace(base)], change.Text)
 }
 
-// plainType uses no integer types, because the dialect can't widen a column when a fraction arrives.
+// plainType returns the SQL type for a column. It uses no integer types, because this dialect can't widen a column
+// later, when a value with a fraction arrives.
 func plainType(c change.Column, _ int) string {
 	text := "VARCHAR(4000)"
 	if c.Key {

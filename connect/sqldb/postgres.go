@@ -15,7 +15,7 @@ import (
 func postgres() *dialect {
 	d := &dialect{
 		quoteMark: `"`, numbered: "$", maxParams: 8192, shareLock: " FOR SHARE", overriding: " OVERRIDING SYSTEM VALUE",
-		// A task that hangs in a transaction must not block its successor forever.
+		// A task that hangs in a transaction must not hold its locks forever, and so block the task that replaces it.
 		prologue:   "SET LOCAL idle_in_transaction_session_timeout = '5min'",
 		nameFits:   func(name string) bool { return len(name) <= 63 },
 		describe:   describePostgres,
@@ -39,7 +39,7 @@ func postgres() *dialect {
 func postgresDataError(err error) bool {
 	state := sqlState(err)
 	return badData(state) || slices.Contains([]string{
-		"21000",          // two keys of a statement are spelled differently and are equal
+		"21000",          // two keys in one statement are equal, although spelled differently
 		"44000",          // the check option of a view
 		"54000", "54001", // a row or an index entry is too large; a document is too deep
 		"54011", "42701", // too many columns; the name of a system column
@@ -69,7 +69,8 @@ func describePostgres(ctx context.Context, s session, t *table) error {
 		} else if postgresTimes.MatchString(base) {
 			added.checkElement = checkTime
 		}
-		// Some types have no "=", and others treat different values as equal, such as 1.0 and 1.00.
+		// To match rows without a key, compare as text. Some types have no "=", and for others "=" treats different
+		// values as equal, such as 1.0 and 1.00.
 		if added.kind = postgresKind(base); added.kind != change.Int {
 			added.same = [2]string{"::text = CAST(", " AS " + c.declared + ")::text"}
 		}
@@ -81,13 +82,13 @@ func describePostgres(ctx context.Context, s session, t *table) error {
 	var primary, immediate bool
 	return each(ctx, s, postgresKeys, []any{t.quoted}, []any{&index, &primary, &immediate, &name}, func() {
 		t.addToKey(index, primary, name)
-		if !immediate { // ON CONFLICT does not work with it
+		if !immediate { // ON CONFLICT does not work with a deferrable constraint
 			delete(t.unique, index)
 		}
 	})
 }
 
-// postgresTimes matches the arrays and ranges of dates and times, and the time with a zone.
+// postgresTimes matches the names of the array and range types of dates and times, and of time with time zone.
 var postgresTimes = regexp.MustCompile(`^(_(date|time|timestamp|timestamptz)|_?(timetz|(date|ts|tstz)(multi)?range))$`)
 
 func postgresKind(base string) change.Type {
@@ -111,7 +112,8 @@ func postgresType(c change.Column, _ int) string {
 	}[c.Type], "text")
 }
 
-// postgresSpelling matches what format_type writes, and nothing that could be a constraint, a default or a statement.
+// postgresSpelling matches a type as format_type writes it. It rejects anything that could smuggle a constraint, a
+// default or a statement into the DDL.
 var postgresSpelling = regexp.MustCompile(`^(` + postgresName + `\.)?` + postgresName +
 	`( varying| precision|( (year|month|day|hour|minute|second)( to)?){1,2})?(\(\w+(,-?\w+)?\))?( with(out)? time zone)?(\[\])*$`)
 
@@ -132,7 +134,7 @@ func retypePostgres(c *column, typ string, key, empty bool) string {
 		clauses[0] += " USING NULL" // not every type has a cast to every other
 	}
 	if empty && !key {
-		clauses = append(clauses, alter+" DROP NOT NULL") // NOT NULL outlives a dropped primary key
+		clauses = append(clauses, alter+" DROP NOT NULL") // dropping a primary key leaves NOT NULL behind
 	}
 	return strings.Join(clauses, ", ")
 }

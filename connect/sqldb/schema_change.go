@@ -10,14 +10,15 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A schemaChange lists the changes that a table and its state need before some rows can be written.
+// A schemaChange lists the changes that a target table needs before some records can be written. It covers both the
+// table's columns and its state, which is stored in the offsets table.
 type schemaChange struct {
 	table *table
 	state tableState // the new state
 	noted bool       // state has a new Topic or Shared value
-	// wanted are the columns to add or widen, and those that events declare for the first time.
+	// wanted holds the columns to add or widen, and the columns that change events declare for the first time.
 	wanted shape
-	// inexact are the columns that need a digits column.
+	// inexact lists the SQLite columns that need a second column for the exact digits of numbers; see digitsSuffix.
 	inexact []*column
 }
 
@@ -44,7 +45,8 @@ func (w *writer) schemaChangeFor(t *table, ops []*op) (*schemaChange, error) {
 				declared = o.shape
 				g.declare(declared)
 			}
-		case o.action == put && (!o.scalar || !objects && !t.exists()): // a stray scalar among objects adds no column
+		// A stray value that is not an object adds no column to a table of objects.
+		case o.action == put && (!o.scalar || !objects && !t.exists()):
 			g.infer(o)
 		}
 	}
@@ -73,7 +75,7 @@ func (g *schemaChange) declare(s *shape) {
 func (g *schemaChange) infer(o *op) {
 	first := !g.table.exists() && len(g.wanted.Columns) == 0
 	for _, f := range o.key {
-		// Prefer the value's field: it has a type, while the record's key is only text.
+		// If the key field is also in the record's value, infer the type from there. The record's key may be only text.
 		name := g.table.keyName(f.Name)
 		if inValue := o.row.Get(name); inValue != nil {
 			f.Value = inValue
@@ -119,7 +121,8 @@ func (g *schemaChange) want(name string) *change.Column {
 	return &g.wanted.Columns[len(g.wanted.Columns)-1]
 }
 
-// complete validates the wanted columns and adds them to the state. A field that has only been null gets no column yet.
+// complete validates the wanted columns and adds them to the state. A field whose values have all been null gets no
+// column yet.
 func (g *schemaChange) complete(d *dialect) error {
 	if !g.table.exists() && slices.ContainsFunc(g.wanted.Columns, func(c change.Column) bool { return c.Key && c.Type == "" }) {
 		return errNullKey
@@ -132,7 +135,9 @@ func (g *schemaChange) complete(d *dialect) error {
 		if err := d.checkName(c.Name); err != nil {
 			return err
 		}
-		if g.table.exists() && g.table.column(c.Name) == nil { // only a truncation changes the primary key
+		// A column that is added to an existing table is never part of the key. Only a truncation event changes the
+		// primary key.
+		if g.table.exists() && g.table.column(c.Name) == nil {
 			g.wanted.Columns[i].Key = false
 		}
 	}

@@ -75,7 +75,7 @@ func (s Sink) Check() error {
 	return err
 }
 
-// MaxTasks is 1 for SQLite, which has one writer at a time.
+// MaxTasks returns 1 for SQLite, which allows only one writer at a time. Other databases have no limit.
 func (s Sink) MaxTasks() int {
 	if s.dialectName() == "sqlite" {
 		return 1
@@ -123,7 +123,8 @@ func (n name) String() string {
 	return n.schema + "." + n.table
 }
 
-// tableName expands table.name.format. A dot in a substituted value never selects a schema.
+// tableName expands the option "table.name.format". A dot that comes from the topic or source table name is never taken
+// as the separator between schema and table.
 func (s Sink) tableName(topic, sourceTable string) name {
 	if sourceTable == "" {
 		sourceTable = topic[strings.LastIndexByte(topic, '.')+1:]

@@ -15,8 +15,9 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A snapshot is the state of a source snapshot in progress on a non-empty table. The table keeps its rows meanwhile,
-// and the sink uses a staging table in one of three modes:
+// A snapshot is the sink's state while it applies a source's snapshot to a target table that already has rows. A
+// source's snapshot consists of a truncation event, all rows of the source table, and an end event. The target table
+// keeps its old rows until the end event. Meanwhile the sink uses a staging table in one of three ways:
 //
 //   - With a key, the snapshot's rows are upserted as they arrive, and the staging table lists the written keys. The
 //     end of the snapshot deletes all other rows.
@@ -27,29 +28,32 @@ import (
 //     its rows.
 type snapshot struct {
 	Stage stage `json:"stage"`
-	// Shape is the shape of the snapshot's first row or, until that arrives, of its truncation. Once the tableState has
-	// the columns, only the key is kept here, because the plain dialect limits the size of a state.
+	// Shape holds the columns of the snapshot's first row. Until that row arrives, it holds the columns of the
+	// truncation event. Once the tableState has the columns too, Shape keeps only the key columns, because the plain
+	// dialect limits the size of the stored state.
 	Shape      *shape          `json:"shape"`
-	Incomplete bool            `json:"incomplete,omitempty"` // rows were rejected, so the end deletes nothing
-	Former     []change.Column `json:"former,omitempty"`     // the table's Columns, while the staging table stands in
+	Incomplete bool            `json:"incomplete,omitempty"` // rows were rejected, so the old rows must stay
+	Former     []change.Column `json:"former,omitempty"`     // the target table's columns, during standingIn
 }
 
-// A stage is how far a table has been prepared for a snapshot. Nothing is done before the first row, because only a row
-// shows the columns after transforms, and a snapshot whose rows are all rejected must not change the table.
+// A stage says how far a table has been prepared for a snapshot. Nothing is done before the snapshot's first row, for
+// two reasons: only a row shows the columns as they are after transforms, and a snapshot whose rows are all rejected
+// must not change the table.
 type stage int
 
 const (
 	announced  stage = iota
-	shaped           // the table has the snapshot's columns, or they are pending
-	staging          // the staging table exists beside the table
-	standingIn       // the staging table exists and stands in for the table
+	shaped           // the table has the snapshot's columns, or tableState.Pending has them
+	staging          // the staging table exists, and the target table is still written
+	standingIn       // the staging table exists, and is written instead of the target table
 )
 
 func (s *snapshot) at(stage stage) bool { return s != nil && s.Stage == stage }
 
 func (s *snapshot) hasStaging() bool { return s.at(staging) || s.at(standingIn) }
 
-// abandonSnapshot makes the state describe the table itself, without a snapshot.
+// abandonSnapshot forgets the snapshot in progress. If the state described a staging table, it describes the target
+// table again.
 func (s *tableState) abandonSnapshot() {
 	if s.Snapshot.at(standingIn) {
 		s.Columns = s.Snapshot.Former
@@ -57,7 +61,7 @@ func (s *tableState) abandonSnapshot() {
 	s.Snapshot = nil
 }
 
-// awaits reports whether the table must be prepared for the snapshot before ops are written.
+// awaits reports whether the table must be prepared for the snapshot before the ops (parsed records) are written.
 func (s *snapshot) awaits(ops []*op) bool {
 	return s != nil && !s.hasStaging() && slices.ContainsFunc(ops, (*op).describesRow)
 }
@@ -66,7 +70,8 @@ func (o *op) describesRow() bool { return o.action == put || o.shape != nil }
 
 func (s *snapshot) keyless() bool { return keyOf(s.Shape.Columns) == nil }
 
-// stagingOf returns t's staging table, with t's description. It is in the same schema as the offsets table.
+// stagingOf returns t's staging table, with t's column descriptions. The staging table is in the same schema as the
+// offsets table.
 func (w *writer) stagingOf(t *table) *table {
 	n := w.offsets.table.name
 	n.table = fmt.Sprintf("millrace_snapshot_%016x", xxhash.Sum64String(w.offsets.connector+"\x00"+t.id))
@@ -75,14 +80,15 @@ func (w *writer) stagingOf(t *table) *table {
 	return staged
 }
 
-// beginSnapshot returns the snapshot that a truncation begins, or nil if the table must be emptied instead.
+// beginSnapshot returns the snapshot that the truncation event o begins. It returns nil if o begins none or the table
+// has no rows to keep; the caller then simply empties the table.
 func (w *writer) beginSnapshot(ctx context.Context, tx session, t *table, o *op) (*snapshot, error) {
 	if !o.snapshot || o.shape == nil || !t.exists() {
 		return nil, nil
 	}
 	var found *snapshot
 	query := w.offsets.statement("SELECT 1 FROM @ WHERE connector = ? AND name = ? AND part = ?", w.offsets.connector, t.id, wholeTable)
-	query.add(" AND EXISTS (SELECT 1 FROM ", t.quoted, ")") // LIMIT is not standard
+	query.add(" AND EXISTS (SELECT 1 FROM ", t.quoted, ")") // EXISTS, because LIMIT is not standard SQL
 	err := each(ctx, tx, query.String(), query.args, []any{new(int)}, func() { found = &snapshot{Shape: o.shape} })
 	if err != nil {
 		return nil, fmt.Errorf("read table %s: %w", t.name, err)
@@ -106,7 +112,7 @@ func (d ddl) prepare(ctx context.Context, e entry, ops []*op) error {
 	case next != nil && d.canKeepRows(next):
 		s.Stage, s.Shape, t.state.Pending = shaped, next.keyOnly(), next
 	default:
-		if err := d.createStaging(ctx, s); isDataError(err) && d.native { // see evolve
+		if err := d.createStaging(ctx, s); isDataError(err) && d.native { // evolve retries with generic types
 			return err
 		} else if err != nil {
 			return fmt.Errorf("stage the snapshot of table %s: %w (to empty the table instead, set snapshots=truncate)", t.name, asTaskError(err))
@@ -172,7 +178,8 @@ func (d ddl) createStaging(ctx context.Context, s *snapshot) error {
 	return nil
 }
 
-// growStaging applies g to the staging table of a keyless snapshot, which holds whole rows.
+// growStaging applies the schema change g to the staging table too, if the snapshot has no key. Only then does the
+// staging table hold whole rows beside the target table's.
 func (d ddl) growStaging(ctx context.Context, g *schemaChange) error {
 	if s := d.table.state.Snapshot; !s.at(staging) || !s.keyless() {
 		return nil
@@ -184,7 +191,8 @@ func (d ddl) growStaging(ctx context.Context, g *schemaChange) error {
 	return d.widen(ctx, g)
 }
 
-// stage writes the rows or keys of ops to the staging table, and returns the ops for the table itself.
+// stage writes the rows or keys of the ops to the staging table. It returns the ops that must also be written to the
+// target table.
 func (w *writer) stage(ctx context.Context, tx session, t *table, ops []*op) ([]*op, error) {
 	s := t.state.Snapshot
 	if !s.at(staging) {
@@ -229,7 +237,9 @@ func (w *writer) endSnapshot(ctx context.Context, t *table, o *op) error {
 			return err
 		}
 		for _, other := range others {
-			if other.Ended != p.Ended && other.Latest <= o.time { // a partition with later changes was added after the end
+			// Wait for any partition that has not reached the end. A partition with changes newer than the end does not
+			// count: it was added later and has no end event.
+			if other.Ended != p.Ended && other.Latest <= o.time {
 				_, err := w.offsets.save(ctx, tx, e, t.state)
 				return err
 			}
@@ -239,7 +249,8 @@ func (w *writer) endSnapshot(ctx context.Context, t *table, o *op) error {
 				return fmt.Errorf("rows of the snapshot were rejected, and table %s can't keep its old rows, since its columns or its key have changed: "+
 					"to continue without the rejected rows, set snapshots=truncate", t.name)
 			}
-			return schemaMismatch{t, []*op{o}} // the offset does not move until the swap is done
+			// Have the caller swap in the staged rows. The offset advances only when it retries afterwards.
+			return schemaMismatch{t, []*op{o}}
 		}
 		return w.removeOldRows(ctx, tx, t, e)
 	})
@@ -292,8 +303,9 @@ func (d *dialect) replacing(t, staged *table, columns string) []string {
 	}
 }
 
-// finishDDL runs the DDL that follows the transaction of a truncation or a snapshot's end. staged means that the table
-// had a staging table before. If a crash leaves that table behind, the next snapshot drops it.
+// finishDDL runs the DDL that must follow the transaction of a truncation or of a snapshot's end. The flag staged means
+// that the table had a staging table before that transaction. If a crash leaves the staging table behind, the next
+// snapshot drops it.
 func (w *writer) finishDDL(ctx context.Context, t *table, staged bool) error {
 	if staged && !t.state.Snapshot.hasStaging() {
 		if err := w.exclusively(ctx, t, func(tx session, _ entry) error {

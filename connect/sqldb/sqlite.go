@@ -31,7 +31,8 @@ func sqlite() *dialect {
 	}
 }
 
-// sqliteDataError matches SQLite's own messages, which all its drivers pass on.
+// sqliteDataError reports whether a record caused an error. It goes by the text of SQLite's own messages, which all
+// SQLite drivers pass on.
 func sqliteDataError(err error) bool {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
@@ -68,7 +69,7 @@ func describeSQLite(ctx context.Context, s session, t *table) error {
 
 func sqliteType(c change.Column, _ int) string {
 	if c.Type == change.Decimal || exceedsInt64(c) {
-		return "" // NUMERIC would round a long key to 15 digits; an untyped column keeps it as text
+		return "" // no type: NUMERIC would round a long key to 15 digits, but an untyped column keeps the text
 	}
 	return cmp.Or(map[change.Type]string{change.Bool: "BOOLEAN", change.Int: "BIGINT", change.Float: "REAL", change.Bytes: "BLOB"}[c.Type], "TEXT")
 }

@@ -10,12 +10,16 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
+// If a source's snapshot has columns that the target table's old rows don't fit, a staging table "stands in" for the
+// target table: it receives all rows until the snapshot ends. The sink then alters (reshapes) the target table and
+// replaces its rows with the staged ones.
+
 // createStandIn creates a staging table with the types that the table will have once it is reshaped.
 func (d ddl) createStandIn(ctx context.Context, s *snapshot, staged *table) error {
 	t, to, kept := d.table, s.Shape, map[string]string{}
 	for _, c := range to.Columns {
 		if has := t.column(c.Name); has != nil && d.native && d.db.retype != nil && !retyped(t.state.Columns, to, c) {
-			kept[c.Name] = has.declared // the user may have chosen it
+			kept[c.Name] = has.declared // keep the existing type, which the user may have chosen
 		}
 	}
 	s.Stage, s.Shape, s.Former, t.state.Columns = standingIn, to.keyOnly(), t.state.Columns, to.Columns
@@ -23,8 +27,9 @@ func (d ddl) createStandIn(ctx context.Context, s *snapshot, staged *table) erro
 	return d.create(ctx, to, kept)
 }
 
-// swap ends a snapshot whose staging table stands in: it reshapes the table and copies the staged rows into it. That is
-// one transaction, or two calls in a database whose DDL commits implicitly.
+// swap ends a snapshot whose staging table stands in. It reshapes the target table and copies the staged rows into it,
+// normally in one transaction. If the database commits DDL implicitly, one call of swap reshapes the table and a second
+// call copies the rows.
 func (d ddl) swap(ctx context.Context, e entry) (err error) {
 	staged, state := d.table, &d.table.state
 	d.table = d.db.newTable(staged.name)
@@ -55,9 +60,12 @@ func (d ddl) swap(ctx context.Context, e entry) (err error) {
 	return err
 }
 
-// reshapeWithRows reshapes a table whose rows are about to be replaced. It deletes them first, unless the DDL would
-// commit that deletion; then the database converts them. RENAME TABLE is no alternative: triggers and foreign keys
-// would move with the old table, and the sink's user may not even be able to see them.
+// reshapeWithRows reshapes a table whose rows are about to be replaced. It normally deletes the rows first. But if the
+// database commits DDL implicitly, readers would then see an empty table, so reshapeWithRows keeps the rows and lets
+// the database convert them.
+//
+// Renaming the staging table into place would not work. Triggers and foreign keys would stay with the old table, and
+// the sink's database user may not even be able to see them.
 func (d ddl) reshapeWithRows(ctx context.Context, old []change.Column, to *shape) error {
 	if d.db.guardDDL != nil {
 		err := d.reshape(ctx, old, to)
@@ -76,7 +84,8 @@ func (d ddl) reshapeWithRows(ctx context.Context, old []change.Column, to *shape
 	return d.reshape(ctx, old, to)
 }
 
-// addDigitsOf adds the staging table's digits columns to the table.
+// addDigitsOf gives the target table the same extra columns for exact digits as the staging table has; see
+// digitsSuffix.
 func (d ddl) addDigitsOf(ctx context.Context, staged *table) error {
 	if !staged.doubles {
 		return nil

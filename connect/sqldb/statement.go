@@ -27,7 +27,7 @@ func (s *statement) add(pieces ...string) {
 	}
 }
 
-// separate adds a separator before all items but the first.
+// separate adds the separator, unless item, the index of the next item, is 0.
 func (s *statement) separate(item int, separator string) {
 	if item > 0 {
 		s.WriteString(separator)
@@ -64,7 +64,8 @@ func (s *statement) exec(ctx context.Context, in session) (sql.Result, error) {
 // statementBytes limits the size of the values in one statement, because MySQL limits the packet size.
 const statementBytes = 1 << 20
 
-// chunks divides rows among statements. Chunk sizes are powers of two, so that a driver has few statements to cache.
+// chunks splits rows into chunks, one for each statement. A chunk has at most the number of rows given in most. Chunk
+// sizes are powers of two, so that the driver has few distinct statements to cache.
 func chunks[T any](all []T, most int, values func(T) []any) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		for len(all) > 0 {
@@ -114,7 +115,7 @@ func (b *batch) failure(err error) error {
 }
 
 func (b *batch) deleteAll(ctx context.Context, keys [][]any) error {
-	const most = 256 // planners slow down with many more alternatives
+	const most = 256 // query planners slow down with many more OR terms
 	for chunk := range chunks(keys, min(most, b.maxParams/max(1, len(b.key))), func(key []any) []any { return key }) {
 		s := b.begin("DELETE FROM ", b.table.quoted, " WHERE ")
 		for i, key := range chunk {
@@ -168,8 +169,9 @@ func (b *batch) insert(ctx context.Context, columns []*column, group []*row, onC
 	return nil
 }
 
-// putOne upserts without an upsert statement. It selects first, because MySQL does not count a row that an update
-// leaves unchanged.
+// putOne inserts or updates one row, for tables where an upsert statement can't be used. It checks with a SELECT
+// whether the row exists. The row count of an UPDATE would not tell, because MySQL does not count a row whose values
+// stay the same.
 func (b *batch) putOne(ctx context.Context, columns, others []*column, r *row) error {
 	s, found := b.begin("SELECT 1 FROM ", b.table.quoted, " WHERE "), false
 	s.whereKey(b.key, r.key)
@@ -197,7 +199,8 @@ func (b *batch) update(columns []*column, values []any) *statement {
 	return s
 }
 
-// changeOne updates or deletes one of the rows that equal the op's row "before", in a table without a key.
+// changeOne applies an update or deletion to a table without a key. It changes exactly one of the rows that equal the
+// old row of the change event, o.before.
 func (b *batch) changeOne(ctx context.Context, o *op) error {
 	if err := b.flush(ctx); err != nil {
 		return err

@@ -16,13 +16,13 @@ import (
 // A table is a task's cached view of a target table.
 type table struct {
 	name   name
-	id     string // its name in the offsets table
-	stored name   // where rows are written: name, or a staging table that stands in
-	quoted string // stored, quoted for SQL
-	folds  bool   // see dialect.foldsCase
+	id     string // the table's name in the offsets table
+	stored name   // where rows are written: this table, or its staging table during a snapshot
+	quoted string // the name in stored, quoted for SQL
+	folds  bool   // column names are case-insensitive
 
-	state   tableState // as of version
-	version int64      // the entry's version when the table was described, or unread to force a refresh
+	state   tableState // the state in the offsets table, as of version
+	version int64      // the version of that state; the constant unread forces a refresh
 	description
 }
 
@@ -37,7 +37,7 @@ type description struct {
 	unique      map[string][]*column // the indexes that an upsert can use
 	tag         string               // a SQL comment that changes with the column types
 	doubles     bool                 // some column stores decimals as doubles
-	probeErr    error                // the error that was taken to mean that the table is missing (plain dialect)
+	probeErr    error                // in the plain dialect, the error that was taken to mean "no such table"
 }
 
 // A column is a column of a target table.
@@ -46,18 +46,18 @@ type column struct {
 	index        int
 	declared     string      // the SQL type
 	kind         change.Type // the kind of values that the type holds
-	required     bool        // an INSERT must name it
-	generated    bool        // no statement may name it
-	// equal and same are the SQL before and after a parameter that is compared with the column. equal is for keys, and
-	// same is for matching a row without a key.
+	required     bool        // an INSERT must give a value
+	generated    bool        // no statement may give a value
+	// equal and same each hold the SQL to put before and after a parameter, in order to compare the parameter with the
+	// column. The field equal is used to look up a key, and the field same to find a row in a table without a key.
 	equal, same [2]string
 
-	scale        *int               // the decimal places that it rounds to; nil if it does not round
-	single       bool               // its floats have 32 bits
+	scale        *int               // the decimal places that the column rounds to; nil if it does not round
+	single       bool               // the column stores 32-bit floats
 	inferred     bool               // the sink inferred the type from the first values
-	double       bool               // it stores decimals as doubles
-	digits       *column            // see digitsSuffix; it may be nil
-	verbatim     bool               // it stores dates and times as written
+	double       bool               // the column stores decimals as doubles
+	digits       *column            // the column with the exact digits, or nil; see digitsSuffix
+	verbatim     bool               // the column stores dates and times as written
 	checkElement func(string) error // validates an element of an array or range; may be nil
 }
 
@@ -77,10 +77,12 @@ func (db *database) read(ctx context.Context, s session, t *table) error {
 		c.quoted = db.quote(c.name)
 		_, _ = types.WriteString(c.declared) // writing to a hash never fails
 	}
-	// Without the tag, a driver that caches prepared statements by text would keep the old parameter types.
+	// Statements begin with this tag, so that their text changes with the column types. A driver that caches prepared
+	// statements by text would otherwise keep the old parameter types.
 	t.tag = fmt.Sprintf("/* %x */ ", types.Sum64())
 	for _, own := range t.state.Columns {
-		if c := t.column(own.Name); c != nil && own.Type == change.JSON && c.declared == "longtext" { // MariaDB's JSON
+		// MariaDB reports a JSON column as longtext.
+		if c := t.column(own.Name); c != nil && own.Type == change.JSON && c.declared == "longtext" {
 			c.kind = change.JSON
 		} else if c != nil {
 			c.inferred = own.Native == ""
@@ -117,8 +119,9 @@ func (t *table) column(name string) *column {
 	return t.byName[foldASCII(name)]
 }
 
-// columnOf returns the column for a field, or nil. Unless the source declares its columns, a field "Name" also matches
-// "name" or "NAME", which is how databases store an unquoted Name.
+// columnOf returns the column for a field of the parsed record o, or nil. Unless the record is a change event that
+// declares its columns, a field "Name" also matches a column "name" or "NAME", because databases store an unquoted Name
+// in one of these forms.
 func (t *table) columnOf(o *op, field string) *column {
 	if c := t.column(field); c != nil || o.shape != nil {
 		return c
@@ -139,8 +142,8 @@ func foldASCII(name string) string {
 	}, name)
 }
 
-// keyName returns the column name for a key field. A scalar key uses the primary key if that has one column, or else
-// "key".
+// keyName returns the column name for a field of a record's key. A key that is not a JSON object has no field names. It
+// goes to the primary key's column if there is exactly one, and otherwise to a column named "key".
 func (t *table) keyName(field string) string {
 	switch {
 	case field != scalarKey:
@@ -151,10 +154,10 @@ func (t *table) keyName(field string) string {
 	return "key"
 }
 
-// canUpsert reports whether one statement can insert or update rows with these columns.
+// canUpsert reports whether a single upsert statement can write rows that have the given columns and key.
 func (t *table) canUpsert(key, given []*column) bool {
 	if slices.ContainsFunc(t.columns, func(c *column) bool { return c.required && !c.generated && !slices.Contains(given, c) }) {
-		return false // NOT NULL is checked before the conflict is found
+		return false // the database would check NOT NULL before it finds the existing row
 	}
 	for _, index := range t.unique {
 		if len(index) == len(key) && !slices.ContainsFunc(index, func(c *column) bool { return !slices.Contains(key, c) }) {

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// Only unambiguous formats are sent, because a database would interpret 04.03.24 by its settings and "today" by its
-// clock. These patterns match ISO 8601 and the extensions that sources write: infinity, years BC, zero dates, and
-// MySQL's long times. The database checks the ranges.
+// The sink sends dates and times to the database only in unambiguous formats. A database would interpret 04.03.24
+// according to its settings, and "today" according to its clock. These patterns match ISO 8601 and the extensions that
+// sources write: years BC, zero dates, and MySQL's times beyond 24 hours. Range checks are left to the database.
 var (
 	isoTime    = regexp.MustCompile(`^-?\d{1,3}:\d\d(?::\d\d(?:\.\d+)?)?` + isoZone + `$`)
 	isoDate    = regexp.MustCompile(`^(\d{4,7}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?` + isoZone + `)?( BC)?$`)
@@ -60,7 +60,8 @@ func toTime(kind change.Type, text string) (string, error) {
 	return "", fmt.Errorf("%q can't be converted to UTC", text)
 }
 
-// extended adds the separators to a date such as 20240304, and returns the match of isoDate.
+// extended adds the separators to a compact date such as 20240304. It returns the new text and its submatches of
+// isoDate.
 func extended(text string) (string, []string) {
 	m := isoCompact.FindStringSubmatch(text)
 	if m == nil {

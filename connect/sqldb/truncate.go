@@ -10,14 +10,16 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// A truncation identifies the event that emptied a table. The zero value means none.
+// A truncation identifies the change event that emptied a table. The zero value means none.
 //
-// The event is in every partition of its topic, and partitions are read at different speeds. The first partition to
-// reach it empties the table. The rows of the other partitions are skipped until those reach it too, because the
-// truncation would have removed them. Timestamps matter only for such a lagging partition: it may still contain earlier
-// truncations, or retention may have removed the event from it.
+// Every partition of the topic has a copy of the event, and partitions are read at different speeds. The sink empties
+// the table when the first partition reaches the event. It then skips the rows of each other partition until that
+// partition reaches the event too, because the truncation would have removed those rows.
+//
+// Events are recognized by their hash. The time is needed for two cases in a lagging partition: the partition may still
+// contain earlier truncations, or retention may have removed its copy of the event.
 type truncation struct {
-	Hash uint64 `json:"hash,string"` // of the event's bytes
+	Hash uint64 `json:"hash,string"` // the hash of the event's bytes
 	Time int64  `json:"ms"`
 }
 
@@ -26,22 +28,24 @@ func truncationOf(event []byte, time int64) truncation {
 	return truncation{xxhash.Sum64(event) | 1, time}
 }
 
-// covers reports whether the table's last truncation came after a row with the given time. met is the Hash of the last
-// truncation that the row's partition reached.
+// covers reports whether the table's last truncation came after a row, so that the row must be skipped. The parameter
+// time is the row's time, and met is the Hash of the last truncation read from the row's partition.
 func (last truncation) covers(met uint64, time int64) bool {
 	return last.Hash != 0 && met != last.Hash && time <= last.Time
 }
 
-// precedes reports whether next, which a partition has just reached, has yet to be applied to the table.
+// precedes reports whether the truncation next, which was just read from a partition, has yet to be applied to the
+// table. The parameter met is as in covers.
 func (last truncation) precedes(met uint64, next truncation) bool {
 	return last.Hash == 0 || met == last.Hash || next.Hash != last.Hash && next.Time > last.Time
 }
 
-// truncate empties a table, unless another partition has already applied the event, and then gives it the event's
-// columns. If the event begins a [snapshot], the rows stay.
+// truncate applies the truncation event o, unless that has already been done for another partition. It empties the
+// table, and then alters it to have the event's columns. If the event begins a [snapshot], the rows stay for now.
 //
-// The deletion, the offset and the pending shape are committed together. The DDL runs afterwards, because MySQL would
-// commit it separately. If the task dies in between, the next task that uses the table finds the pending shape.
+// One transaction deletes the rows, advances the offset, and stores the new columns in tableState.Pending. The DDL runs
+// afterwards, because MySQL would commit it separately anyway. If the task dies in between, the next task that uses the
+// table finds Pending and runs the DDL.
 func (w *writer) truncate(ctx context.Context, t *table, o *op) error {
 	moved := pendingPositions{}
 	at := moved.advancePast(o)
@@ -84,7 +88,7 @@ func (w *writer) truncate(ctx context.Context, t *table, o *op) error {
 	return w.finishDDL(ctx, t, staged)
 }
 
-// checkPartitions rejects a truncation that would remove rows that are newer than it.
+// checkPartitions returns an error if applying a truncation could remove rows that other partitions wrote after it.
 func (w *writer) checkPartitions(ctx context.Context, tx session, t *table, o *op) error {
 	if o.debezium {
 		if others, err := w.otherPartitions(ctx, tx, o); err != nil {
@@ -122,7 +126,8 @@ func (w *writer) progressOfOthers(ctx context.Context, tx session, t *table, o *
 	return found, err
 }
 
-// empty deletes a table's rows, and records next, which may be nil, as its pending shape.
+// empty deletes a table's rows. Unless the shape next is nil, empty also stores it in tableState.Pending, as the
+// columns that the table must get.
 func (w *writer) empty(ctx context.Context, tx session, t *table, e entry, next *shape) error {
 	if t.exists() {
 		if _, err := tx.ExecContext(ctx, "DELETE FROM "+t.quoted); err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// argument converts a value to a driver argument. Most types are passed as text, so that the database parses them.
+// argument converts a record's JSON value to a statement argument for column c. Most types are passed as text, so that
+// the database parses them.
 func (d *dialect) argument(o *op, c *column, v rows.Value) (any, error) {
 	arg, err := d.convert(o, c, v)
 	if err != nil {
@@ -25,7 +26,7 @@ func (d *dialect) convert(o *op, c *column, v rows.Value) (any, error) {
 	switch {
 	case v.Null():
 		return nil, nil
-	case c.kind == change.JSON && !o.event: // in an event, a string holds the document
+	case c.kind == change.JSON && !o.event: // outside change events, the value itself is the JSON document
 		return string(v), nil
 	case c.kind == change.Text, c.kind == change.JSON:
 		return v.Text(), c.checkElements(v)
@@ -53,7 +54,7 @@ func (c *column) checkElements(v rows.Value) error {
 		return nil
 	}
 	text := v.Text()
-	if _, elements, ok := strings.Cut(text, "]={"); ok { // the bounds of an array
+	if _, elements, ok := strings.Cut(text, "]={"); ok { // skip an array's bounds, as in [0:1]={...}
 		text = elements
 	}
 	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(`{}[](),"\`, r) }) {
@@ -68,7 +69,7 @@ func (c *column) checkElements(v rows.Value) error {
 }
 
 func toBytes(v rows.Value) (any, error) {
-	raw, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(v.Text())) // nil would be NULL
+	raw, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(v.Text())) // not a nil slice, which would become NULL
 	if err != nil || v.Kind() != '"' {
 		return nil, errors.New("the value is not a string in base64")
 	}

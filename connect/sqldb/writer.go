@@ -22,14 +22,14 @@ type writer struct {
 	offsets *offsetsTable
 	cursors map[connect.Partition]*cursor
 	tables  map[name]*table
-	ops     []op // not yet committed
+	ops     []op // the parsed records that are not committed yet
 	bytes   int  // the size of their records
 
 	deadLetters func() error // waits for the dead letters in flight; nil if there are none
-	bisecting   bool         // savepoints have failed in this flush
+	bisecting   bool         // this flush must search for bad records without savepoints
 }
 
-// batchBytes is the size of records at which a transaction is full.
+// batchBytes is the total size of buffered records at which the writer commits them.
 const batchBytes = 16 << 20
 
 func newWriter(s Sink, task *connect.Task, db *database) *writer {
@@ -63,7 +63,9 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 			}
 		}
 	}
-	if unreadable { // reject during this call, while the task still has the untransformed records
+	// Reject unparsable records during this call, while the task still has their untransformed originals for the dead
+	// letters.
+	if unreadable {
 		return w.Flush(ctx)
 	}
 	return nil
@@ -87,7 +89,7 @@ func (*writer) WatchesRejections() {}
 
 func (w *writer) Close() error { return w.db.close() }
 
-// A schemaMismatch is the error of a transaction that found that a table must be altered first.
+// A schemaMismatch is an error that ends a transaction because a table must be altered before the ops can be written.
 type schemaMismatch struct {
 	table *table
 	ops   []*op
@@ -204,7 +206,8 @@ func (w *writer) write(ctx context.Context, tx session, tables []*table, live ma
 	return nil
 }
 
-// refresh reloads the state and description of a table. The transaction must have locked its entry.
+// refresh reloads the state and description of a table. The transaction must have locked e, the table's entry in the
+// offsets table.
 func (w *writer) refresh(ctx context.Context, tx session, t *table, e entry) (err error) {
 	if t.state, err = stateOf[tableState](e); err != nil {
 		return err
@@ -213,8 +216,8 @@ func (w *writer) refresh(ctx context.Context, tx session, t *table, e entry) (er
 	return w.describe(ctx, tx, t)
 }
 
-// describe points t at the table that receives its rows, which may be its staging table, and reads that table's
-// description.
+// describe reads the columns and keys of the table that currently receives t's rows. During a snapshot, that may be a
+// staging table.
 func (w *writer) describe(ctx context.Context, tx session, t *table) error {
 	if t.stored = t.name; t.state.Snapshot.at(standingIn) {
 		t.stored = w.stagingOf(t).name
@@ -223,7 +226,8 @@ func (w *writer) describe(ctx context.Context, tx session, t *table) error {
 	return w.db.read(ctx, tx, t)
 }
 
-// live advances the cursors, and returns the ops of each table that no truncation has made obsolete.
+// live advances the partitions' offsets in moved past the ops. It returns the ops to write, by table, leaving out those
+// that a later truncation event has made obsolete.
 func (w *writer) live(ops []op, moved pendingPositions) map[*table][]*op {
 	live := map[*table][]*op{}
 	for i := range ops {
