@@ -115,7 +115,7 @@ type builder struct {
 	plugins  Plugins
 	config   map[string]string
 	c        *Connector
-	known    []Option // with their full names, including prefixes
+	known    []Option // the options that the config may have, under their full names
 	problems options.Problems
 }
 
@@ -156,7 +156,7 @@ func (b *builder) build() {
 	b.rejectUnknown()
 }
 
-// decode fills a struct from the options that have the given prefix.
+// decode returns a copy of the struct value, filled from the options that have the given prefix.
 func (b *builder) decode(prefix string, value any) any {
 	config := options.Below(b.config, prefix)
 	for _, o := range options.Of(value) {

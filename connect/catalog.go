@@ -40,7 +40,7 @@ type definition struct {
 	plugins Plugins
 	plugin  Plugin // zero if the worker lacks the plugin
 	tasks   int
-	err     error // the error from build; if set, a single task runs and fails with it
+	err     error // the error from building the config; if set, a single task runs and fails with this error
 
 	target   State
 	restarts map[int]string // by task: a token that changes with each restart request
@@ -59,7 +59,7 @@ func define(plugins Plugins, name string, config map[string]string) *definition 
 // build builds the connector with the current values of its secrets.
 func (d *definition) build() (*Connector, error) { return d.plugins.Build(d.name, d.config) }
 
-// runs reports whether the connector has a task with this index and its target state is Running.
+// runs reports whether the connector has a task with this index and the connector's target state is Running.
 func (d *definition) runs(task int) bool { return d != nil && d.target == Running && task < d.tasks }
 
 // continues reports whether a task that was started from the definition old can keep running under d.
@@ -67,7 +67,7 @@ func (d *definition) continues(old *definition, task int) bool {
 	return d.runs(task) && (d == old || d.tasks == old.tasks && d.restarts[task] == old.restarts[task] && maps.Equal(d.config, old.config))
 }
 
-// catalog holds the definitions by name. A refresh replaces the whole map.
+// A catalog holds a worker's connector definitions by name. [Worker.refresh] replaces the whole map.
 type catalog struct {
 	current     atomic.Pointer[map[string]*definition]
 	refreshLock chan struct{} // held during a refresh, so that an older read cannot overwrite a newer one
@@ -96,7 +96,7 @@ func withLock(ctx context.Context, lock chan struct{}, fn func() error) error {
 	}
 }
 
-// refresh reads the config topic to its end.
+// refresh reads the config topic to its end, and updates the catalog.
 func (w *Worker) refresh(ctx context.Context) error {
 	if w.configs == nil {
 		return nil
@@ -154,7 +154,8 @@ func (w *Worker) followConfigs(ctx context.Context) {
 	}
 }
 
-// refreshWithTimeout refreshes without stalling a rebalance. It ignores errors, which followConfigs logs.
+// refreshWithTimeout is refresh with a time limit, so that it cannot stall a rebalance. It ignores errors, because
+// followConfigs logs them.
 func (w *Worker) refreshWithTimeout(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, configInterval)
 	defer cancel()

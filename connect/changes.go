@@ -20,7 +20,8 @@ var (
 	ErrFixed  = errors.New("the worker's connectors are fixed")
 )
 
-// change writes the entries that fn returns to the config topic. fn receives the current definition, or nil.
+// change changes a connector: it calls fn with the connector's current definition, or nil, and writes the returned
+// entries to the config topic. The string what describes the change in the log.
 func (w *Worker) change(ctx context.Context, name, what string, fn func(*definition) ([]table.Entry, error)) error {
 	if w.configs == nil {
 		return ErrFixed
@@ -41,7 +42,7 @@ func (w *Worker) change(ctx context.Context, name, what string, fn func(*definit
 	})
 }
 
-// changeExisting is change for a connector that must exist.
+// changeExisting is like [Worker.change], but returns [ErrNotFound] if the connector does not exist.
 func (w *Worker) changeExisting(ctx context.Context, name, what string, fn func(*definition) ([]table.Entry, error)) error {
 	return w.change(ctx, name, what, func(d *definition) ([]table.Entry, error) {
 		if d == nil {
@@ -116,7 +117,7 @@ func (w *Worker) Patch(ctx context.Context, name string, patch map[string]*strin
 	})
 }
 
-// SetState runs, pauses or stops a connector. Its tasks follow within a second.
+// SetState runs, pauses or stops a connector. Its tasks reach the new state within a second.
 func (w *Worker) SetState(ctx context.Context, name string, state State) error {
 	return w.changeExisting(ctx, name, string(state), func(*definition) ([]table.Entry, error) {
 		entry, err := targetEntry(name, state)
@@ -124,8 +125,8 @@ func (w *Worker) SetState(ctx context.Context, name string, state State) error {
 	})
 }
 
-// Restart restarts tasks of a connector, on whichever worker they run. Failed tasks skip their backoff, and exhausted
-// sources resume from their positions.
+// Restart restarts tasks of a connector, on whichever worker they run. A failed task skips its backoff. A source that
+// had read all its input resumes from its committed positions.
 func (w *Worker) Restart(ctx context.Context, name string, tasks ...int) error {
 	return w.changeExisting(ctx, name, "restarted", func(d *definition) (entries []table.Entry, _ error) {
 		for _, task := range tasks {

@@ -17,8 +17,9 @@ type Concealer interface {
 	Conceals() (key, value []string)
 }
 
-// conceal removes the concealed fields from a rejected record, and their values from the error. The fields become null
-// at any depth. If they cannot be located reliably, the whole key or value is dropped.
+// conceal hides the fields that the connector's Concealers name, both in a rejected record and in the text of its
+// error. In the record, the fields become null at any depth. If they cannot be located reliably, the whole key or value
+// is dropped.
 func (c *Connector) conceal(r Record, cause error) (Record, error) {
 	var secrets []string
 	renamed := false // an earlier transform may have renamed a field
@@ -57,8 +58,8 @@ func concealField(data []byte, name string, mustExist bool, secrets *[]string) [
 	return v
 }
 
-// maxConcealDepth is the nesting depth beyond which everything is concealed. It bounds the cost, because each level
-// rescans its text.
+// maxConcealDepth is the nesting depth beyond which everything is concealed. The limit bounds the cost, because the
+// JSON text is scanned again at each level.
 const maxConcealDepth = 64
 
 // A concealment removes the values of one field.
@@ -86,7 +87,8 @@ func (c *concealment) within(v jsondoc.Value, depth int) jsondoc.Value {
 		switch name := string(f.Name); {
 		case slices.ContainsFunc(c.names, func(n string) bool { return strings.EqualFold(n, name) }):
 			if c.found, o[i].Value = true, jsondoc.Null; f.Value.Kind() != jsondoc.KindNull {
-				// Messages quote a value as text, as JSON, or by its first 60 characters.
+				// An error message may quote the value as text, as JSON, or by its first 60 characters, so hide all
+				// three.
 				*c.secrets = append(*c.secrets, string(f.Value.Text()), string(f.Value), string(f.Value[:min(len(f.Value), 60)]))
 			}
 		case name != "columns" || o.Get("op") == nil: // a change event's "columns" are metadata

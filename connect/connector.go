@@ -17,7 +17,7 @@ import (
 // A Record is a record that a source sends to a topic, or that a sink receives from one.
 type Record struct {
 	Topic      string  // from a source, "" means the connector's "topic" option
-	Partition  int32   // set for a sink; a source's record is partitioned by key, unless this is [Everywhere]
+	Partition  int32   // set for a sink; a source's record is partitioned by its key, unless Partition is [Everywhere]
 	Offset     int64   // set for a sink
 	Key, Value []byte  // nil means null
 	Headers    Headers // must not be modified in place
@@ -27,16 +27,17 @@ type Record struct {
 	// Rejected marks a placeholder for a record that a converter or transform rejected. See [RejectionWatcher].
 	Rejected bool
 	// Event is the original change event, if a transform has replaced the event with its row and turns deletions into
-	// tombstones. A later filter needs it to delete a row that no longer matches. It is not written anywhere.
+	// tombstones. A later filter needs Event to delete a row that no longer matches. Event is not written anywhere.
 	Event []byte
-	// OriginalValue is the value before the first transform or converter. It is set only while those run.
+	// OriginalValue is the value before the first transform or converter. It is set only while the transforms and
+	// converters run.
 	OriginalValue []byte
 }
 
 // Origin returns the partition that a sink's record was read from, and to which its Offset refers.
 func (r *Record) Origin() Partition { return Partition{cmp.Or(r.OriginalTopic, r.Topic), r.Partition} }
 
-// Everywhere is the Partition with which a source sends a record to every partition of its topic.
+// Everywhere is a special Partition for a source's [Record]. It sends the record to every partition of its topic.
 const Everywhere int32 = -1
 
 // A Header is one header of a record. A nil Value means null.
@@ -56,18 +57,19 @@ type SourceConnector interface {
 // An Output receives the records of a source. Only the goroutine that runs Read may use it. If one of its methods
 // returns an error, Read must return.
 type Output interface {
-	// Position unmarshals the committed JSON position of a part into the pointer into. It reports whether the part has
-	// a position.
+	// Position unmarshals the committed JSON position of a [Part]. The argument into must be a pointer. Position
+	// reports whether the part has a position.
 	Position(part Part, into any) (bool, error)
 	// Send adds a record to the open transaction. It does not retain r's bytes.
 	Send(r Record) error
 	// Mark records the position that a part has reached with the records sent so far. The position must encode as a
-	// JSON object; nil deletes the part's position. Mark commits if the transaction is 100 ms old. Call it only at
-	// points from which the source can resume after a restart, and at least every 30 seconds while sending records. It
-	// costs about a microsecond.
+	// JSON object; nil deletes the part's position. If the open transaction is at least 100 ms old, Mark also commits
+	// it. Call Mark only at points from which the source can resume after a restart, and at least every 30 seconds
+	// while sending records. A call costs about a microsecond.
 	Mark(part Part, position any) error
-	// Commit returns once all sent records and marked positions are durable. A source calls it before it waits for more
-	// data; a source with positions calls it directly after a Mark. With nothing to commit it returns at once.
+	// Commit returns once all sent records and marked positions are durable. A source calls Commit before waiting for
+	// more data. A source that has positions must call Mark directly before Commit. With nothing to commit, Commit
+	// returns at once.
 	Commit() error
 }
 
@@ -108,21 +110,22 @@ type Writer interface {
 }
 
 // A Resumer is a [Writer] that stores offsets in the target system together with the data, so that each record takes
-// effect exactly once. A task that has lost a partition may still be writing, so the target must fence it.
+// effect exactly once. A task that has lost a partition may still be writing, so the target must fence that task.
 type Resumer interface {
 	// Resume is called before the first record of newly assigned partitions. It returns the offset of the next record
 	// for each partition that the target knows. The other partitions resume from the group's offsets.
 	Resume(ctx context.Context, gained []Partition) (map[Partition]int64, error)
-	// Move sets the offsets in the target when a user changes the offsets of the stopped connector. -1 deletes an
-	// offset.
+	// Move sets the offsets in the target when a user changes the offsets of the stopped connector. A value of -1
+	// deletes the partition's offset.
 	Move(ctx context.Context, offsets map[Partition]int64) error
 }
 
 // A Stamper is a [Writer] that stores no offsets in its target, but can detect that the target was replaced. A stamp is
 // a short string that identifies where a partition's records are stored. It is committed with the group's offset.
 type Stamper interface {
-	// Stamp updates the map of stamps in place, and returns the partitions whose target was deleted or replaced. ""
-	// means no stamp. It is called for newly assigned partitions, and between a Flush and its commit.
+	// Stamp updates the map of stamps in place, and returns the partitions whose target was deleted or replaced. An
+	// empty string means that a partition has no stamp. The worker calls Stamp for newly assigned partitions, and after
+	// each Flush, before it commits the offsets.
 	Stamp(ctx context.Context, stamps map[Partition]string) (lost []Partition, err error)
 }
 
@@ -143,18 +146,19 @@ type Partition struct {
 // A Task is one unit of a connector's work.
 type Task struct {
 	Connector    string // the connector's name
-	Index, Count int    // this is task Index of Count, from 0
+	Index, Count int    // this task's number, from 0, and the connector's number of tasks
 	Log          *slog.Logger
 	// Reject reports a record that the connector will never be able to read or write. If the connector tolerates
 	// errors, Reject writes the record to the dead-letter topic, if there is one, and returns nil; the caller skips the
 	// record. Otherwise Reject returns an error, which the caller must return. Call it on the task's goroutine. It does
 	// not retain r's bytes.
 	Reject func(r Record, cause error) error
-	// RejectAsync is Reject for a [Resumer] that may reject many records at a time. It does not wait for the dead
-	// letter to be written. await waits for this dead letter and all earlier ones, and must return nil before the
-	// target commits an offset past the record. If the task is stopping, RejectAsync rejects nothing and returns an
-	// error, which the caller must return; the next run receives the record again. RejectAsync is nil for a source, and
-	// may be nil outside of a [Worker].
+	// RejectAsync is like Reject, but does not wait for the dead letter to be written. It is meant for a [Resumer] that
+	// may reject many records at a time. The returned function await waits for this dead letter and all earlier ones,
+	// and must return nil before the target commits an offset past the record.
+	//
+	// If the task is stopping, RejectAsync rejects nothing and returns an error, which the caller must return; the next
+	// run receives the record again. RejectAsync is nil for a source, and may be nil outside of a [Worker].
 	RejectAsync func(r Record, cause error) (await func() error, err error)
 	// TopicID returns a string that changes when a topic is deleted and recreated, or "" if the cluster has no topic
 	// ids. A [Resumer] uses it to detect that its offsets are invalid. Without topic ids, the worker detects a

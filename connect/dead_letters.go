@@ -17,7 +17,8 @@ import (
 // rejectLogInterval is the minimum time between log lines about bad records, unless "errors.log.enable" is set.
 const rejectLogInterval = 10 * time.Second
 
-// deadLetters handles the bad records of one attempt of a task.
+// deadLetters logs the bad records of a task and writes them to the dead-letter topic. Each run of the task has its
+// own.
 type deadLetters struct {
 	r        *runner
 	c        *Connector
@@ -26,8 +27,8 @@ type deadLetters struct {
 	logged   time.Time
 }
 
-// reject returns nil if the task may skip the record. The dead letter, if any, has then been appended to the producer,
-// but is not yet acknowledged.
+// reject handles a bad record, which failed in the stage that the parameter at names. It returns nil if the task may
+// skip the record. In that case the dead letter, if any, has been appended to the producer but is not yet acknowledged.
 func (d *deadLetters) reject(ctx context.Context, r Record, at string, cause error) error {
 	s, class := d.c.settings, d.c.Plugin.Class()
 	if failed, ok := errors.AsType[*stageError](cause); ok {
@@ -104,6 +105,6 @@ func (d *deadLetters) append(ctx context.Context, r *Record) (err error) {
 	if err := d.to.fits(r); err != nil {
 		return err
 	}
-	r.Timestamp = time.Now().UnixMilli() // the original may be invalid, or older than the retention
+	r.Timestamp = time.Now().UnixMilli() // the original timestamp may be invalid, or older than the retention
 	return d.to.append(d.producer, r)
 }

@@ -31,8 +31,8 @@ type destination struct {
 // errUnwritable marks a record that cannot be written to its topic, even with retries.
 var errUnwritable = errors.New("the record can't be written")
 
-// destination returns the destination for a topic, and creates the topic if it is missing. Records without a key go to
-// the partition chosen by the task index, or to any partition if the index is negative.
+// destination returns the destination for a topic, and creates the topic if it is missing. The parameter task is the
+// task's index, which chooses the partition for records without a key. If task is negative, they go to any partition.
 func (w *Worker) destination(ctx context.Context, t kafkaio.NewTopic, task int) (*destination, error) {
 	if err := topicdef.CheckName(t.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnwritable, err)

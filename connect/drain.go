@@ -13,8 +13,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Drain waits until all sources are exhausted and all sinks have flushed the records that their topics held at that
-// point. If a task fails, Drain returns its error, although the worker retries the task.
+// Drain waits until all sources have read all their input, and then until all sinks have flushed the records that were
+// in their topics when the sources finished. If a task fails, Drain returns the task's error, although the worker
+// retries the task.
 func (w *Worker) Drain(ctx context.Context) error {
 	if err := w.await(ctx, func(all []Status) (bool, error) {
 		return !slices.ContainsFunc(all, func(s Status) bool {
@@ -35,7 +36,7 @@ func (w *Worker) Drain(ctx context.Context) error {
 	return nil
 }
 
-// await polls until reached reports true or a task fails.
+// await polls the statuses of all connectors until the function reached returns true or a task fails.
 func (w *Worker) await(ctx context.Context, reached func([]Status) (bool, error)) error {
 	for {
 		all, err := w.Statuses(ctx)
@@ -70,7 +71,7 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 			return fmt.Errorf("connector %s: topic %s does not exist", c.Name, name)
 		}
 	}
-	// The broker writes the markers of a source's last transaction after it responds to the commit.
+	// Wait for the markers of a source's last transaction, which the broker writes after responding to the commit.
 	ends, err := w.settled(ctx, parts)
 	if err != nil {
 		return err

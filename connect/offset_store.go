@@ -60,7 +60,8 @@ func (s *OffsetStore) Alter(ctx context.Context, name string, o Offsets) error {
 	return s.w.AlterOffsets(ctx, name, o)
 }
 
-// awaitStopped waits for the group to become empty, long enough for the session of a killed worker to expire.
+// awaitStopped waits for the workers' group to become empty. It waits long enough for the session of a killed worker to
+// expire, and then returns [ErrNotStopped].
 func (s *OffsetStore) awaitStopped(ctx context.Context) error {
 	wait, cancel := context.WithTimeoutCause(ctx, s.w.cfg.Session*3/2, ErrNotStopped)
 	defer cancel()

@@ -22,8 +22,8 @@ import (
 
 // Offsets holds the progress of a connector.
 type Offsets struct {
-	Source map[Part][]byte     // positions as JSON; when altering offsets, nil deletes one
-	Sink   map[Partition]int64 // offsets of the next records; when altering offsets, -1 deletes one
+	Source map[Part][]byte     // positions as JSON; when altering offsets, nil deletes the position
+	Sink   map[Partition]int64 // offsets of the next records; when altering offsets, -1 deletes the offset
 }
 
 // ErrNotStopped means that a connector's offsets cannot be changed because it is not [Stopped].
@@ -85,7 +85,8 @@ func (w *Worker) alterOffsets(ctx context.Context, name string, o Offsets, reset
 	return err
 }
 
-// alterSource writes positions as task 0, after fencing any tasks that are still stopping.
+// alterSource changes a source's positions. It writes them under the transactional id of task 0, after fencing any
+// tasks that are still stopping.
 func (w *Worker) alterSource(ctx context.Context, name string, changes map[Part][]byte, reset bool) error {
 	p := w.positionWriter(name, 0)
 	defer p.producer.Close()
@@ -125,7 +126,8 @@ func (w *Worker) alterSink(ctx context.Context, d *definition, changes map[Parti
 	if err := guarded(func() error { return w.moveInTarget(ctx, c, changes) }); err != nil {
 		return options.Hide(fmt.Errorf("change the offsets in the sink's target: %w", err), c.secrets)
 	}
-	if err := w.forgetWitnesses(ctx, d.name, slices.Collect(maps.Keys(changes))); err != nil { // the new offsets refer to the current topics
+	// Forget the records by which the sink detects a recreated topic: the new offsets refer to the current topics.
+	if err := w.forgetWitnesses(ctx, d.name, slices.Collect(maps.Keys(changes))); err != nil {
 		return err
 	}
 	var set kadm.Offsets
@@ -162,7 +164,8 @@ func awaitEmpty(ctx context.Context, admin *kadm.Client, group string) error {
 	}
 }
 
-// allPartitions returns -1 for each partition that a sink reads or has an offset for.
+// allPartitions returns the offset changes that reset a sink: -1 for each partition that the sink reads or has an
+// offset for.
 func (w *Worker) allPartitions(ctx context.Context, c *Connector) (map[Partition]int64, error) {
 	all, err := w.sinkOffsets(ctx, c.Name)
 	if err != nil {

@@ -13,17 +13,18 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// positionPrefix returns the key prefix of a source's positions. The keys are ["name",{part}], as in Kafka Connect.
+// positionPrefix returns the key prefix of a source's positions in the offsets topic. As in Kafka Connect, a key has
+// the form ["name",{part}], with the connector's name and the [Part].
 func positionPrefix(connector string) string { return "[" + string(encode(connector)) + "," }
 
-// division records how many tasks share a source's parts. It is stored in the offsets topic under "tasks-<name>".
+// A division records how many tasks share a source's parts. It is stored in the offsets topic under "tasks-<name>".
 //
-// A task's transactional id fences earlier runs of the same task. If the number of tasks changes, parts move between
-// ids, so task 0 fences all old tasks before any new task reads its positions (as in KIP-618):
+// A task's transactional id fences earlier runs of the same task. But if the number of tasks changes, parts move from
+// one task to another. Task 0 therefore fences all old tasks before any new task reads its positions (as in KIP-618):
 //
-//  1. It commits {Tasks: 0, Fence: old}.
+//  1. Task 0 commits the division {Tasks: 0, Fence: old count}.
 //  2. It fences the ids of the old tasks.
-//  3. It commits {Tasks: new}.
+//  3. It commits the division {Tasks: new count}.
 //
 // Each task initializes its transactional id first and reads the division afterwards. An old task has therefore either
 // been fenced in step 2, or reads a task count that differs from its own.
@@ -79,24 +80,25 @@ func (w *Worker) fence(ctx context.Context, connector string, from, to int) erro
 	return nil
 }
 
-// abort aborts the open transaction, which would otherwise block consumers until it times out. If the task failed
-// because it was fenced, another run owns the transactional id, and abort leaves it alone.
+// abort aborts the open transaction, which would otherwise block consumers until it times out. If the error failed says
+// that the task was fenced, abort only closes the producer, because another run owns the transactional id.
 func (p *positionWriter) abort(ctx context.Context, failed error) {
 	p.producer.Close()
 	if !kafkaio.ProducerFenced(failed) {
 		ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 		defer cancel()
-		_ = p.w.fence(ctx, p.connector, p.task, p.task+1) // the next run fences again
+		_ = p.w.fence(ctx, p.connector, p.task, p.task+1) // if this fails, the next run fences again
 	}
 }
 
-// takeOver makes this run the only one that can commit the task's parts, and returns the source's positions.
+// takeOver makes this run of the task the only one that can commit positions for the task's parts. It returns the
+// source's positions.
 func (p *positionWriter) takeOver(ctx context.Context, def *definition) (map[Part][]byte, error) {
 	for {
 		if err := p.begin(ctx); err != nil {
 			return nil, err
 		}
-		// A worker with stale configs must not run a source whose offsets a user is changing.
+		// Refresh the configs first: a user may have stopped the source in order to change its offsets.
 		if err := p.w.refresh(ctx); err != nil {
 			return nil, err
 		}
@@ -110,7 +112,7 @@ func (p *positionWriter) takeOver(ctx context.Context, def *definition) (map[Par
 		case p.task == 0:
 			err = p.redivide(ctx, divided, def.tasks)
 		default:
-			// Task 0 may fence this id in the meantime, so the next attempt initializes it again.
+			// Start a new attempt instead of waiting here, because task 0 may fence this task's id in the meantime.
 			return nil, errUndivided
 		}
 		if err != nil {

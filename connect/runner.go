@@ -23,7 +23,8 @@ import (
 
 const (
 	firstRetryDelay = 100 * time.Millisecond
-	// recovery is how long a failed task must run, if it commits no records, before it is reported as running again.
+	// recovery is how long a restarted task must run before its status changes from failed to running. A commit of
+	// records changes the status earlier.
 	recovery = 5 * time.Second
 	// maxTraceBytes limits the length of the error text in a status.
 	maxTraceBytes = 16 << 10
@@ -46,8 +47,8 @@ type runner struct {
 
 	mu       sync.Mutex
 	status   connectstatus.Task
-	failures int                  // since the last commit of records
-	reported map[string]time.Time // by topic: when its use was last published to the status topic
+	failures int                  // the number of failures since the last commit of records
+	reported map[string]time.Time // for each topic, when the task last reported that it uses the topic
 }
 
 func newRunner(ctx context.Context, w *Worker, task group.Task, d *definition) *runner {
@@ -101,7 +102,7 @@ func (r *runner) attempt() (longest time.Duration, err error) {
 	if c.Tasks != r.def.tasks {
 		return time.Minute, fmt.Errorf("the connector now wants %d tasks in place of %d: restart its workers", c.Tasks, r.def.tasks)
 	}
-	// hard outlives a stop request, so that the last commit can finish.
+	// The context hard stays alive for a while after a stop request, so that the last commit can finish.
 	hard, cancel := context.WithCancel(context.WithoutCancel(r.ctx))
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -116,8 +117,8 @@ func (r *runner) attempt() (longest time.Duration, err error) {
 	return c.settings.MaxRetryDelay, options.Hide(err, c.secrets)
 }
 
-// watch marks the task as recovered once the attempt has run long enough, and calls cutOff if the attempt takes too
-// long to stop.
+// watch marks the task as recovered once the attempt has run long enough. It calls the function cutOff if the attempt
+// takes too long to stop.
 func (r *runner) watch(hard context.Context, cutOff func()) {
 	lasted := time.NewTimer(recovery)
 	defer lasted.Stop()
@@ -127,7 +128,7 @@ func (r *runner) watch(hard context.Context, cutOff func()) {
 			r.recovered()
 		case <-r.ctx.Done():
 			if !r.dropped() {
-				_ = backoff.Sleep(hard, shutdownTimeout) // cut off in either case
+				_ = backoff.Sleep(hard, shutdownTimeout) // an error only means that the attempt has ended
 			}
 			cutOff()
 			return
@@ -188,7 +189,8 @@ func (r *runner) failed(err error, lasted, longest time.Duration) (pause time.Du
 func (r *runner) committed(n int64, topics map[string]bool) {
 	r.records.Add(n)
 	r.commits.Add(1)
-	if n == 0 { // a task that keeps failing on one record may make an empty commit first
+	// An empty commit is no sign of recovery: a task that keeps failing on one record may make one each time.
+	if n == 0 {
 		return
 	}
 	r.recovered()
@@ -211,7 +213,8 @@ func (r *runner) recovered() {
 	}
 }
 
-// ended publishes that the task has stopped on this worker, unless another worker may own its status.
+// ended publishes that the task has stopped on this worker. It publishes nothing if another worker may already be
+// running the task.
 func (r *runner) ended() {
 	r.log.Info("task stopped")
 	switch d := r.w.catalog.all()[r.task.Connector]; {

@@ -64,7 +64,7 @@ type sourceSettings struct {
 	Replicas    int16             `connect:"topic.creation.default.replication.factor" default:"-1" doc:"The replication factor of a new topic; -1: the broker's default."`
 	Configs     map[string]string `connect:"topic.creation.default" doc:"Configs of a new topic, such as topic.creation.default.retention.ms."`
 
-	keepsHistory bool // see [Plugin]
+	keepsHistory bool // create topics with unlimited retention; see KeepsHistory in [Plugin]
 }
 
 // Check validates the options; see [Plugin].
@@ -122,8 +122,8 @@ func (s sinkSettings) reads(name string) bool {
 	return matches
 }
 
-// consumer returns the options of a client that reads the sink's topics. A pattern never matches the worker's own
-// topics.
+// consumer returns the options of a client that reads the sink's topics. The slice own lists the worker's internal
+// topics, which "topics.regex" never matches.
 func (s sinkSettings) consumer(own []string) []kgo.Opt {
 	opts := []kgo.Opt{kgo.ConsumeTopics(s.Topics...)}
 	if s.Regex != "" {

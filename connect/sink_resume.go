@@ -19,9 +19,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
-// inTarget is the metadata of a committed offset if the sink's target also stores an offset for the partition. If the
-// target later has no offset, it has lost data. Without this mark the target may never have had one: all records were
-// filtered, or a user or Kafka Connect committed the group's offsets.
+// inTarget is a mark in the metadata of the group's committed offsets. It says that the sink's target system also
+// stores an offset for the partition. So if a marked partition has no offset in the target, the target has lost data.
+// An unmarked partition may never have had an offset in the target: perhaps all its records were filtered, or a user or
+// Kafka Connect committed the group's offset.
 const inTarget = "millrace:in-target"
 
 // stamped is the prefix of offset metadata that holds the stamp of a [Stamper].
@@ -30,7 +31,8 @@ const stamped = "millrace:stamp:"
 // listTimeout bounds the listing of offsets, which would otherwise keep waiting for a topic that was just deleted.
 const listTimeout = time.Minute
 
-// resume starts newly assigned partitions at the offsets stored in the target, and checks that this leaves no gap.
+// resume starts newly assigned partitions at the offsets stored in the target. It checks for a gap, which means that
+// records are missing: the broker deleted them before the sink read them, or the target has lost them.
 func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	var gained []Partition
 	for _, name := range slices.Sorted(maps.Keys(offsets)) {
@@ -62,15 +64,15 @@ func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Of
 			if !moved {
 				next = committed[p]
 			}
-			// The group's offset may be ahead of the target's by transaction markers and filtered records. Losing these
-			// is not a gap.
+			// The group's offset is ahead of the target's if the last records read were transaction markers or were
+			// filtered. Their deletion is not a gap, so check from the larger offset.
 			if err := s.guardFrom(p, max(next, committed[p]), starts[p]); err != nil {
 				return err
 			}
 			if next >= 0 && (moved || next < starts[p]) {
 				next = max(next, starts[p])
 				offsets[p.Topic][p.Number] = kgo.NewOffset().At(next).WithEpoch(-1)
-				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // the group's offset may differ
+				s.reach(p, kgo.EpochOffset{Epoch: -1, Offset: next}) // commit this offset, since the group's may differ
 			}
 		}
 		return nil
@@ -113,7 +115,7 @@ func (s *sinkTask) resumeTarget(gained []Partition, committed map[Partition]int6
 	return known, s.targetLost(lost, committed)
 }
 
-// stamp refreshes the stamps of the partitions in reached, which holds their current offsets.
+// stamp asks a [Stamper] for new stamps. The map reached holds the partitions to stamp, with their current offsets.
 func (s *sinkTask) stamp(reached map[Partition]int64) error {
 	target, ok := s.writer.(Stamper)
 	if !ok {
@@ -131,8 +133,8 @@ func (s *sinkTask) stamp(reached map[Partition]int64) error {
 	return s.targetLost(lost, reached)
 }
 
-// targetLost reports a gap for partitions whose records the target has lost. If the task continues, it commits their
-// offsets even without new records, so that the next run finds no gap.
+// targetLost reports a gap for partitions whose records the target has lost. If the sink tolerates gaps, the task
+// commits the offsets of these partitions even without new records, so that the next run does not report the gap again.
 func (s *sinkTask) targetLost(lost []Partition, reached map[Partition]int64) error {
 	if len(lost) == 0 {
 		return nil
@@ -161,7 +163,8 @@ func (s *sinkTask) logStarts(of []Partition) (map[Partition]int64, error) {
 	return starts, err
 }
 
-// guardFrom makes the gap guard watch a partition from offset next, which is negative if the sink has no offset.
+// guardFrom makes s.guard check a partition for gaps, starting at the offset next. That offset is negative if the sink
+// has none. The parameter start is the partition's log start offset.
 func (s *sinkTask) guardFrom(p Partition, next, start int64) error {
 	if next < 0 && s.c.sink.Reset == "latest" {
 		s.guard.Forget(p.Topic, p.Number)
@@ -170,8 +173,8 @@ func (s *sinkTask) guardFrom(p Partition, next, start int64) error {
 	return s.guard.Resume(s.ctx, p.Topic, p.Number, max(next, gaps.New), start)
 }
 
-// readMarks reads the stamps and inTarget marks from the metadata of the group's offsets. The client calls it before
-// resume.
+// readMarks reads the stamps and inTarget marks from the metadata of the group's offsets. The Kafka client calls
+// readMarks before [sinkTask.resume].
 func (s *sinkTask) readMarks(_ context.Context, _ *kgo.Client, resp *kmsg.OffsetFetchResponse) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,7 +210,7 @@ func (s *sinkTask) writeMarks(req *kmsg.OffsetCommitRequest) error {
 	return nil
 }
 
-// gaps returns a gap guard for one reader of a sink's topics. The guard is valid until ctx ends.
+// gaps returns a guard that detects gaps, for one reader of a sink's topics. The guard is valid until ctx ends.
 func (c *Connector) gaps(ctx context.Context, task *Task, client *kgo.Client) (*gaps.Guard, error) {
 	decoder := Connector{stages: slices.DeleteFunc(slices.Clone(c.stages), func(s stage) bool { return s.at != atValue })}
 	decode, err := decoder.Steps(ctx)
@@ -216,6 +219,6 @@ func (c *Connector) gaps(ctx context.Context, task *Task, client *kgo.Client) (*
 		if _, err := decode(&r); errors.Is(err, ErrUnavailable) {
 			return nil, err
 		}
-		return r.Value, nil // other errors reject the record later
+		return r.Value, nil // any other error will reject the record when the sink processes it
 	}}, err
 }

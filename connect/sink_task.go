@@ -24,21 +24,23 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// idleTime is how long a draining sink must receive no records before it flushes early.
+// idleTime is the timeout of a poll. During [Worker.Drain], a sink flushes early if it receives no records for this
+// long.
 const idleTime = 200 * time.Millisecond
 
-// gatherTime is the minimum time between writes of a sink that has caught up, capped at a tenth of its flush interval.
-// Without it, a steady flow would cost a fetch and a write for every few records.
+// gatherTime is the minimum time between writes of a sink that has caught up. A tenth of the flush interval is used if
+// that is shorter. Without this pause, a steady flow would cost a fetch and a write for every few records.
 const gatherTime = 10 * time.Millisecond
 
 // firstWrite is the maximum number of records in the first write of an attempt.
 const firstWrite = 250
 
-// sinkTask is one attempt of a sink task: a static member of the sink's consumer group, and a [Writer].
+// A sinkTask is one attempt of a sink task, which lasts until the task stops or fails. It consumes the topics as a
+// static member of the sink's consumer group, and passes the records to a [Writer].
 type sinkTask struct {
 	r          *runner
 	c          *Connector
-	ctx        context.Context // outlives a stop request
+	ctx        context.Context // stays alive after a stop request, for the last flush
 	poll       context.Context // ends on a stop request or a failure
 	fail       context.CancelCauseFunc
 	client     *decompress.Consumer
@@ -99,15 +101,16 @@ func (r *runner) runSink(ctx context.Context, c *Connector) (err error) {
 	}
 	for s.poll.Err() == nil {
 		if began := time.Now(); s.pollOnce() {
-			_ = backoff.Sleep(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began)) // the loop condition detects a stop
+			// Sleep fails only if the task is stopping, which ends the loop.
+			_ = backoff.Sleep(s.poll, min(gatherTime, c.sink.FlushEvery/10)-time.Since(began))
 		}
 	}
 	stopped := r.ctx.Err() != nil && !r.dropped()
 	err = s.end(stopped)
 	member, _ := s.client.GroupMetadata()
-	hangUp() // before Close, which would wait for an unreachable broker
+	hangUp() // cancel the client's requests first, or Close would wait for an unreachable broker
 	s.client.CloseAllowingRebalance()
-	if stopped { // a failed task keeps its partitions for its next attempt
+	if stopped { // a failed task stays in the group, and so keeps its partitions for its next attempt
 		group.Leave(ctx, r.w.client, connectstatus.SinkGroup(c.Name), member, s.instance())
 	}
 	return err
@@ -153,7 +156,7 @@ func (s *sinkTask) pollOnce() (caughtUp bool) {
 	defer cancel()
 	fetches := s.client.PollRecords(ctx, s.writeLimit)
 	defer s.client.AllowRebalance()
-	_ = s.do(func() error { // the error becomes the cause of s.poll
+	_ = s.do(func() error { // on an error, do cancels s.poll with it as the cause
 		most := s.writeLimit
 		if err := s.take(fetches); err != nil {
 			return err
@@ -246,14 +249,16 @@ func (s *sinkTask) write() error {
 			if r.Partition, r.Offset = fetched.Partition, fetched.Offset; r.Topic != fetched.Topic {
 				r.OriginalTopic = fetched.Topic
 			}
-			if r.Value != nil { // a target that skips a tombstone may store no offset for it
+			// Do not count tombstones: a target may skip one without storing its offset.
+			if r.Value != nil {
 				s.held[Partition{fetched.Topic, fetched.Partition}]++
 			}
 			continue
 		}
 		s.batch = s.batch[:len(s.batch)-1]
 	}
-	if rejected { // the target may commit offsets past the rejected records
+	// Wait for the dead letters first, because Write may commit offsets in the target past the rejected records.
+	if rejected {
 		if err := s.awaitDeadLetters(); err != nil {
 			return err
 		}
@@ -266,8 +271,8 @@ func (s *sinkTask) write() error {
 	return s.writer.Write(s.ctx, s.batch)
 }
 
-// adapt sizes writes to take about a second at most, because a flush, a rebalance and a stop all wait for the current
-// write.
+// adapt adjusts writeLimit so that a write takes at most about a second. Writes must be short because a flush, a
+// rebalance and a stop all wait for the current write.
 func (s *sinkTask) adapt(began time.Time) {
 	if took := time.Since(began); took > time.Second {
 		s.writeLimit = max(s.writeLimit/2, 1)
@@ -300,8 +305,8 @@ func (s *sinkTask) rejectAsync(r Record, cause error) (await func() error, err e
 	return s.awaitDeadLetters, s.sendDeadLetter(r, cause)
 }
 
-// sendDeadLetter sends the record as it was fetched, before any transform, if it belongs to the current fetch.
-// Otherwise it sends r.
+// sendDeadLetter sends a dead letter for r. If r belongs to the current fetch, the dead letter holds the record as it
+// was fetched, before any transform. Otherwise it holds r itself.
 func (s *sinkTask) sendDeadLetter(r Record, cause error) error {
 	if s.byPlace == nil {
 		s.byPlace = make(map[place]*kgo.Record, len(s.fetched))
@@ -342,7 +347,7 @@ func (s *sinkTask) flush() error {
 	}
 	switch err := s.commit(offsets); {
 	case errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration):
-		s.due = time.Now().Add(idleTime) // retry: the task still owns the partitions, or lost will be called
+		s.due = time.Now().Add(idleTime) // retry; if the task has lost its partitions, the client calls s.lost
 		return nil
 	case err != nil:
 		return fmt.Errorf("commit offsets: %w", clientconfig.Needs("READ", err))
@@ -369,7 +374,7 @@ func (s *sinkTask) commit(offsets map[string]map[int32]kgo.EpochOffset) (failed 
 	return failed
 }
 
-// assigned handles an empty assignment, for which resume is not called.
+// assigned notes that the task has received an empty assignment. For any other assignment, [sinkTask.resume] does so.
 func (s *sinkTask) assigned(_ context.Context, _ *kgo.Client, gained map[string][]int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -380,7 +385,7 @@ func (s *sinkTask) revoked(_ context.Context, _ *kgo.Client, gone map[string][]i
 	if len(gone) == 0 {
 		return
 	}
-	_ = s.do(func() error { // the error becomes the cause of s.poll
+	_ = s.do(func() error { // on an error, do cancels s.poll with it as the cause
 		err := s.flush()
 		for name, numbers := range gone {
 			for _, n := range numbers {
@@ -398,7 +403,7 @@ func (s *sinkTask) lost(_ context.Context, _ *kgo.Client, gone map[string][]int3
 	}
 }
 
-// end flushes one last time if the task was stopped, and then bars the client's callbacks from using the writer.
+// end flushes one last time if the task was stopped. It then prevents the client's callbacks from using the writer.
 func (s *sinkTask) end(stopped bool) error {
 	err := context.Cause(s.poll)
 	if stopped {

@@ -16,29 +16,29 @@ import (
 // commitInterval is the age at which a transaction is committed by the next Mark.
 const commitInterval = 100 * time.Millisecond
 
-// output is the [Output] of one attempt of a source task.
+// An output is the [Output] that one call of a source's Read receives.
 type output struct {
 	r    *runner
 	c    *Connector
-	ctx  context.Context // outlives a stop request
+	ctx  context.Context // stays alive after a stop request, for the last commit
 	to   *positionWriter
 	step Step
 	dead deadLetters
 
 	committed map[Part][]byte
-	marked    map[Part][]byte // positions in the open transaction; nil deletes one
+	marked    map[Part][]byte // positions marked in the open transaction; a nil value deletes the position
 	dests     map[string]*destination
 	last      *destination
 	record    Record // the current record; a field, to avoid an allocation per record
 
 	began    time.Time // start of the open transaction, or zero if there is none
-	now      int64     // for records without a timestamp; 0 means read the clock
+	now      int64     // the cached time for records without a timestamp; 0 if the clock must be read again
 	sent     int64     // records in the open transaction
 	unmarked bool      // something was sent since the last Mark
 	failed   error
 }
 
-// runSource runs Read once.
+// runSource calls the source's Read once, and then commits or aborts the open transaction.
 func (r *runner) runSource(ctx context.Context, c *Connector) error {
 	if c.source.ExactlyOnce == "required" && r.w.cfg.AtLeastOnce {
 		return errors.New("exactly.once.support is required, and the worker's guarantee is at-least-once")
@@ -57,10 +57,10 @@ func (r *runner) runSource(ctx context.Context, c *Connector) error {
 	if !o.began.IsZero() && !r.dropped() {
 		o.to.abort(ctx, o.failed)
 	}
-	if kafkaio.ProducerFenced(o.failed) { // the source's added context is irrelevant
+	if kafkaio.ProducerFenced(o.failed) { // report the fencing, whatever error Read made of it
 		return fmt.Errorf("another run of source %s has taken over, or a transaction has timed out: %w", c.Name, o.failed)
 	}
-	if o.failed == nil || errors.Is(err, o.failed) { // the source may have wrapped the error with its position
+	if o.failed == nil || errors.Is(err, o.failed) { // prefer Read's error, which may add the source's position
 		return err
 	}
 	return o.failed
@@ -76,7 +76,8 @@ func (o *output) open() (err error) {
 	if o.committed, err = o.to.takeOver(o.r.ctx, o.r.def); err != nil {
 		return err
 	}
-	if o.c.Topic != "" && len(o.c.settings.Transforms) == 0 { // so that consumers find the topic before its first record
+	// Create the topic now, so that consumers find it before its first record. A transform might choose another topic.
+	if o.c.Topic != "" && len(o.c.settings.Transforms) == 0 {
 		_, err = o.destination(o.c.Topic)
 	}
 	return err
@@ -124,7 +125,8 @@ func (o *output) Send(r Record) error {
 	return o.write(&o.record, &r)
 }
 
-// write appends r. If its topic cannot accept it, write rejects the original record that the source sent.
+// write appends r, the record after the transforms, to the producer. If r's topic cannot accept r, write rejects the
+// original record that the source sent.
 func (o *output) write(r, original *Record) error {
 	err := o.append(r)
 	if err == nil {

@@ -28,7 +28,7 @@ const (
 	Stopped    = State(connectstatus.Stopped) // the connector has no tasks, and its offsets can be changed
 )
 
-// A TaskStatus reports where a task runs and its state.
+// A TaskStatus reports the state of a task and the worker that runs it.
 type TaskStatus struct {
 	Connector string `json:"connector"`
 	ID        int    `json:"id"`    // the task's number, from 0
@@ -40,10 +40,11 @@ type TaskStatus struct {
 	Restarts  int64  `json:"restarts"`           // restarts after failures, on this worker
 	RetryAt   int64  `json:"retry_at,omitempty"` // when a failed task is retried, in ms since the Unix epoch
 	Finished  bool   `json:"finished,omitempty"` // the source is exhausted
-	// Resumed reports that a sink has its partitions, and that its group's offsets are not ahead of the target system.
+	// Resumed reports that a sink task has been assigned its partitions, and that the offsets of its consumer group are
+	// not ahead of the data in the target system.
 	Resumed bool `json:"resumed,omitempty"`
 	// Records and Rejected count the records that the task has copied and rejected on its current worker. For a task on
-	// another worker, they are the counts at its last change of State.
+	// another worker, the counts date from the task's last change of State.
 	Records  int64 `json:"records"`
 	Rejected int64 `json:"rejected"`
 }
@@ -60,7 +61,7 @@ func taskStatusOf(t connectstatus.Task) TaskStatus {
 type Status struct {
 	Name   string
 	Kind   Kind              // "" if this worker lacks the plugin
-	Config map[string]string // with references to secrets unresolved; must not be modified
+	Config map[string]string // references to secrets are left unresolved; the map must not be modified
 	State  State             // the target state: Running, Paused or Stopped
 	Tasks  []TaskStatus
 }
@@ -117,7 +118,7 @@ func (w *Worker) statusesOf(ctx context.Context, defs map[string]*definition, pr
 				t = TaskStatus{Connector: name, ID: i}
 			}
 			switch {
-			case t.State == Running || t.State == Failed: // it may not have seen a pause or stop request yet
+			case t.State == Running || t.State == Failed: // the task may not have seen a pause or stop request yet
 			case d.target == Stopped:
 				continue
 			case d.target == Paused:
@@ -147,7 +148,8 @@ func (w *Worker) tasksOf(values map[string][]byte) map[group.Task]TaskStatus {
 	return tasks
 }
 
-// topicsInterval is how often a task republishes a topic that it still uses, in case the list was reset.
+// topicsInterval is how often a task reports again that it uses a topic, in case [Worker.ResetTopics] has cleared the
+// connector's list of topics.
 const topicsInterval = time.Minute
 
 // topicKey returns the prefix of the keys in the status topic that list a connector's topics.

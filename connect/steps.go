@@ -100,7 +100,8 @@ func (b *builder) stages() {
 	}
 }
 
-// typed returns the plugin that <option>.type names, filled from the options under that prefix, or nil.
+// typed returns the struct of the plugin that the config key "<option>.type" names, or nil if there is no such plugin.
+// The struct is filled from the options whose keys start with "<option>.".
 func (b *builder) typed(option string, kind Kind) (value any, class string) {
 	b.known = append(b.known, Option{Name: option + ".type"})
 	return b.plugin(option, option+".type", b.config[option+".type"], kind)

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/group"
 )
 
-// setShare stores the result of a rebalance.
+// setShare stores the worker's share, which is the set of tasks that a rebalance has assigned to the worker.
 func (w *Worker) setShare(share group.Share) {
 	w.mu.Lock()
 	w.share = share
@@ -19,9 +19,11 @@ func (w *Worker) setShare(share group.Share) {
 	signal(w.changed)
 }
 
-// claim returns the tasks that the worker offers and holds, for the next rebalance. Tasks that it no longer offers are
-// removed from its share immediately: the coming rebalance revokes them, and would stop a task that was resumed in
-// between.
+// claim returns the worker's input to the next rebalance: the tasks that should run according to its configs (Offers),
+// and the tasks that it is assigned or still runs (Holds).
+//
+// claim also removes from the worker's share any task that should not run, such as a paused one. Otherwise, if a user
+// resumed that task before the rebalance ended, the worker would start it only for the rebalance to stop it again.
 func (w *Worker) claim() (c group.Claim) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -67,7 +69,8 @@ func (w *Worker) supervise(ctx context.Context) {
 func (w *Worker) reconcile(ctx context.Context) (fresh []*runner) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := w.catalog.all() // under the lock, so that no task starts after a status has shown it paused
+	// Read the catalog under the lock, so that no task starts after a status has shown it as paused.
+	all := w.catalog.all()
 	for task, r := range w.runners {
 		_, mine := slices.BinarySearchFunc(w.share.Tasks, task, group.Task.Compare)
 		switch {

@@ -18,9 +18,10 @@ import (
 	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
-// A [Resumer] detects a recreated topic by its [Task.TopicID]. For topics without an id, the worker detects this with
-// witnesses. A witness identifies one record of a partition; if the log contradicts it, the topic was recreated. The
-// witness is stored in the offsets topic before the target receives any record of the partition.
+// A [Resumer] detects a recreated topic by its [Task.TopicID]. For topics without an id, the worker uses witnesses
+// instead. A witness is a fingerprint of one record of a partition. If the partition's log no longer agrees with the
+// witness, the topic was recreated. A partition's first witness is stored in the offsets topic before the sink's target
+// receives any record of the partition.
 
 const (
 	// witnessInterval is how often the witness of a partition with new records is checked and replaced.
@@ -35,11 +36,11 @@ func witnessKey(connector string, p Partition) string {
 	return fmt.Sprint(witnessPrefix(connector), p.Topic, ":", p.Number)
 }
 
-// witnesses tracks the witnesses for one attempt of a sink task.
+// A witnesses value tracks the witnesses for one run of a sink task.
 type witnesses struct {
 	w         *Worker
 	connector string
-	of        map[Partition]*witnessed // only for a Resumer, and only partitions without a topic id
+	of        map[Partition]*witnessed // has only partitions without a topic id, and only if the sink is a Resumer
 }
 
 type witnessed struct {
@@ -48,8 +49,8 @@ type witnessed struct {
 	renewed time.Time
 }
 
-// resume loads the witnesses of newly assigned partitions. For partitions whose topic was recreated, it resets the
-// target's offsets to the start. It returns those partitions.
+// resume loads the witnesses of newly assigned partitions. It returns the partitions whose topic was recreated, after
+// resetting their offsets in the target to the start.
 func (ws *witnesses) resume(ctx context.Context, target Resumer, gained []Partition) (replaced []Partition, _ error) {
 	var names []string
 	for _, p := range gained {
@@ -69,8 +70,8 @@ func (ws *witnesses) resume(ctx context.Context, target Resumer, gained []Partit
 	if replaced, err = ws.refuted(ctx, gained); err != nil || len(replaced) == 0 {
 		return nil, err
 	}
-	// First delete the target's offsets, then set them to 0. The group's offsets cannot be trusted: a task that was
-	// running when the topic was recreated may have committed old offsets.
+	// First delete the target's offsets, then set them to 0. With no offset in the target, the sink would use the
+	// group's offsets. Those may refer to the old topic, if a task was running when the topic was recreated.
 	for _, offset := range []int64{-1, 0} {
 		offsets := map[Partition]int64{}
 		for _, p := range replaced {
@@ -121,8 +122,8 @@ func (ws *witnesses) refuted(ctx context.Context, parts []Partition) (refuted []
 	return refuted, err
 }
 
-// renew updates the witnesses before fetched records are written. It fails if a topic was recreated while the task ran;
-// the next attempt handles that in resume.
+// renew updates the witnesses before fetched records are written. It fails if a topic was recreated while the task ran.
+// The task then restarts, and [witnesses.resume] resets the offsets.
 func (ws *witnesses) renew(ctx context.Context, fetches kgo.Fetches) error {
 	if len(ws.of) == 0 {
 		return nil

@@ -42,13 +42,13 @@ type Config struct {
 	ID string
 	// Plugins are the connectors, transforms, predicates and converters that configs may name. Default: none.
 	Plugins Plugins
-	// Connectors maps connector names to configs. If it is set, the worker runs exactly these connectors, and shares
-	// their tasks with the workers that have the same ones. Default: nil; the worker runs the connectors in the group's
-	// config topic, which [Worker.Put] changes.
+	// Connectors maps connector names to configs. If it is set, the worker runs exactly these "fixed" connectors, and
+	// shares their tasks with the workers that have the same ones. Default: nil, which runs the connectors in the
+	// group's config topic. [Worker.Put] changes that topic.
 	Connectors map[string]map[string]string
 
 	AtLeastOnce       bool          // sources write without transactions. Default: false.
-	ReplicationFactor int16         // of the group's topics, if created. Default: 3, or less on a smaller cluster.
+	ReplicationFactor int16         // used when creating the group's topics. Default: 3, or less on a smaller cluster.
 	Session           time.Duration // the session timeout, after which a silent worker loses its tasks. Default: 10s.
 
 	Logger  *slog.Logger          // Default: slog.Default().
@@ -64,17 +64,17 @@ type Worker struct {
 	log     *slog.Logger
 	access  kafkaio.Config
 	cluster *kafkaio.Kafka // sources and dead letters write through it
-	client  *kgo.Client    // for the tables, the group and administration
+	client  *kgo.Client    // for the worker's own topics, group membership and admin requests
 
-	configs, offsets, statuses *table.Table // configs is nil with fixed connectors
+	configs, offsets, statuses *table.Table // the worker's own topics; configs is nil with fixed connectors
 
 	group    string // the group that the worker joins
 	catalog  catalog
-	metrics  *metrics     // nil: none are registered
+	metrics  *metrics     // nil if no metrics are registered
 	draining atomic.Int32 // number of Drain calls in progress
 
-	changed chan struct{} // capacity 1: wakes the supervisor
-	claimed chan struct{} // capacity 1: wakes the member
+	changed chan struct{} // capacity 1: wakes supervise, which starts and stops tasks
+	claimed chan struct{} // capacity 1: makes the group member check whether to rejoin
 
 	mu      sync.Mutex
 	share   group.Share
@@ -99,8 +99,8 @@ func Start(ctx context.Context, cfg Config) (*Worker, error) {
 	return start(ctx, cfg, access, fixed)
 }
 
-// kafkaConfig returns the connection settings for the brokers. Package kafkaio opens its own connections, so TLS is
-// folded into the dialer.
+// kafkaConfig returns the connection settings for the brokers. The returned Dialer already does TLS, because package
+// kafkaio opens its own connections with it.
 func (cfg Config) kafkaConfig() (kafkaio.Config, error) {
 	probe, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cfg.Brokers...)}, cfg.ClientOptions...)...)
 	if err != nil {
@@ -147,7 +147,8 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 	w.access.Group, w.access.Log, w.access.OnUnreachable = w.cfg.Group, w.log, w.onUnreachable
 	w.access.Transactions, w.access.TransactionTimeout = !w.cfg.AtLeastOnce, time.Minute
 	w.access.NoAutoCreate = true // a broker would recreate a deleted worker topic without compaction
-	// The client caches a missing topic for this long, and the worker creates such topics right away.
+	// The client remembers for MetadataMinAge that a topic is missing. Keep that time short, because the worker creates
+	// a missing topic right away.
 	w.access.Extra = append([]kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}, w.access.Extra...)
 	if w.cluster, err = kafkaio.Open(w.access); err != nil {
 		return err
@@ -203,7 +204,8 @@ func (w *Worker) onUnreachable(cause error) {
 }
 
 // watchTopics returns an error if any of the worker's topics is deleted, for example by the restart of an in-memory
-// broker. It waits for several misses in a row, because a broker that has just started may briefly not know the topics.
+// broker. A topic must be missing in several checks in a row, because a broker that has just started may briefly not
+// know the topics.
 func (w *Worker) watchTopics(ctx context.Context) error {
 	const interval, patience = time.Second, 5
 	names := []string{w.offsets.Topic, w.statuses.Topic}
@@ -235,7 +237,7 @@ func (w *Worker) watchTopics(ctx context.Context) error {
 
 var errStateLost = errors.New("it was deleted, or this is another cluster: a new worker would begin without its records")
 
-// ownTopics returns the worker's internal topics, which are excluded from sink patterns.
+// ownTopics returns the worker's internal topics, which a sink's "topics.regex" never matches.
 func (w *Worker) ownTopics() []string {
 	return []string{w.cfg.Group + "-configs", w.offsets.Topic, w.statuses.Topic}
 }
@@ -243,7 +245,7 @@ func (w *Worker) ownTopics() []string {
 // shutdownTimeout bounds each phase of a shutdown: a task's last commit, and leaving a group.
 const shutdownTimeout = 10 * time.Second
 
-// run is the worker's main goroutine. It stays in the group until its tasks have stopped.
+// run is the worker's main goroutine. It keeps the worker in the group until the worker's tasks have stopped.
 func (w *Worker) run(ctx context.Context) {
 	defer close(w.done)
 	member := &group.Member{

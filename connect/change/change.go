@@ -8,9 +8,9 @@
 // new row. A truncation is an event without a key or row, written to every partition of the topic.
 //
 // A table's snapshot consists of a truncation marked [SnapshotFirst], the rows, and a [SnapshotEnd] in every partition,
-// with no changes in between. An interrupted snapshot has no end and starts again. A consumer may clear its copy at the
-// truncation and ignore the end. Alternatively it may keep its copy, overwrite rows as they arrive, and delete the
-// remaining rows at the end.
+// with no changes in between. An interrupted snapshot has no SnapshotEnd and starts again. A consumer may clear its
+// copy of the table at the truncation and ignore the SnapshotEnd. Alternatively it may keep its copy, overwrite rows as
+// they arrive, and at the SnapshotEnd delete the rows that the snapshot did not contain.
 package change
 
 import "encoding/json"
@@ -26,14 +26,14 @@ const (
 	Delete   Op = "d"
 	Truncate Op = "t" // all rows are gone
 
-	SnapshotEnd Op = "e" // like a truncation, it has neither a key nor a row
+	SnapshotEnd Op = "e" // the end of a snapshot; like a truncation, it has neither a key nor a row
 )
 
 // The values of [Origin.Snapshot] in the events that enclose a snapshot's rows.
 const (
 	SnapshotFirst      = "first"      // in the truncation that starts the snapshot
 	SnapshotLast       = "last"       // in the end event of a complete snapshot
-	SnapshotIncomplete = "incomplete" // in the end event if rows were rejected: a missing row may still exist
+	SnapshotIncomplete = "incomplete" // in the end event if rows were rejected, so the snapshot lacks them
 )
 
 // An Event is one change of a table.
@@ -53,7 +53,7 @@ type Event struct {
 type Origin struct {
 	Connector string `json:"connector"` // "postgresql" or "mysql"
 	Name      string `json:"name"`      // the prefix of the topics
-	Time      int64  `json:"ts_ms"`     // of the commit, ms since the Unix epoch
+	Time      int64  `json:"ts_ms"`     // when the change was committed, ms since the Unix epoch
 	Snapshot  string `json:"snapshot"`  // "true", "false", or a constant such as SnapshotFirst
 	Database  string `json:"db"`
 	Schema    string `json:"schema,omitempty"`
@@ -67,7 +67,7 @@ type Origin struct {
 }
 
 // FromDebezium reports whether Debezium wrote an event. Debezium's "source" object has a version field, which an
-// [Origin] lacks. The function source returns the JSON of one field of that object, or nil.
+// [Origin] lacks. The caller passes a function that returns the JSON of a named field of that object, or nil.
 func FromDebezium[V ~[]byte](source func(name string) V) bool { return source("version") != nil }
 
 // A Column describes a column of a table.

@@ -15,7 +15,7 @@ import (
 type Encoder struct {
 	out        connect.Output
 	origin     Origin
-	place      []byte // the end of the "source" object's JSON
+	place      []byte // the JSON that At has prepared: the last fields of an event's "source" object
 	key, value []byte
 	now        int64            // the time of the last event; never decreases
 	truncated  map[string]int64 // the time of each topic's last truncation
@@ -29,7 +29,8 @@ func NewEncoder(out connect.Output) *Encoder {
 	return e
 }
 
-// At sets the origin of the following events. It uses only Time, Snapshot ("" means "false") and the log position.
+// At sets the origin of the following events. Of the fields of o, it uses only Time, Snapshot and the position in the
+// database's log. An empty Snapshot means "false".
 func (e *Encoder) At(o Origin) {
 	e.origin = o
 	p := strconv.AppendInt(append(e.place[:0], `,"ts_ms":`...), o.Time, 10)
@@ -45,8 +46,8 @@ func (e *Encoder) Read(t *Table, row *Row) error { return e.send(t, Read, nil, r
 // Create sends a new row.
 func (e *Encoder) Create(t *Table, row *Row) error { return e.send(t, Create, nil, row, row) }
 
-// Update sends a changed row. before may be nil if the table has a key and the key is unchanged. If the key has
-// changed, Update sends a deletion and a creation, and after should have all columns.
+// Update sends a changed row. The row before may be nil if the table has a key and the key is unchanged. If the key has
+// changed, Update sends a deletion and a creation, so the row after should have all columns.
 func (e *Encoder) Update(t *Table, before, after *Row) error {
 	if !t.KeyChanged(before, after) {
 		return e.send(t, Update, before, after, after)
@@ -65,7 +66,8 @@ func (e *Encoder) Delete(t *Table, row *Row) error {
 	return e.out.Send(connect.Record{Topic: t.Topic, Key: e.key})
 }
 
-// BeginSnapshot sends the truncation that begins a table's snapshot. Only its rows may be sent until EndSnapshot.
+// BeginSnapshot sends the truncation that begins a table's snapshot. Until EndSnapshot, the caller may send only the
+// rows of that snapshot.
 func (e *Encoder) BeginSnapshot(t *Table) error {
 	e.rejected = e.rejections()
 	defer e.At(e.markSnapshot(SnapshotFirst))
@@ -98,7 +100,7 @@ func (e *Encoder) rejections() int64 {
 }
 
 // Truncate sends a truncation to every partition. Each truncation of a topic has a distinct time, so that a consumer
-// can match its copies across partitions.
+// can recognise the copies of one truncation in different partitions.
 func (e *Encoder) Truncate(t *Table) error {
 	e.now = max(e.now, e.truncated[t.Topic]+1)
 	value := e.encode(t, Truncate, nil, nil)

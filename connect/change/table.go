@@ -17,8 +17,8 @@ type Table struct {
 	names   [][]byte // `"id":` for each column
 	all     []int    // the indexes of all columns
 	key     []int    // the indexes of the key's columns
-	source  []byte   // an event's JSON from "source" through the table's name
-	columns []byte   // the end of an event's JSON
+	source  []byte   // an event's JSON from the start of the "source" object through the table's name
+	columns []byte   // the end of an event's JSON: the "columns" field and the closing brace
 }
 
 // NewTable returns a Table. From the origin it uses Connector, Name, Database, Schema and Table. The topic is
@@ -82,8 +82,9 @@ func (t *Table) appendRow(dst []byte, r *Row, columns []int) []byte {
 
 const maxTopic = 249
 
-// Topic returns prefix.schema.table. In schema and table, every character except ASCII letters, digits, "_" and "-"
-// becomes "_". A changed or truncated name gets "-" and a checksum appended, so that two tables never share a topic.
+// Topic returns the name prefix.schema.table. In schema and table, every character except ASCII letters, digits, "_"
+// and "-" becomes "_". If that changes the name, or if the name is too long and must be cut, Topic appends "-" and a
+// checksum, so that two tables never share a topic.
 func Topic(prefix, schema, table string) string {
 	plain := func(r rune) rune {
 		if r == '-' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {

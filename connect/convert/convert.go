@@ -42,7 +42,8 @@ func Plugins() connect.Plugins {
 	}
 }
 
-// step returns a Step that converts the key or the value, unless it is null.
+// step returns a Step that applies the function convert to a record's key if key is true, and otherwise to its value. A
+// null stays null.
 func step(key bool, convert func(r *connect.Record, data []byte) ([]byte, error)) connect.Step {
 	return func(r *connect.Record) (bool, error) {
 		data := &r.Value
@@ -80,7 +81,7 @@ type text struct {
 	schemaless
 }
 
-// charset returns nil for UTF-8.
+// charset returns the configured encoding, or nil for UTF-8, which needs no conversion.
 func (c text) charset() (encoding.Encoding, error) {
 	if strings.EqualFold(strings.ReplaceAll(c.Encoding, "-", ""), "UTF8") {
 		return nil, nil

@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// A schema holds the parts of an envelope's schema that are needed to read the payload.
+// A schema holds the parts of a Kafka Connect schema that are needed to read a payload. The schema comes from an
+// envelope, the object {"schema": ..., "payload": ...} that Kafka's JsonConverter writes.
 type schema struct {
 	Type, Name, Field   string
 	Fields              []*schema
@@ -28,7 +29,7 @@ func parseSchema(text jsondoc.Value) (*schema, error) {
 	return s, json.Unmarshal(text, s)
 }
 
-// A clock is a logical type that counts units since the Unix epoch, or since midnight.
+// A clock describes a logical type for dates or times. Its values count units since the Unix epoch, or since midnight.
 type clock struct {
 	unit   time.Duration
 	layout string
@@ -40,7 +41,7 @@ const (
 	day         = 24 * time.Hour
 )
 
-// clocks lists the logical time types. They are converted to the formats of package change.
+// clocks lists the logical time types by name. Their values are converted to strings in the formats of package change.
 var clocks = map[string]clock{
 	"org.apache.kafka.connect.data.Date":      {day, time.DateOnly},
 	"org.apache.kafka.connect.data.Time":      {time.Millisecond, timeLayout},
@@ -121,7 +122,8 @@ func (c clock) format(v jsondoc.Value) (jsondoc.Value, error) {
 	if perSecond := int64(time.Second / c.unit); perSecond > 0 {
 		t = time.Unix(n/perSecond, n%perSecond*int64(c.unit))
 	}
-	if c.layout == timeLayout && (n < 0 || n >= int64(day/c.unit)) { // a duration, which MySQL's TIME can hold
+	// A value outside of one day is a duration, which MySQL's TIME can hold.
+	if c.layout == timeLayout && (n < 0 || n >= int64(day/c.unit)) {
 		return jsondoc.String(span(t.Sub(time.Unix(0, 0)))), nil
 	}
 	return jsondoc.String(t.UTC().Format(c.layout)), nil

@@ -17,7 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient/derived"
 )
 
-// envelopeOf returns the fields of a record's value as the source sent it, before any transform unwrapped the row.
+// envelopeOf returns the fields of a record's value as the source sent it. For a change event, these are the fields of
+// the whole event, even if a transform has since replaced the event with its row.
 func envelopeOf(r *connect.Record) jsondoc.Object {
 	if r.OriginalValue != nil {
 		return jsondoc.Of(r.OriginalValue).Fields(nil)
@@ -27,7 +28,8 @@ func envelopeOf(r *connect.Record) jsondoc.Object {
 
 func isEvent(value jsondoc.Object) bool { return changeop.Of(value.Get) != "" }
 
-// withoutPlaceholders removes the unchanged columns from a row, or from an event that has "columns".
+// withoutPlaceholders removes the columns that hold Debezium's placeholder for an unchanged value. The value is a row,
+// or a change event that has a "columns" field.
 func withoutPlaceholders(value jsondoc.Value) jsondoc.Value {
 	if !bytes.Contains(value, []byte(change.UnavailableText)) && !bytes.Contains(value, []byte(change.UnavailableBytes)) || value.Kind() != jsondoc.KindObject {
 		return value
@@ -39,7 +41,8 @@ func withoutPlaceholders(value jsondoc.Value) jsondoc.Value {
 	return slices.DeleteFunc(fields, func(f jsondoc.Field) bool { return change.IsUnavailable(f.Value) }).Value()
 }
 
-// A table caches the columns of the last event, and the type hints derived from them.
+// A table caches the columns of the last change event. It also caches the columns' types as hints, which are used to
+// derive a schema.
 type table struct {
 	text       string
 	columns    []change.Column

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient/jsonform"
 )
 
-// A givenSchema is a schema that a user has registered, as opposed to a derived one.
+// A givenSchema is a schema that a user has registered, as opposed to one that the converter has derived from the data.
 type givenSchema struct {
 	schemaclient.Registered
 	encode schemaclient.Encoder[[]byte]
@@ -36,8 +36,11 @@ func (g *givenSchema) write(data []byte) ([]byte, error) {
 	return g.encode(slices.Grow(slices.Clip(g.Prefix), len(data)), data)
 }
 
-// writeEvent encodes a change event or its row, and checks that a sink would read back the same row. A schema fills in
-// defaults for absent fields, so unchanged columns get a placeholder. event is the original event from the source.
+// writeEvent encodes data, which is a change event or its row, and checks that a sink would read back the same row. The
+// parameter event is the original event from the source.
+//
+// An update may omit columns that have not changed. The schema would fill them with defaults, so writeEvent gives them
+// a placeholder value that means "unchanged".
 func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([]byte, error) {
 	value := jsondoc.Of(data).Fields(nil)
 	wrapped := isEvent(value)
@@ -58,7 +61,8 @@ func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([
 	out, read, err := roundTrip()
 	marked := false
 	for _, name := range unchanged {
-		// An error may mean that the absent field has no default.
+		// The placeholder is needed if the schema has filled in the column. It may also be needed after an error, which
+		// can mean that the omitted column has no default.
 		if mark := t.row.Of(name).Placeholder; mark != nil && row.Get(name) == nil && (err != nil || read.Get(name) != nil) {
 			row, marked = row.Set(name, mark), true
 		}
@@ -78,7 +82,7 @@ func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([
 	return out, checkValues(row, read, t, change.Op(event.Get("op").Text()))
 }
 
-// unchangedColumns returns the columns that are missing from the event's new row.
+// unchangedColumns returns the columns that the event's new row omits because they have not changed.
 func unchangedColumns(event jsondoc.Object, t *table) (names []string) {
 	after := event.Get("after").Fields(nil)
 	if len(after) == 0 || len(after) >= len(t.columns) {
@@ -92,7 +96,8 @@ func unchangedColumns(event jsondoc.Object, t *table) (names []string) {
 	return names
 }
 
-// checkUnchanged fails if the schema has filled in a field that may be an unchanged column, under any name.
+// checkUnchanged fails if the schema has filled in a field that may stand for an unchanged column, even under another
+// name. It compares the row that was written (row) with the row that was read back (read).
 func checkUnchanged(row, read jsondoc.Object, unchanged []string) error {
 	for _, name := range unchanged {
 		for _, f := range read {

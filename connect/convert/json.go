@@ -15,6 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
 )
 
+// jsonText is the converter for JSON. With "schemas.enable", the JSON in a topic is wrapped in an envelope, the object
+// {"schema": ..., "payload": ...} of Kafka's JsonConverter.
 type jsonText struct {
 	Envelope  bool   `connect:"schemas.enable" doc:"Records are objects of a schema and a payload. In Kafka Connect the default is true."`
 	Defaults  bool   `connect:"replace.null.with.default" doc:"A null in an envelope becomes its schema's default. In Kafka Connect the default is true."`
@@ -62,7 +64,7 @@ func orNil(v jsondoc.Value) []byte {
 	return v
 }
 
-// Encoder writes the envelope with a null schema, as Kafka Connect does for schemaless data.
+// Encoder writes JSON. If it writes an envelope, the schema is null, as in Kafka Connect for data without a schema.
 func (c jsonText) Encoder(_ context.Context, key bool) (connect.Step, error) {
 	return plainStep(key, func(data []byte) ([]byte, error) {
 		if !utf8.Valid(data) {

@@ -20,8 +20,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// registered is the converter for a format whose schemas are in a registry. It decodes all three formats, and encodes
-// its own.
+// registered is the converter for Avro, Protobuf or JSON Schema, whose schemas are in a registry. It decodes all three
+// formats, but encodes only the one in its field format.
 type registered struct {
 	format sr.SchemaType
 
@@ -60,7 +60,8 @@ func (c registered) client(ctx context.Context) (_ *schemaclient.Client, err err
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--", "schema.registry.tls."))
 	}
 	client := schemaclient.NewClient(cfg)
-	// The client is garbage-collected with its Step, so it needs no detaching. The worker logs outages.
+	// Nothing undoes this Attach, because the client is garbage-collected with its Step. The client's log is discarded,
+	// because the worker already logs the errors of an unreachable registry.
 	_, err = client.Attach(&schemabinding.User{Context: ctx, Log: slog.New(slog.DiscardHandler), Failures: new(atomic.Int64)})
 	return client, err
 }

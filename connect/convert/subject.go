@@ -36,23 +36,27 @@ func (c registered) Encoder(ctx context.Context, key bool) (connect.Step, error)
 			subjects[r.Topic] = s
 		}
 		out, err := s.encode(ctx, r, data)
-		if err != nil && isEvent(envelopeOf(r)) { // as a dead letter, the change would be missing from every copy of the table
+		// Fail the task instead of rejecting a change event. A rejected change would be missing from every copy of the
+		// table.
+		if err != nil && isEvent(envelopeOf(r)) {
 			err = unavailable{err}
 		}
 		return out, err
 	}), err
 }
 
-// A subject encodes the keys or values of a topic, for one run of a task.
+// A subject encodes the keys or values of a topic with the schemas of one registry subject, for one run of a task. The
+// schemas are either given (a user registered them) or derived (the converter inferred them from the data).
 type subject struct {
 	options registered
 	client  *schemaclient.Client
 	name    string
 	key     bool
 
-	given *givenSchema // the latest version, if it is not derived
-	// derived holds the latest version, or for keys all derived versions. A key is encoded with the oldest version that
-	// fits, because the schema id is part of its bytes, which determine its partition.
+	given *givenSchema // the latest version, if a user registered it
+	// derived holds the latest derived version, or for keys all derived versions. A key is encoded with the oldest
+	// version that fits, so that it stays in its partition: the schema id is part of the bytes that choose the
+	// partition.
 	derived []derivedVersion
 	table   table
 }
@@ -143,8 +147,8 @@ func (s *subject) writeGiven(r *connect.Record, data []byte) (out []byte, err er
 	return out, err
 }
 
-// hints returns the column types of a change event. A key gets no hints, because it must have the same bytes in an
-// event and in its tombstone.
+// hints returns the column types of a change event, which are used to derive its schema. A key gets no hints, because
+// it must have the same bytes in an event and in the event's tombstone, which has no column types.
 func (s *subject) hints(r *connect.Record) *derived.Hints {
 	if s.key {
 		return nil

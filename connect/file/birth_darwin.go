@@ -7,5 +7,6 @@ import (
 	"os"
 )
 
-// birth returns a constant, since the inode alone identifies a file: APFS does not reuse inodes.
+// birth returns a constant on macOS. On other systems it returns a file's creation time, to distinguish files that
+// reuse an inode. APFS does not reuse inodes.
 func birth(*os.File, fs.FileInfo) int64 { return 1 }

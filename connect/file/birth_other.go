@@ -9,4 +9,5 @@ import (
 	"os"
 )
 
+// birth returns 0, because the creation time of a file is not available on these systems.
 func birth(*os.File, fs.FileInfo) int64 { return 0 }

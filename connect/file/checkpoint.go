@@ -18,20 +18,22 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// A checkpoint records how far a file was read.
+// A checkpoint records how far the source has read a file, and how to recognize the file again. It is stored as the
+// position of a [connect.Part].
 type checkpoint struct {
 	formats.Position
 	Path  string `json:"filename"`
 	Stamp stamp  `json:"file"`
-	Born  int64  `json:"born,string,omitempty"` // see birth
-	Whole bool   `json:"whole,omitempty"`       // the file is fully read as long as it has this stamp
-	// Earlier holds the checkpoints of other files with the same beginning. It is set only in the byBeginning part.
+	Born  int64  `json:"born,string,omitempty"` // the file's creation time; see birth
+	Whole bool   `json:"whole,omitempty"`       // the file was read to its end, as of this Stamp
+	// Earlier holds the checkpoints of other files that begin with the same text. It is set only in the checkpoint that
+	// is stored under [identity].byBeginning.
 	Earlier []checkpoint `json:"earlier,omitempty"`
 }
 
-// An identity is the three parts under which a file's checkpoint is stored. Each contains a hash of the file's
-// beginning, which also selects the task. A file therefore stays with its task when it is renamed, and no two tasks
-// write the same part.
+// An identity holds the three keys (parts) under which a file's checkpoint is stored. Each key contains a hash of the
+// file's first lines, called its beginning. That hash also selects the task that reads the file. A file therefore stays
+// with its task when it is renamed, and no two tasks write the same part.
 type identity struct {
 	beginning   uint64
 	byName      connect.Part // finds a file that has grown, or that an editor has rewritten
@@ -48,19 +50,20 @@ func identify(e entry, beginning uint64) identity {
 	return identity{beginning, with("filename", e.path), with("inode", strconv.FormatUint(e.Inode, 10)), connect.PartOf("begins", begins)}
 }
 
-// checkpoints gives access to an output's positions, including marked ones that may not be committed yet.
+// checkpoints reads and writes the checkpoints of a task. It remembers those that it has marked, because
+// [connect.Output] returns only committed positions.
 type checkpoints struct {
 	out    connect.Output
 	marked map[connect.Part]checkpoint
 }
 
-// maxAlike is how many files with the same beginning, such as logs with the same banner, can be found by that beginning
-// alone.
+// maxAlike is how many checkpoints are kept under one byBeginning part. Several files can have the same beginning, such
+// as logs that start with the same banner.
 const maxAlike = 4
 
-// mark stores a checkpoint under all three parts. The output may commit after each, so the inode's part goes first: it
-// is found under both the old and the new name. The others are marked even after an error, which may only mean that the
-// task is stopping.
+// mark stores a checkpoint under all three parts of id. The output may commit after any of the three writes. The
+// byInode part is therefore written first, because it finds a renamed file under both its old and its new name. mark
+// makes all three writes even if one fails, because the error may only mean that the task is stopping.
 func (p *checkpoints) mark(id identity, at checkpoint) error {
 	others, err := p.get(id.byBeginning)
 	if err != nil {
@@ -112,7 +115,7 @@ func (p *checkpoints) get(part connect.Part) (_ []checkpoint, err error) {
 	if !ok {
 		ok, err = p.out.Position(part, &at)
 	}
-	if !ok || err != nil || at.Path == "" { // an empty path means it was deleted
+	if !ok || err != nil || at.Path == "" { // a checkpoint without a path was deleted by forget
 		return nil, err
 	}
 	earlier := at.Earlier
@@ -139,17 +142,20 @@ func (p *checkpoints) candidates(id identity) (all []checkpoint, _ error) {
 
 // A decision says what to do with a file.
 type decision struct {
-	read     bool        // read the file; the reader is at the resume position
-	original string      // set if the file is skipped as a copy of this path
+	read     bool        // read the file; the watch's reader is already at the right position
+	original string      // if the file is skipped because it is a copy, the path of the original
 	moved    *checkpoint // the checkpoint that the file inherits from its old name
 }
 
-// errLater requests another visit after all other files have been visited.
+// errLater asks the scan to visit the file again, after all other files.
 var errLater = errors.New("the file's place may be that of another file")
 
-// resume decides where to resume a file. It picks the furthest checkpoint whose text the file contains, and which
-// belongs either to this file or to a file that no longer contains that text. If there is none, the file is new. In
-// ambiguous cases the option "replaced.files" decides, but only on the last visit of a scan.
+// resume decides where to resume reading a file. A checkpoint fits if the file contains the text that was read up to
+// the checkpoint. The checkpoint must also be the file's own, or come from a file that no longer contains that text, as
+// after a rename. resume picks the furthest such checkpoint. If there is none, the file is new.
+//
+// In ambiguous cases the option "replaced.files" decides. But resume first returns errLater, unless last is true, which
+// means that this is the scan's last visit to the file.
 func (w *watch) resume(f *opened, id identity, thorough, last bool) (found decision, _ error) {
 	candidates, err := w.checkpoints.candidates(id)
 	if err != nil {
@@ -188,7 +194,8 @@ func (w *watch) resume(f *opened, id identity, thorough, last bool) (found decis
 			return found, err
 		case moved:
 			w.task.Log.Info("a file was renamed; reading continues under its new name", "file", f.path, "was", at.Path, "line", at.Line)
-			if !f.sibling || rotatedName(at.Path, f.path) { // rather than an editor's backup
+			// Move the checkpoint to the new name, unless the file seems to be an editor's backup.
+			if !f.sibling || rotatedName(at.Path, f.path) {
 				found.moved = &at
 			}
 			return decision{read: true, moved: found.moved}, w.reader.Open(f.fromStart(), at.Position, false)
@@ -207,7 +214,7 @@ func (w *watch) resume(f *opened, id identity, thorough, last bool) (found decis
 		return found, formats.Replaced(f.path, doubtful.Position)
 	case doubtful != nil && w.Replaced == formats.Resume:
 		from = doubtful.Position
-	case changed != nil && asks && changed.Format != formats.Lines: // different logs often begin with the same line
+	case changed != nil && asks && changed.Format != formats.Lines: // no error for lines: logs often begin alike
 		return found, formats.Edited(f.path, changed.Position)
 	case changed != nil:
 		w.task.Log.Warn("a file has changed before its stored position; reading it from the start", "file", f.path)
@@ -215,11 +222,13 @@ func (w *watch) resume(f *opened, id identity, thorough, last bool) (found decis
 	return decision{read: true}, w.reader.Open(f.fromStart(), from, false)
 }
 
-// takesOver handles a file that contains the text of another file's checkpoint. It reports whether the file inherits
-// the checkpoint, or is only a copy of the other file. The reader must be at the checkpoint.
+// takesOver handles a file f that contains the text that was read up to another file's checkpoint. It reports whether f
+// inherits the checkpoint (moved), or is only a copy of the other file (copied). w.reader must be positioned at the
+// checkpoint.
 func (w *watch) takesOver(f *opened, at checkpoint) (moved, copied bool, err error) {
 	if f.Inode != 0 && f.is(at) && rotatedName(at.Path, f.path) {
-		if info, err := os.Stat(at.Path); err != nil || inode(info) != f.Inode { // otherwise it is a hard link
+		// If the old path still has the same inode, f is a hard link and was not renamed.
+		if info, err := os.Stat(at.Path); err != nil || inode(info) != f.Inode {
 			return true, false, nil
 		}
 	}
@@ -240,7 +249,8 @@ func (f *opened) is(at checkpoint) bool {
 	return f.Inode == was.Inode && !differ(f.born, at.Born) || f.path == at.Path && f.Size == was.Size && f.Modified == was.Modified
 }
 
-// A relation says whether evidence other than its text shows that a file is a checkpoint's file under a new name.
+// A relation says whether a file is a checkpoint's file under a new name, judging by names and metadata and not by the
+// text.
 type relation int
 
 const (
@@ -249,8 +259,8 @@ const (
 	related
 )
 
-// relation does not rely on the inode alone: two files that are dropped into a directory one after the other may have
-// the same text, and the second may reuse the inode of the first.
+// relation compares f with the checkpoint's file. It does not rely on the inode alone: two files that are dropped into
+// a directory one after the other may have the same text, and the second may reuse the inode of the first.
 func (f *opened) relation(at checkpoint) relation {
 	was := at.Stamp
 	switch {
@@ -269,8 +279,9 @@ func (f *opened) relation(at checkpoint) relation {
 // commonBytes is how much text a rotated file and its successor may have in common, such as a header or a banner.
 const commonBytes = 4 << 10
 
-// stillHas reports whether a checkpoint's file still exists and contains the text that was read, followed by next. The
-// file may lack the end of next, unless it was replaced or truncated.
+// stillHas reports whether a checkpoint's file still exists, and still contains the text that was read followed by the
+// bytes in next. A file that ends partway through those bytes also counts, unless it has been replaced or truncated
+// since the checkpoint.
 func (w *watch) stillHas(at checkpoint, next []byte) (bool, error) {
 	f, err := w.open(entry{path: at.Path})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -289,7 +300,7 @@ func (w *watch) stillHas(at checkpoint, next []byte) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	next = bytes.TrimRight(next, " \t\r\n]") // people replace these when they add records
+	next = bytes.TrimRight(next, " \t\r\n]") // people overwrite trailing space and "]" when they add records
 	has, err := w.reader.Ahead(len(next))
 	renewed := f.Inode != at.Stamp.Inode || f.Size < at.Stamp.Size
 	return bytes.HasPrefix(next, has) && (len(has) == len(next) || !renewed), err

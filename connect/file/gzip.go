@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// member compresses the text of an append into a gzip member. A file of several members reads as their concatenation,
-// and stays valid if it is truncated at the end of a member.
+// member compresses text into one gzip member, to be appended to the file. A gzip file may consist of several members.
+// It decompresses to their concatenation, and stays valid if it is truncated at the end of a member.
 func (t *lockedFile) member(text []byte) ([]byte, error) {
 	if _, err := t.head(0); err != nil || len(text) == 0 {
 		return nil, err

@@ -13,14 +13,15 @@ import (
 	"strings"
 )
 
-// An entry is a file in a listing.
+// An entry is a file that the source has found under its configured path.
 type entry struct {
 	path string
 	stamp
-	// sibling marks a file that does not match the path, but that a matching file may have been rotated to, such as
-	// app.log.1 next to app.log. It is read only if it inherits a checkpoint, or if missed is set.
+	// sibling marks a file that does not match the configured path but may be a rotated version of a file that does,
+	// such as app.log.1 next to app.log. The source reads a sibling only to finish a file that it began under the old
+	// name, or if missed is set.
 	sibling bool
-	missed  bool // a matching file was rotated to it since the last observation
+	missed  bool // a matching file was rotated to this name since the source last looked
 }
 
 // A stamp is file metadata that changes when the file changes.
@@ -62,7 +63,8 @@ type selection struct {
 	pattern string
 }
 
-// interpret treats a path literally if it exists, because names may contain brackets, and otherwise as a pattern.
+// interpret returns the directories to list for a path, and the selection of files in them. It takes the path literally
+// if the path exists, because names may contain brackets. Otherwise it takes the path as a glob pattern.
 func interpret(path string) (folders []string, _ selection, _ error) {
 	folder, name := filepath.Dir(path), filepath.Base(path)
 	info, err := os.Stat(path)
@@ -115,7 +117,7 @@ func appendFolder(files []entry, folder string, chosen selection) ([]entry, erro
 	}
 	stems := map[string]bool{}
 	if chosen.name != "" {
-		// The directory may not be listable, or may list the file in a different case.
+		// Add the name explicitly: the directory may not be listable, or may list the name in a different letter case.
 		names = append(slices.DeleteFunc(names, func(name string) bool { return name == chosen.name }), chosen.name)
 	}
 	for _, name := range names {
@@ -148,7 +150,8 @@ func namesIn(folder string) ([]string, error) {
 	return f.Readdirnames(0)
 }
 
-// hasStem reports whether a name is one of the stems plus a suffix, such as app.log.1 or app-2024-05-01.log.gz for app.
+// hasStem reports whether a name is one of the stems plus a suffix. For example, app.log.1 and app-2024-05-01.log.gz
+// both have the stem app.
 func hasStem(name string, stems map[string]bool) bool {
 	for i, c := range name {
 		if (c == '.' || c == '-' || c == '_') && stems[name[:i]] {

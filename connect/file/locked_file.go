@@ -17,11 +17,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A ledger is the content of the file .NAME.offsets next to a sink's file.
+// A ledger records which records a sink's file contains, so that each is written exactly once. It is stored in the file
+// .NAME.offsets next to the sink's file.
 type ledger struct {
 	Offsets []written `json:"offsets"`
-	// Appending is set while a task appends. A task that finds it set truncates the file to undo the append. The file
-	// is never truncated otherwise, so text that people have added to it is kept.
+	// Appending is set while a task appends, and holds the file's end from before the append. If a task takes the lock
+	// and finds Appending set, the append was interrupted, and the task truncates the file to undo it. The file is
+	// never truncated otherwise, so text that people have added to it is kept.
 	Appending *end `json:"appending,omitempty"`
 }
 
@@ -48,7 +50,8 @@ func (l *ledger) index(connector string, p connect.Partition) int {
 	})
 }
 
-// get returns the next offset of a partition, unless it belongs to a deleted topic with the same name.
+// get returns the next offset of a partition. It ignores an offset that was stored for an earlier topic with the same
+// name.
 func (l *ledger) get(connector string, p connect.Partition, topicID string) (int64, bool) {
 	i := l.index(connector, p)
 	if i < 0 || topicID != "" && l.Offsets[i].TopicID != "" && l.Offsets[i].TopicID != topicID {
@@ -148,14 +151,16 @@ func (t *lockedFile) cutBack(to end) error {
 			t.size = to.Length
 		}
 	}
-	if err := t.file.Sync(); err != nil { // also covers a truncation by a process that was killed before its sync
+	// Sync even if nothing was truncated here: a process may have been killed between its truncation and its sync.
+	if err := t.file.Sync(); err != nil {
 		return err
 	}
 	t.ledger.Appending = nil
 	return t.save()
 }
 
-// append atomically appends text to the file and updates the ledger's offsets through advance.
+// append appends text to the file, and calls the function advance, which updates the ledger's offsets. After a crash,
+// either both changes take effect or neither does.
 func (t *lockedFile) append(text []byte, advance func()) error {
 	tail, err := t.tail(t.size)
 	if err != nil {
@@ -176,7 +181,7 @@ func (t *lockedFile) append(text []byte, advance func()) error {
 		err = t.file.Sync()
 	}
 	if err != nil {
-		return errors.Join(err, t.file.Truncate(t.size)) // on a full disk, free space for the next ledger write
+		return errors.Join(err, t.file.Truncate(t.size)) // if the disk is full, this frees space for the ledger
 	}
 	advance()
 	t.ledger.Appending = nil

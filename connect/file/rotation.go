@@ -16,17 +16,17 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// An observation is the state in which a task last saw a file that matches the path, even an empty file. It shows which
-// rotated files have appeared since.
+// An observation is the state in which a task last saw a file that matches the source's path. Even an empty file has
+// one. By comparing the directory with the observation, the task finds the files that log rotation has created since.
 type observation struct {
 	Stamp  stamp  `json:"file"`
 	Born   int64  `json:"born,string,omitempty"`
 	Tail   uint32 `json:"tail.crc"`
-	Begins uint64 `json:"begins,string,omitempty"` // 0 if the file had no record yet
+	Begins uint64 `json:"begins,string,omitempty"` // hash of the file's first lines; 0 if the file had no record yet
 }
 
-// observationPart returns the part that stores an observation. Each task has its own, because any task may be the one
-// that reads a rotated file.
+// observationPart returns the key under which the observation of a path is stored, as a source position. Each task has
+// its own key, because any task may be the one that reads a rotated file.
 func (w *watch) observationPart(path string) connect.Part {
 	text, _ := json.Marshal(map[string]string{"seen": path, "task": strconv.Itoa(w.task.Index)}) // strings always encode
 	return connect.Part(text)
@@ -37,8 +37,9 @@ var (
 	date   = regexp.MustCompile(`\d{4}[._-]?\d\d[._-]?\d\d`)
 )
 
-// rotatedName reports whether path is a rotated name of live: app.log.1, app.log-20240501.gz, app-2024-05-01.log or
-// app.1.log. A data file with a plain number in its name, such as orders_2.csv, is a separate file.
+// rotatedName reports whether path is a name that log rotation would give to the file named live. For app.log, such
+// names are app.log.1, app.log-20240501.gz, app-2024-05-01.log and app.1.log. A data file with a plain number in its
+// name, such as orders_2.csv, does not count.
 func rotatedName(live, path string) bool {
 	path = strings.TrimSuffix(path, ".gz")
 	if rest, ok := strings.CutPrefix(path, live); ok {
@@ -50,15 +51,15 @@ func rotatedName(live, path string) bool {
 	return hasStem && hasExt && serial.MatchString(rest) && (date.MatchString(rest) || formats.Of(formats.Auto, live) == formats.Lines)
 }
 
-// observe returns the current state of a path, and whether it is still the file of the last observation, at most
-// appended to.
+// observe returns the current state of a file. The result grown reports whether it is still the file that the
+// observation last describes, either unchanged or appended to.
 func (w *watch) observe(e entry, last observation) (now observation, grown bool, _ error) {
 	f, err := w.open(e)
 	if err != nil {
 		return now, false, err
 	}
 	defer f.file.Close()
-	f.growing = !e.sibling // a header alone does not count as a beginning
+	f.growing = !e.sibling // so that a file with only a header gets no Begins hash
 	now = observation{Stamp: f.stamp, Born: f.born, Tail: f.tailSum(f.Size)}
 	begins, ok, err := formats.Beginning(f.fromStart(), w.Format, w.Reading)
 	if ok {
@@ -72,16 +73,17 @@ func (l observation) sameFile(other observation) bool {
 	return l.Stamp.Inode == other.Stamp.Inode && !differ(l.Born, other.Born)
 }
 
-// tailSum returns the checksum of the bytes before end, as far as they can be read.
+// tailSum returns the checksum of the last tailBytes before the offset end, as far as they can be read.
 func (o *opened) tailSum(end int64) uint32 {
 	tail := make([]byte, max(0, min(end, tailBytes)))
-	n, _ := o.file.ReadAt(tail, end-int64(len(tail))) // fewer bytes give another sum
+	n, _ := o.file.ReadAt(tail, end-int64(len(tail))) // on an error, the short read gives a different sum
 	return crc32.ChecksumIEEE(tail[:n])
 }
 
-// findMissed marks the files that live was rotated to since the last observation, so that they are read even without a
-// checkpoint. It returns the new observation, which the caller stores after reading them. The error reports that a
-// rotated file is gone.
+// findMissed finds the files that were rotated away from the path of the entry live since the last observation. It
+// looks for them among the siblings, which are the similarly named files in the directory. It sets their missed flag,
+// so that the source reads them although it has no position for them. findMissed returns the new observation, which the
+// caller stores after reading these files. The error gap reports that a rotated file was deleted before it was read.
 func (w *watch) findMissed(live entry, siblings []*entry) (_ *observation, gap error) {
 	var last observation
 	known, err := w.out.Position(w.observationPart(live.path), &last)
@@ -90,7 +92,9 @@ func (w *watch) findMissed(live entry, siblings []*entry) (_ *observation, gap e
 	}
 	now, grown, unreadable := w.observe(live, last)
 	switch {
-	case unreadable != nil || now.Stamp.Inode != live.Inode: // visit reports an unreadable file; the next listing has a new inode
+	// Leave an unreadable file to watch.visit, which reports it. Leave a file that was replaced since the listing to
+	// the next listing.
+	case unreadable != nil || now.Stamp.Inode != live.Inode:
 		return nil, nil
 	case !known || grown:
 		return &now, nil
@@ -117,7 +121,8 @@ func (w *watch) findMissed(live entry, siblings []*entry) (_ *observation, gap e
 	return &now, gap
 }
 
-// copies reports whether live begins with the same text as e, as it does after a copy and before its truncation.
+// copies reports whether the file live begins with the same text as the file e. That happens midway through a rotation,
+// when live has been copied to e but not yet truncated.
 func (w *watch) copies(e, live entry) bool {
 	var heads [2][]byte
 	for i, e := range [...]entry{e, live} {

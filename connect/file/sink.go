@@ -81,7 +81,8 @@ func (s Sink) checkFolder() error {
 	return objects.Check(s.Format, s.Layout)
 }
 
-// FlushInterval returns Interval when the sink writes to a directory, because each flush closes all open files.
+// FlushInterval returns the default flush interval. For a directory it is the Layout's Interval, because a flush is
+// what closes the open files. For a single file it is 0, which selects the worker's default.
 func (s Sink) FlushInterval() time.Duration {
 	if s.toFolder() {
 		return s.Interval
@@ -124,8 +125,8 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 // heldBytes is how much a task buffers before it appends without waiting for a flush.
 const heldBytes = 16 << 20
 
-// A writer buffers records until it holds the file's lock. It then skips the records that the file already has, so a
-// task that has lost a partition cannot write duplicates.
+// A writer appends to a single file. It buffers records until a flush, which locks the file and skips the records that
+// the file already has. So a task that has lost a partition cannot write duplicates.
 type writer struct {
 	Sink
 	task     *connect.Task
@@ -218,7 +219,8 @@ func (w *writer) encode(t *lockedFile, records []connect.Record) (err error) {
 	return nil
 }
 
-// beginCSV reads the columns from the file's header. If the file is empty, it starts the text with a header.
+// beginCSV returns a CSV writer with the columns of the file's header. If the file is empty, beginCSV chooses the
+// columns and puts a header into w.text.
 func (w *writer) beginCSV(t *lockedFile, records []connect.Record) (*formats.CSVWriter, error) {
 	csv := &formats.CSVWriter{Formulas: w.Formulas, Choose: len(w.Columns) > 0}
 	csv.Separator, _ = formats.ParseSeparator(w.Separator) // Check has validated it
@@ -265,7 +267,8 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 		if len(offsets) > 0 && t.size == 0 {
 			w.task.Log.Info("the file is empty, and gets only the records that follow those written before", "file", w.path)
 		}
-		return w.disk.SyncDir(filepath.Dir(w.path)) // a killed process may not have synced the ledger's rename
+		// Sync the directory: a killed process may have replaced the file of offsets without syncing.
+		return w.disk.SyncDir(filepath.Dir(w.path))
 	})
 }
 

@@ -37,7 +37,7 @@ type Source struct {
 	LastLine time.Duration `connect:"last.line.wait.ms" doc:"Send a last line that lacks a newline once its file has been unchanged this long. Default: 2 s, or never when following."`
 
 	stdin *pipe                             // nil means the process's standard input
-	birth func(*os.File, fs.FileInfo) int64 // nil means ask the file system
+	birth func(*os.File, fs.FileInfo) int64 // returns a file's creation time; nil asks the file system
 }
 
 // Check validates the options.
@@ -83,7 +83,8 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	}
 }
 
-// With many files the poll interval grows, up to longestPause, so that listing takes only 1/listShare of the time.
+// With many files, the source polls less often, so that listing the files takes only 1/listShare of its time. The pause
+// between polls grows to at most longestPause.
 const (
 	listShare    = 50
 	longestPause = 10 * time.Second

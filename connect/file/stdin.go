@@ -28,7 +28,8 @@ type pipe struct {
 
 var stdin = &pipe{in: os.Stdin}
 
-// read sends the records of the pipe. A pipe has no positions, so every run after a failed one fails too.
+// read sends the records of the pipe. After a failed run, every later run fails too, because a pipe cannot be read
+// again from a stored position.
 func (p *pipe) read(ctx context.Context, s Source, task *connect.Task, out connect.Output) error {
 	if task.Index > 0 {
 		return nil
@@ -63,8 +64,8 @@ func (p *pipe) send(ctx context.Context, s Source, task *connect.Task, out conne
 	return out.Commit()
 }
 
-// chunks is an [io.Reader] over the data that a goroutine reads from a pipe. This makes waiting for input cancelable,
-// and lets it commit the records so far when the pipe is idle.
+// chunks is an [io.Reader] over the data that a goroutine reads from a pipe. Because the goroutine does the blocking
+// reads, Read can be canceled, and can commit the records sent so far while the pipe is idle.
 type chunks struct {
 	ctx    context.Context
 	next   chan chunk
@@ -125,5 +126,6 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, c.have.err
 }
 
-// Seek implements [io.Seeker]. A reader seeks only to a position, and a pipe has none.
+// Seek implements [io.Seeker]. It is never needed: a [formats.Reader] seeks only to resume at a stored position, and a
+// pipe has none.
 func (*chunks) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported }

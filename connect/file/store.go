@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A store implements [objects.Store] on a directory. The version of a file is its content.
+// A store implements [objects.Store] on a directory. For the compare-and-swap of Load and Swap, a file's content serves
+// as its version.
 type store struct {
 	disk vfs.FS
 	root string
@@ -35,8 +36,8 @@ func newStore(disk vfs.FS, root string) (store, error) {
 	if err != nil {
 		return store{}, fmt.Errorf("path: %w", err)
 	}
-	// A killed process may have created the directory without syncing its parent. Ignore errors: the sink cannot have
-	// created it in a parent that it cannot open.
+	// A killed process may have created the directory without syncing its parent. Errors are ignored: if the sink
+	// cannot open the parent, then the sink did not create the directory.
 	_ = disk.SyncDir(filepath.Dir(root))
 	return store{disk, root}, nil
 }
@@ -98,7 +99,8 @@ func (s store) Move(_ context.Context, from, to string) error {
 			return err
 		}
 	}
-	return s.disk.SyncDir(filepath.Dir(to)) // also covers a process that was killed before its sync
+	// Sync even if the file had already been moved: the process that moved it may have been killed before its sync.
+	return s.disk.SyncDir(filepath.Dir(to))
 }
 
 func (s store) Sweep(_ context.Context, folder string, stale func(name string) bool) error {

@@ -17,7 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A watch is one run of a source task. It visits only files that have changed, and keeps no file open between visits.
+// A watch is one run of a source task, which scans the source's files once, or repeatedly with the option "follow". A
+// scan visits (opens and reads) only the files that have changed. No file stays open between visits.
 type watch struct {
 	Source
 	task        *connect.Task
@@ -25,15 +26,15 @@ type watch struct {
 	reader      *formats.Reader
 	checkpoints *checkpoints
 	seen        map[string]visit // by path
-	rotates     bool             // the path is not a directory, so rotated files may not match it
-	before      map[string]stamp // without follow: the files' stamps when the run began
+	rotates     bool             // the path is not a directory, so a rotated file may no longer match the path
+	before      map[string]stamp // the files' stamps when the run began; set only without "follow"
 }
 
 // A visit is the state of a file when the task last opened it.
 type visit struct {
 	stamp
-	original string // the file that this one is a copy of; if that changes, this one may inherit its checkpoint
-	waiting  bool   // its last line is unterminated
+	original string // if the file is a copy, the original's path; a change to the original makes this file due again
+	waiting  bool   // the file's last line is unterminated and has not been sent
 }
 
 func newWatch(s Source, task *connect.Task, out connect.Output) *watch {
@@ -67,7 +68,8 @@ func (w *watch) scan(ctx context.Context, files []entry) error {
 		}
 	}
 	maps.DeleteFunc(w.seen, func(path string, _ visit) bool { _, there := now[path]; return !there })
-	// A file that appears to be replaced is retried last, because a rotated file may first inherit its checkpoint.
+	// A file that seems to have been replaced is visited again at the end. That gives the old file, under its rotated
+	// name, the chance to take over the stored position (checkpoint) first.
 	for i, first := 0, len(due); i < len(due); i++ {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -88,7 +90,8 @@ func (w *watch) scan(ctx context.Context, files []entry) error {
 	return w.checkpoints.commit()
 }
 
-// reject returns err, unless it is a [formats.FileError] and the connector tolerates errors.
+// reject handles an error in reading a file. It skips a [formats.FileError] if the connector tolerates errors, and
+// otherwise returns the error.
 func (w *watch) reject(path string, err error) error {
 	if _, ok := errors.AsType[*formats.FileError](err); ok {
 		return w.task.Reject(connect.Record{Key: []byte(path)}, err)
@@ -96,7 +99,8 @@ func (w *watch) reject(path string, err error) error {
 	return err
 }
 
-// findRotations observes the matching files that have changed, and marks the rotated files that were missed.
+// findRotations returns the current state of each changed file that matches the path. It also sets the missed flag of
+// the files that log rotation has created since the last scan.
 func (w *watch) findRotations(files []entry) (map[string]*observation, error) {
 	if !w.rotates {
 		return nil, nil
@@ -122,7 +126,7 @@ func (w *watch) findRotations(files []entry) (map[string]*observation, error) {
 	return observations, nil
 }
 
-// quietTime is how long a run without follow gives a writer to finish its last line.
+// quietTime is how long a run without "follow" waits for another process to finish a file's last line.
 const quietTime = 2 * time.Second
 
 // awaitWriters records the files' stamps, and waits if a recently written file ends with an unterminated line. A file
@@ -160,7 +164,8 @@ func (w *watch) settled(e entry) bool {
 	return w.LastLine > 0 && e.age() >= w.LastLine
 }
 
-// warnLastLine logs how a run without follow handled a last line that may be incomplete.
+// warnLastLine logs how a run without "follow" handled a last line that may be incomplete: the line was either left for
+// the next run (left) or sent (sent).
 func (w *watch) warnLastLine(f *opened, left, sent bool) {
 	switch {
 	case w.Follow:
@@ -171,7 +176,8 @@ func (w *watch) warnLastLine(f *opened, left, sent bool) {
 	}
 }
 
-// warnHeldLine logs once that an unterminated line has been held back for long, if no timeout will release it.
+// warnHeldLine warns once if an unterminated last line has been held back for a long time, and the option
+// "last.line.wait.ms" is not set to release it.
 func (w *watch) warnHeldLine(e entry) {
 	if w.LastLine == 0 && e.age() > 10*time.Second {
 		w.task.Log.Warn("a file's last line has no newline yet and is held back: set last.line.wait.ms to send it anyway", "file", e.path)
@@ -179,12 +185,13 @@ func (w *watch) warnHeldLine(e entry) {
 	}
 }
 
-// An opened is an open file. It is read only up to its size at opening, so that a busy file cannot starve the others.
+// An opened is an open file. It is read only up to the size that it had when it was opened, so that a busy file cannot
+// starve the others.
 type opened struct {
 	entry
 	file    *os.File
 	growing bool
-	born    int64 // see birth
+	born    int64 // the file's creation time; see birth
 }
 
 func (w *watch) open(e entry) (*opened, error) {
@@ -222,7 +229,7 @@ func (w *watch) visit(ctx context.Context, e entry, again bool) error {
 	}
 	defer f.file.Close()
 	if f.Inode != e.Inode {
-		delete(w.seen, e.path) // rotated since the listing; the next listing has both files, in order
+		delete(w.seen, e.path) // the file was rotated since the listing; the next listing has both files, in order
 		if w.Follow {
 			return nil
 		}
@@ -269,8 +276,8 @@ func (w *watch) send(ctx context.Context, f *opened, id identity, moved *checkpo
 	return err
 }
 
-// unreadable handles the error of a file whose beginning cannot be read. Only one task reports it, and only if the file
-// matches the path.
+// unreadable handles the error of a file whose beginning cannot be read. It returns the error in only one of the tasks,
+// and only if the file matches the source's path.
 func (w *watch) unreadable(e entry, err error) error {
 	if e.sibling || !w.task.Owns(connect.PartOf("filename", e.path)) {
 		return nil

@@ -12,7 +12,7 @@ type Reading struct {
 	Key []string `connect:"key" doc:"The columns or fields that make the key, a JSON object."`
 	// Encoding is the character set. A byte-order mark overrides it. Default: UTF-8.
 	Encoding string `connect:"encoding" doc:"The character set, such as windows-1252. Default: UTF-8, or as given by a byte-order mark."`
-	// Replaced handles a replaced file that may repeat records already sent. Default: "stop".
+	// Replaced says what to do if a file was replaced by one that may repeat records already sent. Default: "stop".
 	Replaced string `connect:"replaced.files" default:"stop" oneof:"stop,resume,restart" doc:"For a replaced file that may repeat records already sent: stop with an error, resume after the sent text if it is still there, or restart."`
 	// BlankLines sends blank lines too, in the format "lines". Default: false.
 	BlankLines bool `connect:"lines.keep.blank" doc:"Send blank lines too, in the format lines."`
@@ -30,7 +30,7 @@ type Reading struct {
 	Decimal string `connect:"csv.decimal" oneof:"point,comma" doc:"The decimal mark. With it, numbers may have thousands separators."`
 	// QuotedNumbers reads quoted cells as numbers and booleans too. Default: false.
 	QuotedNumbers bool `connect:"csv.quoted.numbers" doc:"Read cells in quotes as numbers and booleans too, for files that quote every cell."`
-	// Repeats handles a row that equals the header, in a table with only text columns. Default: an error.
+	// Repeats says what to do with a row that equals the header, if all columns are text. Default: report an error.
 	Repeats string `connect:"csv.header.repeats" oneof:"skip,keep" doc:"How to handle a row that equals the header, if all columns are text. Default: an error."`
 	// ShortRows pads rows that have too few cells with nulls. Default: false.
 	ShortRows bool `connect:"csv.short.rows" doc:"Fill rows that have too few cells with nulls."`

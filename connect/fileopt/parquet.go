@@ -17,8 +17,9 @@ type Parquet interface {
 
 // Schemas tracks the current Parquet schema of each topic of a task.
 type Schemas interface {
-	// Fit returns the topic's schema, extended to hold a row of JSON. It returns a different Schema if the row cannot
-	// share a file with the earlier rows. declared is the "columns" member of a change event, or nil.
+	// Fit returns the topic's schema, extended so that it can hold the given JSON row. If the row cannot share a file
+	// with the earlier rows, Fit returns a different Schema than before. The parameter declared is the "columns" member
+	// of a change event, or nil.
 	Fit(topic string, declared, row []byte) (Schema, error)
 	// Restore sets a topic's schema from a result of [Schema.Inferred], unless the topic already has a schema.
 	Restore(topic string, inferred json.RawMessage) error

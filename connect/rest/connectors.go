@@ -16,7 +16,8 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// options is a config in a request. Numbers and booleans are converted to strings, and null to nil.
+// options is a connector's config, as given in a request. JSON numbers and booleans are converted to strings, and null
+// to nil.
 type options map[string]*string
 
 // UnmarshalJSON implements [json.Unmarshaler].
@@ -119,7 +120,8 @@ type connectorState struct {
 	Type      connect.Kind `json:"type"`
 }
 
-// stateOf reports this worker as the connector's worker, because only tasks are assigned to workers.
+// stateOf returns a connector's status in Kafka Connect's format. That format names a worker for the connector itself.
+// Millrace assigns only tasks to workers, so stateOf names the worker that serves the request.
 func (a *api) stateOf(s connect.Status) connectorState {
 	c := connectorState{s.Name, state{s.State, a.w.ID(), apiVersion}, []taskState{}, infoOf(s).Type}
 	for _, t := range s.Tasks {
@@ -146,7 +148,8 @@ func (a *api) list(r *http.Request) (int, any, error) {
 	return http.StatusOK, expanded, err
 }
 
-// get responds with a view of the connector named in the path.
+// get returns a handler that looks up the connector named in the path, and responds with the result of the function
+// view.
 func (a *api) get(view func(connect.Status) any) handler {
 	return func(r *http.Request) (int, any, error) {
 		s, err := a.w.Status(r.Context(), r.PathValue("name"))
@@ -226,7 +229,8 @@ func flag(r *http.Request, name string) bool {
 	return strings.EqualFold(r.URL.Query().Get(name), "true")
 }
 
-// restart follows KIP-745. Only a connector's tasks can be restarted.
+// restart handles the restart request of KIP-745. It restarts only tasks, because a connector has no running instance
+// of its own.
 func (a *api) restart(r *http.Request) (int, any, error) {
 	s, err := a.w.Status(r.Context(), r.PathValue("name"))
 	withTasks, onlyFailed := flag(r, "includeTasks"), flag(r, "onlyFailed")

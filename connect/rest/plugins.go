@@ -44,7 +44,7 @@ type definition struct {
 	Order         int      `json:"order_in_group"`
 }
 
-// define describes an option with Kafka's config types, from which consoles build their forms.
+// define describes an option in Kafka Connect's format, from which web consoles build their forms.
 func define(o connect.Option, group string, order int) definition {
 	d := definition{o.Name, o.Type, o.Required, nil, "MEDIUM", o.Doc, group, "MEDIUM", o.Name, []string{}, order}
 	if o.Required {
@@ -108,7 +108,8 @@ func (v *validation) add(o connect.Option, group string, config map[string]strin
 	v.Configs = append(v.Configs, c)
 }
 
-// addProblem attaches a problem to its option. It first adds the option if it is unknown or belongs to a transform.
+// addProblem attaches a config problem to the option that it concerns. If v does not list that option, because it is
+// unknown or belongs to a transform, addProblem first adds it.
 func (v *validation) addProblem(p connect.Problem, config map[string]string) {
 	find := func(name string) int {
 		return slices.IndexFunc(v.Configs, func(c checked) bool { return c.Value.Name == name })

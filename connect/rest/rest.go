@@ -3,8 +3,8 @@
 // Package rest serves the HTTP API of Kafka Connect for a worker, so that consoles, Kubernetes operators and scripts
 // written for Kafka Connect work. Any worker of a group can serve any request.
 //
-// Anyone who can change connectors has the access of the worker's process: to its files, its environment and the hosts
-// on its network.
+// Anyone who can change connectors can access whatever the worker's process can: its files, its environment and the
+// hosts on its network.
 package rest
 
 import (
@@ -29,10 +29,10 @@ import (
 
 // Config configures the API.
 type Config struct {
-	User, Password string // credentials for basic authentication, except of /health. Default: none.
-	// AnyHost accepts any Host header. Otherwise, without a password or TLS, a request that arrives on the loopback
-	// interface must have a loopback Host, which keeps out web pages of other sites (DNS rebinding). Set it behind a
-	// proxy on the same machine. Default: false.
+	User, Password string // basic authentication for every path except /health. Default: none.
+	// AnyHost accepts any Host header. By default, if the API has neither a password nor TLS, a request that arrives on
+	// the loopback interface must have a loopback Host. That check protects against DNS rebinding by web pages of other
+	// sites. Set AnyHost if a proxy on the same machine forwards the requests. Default: false.
 	AnyHost bool
 	Timeout time.Duration  // how long a request waits for the cluster. Default: 30s.
 	Level   *slog.LevelVar // the worker's log level, for /admin/loggers. Default: none.
@@ -48,7 +48,7 @@ type api struct {
 	levelSet atomic.Pointer[int64] // when Level was last set, ms since the Unix epoch
 }
 
-// A handler returns a status, and a body to be encoded as JSON, or nil.
+// A handler serves one endpoint. It returns a status code and a body, which is encoded as JSON unless it is nil.
 type handler func(*http.Request) (status int, body any, err error)
 
 // Handler returns the API of a worker.
@@ -110,7 +110,8 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), a.Timeout)
 	defer cancel()
 	r = r.Clone(ctx)
-	if path := r.URL.EscapedPath(); len(path) > 1 && strings.HasSuffix(path, "/") { // Kafka Connect's examples have a trailing slash
+	// Accept a trailing slash, which the examples in Kafka Connect's documentation have.
+	if path := r.URL.EscapedPath(); len(path) > 1 && strings.HasSuffix(path, "/") {
 		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(r.URL.RawPath, "/")
 	}
 	if r.Body != nil {

@@ -26,7 +26,7 @@ func (a *api) health(*http.Request) (int, any, error) {
 	return http.StatusOK, map[string]string{"status": "healthy", "message": "The worker is a member of its group."}, nil
 }
 
-// rootLogger is the only logger.
+// rootLogger is the name of the only logger that /admin/loggers offers.
 const rootLogger = "root"
 
 type level struct {

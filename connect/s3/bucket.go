@@ -68,7 +68,7 @@ func (l Location) check() error {
 
 func dots(name string) bool { return name == "." || name == ".." }
 
-// parseEndpoint leaves the text out of its error, since it may hold a password.
+// parseEndpoint parses the option "endpoint". Its error does not quote the text, which may hold a password.
 func parseEndpoint(text string) (*url.URL, error) {
 	if !strings.Contains(text, "://") {
 		text = "https://" + text
@@ -80,7 +80,7 @@ func parseEndpoint(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// A bucket is a connection to a location.
+// A bucket is a client for the bucket and prefix of a [Location].
 type bucket struct {
 	client    *minio.Client
 	transport *http.Transport
@@ -145,14 +145,15 @@ func hasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, response.Code)
 }
 
-// put writes an object in one request, so that a crash leaves no parts behind, and returns its ETag.
+// put writes an object and returns its ETag. It uses a single request, because a multipart upload would leave parts
+// behind after a crash.
 func (b *bucket) put(ctx context.Context, key string, content []byte, o minio.PutObjectOptions) (string, error) {
 	o.DisableMultipart, o.SendContentMd5, o.DisableContentSha256 = true, true, true
 	info, err := b.client.PutObject(ctx, b.name, key, bytes.NewReader(content), int64(len(content)), o)
 	return info.ETag, b.failure("write", key, err)
 }
 
-// list calls visit for each object under prefix, in name order.
+// list calls the function visit for each object under prefix, in name order.
 func (b *bucket) list(ctx context.Context, prefix string, visit func(minio.ObjectInfo) error) error {
 	for info := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		if info.Err != nil {

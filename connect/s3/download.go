@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// wholeBytes is the size up to which ReadAt fetches an object in one request.
+// wholeBytes is the object size up to which ReadAt fetches the whole object at once and keeps it in memory.
 const wholeBytes = 64 << 20
 
 // A download reads one version of an object, sequentially or by random access.
@@ -20,7 +20,7 @@ type download struct {
 	get    func(from, to int64) (io.ReadCloser, error)
 	size   int64
 	offset int64
-	stream io.ReadCloser // from offset on, or nil
+	stream io.ReadCloser // the open response body, positioned at offset, or nil
 	whole  []byte
 	failed error // the first fetch error of ReadAt, as opposed to bad content
 }
@@ -59,7 +59,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// Seek implements [io.Seeker], from the start only.
+// Seek implements [io.Seeker]. It supports only [io.SeekStart].
 func (d *download) Seek(offset int64, whence int) (int64, error) {
 	if whence != io.SeekStart {
 		return 0, errors.ErrUnsupported

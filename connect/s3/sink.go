@@ -28,7 +28,8 @@ type Sink struct {
 // Check validates the options.
 func (s Sink) Check() error { return errors.Join(s.check(), objects.Check(s.Format, s.Layout)) }
 
-// FlushInterval returns Interval, because each flush closes all open objects.
+// FlushInterval returns the Layout's Interval as the default flush interval, because a flush is what closes the open
+// objects.
 func (s Sink) FlushInterval() time.Duration { return s.Interval }
 
 // Open implements [connect.SinkConnector].
@@ -40,7 +41,8 @@ func (s Sink) Open(ctx context.Context, task *connect.Task) (connect.Writer, err
 	if b.prefix != "" && !strings.HasSuffix(b.prefix, "/") {
 		b.prefix += "/"
 	}
-	// An access key that is limited to a prefix may be denied this request. Resume reports missing permissions.
+	// Check that the bucket exists, but ignore AccessDenied: an access key that is limited to a prefix may be denied
+	// this request. If permissions are really missing, the writer's Resume reports it.
 	exists, err := b.client.BucketExists(ctx, b.name)
 	if err == nil && !exists {
 		err = errors.New("there is no such bucket")

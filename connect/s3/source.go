@@ -34,7 +34,7 @@ type Source struct {
 // Check validates the options.
 func (s Source) Check() error { return errors.Join(s.check(), formats.Check(s.Format, s.Reading)) }
 
-// A place records how far an object was read. For Parquet, Line counts the rows.
+// A place records how far an object was read. For a Parquet object, the field Line counts rows.
 type place struct {
 	formats.Position
 	ETag  string `json:"etag"`
@@ -50,8 +50,8 @@ type scan struct {
 	reader *formats.Reader
 	keys   *formats.Keys
 	bad    map[string]string // the ETags of objects that were rejected as a whole
-	// archived holds the ETags of objects that were rejected as archived. They are retried at each poll, because a
-	// restore keeps the ETag.
+	// archived holds the ETags of objects that were rejected because they are in an archive storage class. Unlike bad
+	// objects, they are retried at each poll, because restoring an object does not change its ETag.
 	archived map[string]string
 }
 
@@ -79,7 +79,8 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	}
 }
 
-// round lists all objects and sends the new data. It lists from the start, because new names need not sort last.
+// round lists all objects and sends the new data. It always lists from the start, because a new object's name may sort
+// before the names already seen.
 func (s *scan) round(ctx context.Context) (found int, _ error) {
 	defer s.reader.Close()
 	err := s.bucket.list(ctx, s.bucket.prefix, func(info minio.ObjectInfo) error {
@@ -101,7 +102,7 @@ func (s *scan) round(ctx context.Context) (found int, _ error) {
 		if err != nil {
 			return err
 		}
-		return s.out.Commit() // the next request may take long
+		return s.out.Commit() // commit now, because the next request may take long
 	})
 	return found, err
 }
@@ -109,7 +110,8 @@ func (s *scan) round(ctx context.Context) (found int, _ error) {
 // isArchived is the error code for reading an archived object, as in Glacier.
 const isArchived = "InvalidObjectState"
 
-// rejectArchived rejects an archived object once per run. It stores no position, so the object is read after a restore.
+// rejectArchived rejects an archived object, once per run. It stores no position, so that the object is read once it
+// has been restored.
 func (s *scan) rejectArchived(info minio.ObjectInfo, cause error) error {
 	if etag, rejected := s.archived[info.Key]; rejected && etag == info.ETag {
 		return nil
@@ -119,8 +121,9 @@ func (s *scan) rejectArchived(info minio.ObjectInfo, cause error) error {
 	return s.task.Reject(connect.Record{Key: []byte(name)}, fmt.Errorf("%s is archived, and can be read only after a restore: %w", name, cause))
 }
 
-// hidden reports whether an object is a directory marker, or has a path element below the prefix that Hadoop's tools
-// skip: _SUCCESS, _temporary/, .part.crc, and the sink's own state.
+// hidden reports whether the source skips an object. It skips directory markers. Like Hadoop's tools, it also skips
+// keys with a path element below the prefix that starts with "_" or ".", such as _SUCCESS, _temporary/, .part.crc and
+// the state directory of the S3 sink.
 func hidden(prefix, key string) bool {
 	names := strings.Split(strings.TrimPrefix(key, prefix[:strings.LastIndexByte(prefix, '/')+1]), "/")
 	if !strings.HasSuffix(prefix, "/") && prefix != "" {
@@ -170,7 +173,8 @@ func (s *scan) read(ctx context.Context, part connect.Part, info minio.ObjectInf
 	return err
 }
 
-// sendText sends an object in a text format. It stores its progress in at, also after an error.
+// sendText sends an object in a text format. It updates *at with its progress, even after an error. The flag same means
+// that the object still has the ETag that was stored with the position.
 func (s *scan) sendText(ctx context.Context, name string, content *download, at *place, same bool, part connect.Part) error {
 	file := formats.File{Name: name, Content: content}
 	err := s.reader.Open(file, at.Position, !same)

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connect/internal/objects"
 )
 
-// A store is a bucket as an [objects.Store]. A version is an ETag.
+// A store implements [objects.Store] on a bucket. An object's version is its ETag.
 type store struct {
 	*bucket
 	log      *slog.Logger
@@ -49,7 +49,7 @@ func (s *store) Swap(ctx context.Context, key string, content []byte, version st
 	case err != nil || s.unfenced:
 		return etag, err
 	}
-	s.probed.Do(func() { // probe for If-Match support by rewriting the same content
+	s.probed.Do(func() { // write again with a wrong ETag, to test whether the server honors If-Match
 		if again, err := s.putIf(ctx, key, content, strings.Repeat("0", 32)); err == nil {
 			etag = again
 			s.log.Warn("the server ignores If-Match: a task that has lost a partition may write records twice", "bucket", s.name)
@@ -58,7 +58,7 @@ func (s *store) Swap(ctx context.Context, key string, content []byte, version st
 	return etag, nil
 }
 
-// putIf writes an object if its current ETag is etag or, if etag is "", if it does not exist.
+// putIf writes an object only if its current ETag equals etag. An empty etag means that the object must not exist.
 func (s *store) putIf(ctx context.Context, key string, content []byte, etag string) (string, error) {
 	o := minio.PutObjectOptions{ContentType: "application/json"}
 	switch {
@@ -82,7 +82,7 @@ func (s *store) Move(ctx context.Context, from, to string) error {
 		return s.remove(ctx, from)
 	}
 	if _, gone := s.client.StatObject(ctx, s.name, from, minio.StatObjectOptions{}); hasCode(gone, "NoSuchKey") {
-		return nil // already moved; servers differ in their response to the copy
+		return nil // the object was already moved; servers report that with different copy errors
 	}
 	return s.failure("copy to", to, err)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// An edit replaces one value.
+// An edit computes the replacement for one JSON value.
 type edit = func(jsondoc.Value) (jsondoc.Value, error)
 
 type cast struct {
@@ -73,7 +73,8 @@ func caster(typeName string) (edit, error) {
 	}, nil
 }
 
-// The casts return nil for a value that the type can't hold.
+// toInt returns a function that casts a value to an integer of the given size. Like toFloat and toBool, the function
+// returns nil for a value that the type can't hold.
 
 func toInt(bits int) func(jsondoc.Value) jsondoc.Value {
 	return func(v jsondoc.Value) jsondoc.Value {
@@ -109,7 +110,8 @@ func toFloat(bits int) func(jsondoc.Value) jsondoc.Value {
 	}
 }
 
-// toBool follows Java: a number is true unless its integer part is 0, and a string is true only if it is "true".
+// toBool casts as Kafka Connect does in Java: a number is true unless its integer part is 0, and a string is true only
+// if it is "true".
 func toBool(v jsondoc.Value) jsondoc.Value {
 	switch v.Kind() {
 	case jsondoc.KindNumber:
@@ -160,8 +162,8 @@ func (t maskField) Step() (connect.Step, error) {
 	}, edits.plan), err
 }
 
-// isColumn reports whether a record is the row of a change event whose table has the named column. The row may omit the
-// column if it is unchanged.
+// isColumn reports whether a record was unwrapped from a change event whose table has the named column. The record
+// itself may lack the column, because an update omits unchanged values.
 func isColumn(r *connect.Record, name string) bool {
 	e := envelope.Parse(r.Event)
 	if e == nil {
@@ -181,8 +183,8 @@ func (t maskField) Conceals() (key, value []string) {
 	return t.split(names)
 }
 
-// maskColumn changes a column's type, if needed, to one that can hold its masked values. An empty string, for example,
-// is neither a date nor a UUID.
+// maskColumn returns the edit that masks a column of a change event. If needed, it also changes the column's type to
+// one that can hold the masked values. An empty string, for example, is neither a date nor a UUID.
 func (t maskField) maskColumn(c *change.Column, mask edit) (edit, error) {
 	if c.Key {
 		return nil, keyError(c.Name)

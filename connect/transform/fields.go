@@ -91,7 +91,7 @@ func (t replaceField) Step() (connect.Step, error) {
 		}
 		all.renames[from] = []byte(to)
 	}
-	excluded, _ := syntax{}.paths("exclude", t.Exclude...) // only V2 can fail
+	excluded, _ := syntax{}.paths("exclude", t.Exclude...) // parsing can fail only with syntax V2
 	return t.rowStep(func(_ *connect.Record, o jsondoc.Object) (jsondoc.Object, error) {
 		if len(t.Include) == 0 {
 			if err := checkMisses(o, excluded); err != nil {
@@ -130,7 +130,8 @@ func (r replacement) apply(o jsondoc.Object) (jsondoc.Object, error) {
 	return o, nil
 }
 
-// plan splits the field names into columns and envelope fields.
+// plan returns the changes to make to the change events of a table. It sorts the field names in the options into two
+// groups: columns of the row, and fields of the event itself.
 func (r replacement) plan(e *envelope.Event, t envelope.Table) (plan eventPlan, err error) {
 	row, outside := replacement{renames: map[string][]byte{}}, replacement{renames: map[string][]byte{}}
 	place := func(name string) (*replacement, string) {
@@ -216,7 +217,8 @@ func (t insertField) Step() (connect.Step, error) {
 		return nil, errors.New("static.field and static.value need each other")
 	}
 	for i, in := range all {
-		if strings.ContainsAny(in.name[len(in.name)-1:], "!?") { // these suffixes mean required or optional in a schema
+		// In Kafka Connect, a final "!" or "?" marks the field as required or optional. It is not part of the name.
+		if strings.ContainsAny(in.name[len(in.name)-1:], "!?") {
 			all[i].name = in.name[:len(in.name)-1]
 		}
 	}
@@ -228,7 +230,8 @@ func (t insertField) Step() (connect.Step, error) {
 	}), nil
 }
 
-// timestampOf returns a record's timestamp. If a source's record has none, it sets it to the current time.
+// timestampOf returns a record's timestamp. If a source has left the timestamp unset, timestampOf first sets it to the
+// current time.
 func timestampOf(r *connect.Record) int64 {
 	if r.Timestamp == 0 {
 		r.Timestamp = time.Now().UnixMilli()
@@ -241,7 +244,8 @@ type flatten struct {
 	side
 }
 
-// maxDepth is the nesting limit of Java's Jackson parser. Each level rescans its text.
+// maxDepth limits the nesting of objects, as Java's Jackson parser does. The limit bounds the cost, because the JSON
+// text is scanned again at each level.
 const maxDepth = 1000
 
 func (t flatten) Step() (connect.Step, error) {

@@ -14,7 +14,7 @@ type syntax struct {
 	Version string `connect:"field.syntax.version" default:"V1" oneof:"V1,V2" doc:"With V2, a.b is the field b within a; backticks enclose a name with dots."`
 }
 
-// A path leads from an object to a field.
+// A path locates a field in a JSON object. It lists one field name for each level of nesting.
 type path []string
 
 func (p path) String() string { return strings.Join(p, ".") }
@@ -31,8 +31,9 @@ func (s syntax) paths(option string, texts ...string) ([]path, error) {
 	return all, nil
 }
 
-// parsePath parses a V2 path. It returns nil if a backtick is not closed. Within backticks, a backslash escapes a
-// backtick next to a dot.
+// parsePath parses a path in the syntax V2, in which dots separate names and backticks enclose a name that contains
+// dots. It returns nil if a backtick is not closed. Within such a name, a backtick next to a dot must be escaped with a
+// backslash.
 func parsePath(text string) (p path) {
 	for more := true; more; {
 		var name string
@@ -72,7 +73,8 @@ func (p path) get(o jsondoc.Object) (jsondoc.Value, error) {
 	return v, nil
 }
 
-// update replaces the field with the result of change, or removes it if that is nil. It leaves an absent field absent.
+// update replaces the field's value with the result of the function change. A nil result removes the field. An absent
+// field stays absent.
 func (p path) update(o jsondoc.Object, change edit) (jsondoc.Object, error) {
 	kept := o[:0]
 	for _, f := range o {

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// A pattern is a parsed pattern of Java's SimpleDateFormat, in UTC and with US names and week numbering.
+// A pattern is a parsed date pattern of Java's SimpleDateFormat. It uses UTC, and US names and week numbering.
 //
-// It differs from Java in one letter: more than three S mean digits of a fraction. In Java they count milliseconds, so
-// ".123456" adds two minutes.
+// It differs from Java in one respect: a run of more than three letters S stands for the digits of a fraction of a
+// second. Java reads those digits as milliseconds, so that ".123456" adds two minutes.
 type pattern []element
 
-// An element is a letter that is repeated count times, or a literal text.
+// An element is one part of a pattern: either a pattern letter that is repeated count times, or a literal text.
 type element struct {
 	letter byte
 	count  int

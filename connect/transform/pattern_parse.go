@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A reading holds the parts of a time parsed so far, and the remaining text.
+// A reading is the state of parsing a time with a date pattern: the fields parsed so far, and the remaining text.
 type reading struct {
 	rest                       string
 	year, month, day, yearDay  int
@@ -19,7 +19,8 @@ type reading struct {
 	zone                       int // seconds east of UTC
 }
 
-// parseTime is strict where Java is lenient: it rejects February 30, and trailing text.
+// parseTime parses text according to the pattern. Unlike Java's lenient parser, it rejects February 30 and trailing
+// text.
 func (p pattern) parseTime(text string) (time.Time, error) {
 	r := reading{rest: text, year: 1970, month: 1, day: 1}
 	for i, e := range p {
@@ -66,7 +67,8 @@ func (r *reading) digits(width int) (n, count int) {
 	return n, count
 }
 
-// number reads all digits, unless another number follows directly.
+// number parses the numeric element e. It reads all consecutive digits, unless abuts is set, which means that another
+// numeric element follows directly. Then it reads only as many digits as e has letters.
 func (r *reading) number(e element, abuts bool) bool {
 	width := 9
 	if abuts {
@@ -80,7 +82,7 @@ func (r *reading) number(e element, abuts bool) bool {
 	}
 	switch e.letter {
 	case 'y', 'Y':
-		if e.count <= 2 && count == 2 { // from 80 years ago to 20 years ahead
+		if e.count <= 2 && count == 2 { // a two-digit year lies between 80 years ago and 20 years ahead
 			first := time.Now().Year() - 80
 			n = first + (n-first%100+100)%100
 		}

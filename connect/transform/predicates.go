@@ -4,7 +4,8 @@ package transform
 
 import "github.com/millrace/millrace/connect"
 
-// filter drops every record that it receives. The worker applies the predicate.
+// filter is the transform "Filter". It drops every record that it receives, because the worker passes it only the
+// records that match the configured predicate.
 type filter struct{}
 
 func (filter) Step() (connect.Step, error) {

@@ -45,7 +45,9 @@ func (t regexRouter) Step() (connect.Step, error) {
 }
 
 func compileWhole(option, pattern string) (*regexp.Regexp, error) {
-	_, err := regexp.Compile(pattern) // on its own first, so that ")(" is rejected and the error quotes the user's text
+	// Compile the pattern alone first. That rejects a pattern such as ")(", which the wrapping group would make valid,
+	// and keeps the wrapping out of the error message.
+	_, err := regexp.Compile(pattern)
 	var whole *regexp.Regexp
 	if err == nil {
 		whole, err = regexp.Compile(`^(?:` + pattern + `)$`)
@@ -56,7 +58,8 @@ func compileWhole(option, pattern string) (*regexp.Regexp, error) {
 	return whole, nil
 }
 
-// javaReplacement translates the replacement of Java's Matcher into Go's template. In Java "$1_x" is group 1 and "_x".
+// javaReplacement translates a replacement string of Java's Matcher into a Go regexp template. The two differ: Java
+// reads "$1_x" as group 1 followed by "_x", while Go reads it as the group named "1_x".
 func javaReplacement(re *regexp.Regexp, text string) (string, error) {
 	var out strings.Builder
 	for text != "" {

@@ -16,19 +16,21 @@ import (
 // An objectEdit changes an object in place.
 type objectEdit = func(jsondoc.Object) (jsondoc.Object, error)
 
-// An eventPlan describes how a transform edits the change events of one table.
+// An eventPlan describes how a transform edits the change events of one table. It has one edit for the event's rows
+// ("before" and "after"), and one for the envelope, which is the event object around the rows.
 type eventPlan struct {
 	row, envelope objectEdit
 	columns       jsondoc.Value
 	key           []string // fields that the record's key must have
 }
 
-// editStep returns a rowStep that applies the same edits to the rows of change events and to plain objects.
+// editStep returns a Step that applies the same edits to the rows of change events and to plain objects.
 func (s side) editStep(edits fieldEdits) connect.Step {
 	return s.rowStep(func(_ *connect.Record, o jsondoc.Object) (jsondoc.Object, error) { return edits.apply(o) }, edits.plan)
 }
 
-// rowStep returns a Step that applies a plan to values that are change events, and passes any other object to plain.
+// rowStep returns a Step that edits a change event according to the eventPlan that the function plan returns for the
+// event's table. The Step edits any other object with the function plain.
 func (s side) rowStep(plain func(*connect.Record, jsondoc.Object) (jsondoc.Object, error), plan func(*envelope.Event, envelope.Table) (eventPlan, error)) connect.Step {
 	other := s.objectStep(plain)
 	if s.key {
@@ -78,8 +80,9 @@ func (p eventPlan) apply(r *connect.Record, e *envelope.Event) (err error) {
 	return nil
 }
 
-// locate returns p relative to the row, or nil if p refers to the envelope. A column takes precedence over an envelope
-// field. after.x and before.x both mean the column x.
+// locate resolves a field path for a change event. It returns the path relative to the row, or nil if the path refers
+// to a field of the envelope. If a column and an envelope field have the same name, the column wins. The paths after.x
+// and before.x both mean the column x.
 func locate(p path, e *envelope.Event, t envelope.Table) (inRow path, _ error) {
 	if t.Index(p[0]) >= 0 {
 		return p, nil
@@ -109,7 +112,8 @@ func keyError(column string) error {
 type fieldEdit struct {
 	path   path
 	change edit
-	// column updates a column's description, and returns the edit for its values.
+	// column is called if the field is a column of a change event. It updates the column's description, and returns the
+	// edit for the column's values.
 	column func(*change.Column) (edit, error)
 }
 
@@ -160,11 +164,12 @@ func (all fieldEdits) plan(e *envelope.Event, t envelope.Table) (plan eventPlan,
 	return plan, nil
 }
 
-// checkMisses rejects an object that lacks a field to hide, but has it in a different case or nested deeper. A field
-// that is absent altogether is accepted, because it may be optional.
+// checkMisses guards against a mistyped path of a field that must be hidden. It rejects an object that has no field at
+// such a path, but has one of the same name in a different letter case or nested deeper. An object that lacks the field
+// altogether is accepted, because the field may be optional.
 func checkMisses(o jsondoc.Object, hidden []path) error {
 	for _, p := range hidden {
-		if v, _ := p.get(o); v != nil { // the edit itself reports a path through a non-object
+		if v, _ := p.get(o); v != nil { // ignore the error: the edit will report it
 			continue
 		}
 		name := p[len(p)-1]
@@ -175,7 +180,8 @@ func checkMisses(o jsondoc.Object, hidden []path) error {
 	return nil
 }
 
-// maxSearch is the depth to which checkMisses searches. Each level rescans its text.
+// maxSearch is the depth to which checkMisses searches. It is small because the JSON text is scanned again at each
+// level.
 const maxSearch = 8
 
 func search(o jsondoc.Object, name string, depth int) path {

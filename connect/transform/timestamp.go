@@ -28,7 +28,7 @@ var isoLayouts = map[string]string{"Date": time.DateOnly, "Time": "15:04:05.9999
 
 var perSecond = map[string]int64{"seconds": 1, "milliseconds": 1e3, "microseconds": 1e6, "nanoseconds": 1e9}
 
-// A clock converts times.
+// A clock converts time values to the target type of a TimestampConverter.
 type clock struct {
 	target    string
 	pattern   pattern
@@ -70,7 +70,7 @@ func (c clock) convert(v jsondoc.Value) (jsondoc.Value, error) {
 	case c.target == "string":
 		return jsondoc.String(c.pattern.appendTime(nil, t)), nil
 	case c.target == "unix":
-		n := new(big.Int).Mul(big.NewInt(t.Unix()), big.NewInt(c.perSecond)) // nanoseconds overflow after 2262
+		n := new(big.Int).Mul(big.NewInt(t.Unix()), big.NewInt(c.perSecond)) // nanoseconds overflow int64 after 2262
 		return n.Add(n, big.NewInt(int64(t.Nanosecond())/(1e9/c.perSecond))).Append(nil, 10), nil
 	}
 	return jsondoc.String(t.Format(isoLayouts[c.target])), nil
@@ -78,7 +78,7 @@ func (c clock) convert(v jsondoc.Value) (jsondoc.Value, error) {
 
 func (c clock) read(v jsondoc.Value) (time.Time, error) {
 	if n, err := strconv.ParseInt(string(v), 10, 64); err == nil {
-		const farAway = 1 << 40 // seconds; time.Unix wraps at the ends of int64
+		const farAway = 1 << 40 // in seconds; a limit that keeps time.Unix from overflowing
 		return time.Unix(min(max(n/c.perSecond, -farAway), farAway), n%c.perSecond*(1e9/c.perSecond)).UTC(), nil
 	}
 	if v.Kind() != jsondoc.KindString {

@@ -46,7 +46,7 @@ func Plugins() connect.Plugins {
 	})
 }
 
-// sided returns the transforms that have a $Key and a $Value variant, for one side.
+// sided returns the transforms that have both a $Key and a $Value variant. It returns the variants that s selects.
 func sided(s side) connect.Plugins {
 	all := connect.Plugins{
 		{Name: "Cast", Doc: "Changes the type of the %s, or of fields of it.", Value: cast{side: s}},
@@ -90,7 +90,7 @@ func (s side) of(r *connect.Record) *[]byte {
 	return &r.Value
 }
 
-// split returns names as either the key's fields or the value's fields.
+// split returns names as the result key if s selects the key, and otherwise as the result value.
 func (s side) split(names []string) (key, value []string) {
 	if s.key {
 		return names, nil
@@ -98,7 +98,7 @@ func (s side) split(names []string) (key, value []string) {
 	return nil, names
 }
 
-// step returns a Step that replaces the key or value with the result of change. A null is left unchanged.
+// step returns a Step that replaces the key or value with the result of the function change. A null is left unchanged.
 func (s side) step(change func(*connect.Record, jsondoc.Value) (jsondoc.Value, error)) connect.Step {
 	return func(r *connect.Record) (bool, error) {
 		data := s.of(r)

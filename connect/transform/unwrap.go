@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 
-// unwrap is Debezium's ExtractNewRecordState.
+// unwrap implements Debezium's transform ExtractNewRecordState, which replaces a change event with its row.
 type unwrap struct {
 	Mode          string   `connect:"delete.tombstone.handling.mode" oneof:"tombstone,drop,rewrite,rewrite-with-tombstone,delete-to-tombstone" doc:"What becomes of a deletion and its tombstone; tombstone by default."`
 	Deletes       string   `connect:"delete.handling.mode" oneof:"drop,rewrite,none" doc:"The older option for deletions."`
@@ -28,9 +28,12 @@ type unwrap struct {
 	side
 }
 
-// A deletion says how to handle the two records of a deleted row: the event and the tombstone.
+// A deletion says how to handle the two records that a source sends for a deleted row: the delete event and the
+// tombstone.
 type deletion struct {
-	event         string // "drop", "rewrite", or "none" to replace it with a tombstone
+	// event is "drop" to drop the event, "rewrite" to send the deleted row with a field "__deleted", or "none" to
+	// replace the event with a tombstone.
+	event         string
 	keepTombstone bool
 }
 
@@ -39,7 +42,7 @@ var deletions = map[string]deletion{
 	"tombstone": {"none", false}, "delete-to-tombstone": {"none", false},
 }
 
-// An addition is a field of the event that is added under a name.
+// An addition is a field of the change event that is copied into the row or into a header, under the given name.
 type addition struct {
 	name  string
 	paths []path // the first path that exists in the event is used
@@ -89,7 +92,8 @@ func (t unwrap) Step() (connect.Step, error) {
 	return u.step, nil
 }
 
-// step unwraps a change event. Other records with a value pass through unchanged.
+// step replaces a change event with its row. A record whose value is not a change event passes through unchanged,
+// unless it is a tombstone.
 func (u *unwrapper) step(r *connect.Record) (bool, error) {
 	if r.Value == nil {
 		return u.keepTombstone, nil

@@ -13,19 +13,20 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// maxSeen bounds the items that a cursor remembers, so that a position fits into a record.
+// maxSeen limits the number of items that a cursor remembers, so that the stored position fits into one Kafka record.
 const maxSeen = 10_000
 
-// A cursor is the greatest value of a field so far. Several items may have that value, and some may appear later, so
-// the cursor remembers the items that it has seen with it.
+// A cursor marks how far a [Poll] has read. Its Value is the greatest value of the items' cursor field so far. Several
+// items may have that same value, and some of them may appear only in a later poll. So the cursor also remembers which
+// items with that value were already sent.
 type cursor struct {
 	Value string          `json:"cursor,omitzero"`
-	Seen  map[uint64]bool `json:"seen,omitempty"` // hashes of items
+	Seen  map[uint64]bool `json:"seen,omitempty"` // the hashes of the sent items that have Value
 }
 
 func (c cursor) clone() cursor { return cursor{c.Value, maps.Clone(c.Seen)} }
 
-// covers reports whether an item with that value was sent before.
+// covers reports whether an item was sent before. The parameter value is the item's cursor field.
 func (c cursor) covers(value string, item []byte) bool {
 	if c.Value == "" {
 		return false
@@ -70,7 +71,8 @@ func compare(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// decimal parses a plain decimal number, or returns nil. It accepts no exponent, because "12e4" may be hexadecimal.
+// decimal parses a plain decimal number, or returns nil. It accepts no exponent, because "12e4" may be a hexadecimal
+// id.
 func decimal(text string) *big.Rat {
 	if len(text) > 100 || strings.Trim(text, "-.0123456789") != "" {
 		return nil

@@ -21,19 +21,19 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// heldRequests is a source's memory limit, in requests of the maximum size.
+// heldRequests limits the memory for request bodies: a source holds at most this many times the maximum request size.
 const heldRequests = 8
 
-// A handler validates requests and splits them into records on their own goroutines, and passes the records to the
-// task's goroutine.
+// A handler serves the requests of an HTTP [Source]. On each request's own goroutine, it validates the request and
+// splits the body into records. It then passes the records to the task's goroutine, which commits them.
 type handler struct {
 	Source
 	log     *slog.Logger
-	local   bool          // it listens only on the loopback interface
-	posts   chan *post    // unbuffered, so every post that is sent gets an outcome
-	closed  chan struct{} // the task has ended
+	local   bool          // the source listens only on the loopback interface
+	posts   chan *post    // unbuffered, so that no post is left unanswered in a buffer
+	closed  chan struct{} // closed when the task has ended
 	held    atomic.Int64  // bytes of the bodies in memory
-	warned  atomic.Int64  // the minute of the last warning
+	warned  atomic.Int64  // the Unix minute of the last warning
 	finders sync.Pool
 }
 
@@ -74,7 +74,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if failure == nil {
 		records, failure = h.ingest(w, r)
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.Timeout)) // don't count the commit's time against the client
+	// Restart the write timeout, so that the time spent on the commit does not count against the client.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.Timeout))
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if failure == nil {
@@ -91,8 +92,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]string{"error": failure.reason})
 }
 
-// admit checks a request's credentials, origin, path, method and size. Pages of other sites must not reach the source
-// through a browser.
+// admit checks a request's credentials, origin, path, method and size. The origin check keeps web pages of other sites
+// from reaching the source through a user's browser.
 func (h *handler) admit(header http.Header, r *http.Request) *httpError {
 	guarded, foreign := h.Token != "" || h.User != "", clientconfig.CheckHost(r)
 	switch {
@@ -179,8 +180,8 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, counted *meter) (
 	return body, nil
 }
 
-// splitBody splits a body into records. It rejects oversized records, which would fail a transaction that other
-// requests share.
+// splitBody splits a body into records. It rejects a request with an oversized record here, because that record would
+// otherwise fail a transaction that other requests share.
 func (h *handler) splitBody(header http.Header, body []byte) (*post, *httpError) {
 	values, err := split(formatOf(h.Format, header.Get("Content-Type"), body), body)
 	if errors.Is(err, errTooMany) {
@@ -213,11 +214,11 @@ func (h *handler) splitBody(header http.Header, body []byte) (*post, *httpError)
 
 var errFull = errors.New("too much data is waiting for a commit: send the records again")
 
-// A meter counts a request's bytes against the memory limit as they arrive, so that a stalled client holds no more than
-// it has sent.
+// A meter reads a request's body, and counts the bytes against the memory limit as they arrive. A stalled client
+// therefore uses up only as much of the limit as it has really sent.
 type meter struct {
 	from       io.Reader
-	held       *atomic.Int64 // by all requests
+	held       *atomic.Int64 // the bytes held by all requests together
 	most, mine int64
 }
 

@@ -14,12 +14,13 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// maxItems bounds the records of one body.
+// maxItems limits the number of items in one HTTP body. Each item becomes a record.
 const maxItems = 1_000_000
 
 var errTooMany = fmt.Errorf("the body has more than %d records", maxItems)
 
-// formatOf returns the format of a body. If option is "auto", the media type decides, or else the first character.
+// formatOf returns the format of a body. That is the configured format in option, unless it is "auto". Then the media
+// type decides or, if that says nothing, the body's first character.
 func formatOf(option, contentType string, body []byte) string {
 	media, _, _ := mime.ParseMediaType(contentType)
 	switch {
@@ -31,7 +32,7 @@ func formatOf(option, contentType string, body []byte) string {
 		return "json"
 	case strings.HasPrefix(media, "text/") && media != "text/xml":
 		return "lines"
-	case media != "" && media != "application/x-www-form-urlencoded": // which curl sends for any data
+	case media != "" && media != "application/x-www-form-urlencoded": // curl sends this type for any data
 		return "whole"
 	}
 	if kind := jsontext.Value(charset.Decode(body)).Kind(); kind == '{' || kind == '[' {
@@ -40,7 +41,7 @@ func formatOf(option, contentType string, body []byte) string {
 	return "lines"
 }
 
-// split returns the items of a body. They alias body, which split may modify.
+// split returns the items of a body. The items are subslices of body, and split may modify body.
 func split(format string, body []byte) (items [][]byte, err error) {
 	if format == "whole" && len(body) > 0 {
 		return [][]byte{body}, nil
@@ -60,8 +61,8 @@ func split(format string, body []byte) (items [][]byte, err error) {
 	return items, nil
 }
 
-// splitJSON returns the consecutive JSON values in body, each on one line. If arrays is set, a top-level array is
-// replaced by its elements.
+// splitJSON returns the consecutive JSON values in body, each on one line. If the flag arrays is set, a top-level array
+// is replaced by its elements.
 func splitJSON(body []byte, arrays bool) (items [][]byte, err error) {
 	d := jsontext.NewDecoder(bytes.NewReader(body), jsontext.AllowDuplicateNames(true))
 	for len(items) <= maxItems {

@@ -14,7 +14,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// nextPage returns the link to the page after address, or the zero link.
+// nextPage returns the link to the page that follows the one at address, given that page's response. It returns the
+// zero link after the last page.
 func (p *poller) nextPage(address *url.URL, header http.Header, body []byte) (link, error) {
 	target := nextOf(header.Values("Link"))
 	if p.NextField != "" {
@@ -59,7 +60,8 @@ func nextOf(headers []string) string {
 	return ""
 }
 
-// resolve resolves a URL reference. It returns nil for another server, which must not get the credentials.
+// resolve resolves a URL reference. It returns nil if the result points to another server, which must not be sent the
+// source's credentials.
 func resolve(from *url.URL, reference string) *url.URL {
 	to, err := from.Parse(reference)
 	if err != nil || to.Scheme != from.Scheme || !strings.EqualFold(to.Hostname(), from.Hostname()) || portOf(to) != portOf(from) {
@@ -94,8 +96,8 @@ func nameOf(pair string) string {
 	return name
 }
 
-// A link is the URL of a page, as stored in a position. It omits the parameters that it shares with the option "url",
-// because they may be secrets.
+// A link is the URL of a page, as stored in the source's position. It omits the values of the query parameters that the
+// page shares with the option "url", because they may be secrets. Shared lists the names of those parameters.
 type link struct {
 	URL    string   `json:"url"` // path and query
 	Shared []string `json:"shared,omitempty"`
@@ -115,7 +117,8 @@ func store(page, base *url.URL) (l link) {
 	return l
 }
 
-// restore returns the URL of the page, or nil if there is none.
+// restore returns the page's full URL, taking the server and the shared parameters from base. It returns nil for the
+// zero link.
 func (l link) restore(base *url.URL) *url.URL {
 	page, err := url.ParseRequestURI(l.URL)
 	if err != nil {

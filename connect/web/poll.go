@@ -17,8 +17,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A Poll requests a URL at an interval, follows the pagination of the response, and sends each item as a record. A page
-// is committed together with the position after it. Nested fields are named with dots, as in "data.orders".
+// A Poll is a source that requests a URL at an interval, follows the pagination of the response, and sends each item as
+// a record. The records of a page are committed together with the position after that page. Options name nested fields
+// with dots, as in "data.orders".
 type Poll struct {
 	URL           string        `connect:"url,required" doc:"The URL to poll with GET."`
 	Every         time.Duration `connect:"poll.interval.ms" default:"1m" doc:"The pause after the last page."`
@@ -56,13 +57,13 @@ func (p Poll) Check() error {
 	return p.Client.Check()
 }
 
-// MaxTasks returns 1: pages are read sequentially.
+// MaxTasks returns 1, because pages are read sequentially.
 func (Poll) MaxTasks() int { return 1 }
 
 // A position is where a Poll resumes. A round is one pass through all pages.
 type position struct {
-	cursor        // of the last complete round
-	ETag   string `json:"etag,omitzero"`    // of the response to that cursor, if it had one page
+	cursor        // the cursor after the last complete round
+	ETag   string `json:"etag,omitzero"`    // the ETag of the response for that cursor, if it was a single page
 	Next   link   `json:"next,omitzero"`    // the next page of a round that is not complete
 	Ahead  cursor `json:"reached,omitzero"` // the cursor that the incomplete round has reached
 }
@@ -76,7 +77,7 @@ type poller struct {
 	base   *url.URL
 	part   connect.Part
 	at     position
-	asked  map[uint64]bool // the pages of this round
+	asked  map[uint64]bool // the pages requested in this round, by pageID
 	fields finder
 }
 
@@ -92,7 +93,8 @@ func (p Poll) Read(ctx context.Context, task *connect.Task, out connect.Output) 
 	}
 	defer client.Close()
 	run := &poller{Poll: p, task: task, out: out, client: client, base: base}
-	run.part = connect.PartOf("url", base.Scheme+"://"+base.Host+base.Path) // the query may hold secrets, which change
+	// Leave the query out of the position's key. It may hold secrets, which also change over time.
+	run.part = connect.PartOf("url", base.Scheme+"://"+base.Host+base.Path)
 	if _, err := out.Position(run.part, &run.at); err != nil {
 		return err
 	}
@@ -110,8 +112,8 @@ func (p Poll) Read(ctx context.Context, task *connect.Task, out connect.Output) 
 	}
 }
 
-// round reads all pages. It reports whether to poll again at once, because a server may truncate its response and rely
-// on the cursor.
+// round reads all pages. It reports whether to poll again at once, which is the case if the cursor has advanced: some
+// servers return only a limited number of items, and expect another request with the new cursor.
 func (p *poller) round(ctx context.Context) (more bool, _ error) {
 	before, sent := p.at.Value, 0
 	for p.asked = map[uint64]bool{}; ; {
@@ -239,7 +241,7 @@ func (p *poller) itemsOf(body []byte) ([][]byte, error) {
 	if p.Items == "" {
 		return split(p.Format, body)
 	}
-	whole, err := split("jsonl", body) // a truncated response must not look like an empty one
+	whole, err := split("jsonl", body) // validate first, so that a truncated response does not look empty
 	if err != nil || len(whole) == 0 {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ func (s sender) send(ctx context.Context, batch []*connect.Record) error {
 	return s.send(ctx, batch[len(batch)/2:])
 }
 
-// request returns the request for a batch. An error is caused by one of its records.
+// request returns the HTTP request for a batch. Any error means that one of the batch's records is bad.
 func (s sender) request(batch []*connect.Record) (r httpclient.Request, err error) {
 	first := batch[0]
 	r = httpclient.Request{Method: s.sink.Method, Header: http.Header{"Idempotency-Key": {idempotencyKey(batch)}}, Discard: true}
@@ -103,7 +103,8 @@ func (s sender) request(batch []*connect.Record) (r httpclient.Request, err erro
 	return r, err
 }
 
-// idempotencyKey is "orders+3+41" for one record, and "orders+3+41-57" for several.
+// idempotencyKey returns the Idempotency-Key header for a batch. It names the topic, partition and offsets:
+// "orders+3+41" for one record, and "orders+3+41-57" for several.
 func idempotencyKey(batch []*connect.Record) string {
 	key := httpclient.AppendPlace(make([]byte, 0, 64), batch[0])
 	if len(batch) > 1 {
@@ -112,13 +113,14 @@ func idempotencyKey(batch []*connect.Record) string {
 	return url.PathEscape(string(key))
 }
 
-// expand replaces a placeholder by text that is escaped for both a path and a query.
+// expand replaces a placeholder in a URL by value, escaped so that it is safe in both a path and a query.
 func expand(address, placeholder string, value []byte) (string, error) {
 	if !strings.Contains(address, placeholder) {
 		return address, nil
 	}
 	text := string(value)
-	if text == "" || text == "." || text == ".." { // servers read these as the collection or its parent, escaped or not
+	// Even when escaped, these would make the URL refer to the enclosing directory or its parent.
+	if text == "" || text == "." || text == ".." {
 		return "", fmt.Errorf("%q can't replace %s in a URL", text, placeholder)
 	}
 	return strings.ReplaceAll(address, placeholder, strings.ReplaceAll(url.QueryEscape(text), "+", "%20")), nil

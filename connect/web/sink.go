@@ -33,7 +33,8 @@ type Sink struct {
 
 // Check validates the options.
 func (s Sink) Check() error {
-	plain := strings.NewReplacer("${topic}", "%2F", "${key}", "%2F").Replace(s.URL) // no host may contain %2F
+	// Substitute %2F, which is invalid in a host name, so that a placeholder in the host is rejected.
+	plain := strings.NewReplacer("${topic}", "%2F", "${key}", "%2F").Replace(s.URL)
 	u, err := httpclient.ParseURL(plain)
 	switch {
 	case err != nil:
@@ -73,8 +74,8 @@ type writer struct {
 	client *httpclient.Client
 }
 
-// A rejection is passed from a sender to the task's goroutine. The sender waits for the verdict, so that no record
-// overtakes one that stops the task.
+// A rejection reports a bad record from a sending goroutine to the task's goroutine. The sender waits for the verdict
+// on whether the record may be skipped. If it may not, the task stops, and no later record must have been sent.
 type rejection struct {
 	record  *connect.Record
 	cause   error
@@ -112,7 +113,8 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 	return context.Cause(ctx)
 }
 
-// queues divides records into queues that may be sent concurrently. Each holds records of one partition, in order.
+// queues divides records into queues that may be sent concurrently. Each queue holds records of one partition, in
+// order.
 func (w *writer) queues(records []connect.Record) <-chan []*connect.Record {
 	type name struct {
 		partition connect.Partition

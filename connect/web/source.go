@@ -22,7 +22,8 @@ import (
 )
 
 // A Source listens for POST and PUT requests, and turns their bodies into records. It responds with 200 once all
-// records of a request are committed. Requests that arrive during a commit share the next one.
+// records of a request are committed. Requests that arrive during a commit are committed together in the next
+// transaction.
 type Source struct {
 	Listen   string `connect:"listen,required" doc:"HOST:PORT. Without a host, the loopback interface."`
 	Path     string `connect:"path" doc:"The only path that is served. By default, all are."`
@@ -64,10 +65,11 @@ func (s Source) Check() error {
 	return nil
 }
 
-// MaxTasks returns 1: an address has one listener.
+// MaxTasks returns 1, because only one task can listen on an address.
 func (Source) MaxTasks() int { return 1 }
 
-// Consumes returns true: a client never resends data that was acknowledged, so a dry run must not start the source.
+// Consumes returns true, so that a dry run does not start the source. A dry run would acknowledge data without storing
+// it, and the client would never resend it.
 func (Source) Consumes() bool { return true }
 
 func (s Source) address() (string, error) {
@@ -134,8 +136,8 @@ func (s Source) listen(ctx context.Context, log *slog.Logger) (net.Listener, err
 
 func isLoopback(a net.Addr) bool { return a.(*net.TCPAddr).IP.IsLoopback() }
 
-// serve runs a server until stop is called. stop gives responses in flight two seconds, and waits for all connections
-// to close.
+// serve runs a server until the returned function stop is called. That function gives responses in flight two seconds
+// to finish, and waits for all connections to close.
 func serve(listener net.Listener, server *http.Server, fail func(error)) (stop func()) {
 	var running sync.WaitGroup
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -158,8 +160,8 @@ func serve(listener net.Listener, server *http.Server, fail func(error)) (stop f
 	}
 }
 
-// commit writes a request in a transaction, and adds further requests as long as one is waiting, for up to 100 ms. It
-// reports the outcome to all of them.
+// commit writes the records of the request next in a transaction. For up to 100 ms, it adds any further requests that
+// are already waiting. It then commits, and reports the outcome to all these requests.
 func commit(out connect.Output, next *post, waiting <-chan *post) (err error) {
 	var taken []*post
 	defer func() {

@@ -15,8 +15,8 @@ import (
 
 var errNotUTF8 = errors.New("it is not UTF-8: set encoding, for example to windows-1252 or shift_jis, or save the file as UTF-8")
 
-// A recordDecoder turns the records of one file into UTF-8. It works record by record, so that positions count the
-// bytes of the file and a reader can seek to them.
+// A recordDecoder turns the records of one file into UTF-8. It decodes one record at a time instead of the whole file,
+// so that stored positions remain byte offsets in the file, to which a reader can seek.
 type recordDecoder struct {
 	name    string
 	decoder *encoding.Decoder // nil for UTF-8
@@ -41,7 +41,7 @@ func (c *recordDecoder) decode(raw []byte) (_ []byte, err error) {
 		return raw, nil
 	}
 	c.buf, _, err = transform.Append(c.decoder, c.buf[:0], raw)
-	if err != nil || bytes.Contains(c.buf, []byte("\ufffd")) { // the decoder's replacement for invalid bytes
+	if err != nil || bytes.Contains(c.buf, []byte("\ufffd")) { // the decoder replaces invalid bytes with U+FFFD
 		return nil, fmt.Errorf("it is not %s: set encoding to the file's character set", c.name)
 	}
 	return c.buf, nil

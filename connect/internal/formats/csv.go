@@ -17,12 +17,13 @@ import (
 type Table struct {
 	Separator string   `json:"separator"`
 	Columns   []string `json:"columns"`
-	Kinds     string   `json:"types"` // one kind character per column
-	// Version is 1 if quoted cells count as text. In version 0, columns may be numeric despite quotes.
+	Kinds     string   `json:"types"` // the columns' types, one character each; see kind
+	// Version says how Kinds was inferred. In version 1, a quoted cell counts as text. In version 0, which older
+	// positions have, a quoted cell may be a number.
 	Version int `json:"version,omitempty"`
 }
 
-// rows turns the rows of one file into JSON objects.
+// A rows value turns the rows of one CSV file into JSON objects.
 type rows struct {
 	row       row
 	separator byte
@@ -49,7 +50,7 @@ func (t Table) header() string { return strings.Join(t.Columns, "\n") }
 
 func (r *Reader) useTable(t Table) error {
 	if len(t.Separator) != 1 || len(t.Columns) == 0 || len(t.Kinds) != len(t.Columns) {
-		return ErrChanged // a user has edited the position
+		return ErrChanged // the stored position is invalid; a user must have edited it
 	}
 	for _, name := range r.options.Key {
 		if !slices.Contains(t.Columns, name) {
@@ -83,7 +84,7 @@ func (r *rows) table() Table {
 // errHeaderAgain marks a row that repeats the header, as happens in concatenated files.
 var errHeaderAgain = errors.New("the header again")
 
-// appendObject appends the most recently split row as a JSON object.
+// appendObject appends the current row, r.row, as a JSON object.
 func (r *rows) appendObject(dst []byte) (_ []byte, err error) {
 	cells := r.row.cells
 	switch {

@@ -16,15 +16,16 @@ const (
 	sampleRows  = 100      // sample size for detecting the separator and the header
 )
 
-// A sample is the first part of a CSV file, starting at some line.
+// A sample is text from the beginning of a CSV file. The separator, the header and the column types are detected from
+// it.
 type sample struct {
 	data      []byte
-	final     bool  // an unterminated last row is complete
+	final     bool  // the file ends here, so a last row without a line ending is complete
 	line      int64 // line number of data[0]
 	separator byte
 }
 
-// A sampled is a row with its position in a sample.
+// A sampled is a row of a sample, with its position in the sample.
 type sampled struct {
 	row
 	line       int64
@@ -46,13 +47,13 @@ func (s sample) rows() iter.Seq[*sampled] {
 	}
 }
 
-// after returns the rest of the sample after the line that ends at offset end.
+// after returns the part of the sample that follows a line. That line has the given number and ends at the offset end.
 func (s sample) after(end int, line int64) sample {
 	s.data, s.line = s.data[end+lineEnd(s.data[end:]):], line+1
 	return s
 }
 
-// first returns copies of the first rows.
+// first returns copies of the sample's first rows, at most sampleRows.
 func (s sample) first() (rows []sampled) {
 	for r := range s.rows() {
 		rows = append(rows, *r)
@@ -63,7 +64,7 @@ func (s sample) first() (rows []sampled) {
 	return rows
 }
 
-// usualWidth returns the number of cells that most rows have, and how many have it.
+// usualWidth returns the most common number of cells in a row, and how many rows have that number.
 func usualWidth(rows []sampled) (width, count int) {
 	counts := map[int]int{}
 	for _, r := range rows {
@@ -76,8 +77,9 @@ func usualWidth(rows []sampled) (width, count int) {
 	return width, count
 }
 
-// bestSeparator returns the separator that splits the most rows into the same number of cells. Splitting the first row
-// earns an extra point. The comma loses ties, because it is the most common inside cells.
+// bestSeparator returns the separator that splits the most rows into the same number of cells. A separator scores one
+// point for each such row, and one more if it splits the first row. The comma loses ties, because it often occurs
+// inside cells.
 func (s sample) bestSeparator() byte {
 	best, most := byte(','), 0
 	for _, s.separator = range []byte("\t;|,") {
@@ -96,10 +98,11 @@ func (s sample) bestSeparator() byte {
 	return best
 }
 
-// titleRows returns the number of rows above the header: those with one cell, and narrow ones above a blank line.
+// titleRows returns the number of rows above the header, which form a title. Title rows are those with only one cell,
+// and those that are narrower than the table and stand above a blank line.
 func titleRows(rows []sampled) (n int) {
 	width, _ := usualWidth(rows)
-	filled := 0 // spreadsheets pad all rows with empty cells
+	filled := 0 // the width without trailing empty cells, with which spreadsheets pad all rows
 	for _, r := range rows {
 		filled = max(filled, min(r.width(), width))
 	}
@@ -110,7 +113,7 @@ func titleRows(rows []sampled) (n int) {
 		case rows[i+1].afterBlank:
 			n = i + 1
 		case len(r.cells) == 1 && width == 2 && (i+2 == len(rows) || !rows[i+1].hasAbove(rows[i+2], cell.word)):
-			return n // it may be the name of one column whose cells have commas
+			return n // this row may be the header of a single column whose cells contain commas
 		case r.width() == 1 && n == i:
 			n = i + 1
 		}
@@ -169,7 +172,8 @@ func (r *Reader) findTable() (bool, error) {
 	return true, r.useTable(table)
 }
 
-// hasRows reports whether the window has a header and a row, or a row if the columns are named.
+// hasRows reports whether the buffered text has a header and a data row. If the options name the columns, a data row is
+// enough.
 func (r *Reader) hasRows() bool {
 	rows := r.skipPreamble(sample{data: r.buf, line: 1}).first()
 	return len(rows) > 0 && (len(rows)-titleRows(rows) > 1 || len(r.options.Columns) > 0 && r.options.HeaderLine == 0)
@@ -213,8 +217,8 @@ func (r *Reader) headerNames(rows []sampled) (names []string, _ error) {
 	return names, nil
 }
 
-// hasAbove reports whether the row has a cell that satisfies sort in a column where the lower row has a number or a
-// date.
+// hasAbove reports whether some column has a number or a date in the row named lower, and a cell in r for which the
+// function sort returns true.
 func (r sampled) hasAbove(lower sampled, sort func(cell) bool) bool {
 	for i, c := range r.cells[:min(len(r.cells), len(lower.cells))] {
 		if lower.cells[i].numeric() && sort(c) {

@@ -10,7 +10,8 @@ import (
 	"strconv"
 )
 
-// checkHeader returns an error if rows[0] looks like data, or if a row above or below it may hold the column names.
+// checkHeader checks the guess that rows[0] is the header of a CSV file. The titles are the rows above it. checkHeader
+// returns an error if rows[0] looks like data, or if a row above or below it may hold the column names.
 func checkHeader(titles, rows []sampled) error {
 	header := rows[0]
 	if len(titles) > 0 && !evidentHeader(rows) && !plainTitle(titles, rows) {
@@ -35,8 +36,8 @@ func checkHeader(titles, rows []sampled) error {
 	return nil
 }
 
-// reportHeader logs the chosen header. It warns if lines are skipped, and once per header that differs from data only
-// by its position in the file.
+// reportHeader logs the chosen header. It logs a warning if title lines are skipped. It also warns, once for each
+// distinct header, if the header looks like any other row and was chosen only because it comes first.
 func (r *Reader) reportHeader(t Table, titles, rows []sampled) {
 	log := r.task.Log.With("file", r.file.Name, "line", rows[0].line, "columns", t.Columns)
 	_, known := r.kinds[t.header()]
@@ -65,8 +66,8 @@ func plainTitle(titles, rows []sampled) bool {
 
 var period = regexp.MustCompile(`^(18|19|20)\d\d([-/]\d\d){0,2}$`)
 
-// seriesHeader reports whether rows[0] is a series of numbers that name columns, such as years, while most rows below
-// are not.
+// seriesHeader reports whether rows[0] is a header whose column names are a series of numbers, such as years. That is
+// the case if rows[0] is such a series and most rows below it are not.
 func seriesHeader(rows []sampled) bool {
 	if !rows[0].series() {
 		return false
@@ -80,7 +81,8 @@ func seriesHeader(rows []sampled) bool {
 	return 2*alike < len(rows)-1
 }
 
-// series reports whether the numbers of a row are years, months or days in order, or at least ten consecutive integers.
+// series reports whether the numbers in a row form a series: either years, months or days in order, or at least ten
+// consecutive integers.
 func (r sampled) series() bool {
 	var texts []string
 	counts, last := true, 0
@@ -103,8 +105,8 @@ func (r sampled) hasOtherNumbers() bool {
 	return slices.ContainsFunc(r.cells, func(c cell) bool { return c.numeric() && !period.Match(c.text) })
 }
 
-// likeItsColumns reports whether rows[0] resembles data: one of its cells recurs in its column, or is an email address
-// or URL above another one.
+// likeItsColumns reports whether rows[0] resembles data. It does if one of its cells recurs further down in the same
+// column, or if a column has an email address or URL both in rows[0] and further down.
 func likeItsColumns(rows []sampled) bool {
 	address := func(c cell) bool { return bytes.IndexByte(c.text, '@') > 0 || bytes.Contains(c.text, []byte("://")) }
 	header := rows[0].cells

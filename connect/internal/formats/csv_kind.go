@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/connect/fileopt"
 )
 
-// A kind is the JSON type of a column or cell. Positions store it as its character.
+// A kind is the JSON type of a CSV column or cell. Its value is a character, which is stored in a file's [Position].
 type kind byte
 
 const (
@@ -38,8 +38,9 @@ func (k kind) with(other kind) kind {
 type spelling struct {
 	nulls   []string
 	decimal byte // the configured decimal mark, or 0
-	either  bool // accept both marks: semicolon-separated files often use a decimal comma
-	// quotedText is set if a quoted cell counts as text, unless it needs the quotes because it contains the separator.
+	either  bool // accept both point and comma, because semicolon-separated files often use a decimal comma
+	// quotedText means that a quoted cell counts as text. The exception is a cell that contains the separator, which
+	// needs its quotes even if it is a number.
 	quotedText bool
 	separator  byte
 }
@@ -61,8 +62,8 @@ func (s spelling) null(text []byte) bool {
 	return len(text) == 0 || slices.Contains(s.nulls, string(text))
 }
 
-// appendCell appends a cell as a JSON number or boolean, if it is one, and returns its kind. sure is false for numbers
-// such as 1.234 and 1,234, whose mark could also be a thousands separator.
+// appendCell appends a cell as a JSON number or boolean, if it is one, and returns the cell's kind. The result sure is
+// false for numbers such as 1.234 and 1,234, whose decimal mark could also be a thousands separator.
 func (s spelling) appendCell(dst []byte, c cell) (_ []byte, _ kind, sure bool) {
 	text := c.text
 	switch {
@@ -82,8 +83,9 @@ func (s spelling) appendCell(dst []byte, c cell) (_ []byte, _ kind, sure bool) {
 	return out, k, sure
 }
 
-// pair reports whether a number with a decimal comma could also be a list of two ascending numbers of similar size,
-// such as 3,4 or 10,12. cents reports whether it has two decimals, like an amount of money.
+// pair examines a number with a decimal comma. The result pair reports whether it could also be a list of two ascending
+// numbers of similar size, such as 3,4 or 10,12. The result cents reports whether it has two decimals, like an amount
+// of money.
 func (s spelling) pair(text []byte) (pair, cents bool) {
 	if !s.either {
 		return false, false
@@ -95,11 +97,11 @@ func (s spelling) pair(text []byte) (pair, cents bool) {
 	return len(b) == len(a)+1 || len(b) == len(a) && bytes.Compare(a, b) < 0, len(b) == 2
 }
 
-// wholeDigits is the largest number of digits that always fits in 64 bits. Longer runs of digits are identifiers.
+// wholeDigits is the largest number of digits that always fits in 64 bits. Longer runs of digits count as text.
 const wholeDigits = 18
 
-// appendNumber appends text as a JSON number. It treats likely codes as text: 007, +49301234, 12E3 and long runs of
-// digits.
+// appendNumber appends text as a JSON number. It returns kindText if text is not a number, or is probably a code or an
+// identifier: 007, +49301234, 12E3 and long runs of digits.
 func (s spelling) appendNumber(dst, text []byte) (_ []byte, k kind, sure bool) {
 	if text[0] == '-' {
 		dst, text = append(dst, '-'), text[1:]

@@ -17,7 +17,7 @@ type row struct {
 }
 
 type cell struct {
-	text   []byte // aliases the row; if quoted, embedded quotes are still doubled
+	text   []byte // aliases the parsed data; in a quoted cell, embedded quotes are still doubled
 	quoted bool
 }
 

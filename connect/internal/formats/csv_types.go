@@ -7,24 +7,28 @@ import (
 	"slices"
 )
 
-// evidence accumulates what the cells of one column reveal about its type.
+// An evidence accumulates what the cells of one CSV column reveal about the column's type, which is called its kind.
 type evidence struct {
 	kind     kind
 	sure     bool // the decimal mark is unambiguous
 	numerals int  // cells that a person would read as numbers
 	words    int  // all other non-null cells
 	line     int64
-	cell     string // the first cell that kept the column from being numeric, found in line
+	cell     string // the first cell that kept the column from being numeric; line is its line number
 	code     bool   // that cell is a code such as 01234, which should be text
 	quoted   bool   // that cell is a number in quotes
 
-	list, noList bool // saw a cell that may be a list (3,4); saw one that cannot be (12,5)
+	// list is set if some cell could be a list of two numbers, such as 3,4. noList is set if some cell with a decimal
+	// mark cannot be such a list, such as 12,5.
+	list, noList bool
 	decimals     int  // number of decimals in the last cell that had any
 	uneven       bool // cells differ in their number of decimals
 	trailingZero bool
 }
 
-// result returns the kind of the column. In a key column, 1.1 and 1.10 must remain distinct.
+// result returns the kind of the column. A column of decimal numbers stays text if its decimal mark is ambiguous, or if
+// its cells may be lists. It also stays text if it is part of the record key and has values such as 1.1 and 1.10, which
+// must remain distinct.
 func (e evidence) result(key bool) kind {
 	if (e.kind == kindPoint || e.kind == kindComma) && (!e.sure || e.list && !e.noList || key && e.uneven && e.trailingZero) {
 		return kindText
@@ -118,7 +122,7 @@ func (e *evidence) addFraction(s spelling, mark kind, line int64, text []byte) {
 	e.trailingZero = e.trailingZero || text[len(text)-1] == '0'
 }
 
-// add counts a cell. quoted means that the cell is text only because of its quotes.
+// add counts a cell of kind k. The parameter quoted means that the cell is text only because of its quotes.
 func (e *evidence) add(k kind, sure, quoted bool, line int64, text []byte) {
 	switch {
 	case k == kindUnknown:

@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// Gzip compresses the concatenated pieces into one gzip member.
+// Gzip concatenates the pieces and compresses them into one gzip stream (a "member" in RFC 1952).
 func Gzip(pieces ...[]byte) []byte {
 	var out bytes.Buffer
 	zip := gzip.NewWriter(&out)

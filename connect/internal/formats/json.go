@@ -12,8 +12,9 @@ import (
 
 const jsonSpace = " \t\r\n"
 
-// jsonFormat distinguishes [JSON] from [JSONL] by the start of a file, because each is often saved with the other's
-// extension.
+// jsonFormat chooses between [JSON] and [JSONL] by head, the start of a file, because each format is often saved with
+// the other's extension. If head does not settle it, jsonFormat returns the format of the extension, which is passed in
+// named.
 func jsonFormat(named string, head []byte) string {
 	head = bytes.TrimLeft(head, jsonSpace)
 	first := bytes.TrimRight(head[:lineLength(head)], jsonSpace)
@@ -34,7 +35,7 @@ func wholeObject(line []byte) bool {
 	return line[0] == '{' && jsontext.Value(line).IsValid(jsontext.AllowInvalidUTF8(true))
 }
 
-// nextValue returns the next element of an array, or the next value outside of one.
+// nextValue returns the next record of a JSON file: the next element of a top-level array, or the next top-level value.
 func (r *Reader) nextValue() (raw []byte, line int64, ok bool) {
 	r.at.line = max(r.at.line, 1)
 	for rest := r.rest(); len(rest) > 0; rest = r.rest() {
@@ -61,8 +62,8 @@ func (r *Reader) nextValue() (raw []byte, line int64, ok bool) {
 	return nil, 0, false
 }
 
-// valueLength returns the length of the value at the start of data, judging only by brackets and quotes. It is at least
-// 1.
+// valueLength returns the length of the JSON value at the start of data, judging only by brackets and quotes. The
+// length is at least 1. The result whole is false if data may end in the middle of the value.
 func valueLength(data []byte) (size int, whole bool) {
 	depth, quoted := 0, false
 	for i := 0; i < len(data); i++ {
@@ -110,7 +111,8 @@ type Members struct {
 // ErrNoObject means that a value is not a JSON object.
 var ErrNoObject = errors.New("it is not a JSON object")
 
-// Each calls visit with each member of an object. The name is valid only during the call, and the value aliases object.
+// Each calls the function visit with each member of an object. The name is valid only during the call, and the value is
+// a subslice of object.
 func (m *Members) Each(object []byte, visit func(name []byte, value jsontext.Value) error) error {
 	m.in = *bytes.NewBuffer(object)
 	d := &m.decoder

@@ -58,8 +58,9 @@ func blank(line []byte) bool {
 
 const endOfDOSFile = 0x1a
 
-// Beginning returns a hash of a file's first line, or for CSV of its first two. The hash stays the same when the file
-// grows, is renamed or is compressed. ok is false if the file does not have those lines yet.
+// Beginning returns a hash that identifies a file by its first line, or for CSV by its first two lines. The hash stays
+// the same when the file grows, is renamed or is compressed. The result ok is false if the file does not have those
+// lines yet.
 func Beginning(f File, format string, o fileopt.Reading) (hash uint64, ok bool, _ error) {
 	t, err := openText(f, o.Encoding)
 	if err != nil {
@@ -80,7 +81,8 @@ func Beginning(f File, format string, o fileopt.Reading) (hash uint64, ok bool, 
 		line := data[:lineLength(data)]
 		data = data[len(line):]
 		ended := len(data) > 0
-		if format == JSON || format == JSONL { // an array may be one line that grows
+		// Hash only up to the first "}", because a JSON array may be a single line that keeps growing.
+		if format == JSON || format == JSONL {
 			first, _, closed := bytes.Cut(line, []byte("}"))
 			line, ended = bytes.Trim(first, "[{, \t"), ended || closed
 		}

@@ -26,7 +26,7 @@ type Reader struct {
 	format  string
 	charset recordDecoder
 	rows    *rows // nil unless the file is CSV and its header is known
-	grown   bool  // the current record is the rest of a line that was already sent
+	grown   bool  // the current record is the rest of a line whose start was already sent
 	stray   bool  // an undecodable line was sent as raw bytes
 
 	value []byte
@@ -37,8 +37,9 @@ func NewReader(task *connect.Task, format string, o fileopt.Reading) *Reader {
 	return &Reader{options: o, option: format, task: task, keys: NewKeys(o.Key), kinds: map[string]string{}}
 }
 
-// Open switches to a file at a position. The zero Position is the start. If the text before the position has changed,
-// Open returns [ErrChanged]. Unless thorough is set, it compares only the end of that text.
+// Open switches to a file at a position. The zero Position is the start. If the text before the position has changed
+// since it was read, Open returns [ErrChanged]. Unless the flag thorough is set, Open may check only the end of that
+// text.
 func (r *Reader) Open(f File, from Position, thorough bool) error {
 	t, err := openText(f, r.options.Encoding)
 	if err != nil {
@@ -77,7 +78,8 @@ func (r *Reader) Position() Position {
 
 // Ahead returns a copy of the next n bytes of text in a file that was just opened, or fewer if no more can be read.
 func (r *Reader) Ahead(n int) ([]byte, error) {
-	if err := r.read(max(n-len(r.rest()), 0)); err != nil && r.ioErr != nil { // Send reports corrupt content
+	// Ignore corrupt content here. Send reports it.
+	if err := r.read(max(n-len(r.rest()), 0)); err != nil && r.ioErr != nil {
 		return nil, err
 	}
 	return bytes.Clone(r.rest()[:min(n, len(r.rest()))]), nil
@@ -94,8 +96,9 @@ func (r *Reader) Unterminated() bool {
 	return (r.format == Lines || r.format == CSV) && !r.zipped && r.ended && r.done.line > 0 && r.done.pos == len(r.buf)
 }
 
-// Send sends the rest of the open file to out, and rejects unreadable records. It calls mark between reads; the caller
-// makes the final mark. An error that affects the whole file is a [*FileError].
+// Send sends the rest of the open file to out, and rejects unreadable records. Between reads it calls the function
+// mark, in which the caller stores [Reader.Position]. The caller must store the final position itself, after Send
+// returns. An error that affects the whole file is a [*FileError].
 func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error) error {
 	if ready, err := r.prepare(); err != nil || !ready {
 		return err
@@ -120,8 +123,9 @@ func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error
 	}
 }
 
-// sendPlainLines is a fast path that sends all complete lines in the window, if they are all UTF-8 and end with a bare
-// "\n". It checks this once per window instead of per line. Otherwise it leaves the lines to next.
+// sendPlainLines is a fast path that sends all complete lines in the buffer, if they are all UTF-8 and end with a bare
+// "\n". It checks this once per buffer instead of once per line. If the check fails, it sends nothing, and
+// [Reader.next] handles the lines.
 func (r *Reader) sendPlainLines(out connect.Output) error {
 	rest := r.rest()
 	if r.format != Lines || r.charset.decoder != nil || r.at.line == 0 || !bytes.HasPrefix(rest, []byte("\n")) {
@@ -145,8 +149,8 @@ func (r *Reader) sendPlainLines(out connect.Output) error {
 	return nil
 }
 
-// prepare detects the JSON variant or CSV header from the file's content. It reports whether the file has enough
-// content for that.
+// prepare detects the JSON variant or CSV header from the file's content. It reports whether the file had enough
+// content for the detection.
 func (r *Reader) prepare() (ready bool, _ error) {
 	switch {
 	case r.format == Lines && len(r.options.Key) > 0:
@@ -164,7 +168,7 @@ func (r *Reader) prepare() (ready bool, _ error) {
 	return true, nil
 }
 
-// next returns the text of the next record in the window, and the line where it begins.
+// next returns the text of the next record in the buffer, and the line where it begins.
 func (r *Reader) next() (raw []byte, line int64, ok bool) {
 	if r.format == JSON {
 		return r.nextValue()
@@ -182,7 +186,8 @@ func (r *Reader) next() (raw []byte, line int64, ok bool) {
 		}
 		if r.grown = skip == 0 && r.at.line > 0; r.grown {
 			line--
-			r.grown = r.format != JSONL || r.buf[max(r.at.pos, 1)-1] != '}' // a complete object was sent
+			// Text after a complete JSON object is a new record.
+			r.grown = r.format != JSONL || r.buf[max(r.at.pos, 1)-1] != '}'
 		}
 		r.at.pos, r.at.line = r.at.pos+skip+size, line+inner
 		if !empty {
@@ -204,7 +209,7 @@ func (r *Reader) measure(text []byte) (size int, lineEnds int64, empty bool) {
 	return size, 0, blank(text[:size]) && !(r.format == Lines && r.options.BlankLines)
 }
 
-// wholeWithoutEnd reports whether the text at the end of the window is a complete record, although no line ending
+// wholeWithoutEnd reports whether the text at the end of the buffer is a complete record, although no line ending
 // follows it.
 func (r *Reader) wholeWithoutEnd(text []byte) bool {
 	return len(text) > 0 && (r.final || r.ended && r.format == JSONL && wholeObject(text))

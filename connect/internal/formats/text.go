@@ -21,8 +21,8 @@ type File struct {
 	Name    string        // used in messages and to detect the format
 	Content io.ReadSeeker // positioned at its start
 	Growing bool          // more may be written, so an unterminated last line is held back
-	// Paused is set for a pipe whose records should not wait for more input. It reports whether the pipe is currently
-	// idle.
+	// Paused reports whether a pipe is currently idle. If it is, the Reader handles the records that it has, instead of
+	// waiting to fill its buffer. Paused is nil for other input.
 	Paused func() bool
 }
 
@@ -44,8 +44,8 @@ func (e *FileError) Error() string {
 // Unwrap returns the cause.
 func (e *FileError) Unwrap() error { return e.Err }
 
-// text is the content of a file after decompression, UTF-16 decoding and removal of the byte-order mark. Offsets count
-// its bytes.
+// A text is the content of a file after decompression, UTF-16 decoding and removal of the byte-order mark. The offsets
+// in this package count the bytes of this content.
 type text struct {
 	io.Reader
 	file    File

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	readBytes     = 256 << 10 // size of one read, and distance between marks
+	readBytes     = 256 << 10 // size of one read, and bytes between stored positions
 	recordBytes   = 64 << 20  // maximum record size
-	tailBytes     = 1 << 10   // bytes before a position that are compared on every resume
-	thoroughBytes = 64 << 20  // up to this offset, all earlier text is compared, unless the file has only grown
+	tailBytes     = 1 << 10   // on every resume, this many bytes before the position are verified
+	thoroughBytes = 64 << 20  // a thorough resume verifies all text before a position up to this offset
 )
 
-// A Position is the end of the last record that was read, before its line ending, plus the state needed to resume
-// there.
+// A Position says where to resume reading a file. It points to the end of the last record that was read, before the
+// record's line ending, and includes the parser's state there.
 type Position struct {
-	Offset  int64  `json:"position"` // in the decoded text: gunzipped, without byte-order mark, UTF-16 as UTF-8
+	Offset  int64  `json:"position"` // counted after gunzip and UTF-16 decoding, without the byte-order mark
 	Line    int64  `json:"line"`     // line of Offset, from 1; 0 before the first record
 	Sum     uint32 `json:"crc"`      // CRC of the text before Offset
 	Tail    uint32 `json:"tail.crc"` // CRC of the last tailBytes of that text
@@ -42,14 +42,14 @@ type cursor struct {
 	inArray bool
 }
 
-// A window is the part of a text that is in memory.
+// A window is the part of a file's text that is in memory.
 type window struct {
 	*text
 	buf  []byte
 	base int64  // the offset of buf[0]
 	at   cursor // everything before it is parsed
-	// done is the end of the last record. Blank lines and a closing bracket after it are not part of the position,
-	// because people replace them when they add records.
+	// done is the end of the last record, and becomes the [Position]. It excludes any blank lines and closing bracket
+	// after the record, because people overwrite those when they add records.
 	done   cursor
 	sum    uint32 // CRC of the text before buf[summed]
 	summed int

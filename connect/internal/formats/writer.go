@@ -34,7 +34,7 @@ func AppendJSON(dst, value []byte) ([]byte, error) {
 	return out, nil
 }
 
-// A CSVWriter turns JSON objects into rows. Objects and arrays in them are written as JSON.
+// A CSVWriter turns JSON objects into CSV rows. A nested object or array is written as JSON in its cell.
 type CSVWriter struct {
 	Separator byte
 	Formulas  bool // do not escape text that a spreadsheet would run as a formula
@@ -71,7 +71,8 @@ func (w *CSVWriter) AddFields(value []byte) {
 	})
 }
 
-// AddHeader adds the columns of the header at the start of a file. If Separator is 0, it adopts the file's separator.
+// AddHeader adds the columns of a file's header, given the start of the file. If w.Separator is 0, AddHeader sets it to
+// the file's separator.
 func (w *CSVWriter) AddHeader(head []byte) error {
 	s := sample{data: bytes.TrimPrefix(head, []byte(utf8Mark)), final: true, separator: w.Separator}
 	if s.separator == 0 {
@@ -142,7 +143,8 @@ func endRow(dst []byte) []byte {
 	return dst
 }
 
-// appendText quotes text that a reader might split or trim, whichever separator it assumes.
+// appendText appends a text cell. It quotes text that a CSV reader might split or trim, whichever separator that reader
+// assumes.
 func (w *CSVWriter) appendText(dst, text []byte) []byte {
 	switch {
 	case !w.Formulas && formula(text):

@@ -25,9 +25,9 @@ type Claim struct {
 	Holds  []Task `json:"holds"`  // tasks that are assigned to it or have not stopped yet; sorted
 }
 
-// assign assigns each task to a worker that offers it. Tasks stay on their workers as long as the loads differ by at
-// most one. A task that must move is left unassigned until the next rebalance, which begins when its holder has stopped
-// it.
+// assign assigns each task to a worker that offers it. Tasks stay on their workers as long as the workers' task counts
+// differ by at most one. A task that must move is left unassigned at first. Its old worker stops it and then triggers
+// another rebalance, which assigns the task to the new worker.
 func assign(claims map[string]Claim) map[string][]Task {
 	workers := slices.Sorted(maps.Keys(claims))
 	able, holder := map[Task][]string{}, map[Task]string{}
@@ -69,8 +69,8 @@ func assign(claims map[string]Claim) map[string][]Task {
 	return assigned
 }
 
-// interleaved orders tasks so that neighbors belong to different connectors. This spreads each connector over the
-// workers when tasks move.
+// interleaved orders tasks so that neighbors belong to different connectors. Moving tasks in this order spreads each
+// connector's tasks over the workers.
 func interleaved(tasks []Task) []Task {
 	return slices.SortedStableFunc(slices.Values(tasks), func(a, b Task) int { return cmp.Compare(b.Index, a.Index) })
 }

@@ -39,14 +39,14 @@ var ErrReplaced = errors.New("another process with the same id has replaced this
 type Share struct {
 	Tasks   []Task   `json:"tasks"`
 	Workers []string `json:"workers"` // all members
-	Answers string   `json:"answers"` // the Nonce of the join request that it was computed for
+	Answers string   `json:"answers"` // the Nonce of the join request that this share answers
 }
 
 // joining is the metadata in a member's join request.
 type joining struct {
 	Claim
 	Worker string `json:"worker"`
-	Nonce  string `json:"nonce"` // the coordinator rebalances only if the metadata has changed
+	Nonce  string `json:"nonce"` // random, because the coordinator rebalances only if the metadata changes
 }
 
 // A Member is a worker in its group.
@@ -55,12 +55,12 @@ type Member struct {
 	Group, Worker string
 	Session       time.Duration
 	Log           *slog.Logger
-	// Claim returns the worker's current claim. It is called at each heartbeat.
+	// Claim returns the tasks that the worker could run and the tasks that it holds. It is called at each heartbeat.
 	Claim func() Claim
 	// Joining is called before each join, so that the worker can bring its claim up to date.
 	Joining func(ctx context.Context)
-	// Told is called with each new share, and with the zero Share if the group may have removed the worker. It must not
-	// block.
+	// Told is called with each new share. It is called with the zero Share if the group may have removed the worker. It
+	// must not block.
 	Told func(Share)
 	// Wake triggers a check of the claim before the next heartbeat is due.
 	Wake <-chan struct{}
@@ -110,7 +110,8 @@ func (m *Member) round(ctx context.Context) error {
 	}
 	m.confirmed = time.Now()
 	m.Told(share)
-	if share.Answers != metadata.Nonce { // a restarted member received its predecessor's share
+	// The share was computed for the previous process with this worker's id, so join again.
+	if share.Answers != metadata.Nonce {
 		return nil
 	}
 	tick := time.NewTicker(heartbeat)
@@ -218,8 +219,8 @@ func (m *Member) Leave(ctx context.Context) {
 	Leave(ctx, m.Client, m.Group, m.id, m.Worker)
 }
 
-// Leave removes a static member from a group, unless another member has replaced it. member is "" if the join has had
-// no response yet. If the request fails, the member's session expires later.
+// Leave removes a static member from a group, unless another member has replaced it. The member id is "" if the join
+// request has had no response yet. Errors are ignored, because the member's session will expire anyway.
 func Leave(ctx context.Context, cl *kgo.Client, group, member, instance string) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.MemberID = group, member

@@ -43,7 +43,7 @@ func Open(o httpopt.Client, connections int, log *slog.Logger) (*Client, error) 
 	return &Client{options: o, header: headerOf(o), log: log, transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: connections, IdleConnTimeout: time.Minute,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // otherwise retries reuse a dead connection
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // pings keep retries off a dead connection
 	}}, nil
 }
 
@@ -54,7 +54,7 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 type Request struct {
 	Method, URL string
 	Header      http.Header
-	Body        []byte // the transport may still read it after Do has returned: never change it
+	Body        []byte // must never be changed: the transport may still read it after Do has returned
 	Discard     bool   // discard the body of a 2xx response
 }
 

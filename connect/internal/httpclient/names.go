@@ -20,8 +20,8 @@ func AppendPlace(dst []byte, r *connect.Record) []byte {
 	return strconv.AppendInt(append(AppendPartition(dst, r), '+'), r.Offset, 10)
 }
 
-// KeyText returns the text that identifies a key on a server. A JSON string is unquoted, and a JSON object with one
-// field is replaced by that field's value. Any other key is returned unchanged.
+// KeyText turns a record's key into an id for an HTTP server, such as a document id. A JSON object with one field is
+// replaced by that field's value, and a JSON string is unquoted. Any other key is returned unchanged.
 func KeyText(key []byte) []byte {
 	if bytes.HasPrefix(key, []byte("{")) {
 		if value, ok := onlyField(key); ok {

@@ -31,7 +31,7 @@ func headerOf(o httpopt.Client) http.Header {
 // TLS loads the files named by the options tls.ca, tls.cert and tls.key. It returns nil if none is set.
 func TLS(ca, cert, key string) (*tls.Config, error) {
 	config, err := clientconfig.TLS{CA: ca, Cert: cert, Key: key, Of: "tls."}.Config()
-	if err != nil { // the message names flags instead of options
+	if err != nil { // the message names command-line flags, so turn them into option names
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--tls.", "tls."))
 	}
 	return config, nil

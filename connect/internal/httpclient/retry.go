@@ -40,8 +40,8 @@ func (c *Client) Send(ctx context.Context, r Request) (answer Answer, err error)
 	return answer, err
 }
 
-// Retry calls try, and retries after a network error, a [Busy] status or a [Temporary] error, as often as the options
-// allow.
+// Retry calls the function try. It calls try again after a network error, a [Busy] status or a [Temporary] error, as
+// often as the client's options allow.
 func (c *Client) Retry(ctx context.Context, try func() error) error {
 	delays := backoff.Exponential{First: c.options.Backoff, Max: max(c.options.Backoff, maxBackoff)}
 	for tries := 1; ; tries++ {

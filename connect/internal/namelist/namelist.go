@@ -22,12 +22,13 @@ type entry struct {
 	*regexp.Regexp
 }
 
-// New compiles the options kind.include.list and kind.exclude.list.
+// New compiles the options <kind>.include.list and <kind>.exclude.list, where kind is a word such as "table".
 func New(kind string, include, exclude []string) (Filter, error) {
 	var errs []error
 	compile := func(list string, texts []string) (entries []entry) {
 		for _, text := range texts {
-			whole, err := regexp.Compile(text) // on its own first, so that it cannot close the enclosing group
+			// Compile the entry alone first, so that a stray ")" in it cannot close the group that is put around it.
+			whole, err := regexp.Compile(text)
 			if err == nil {
 				whole, err = regexp.Compile(`(?is)^(?:` + text + `)$`)
 			}
@@ -52,8 +53,8 @@ func (f Filter) Has(name string) bool {
 	return (len(f.include) == 0 || slices.ContainsFunc(f.include, matches)) && !slices.ContainsFunc(f.exclude, matches)
 }
 
-// Check returns an error for each entry that matches none of the names. form describes the names, as in
-// "schema.table.column".
+// Check returns an error for each entry that matches none of the names. The parameter form tells the user how names are
+// written, as in "schema.table.column".
 func (f Filter) Check(names []string, form string) error {
 	var errs []error
 	check := func(list string, entries []entry) {

@@ -7,14 +7,15 @@ import (
 	"encoding/json/jsontext"
 )
 
-// periods lists the labels of the time directories under a topic, as in year=2024, with their time layouts.
+// periods lists the labels of the time directories under a topic's directory, with their time layouts. A label is the
+// part of a directory name before the "=", such as "year" in year=2024.
 var periods = [...]struct{ label, layout string }{{"year", "2006"}, {"month", "01"}, {"day", "02"}, {"hour", "15"}}
 
 // depth maps [fileopt.Layout].Folders to the number of periods in a path. With depth 0, the only label is "partition".
 var depth = map[string]int{"month": 2, "day": 3, "hour": 4}
 
-// labelPrefix is prepended to a topic's labels if its rows have a field with the same name as a label. Query engines
-// turn each label into a column, which would hide the field.
+// labelPrefix is prepended to the labels in a topic's directory names if the topic's rows have a field with the same
+// name as a label. Query engines turn each label into a column, which would hide the field.
 const labelPrefix = "record_"
 
 // avoidFields lengthens the prefix of a topic's labels until no label hides a field of the row. The prefix never

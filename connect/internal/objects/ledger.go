@@ -17,15 +17,17 @@ import (
 // pyarrow skip names that begin with an underscore.
 const stateFolder = "_millrace"
 
-// A ledger is a stored object that records how far one partition has been written. A commit has three steps:
+// A ledger is a small object in the [Store] that records how far one partition has been written. The data objects of a
+// partition are committed in three steps:
 //
 //	stage     write the objects under stateFolder, with names that only this epoch uses
 //	commit    store the next offset and the objects' final names in the ledger, by compare-and-swap
 //	publish   move each object to its final name
 //
-// A task that is assigned the partition increments the epoch, which makes the previous owner's next commit fail. It
-// then publishes the objects that the previous owner committed, and deletes those that were only staged. Readers
-// therefore see only committed objects, and writing a record does not have to be deterministic.
+// The ledger's epoch counts the partition's owners. A task that is assigned the partition increments the epoch, which
+// makes the previous owner's next commit fail. The task then publishes the objects that the previous owner committed,
+// and deletes those that were only staged. Readers therefore see only committed objects, and a retry does not have to
+// produce the same objects as the first attempt.
 type ledger struct {
 	state
 	w       *writer
@@ -39,12 +41,12 @@ type state struct {
 	Connector string `json:"connector"`
 	TopicID   string `json:"topic.id,omitempty"`
 	Epoch     int64  `json:"epoch"`
-	Next      int64  `json:"offset"` // -1: use the group's offset
+	Next      int64  `json:"offset"` // the next offset to write; -1 means use the consumer group's offset
 	// Generation increases when offsets are rewound. It is part of object names, so that no object is overwritten.
 	Generation int                        `json:"generation,omitempty"`
 	Committed  []move                     `json:"committed,omitempty"`
 	Schemas    map[string]json.RawMessage `json:"schemas,omitempty"`  // inferred schemas, by topic
-	Prefixes   map[string]string          `json:"prefixes,omitempty"` // prefixes of directory labels, by topic
+	Prefixes   map[string]string          `json:"prefixes,omitempty"` // by topic; see labelPrefix
 }
 
 // A move is a staged object with its final name.
@@ -62,7 +64,7 @@ func (s *state) moveTo(offset int64) {
 	}
 }
 
-// newLedgers returns ledgers for the partitions. The caller must still call take on them.
+// newLedgers returns ledgers for the partitions. The caller must call [ledger.take] on each before using it.
 func (w *writer) newLedgers(ctx context.Context, partitions []connect.Partition) (ledgers []*ledger, err error) {
 	topicIDs := map[string]string{}
 	for _, id := range partitions {
@@ -83,7 +85,8 @@ func (l *ledger) name() string {
 func (l *ledger) key() string     { return l.name() + ".json" }
 func (l *ledger) staging() string { return l.name() + ".staged/" }
 
-// take makes this task the partition's only writer, and applies change to the state in the same atomic update.
+// take makes this task the partition's only writer. In the same atomic update, it applies the function change to the
+// state.
 func (l *ledger) take(ctx context.Context, change func(*state)) error {
 	if err := l.load(ctx); err != nil {
 		return err
@@ -134,8 +137,10 @@ func (l *ledger) stage(ctx context.Context, first int64, content []byte, content
 	return m, l.w.store.Put(ctx, m.From, content, contentType)
 }
 
-// note persists the inferred schema and label prefix of an object's topic. Otherwise a later task that first sees only
-// integers would narrow a column again, and one that does not see a field would use its name as a directory label.
+// note copies two facts about an object's topic into the ledger, for later tasks: the inferred schema, and the prefix
+// of the directory names (see labelPrefix). Without the schema, a task that first sees only integers would narrow a
+// column's type again. Without the prefix, a task that has not yet seen a conflicting field would go back to the plain
+// directory names.
 func (l *ledger) note(o *object) {
 	if prefix := l.w.prefixes[o.topic]; prefix != "" {
 		l.Prefixes = with(l.Prefixes, o.topic, prefix)
@@ -148,7 +153,8 @@ func (l *ledger) note(o *object) {
 	}
 }
 
-// with sets an entry in a map keyed by topic. It starts a new map when the old one is full.
+// with sets an entry in a map keyed by topic. To bound the ledger's size, it starts an empty map when the old one has
+// maxObjects entries.
 func with[V any](m map[string]V, topic string, v V) map[string]V {
 	if m == nil || len(m) >= maxObjects {
 		m = map[string]V{}

@@ -33,12 +33,13 @@ func folderOf(r *connect.Record, by string) folder {
 	return folder{topic: r.Topic}
 }
 
-// An object buffers the uncommitted records of one partition and one directory, as JSON lines.
+// An object is a file that has not been written yet. It buffers, as JSON lines, the uncommitted records of one
+// partition that belong in one directory.
 type object struct {
 	folder
 	first  int64          // offset of the first record
 	schema fileopt.Schema // nil unless the format is Parquet
-	chunks [][]byte       // whole lines; never reallocated, so add counts their memory exactly
+	chunks [][]byte       // each holds whole lines and never grows, so add can report exact memory use
 	size   int
 	count  int
 }
@@ -78,8 +79,8 @@ func (o *object) encode(compression string) ([]byte, error) {
 	return bytes.Join(o.chunks, nil), nil
 }
 
-// path returns the object's key relative to the sink's prefix, without an extension. Within a directory, a partition's
-// keys sort by offset.
+// path returns the object's key relative to the sink's prefix, without an extension. Within a directory, the keys of
+// one partition's objects sort by offset.
 func (o *object) path(by, prefix string, from connect.Partition, generation int) string {
 	below := ""
 	for _, p := range periods[:depth[by]] {

@@ -34,16 +34,17 @@ func Check(format string, o fileopt.Layout) error {
 type Store interface {
 	// Load returns a small object and its version, which is "" if there is no such object.
 	Load(ctx context.Context, key string) (content []byte, version string, err error)
-	// Swap replaces a small object if it still has the given version, and returns the new version. Otherwise it returns
-	// [ErrChanged].
+	// Swap replaces a small object if it still has the given version, and returns the new version. If the version
+	// differs, Swap returns [ErrChanged].
 	Swap(ctx context.Context, key string, content []byte, version string) (string, error)
-	// Put writes a staged object, which readers ignore.
+	// Put writes an object under a temporary key, where readers ignore it until Move renames it.
 	Put(ctx context.Context, key string, content []byte, contentType string) error
 	// Move renames an object. It appears atomically under the new key. A missing object counts as already moved.
 	Move(ctx context.Context, from, to string) error
-	// Sweep deletes the objects in a directory for whose names stale returns true.
+	// Sweep calls the function stale with the name of each object in a directory, and deletes the object if the result
+	// is true.
 	Sweep(ctx context.Context, folder string, stale func(name string) bool) error
-	// URL returns a key in the form that users write.
+	// URL returns the location of a key as a user would write it, such as a file path or an s3:// URL.
 	URL(key string) string
 	// Close closes the store's connections.
 	Close()

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// A shaper converts a record to a row: JSON without a line break.
+// A shaper converts a record to a row of an output file. A row is JSON without a line break.
 type shaper struct {
-	table    bool // rows must be objects, and a change event is flattened to its row
+	table    bool // the output is a table (Parquet): rows must be objects, and change events are flattened
 	metadata bool
 
 	value, row []byte
@@ -26,8 +26,8 @@ type shaper struct {
 	names      []string
 }
 
-// shape returns the row, or nil if the record is skipped, and the columns if a change event declares them. Both are
-// valid until the next call.
+// shape returns a record's row, or nil if the record is skipped. If the record is a change event that lists its table's
+// columns, shape returns that list as declared. Both results are valid until the next call.
 func (s *shaper) shape(r *connect.Record) (row, declared []byte, err error) {
 	if r.Value == nil && !s.metadata {
 		return nil, nil, nil
@@ -91,7 +91,8 @@ func (s *shaper) addNumber(name string, n int64) {
 	s.row = strconv.AppendInt(s.row, n, 10)
 }
 
-// addEvent adds the new row, or the deleted row, plus the metadata that a reader needs to apply the change.
+// addEvent flattens a change event. It adds the fields of the new row, or of the deleted row, plus the metadata that a
+// reader needs to apply the change.
 func (s *shaper) addEvent(e rows.Event) error {
 	row := e.After
 	if e.Op == change.Delete {
@@ -103,7 +104,7 @@ func (s *shaper) addEvent(e rows.Event) error {
 	s.add("__op", []byte(`"`+e.Op+`"`))
 	s.addNumber("__ts_ms", e.Time)
 	if mark := e.Source.Get("snapshot"); mark != nil && (e.BeginsSnapshot() || e.Op == change.SnapshotEnd) {
-		// readers keep the old rows until a snapshot has ended
+		// Mark the start and end of a snapshot, so that readers can keep the old rows until the snapshot has ended.
 		s.add("__snapshot", mark)
 	}
 	if e.Op != change.Update {
@@ -119,7 +120,8 @@ func (s *shaper) addEvent(e rows.Event) error {
 	return s.addUnchanged(e)
 }
 
-// addUnchanged lists the columns that an update omits, because a table cannot distinguish them from nulls.
+// addUnchanged adds the field "__unchanged", which lists the columns that an update omits. Without the list, a reader
+// of the table could not distinguish them from nulls.
 func (s *shaper) addUnchanged(e rows.Event) error {
 	if !bytes.Equal(s.declared, e.Columns) {
 		var columns []change.Column

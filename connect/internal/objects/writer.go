@@ -21,7 +21,8 @@ const (
 	maxObjects    = 256 // objects that a partition buffers before it commits
 )
 
-// A writer is the [connect.Writer] for one run of a sink task.
+// A writer is the [connect.Writer] for one run of a sink task. It collects records into objects, which are files held
+// in memory, and writes them to the store when a partition commits.
 type writer struct {
 	fileopt.Layout
 	task       *connect.Task
@@ -30,12 +31,12 @@ type writer struct {
 	partitions map[connect.Partition]*partition
 	shaper     shaper
 	schemas    fileopt.Schemas   // nil for JSON lines
-	prefixes   map[string]string // prefixes of directory labels, by topic
+	prefixes   map[string]string // by topic; see labelPrefix
 	members    formats.Members
 	held       int // bytes of memory in all buffered objects
 }
 
-// A partition holds the objects for its next commit.
+// A partition holds the buffered objects of a Kafka partition, until its next commit.
 type partition struct {
 	*ledger
 	objects []*object
@@ -44,8 +45,8 @@ type partition struct {
 	held    int
 }
 
-// NewWriter returns a writer that implements [connect.Resumer]. Closing it closes the store. All its keys begin with
-// prefix. It writes JSON lines if parquet is nil.
+// NewWriter returns a writer that implements [connect.Resumer]. Closing the writer closes the store. The keys of all
+// objects that it writes begin with prefix. It writes JSON lines if parquet is nil.
 func NewWriter(task *connect.Task, store Store, prefix string, o fileopt.Layout, parquet fileopt.Parquet) connect.Writer {
 	w := &writer{
 		Layout: o, task: task, store: store, prefix: prefix, partitions: map[connect.Partition]*partition{},
@@ -82,7 +83,8 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 	return offsets, nil
 }
 
-// restore adopts the label prefixes and schemas that earlier tasks stored in a ledger.
+// restore adopts the directory-name prefixes and the inferred schemas that earlier tasks stored in a partition's
+// ledger.
 func (w *writer) restore(l *ledger) error {
 	for topic, prefix := range l.Prefixes {
 		w.prefixes[topic] = max(w.prefixes[topic], prefix)
@@ -217,7 +219,8 @@ func (w *writer) Close() error {
 	return nil
 }
 
-// each calls do for all items, with at most maxConcurrent calls in flight. It starts no new call after an error.
+// each calls the function do for all items, with at most maxConcurrent calls in flight. It starts no new call after an
+// error.
 func each[T any](items []T, do func(T) error) error {
 	var wg sync.WaitGroup
 	results := make(chan error, maxConcurrent) // one slot per call in flight

@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// An Option describes a field.
+// An Option describes a config option, as the tags of a struct field declare it.
 type Option struct {
 	Name     string
 	Aliases  []string
-	Type     string // STRING, PASSWORD, BOOLEAN, LONG, DOUBLE or LIST, as in Kafka; DURATION; MAP
+	Type     string // a Kafka type (STRING, PASSWORD, BOOLEAN, LONG, DOUBLE, LIST), DURATION or MAP
 	Default  string
 	Doc      string
 	OneOf    []string // empty allows any value
@@ -41,7 +41,7 @@ func (o Option) Has(key string) bool {
 	return key == o.Name || slices.Contains(o.Aliases, key)
 }
 
-// Of lists the options of a struct, or of the one that value points to. Other values have none.
+// Of lists the options of a struct or of a pointer to a struct. Other values have no options.
 func Of(value any) (all []Option) {
 	for _, f := range fieldsOf(value) {
 		all = append(all, f.Option)
@@ -159,7 +159,7 @@ func (o Option) fill(field reflect.Value, config map[string]string) error {
 		}
 	} else if text, given := o.In(config); given {
 		if err := o.set(field, text); err != nil {
-			_ = o.set(field, o.Default) // so that later checks do not report a second problem
+			_ = o.set(field, o.Default) // use the default, so that later checks do not report a second problem
 			return err
 		}
 	}

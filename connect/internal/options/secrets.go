@@ -16,8 +16,9 @@ var reference = regexp.MustCompile(`\$\{(env|file):([^}]+)\}`)
 // maxSecretBytes limits the size of a secrets file.
 const maxSecretBytes = 1 << 20
 
-// Resolve returns config with its references replaced, and the secrets that they resolved to. The syntax is that of
-// Kafka's config providers: ${env:NAME}, ${file:path:key} for a line key=value, and ${file:path} for a whole file.
+// Resolve returns a copy of config in which references to secrets are replaced by the secrets. It also returns the list
+// of those secrets. The syntax is that of Kafka's config providers: ${env:NAME}, ${file:path:key} for a line key=value,
+// and ${file:path} for a whole file.
 func Resolve(config map[string]string) (resolved map[string]string, secrets []string, problems Problems) {
 	resolved = make(map[string]string, len(config))
 	for key, text := range config {
@@ -59,8 +60,8 @@ func lookUp(provider, name string) (string, error) {
 	return "", fmt.Errorf("%s has no line %s=", path, key)
 }
 
-// Hide returns err with the secrets masked in its message. Secrets under 4 bytes stay, because they would match by
-// chance.
+// Hide returns err with the secrets masked in its message. Secrets under 4 bytes are not masked, because they would
+// match other text by chance.
 func Hide(err error, secrets []string) error {
 	if err == nil {
 		return nil

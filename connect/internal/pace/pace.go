@@ -14,12 +14,13 @@ import (
 // Round is the minimum time between two returns from [Pace.Rest].
 const Round = 25 * time.Millisecond
 
-// A Pace belongs to one task. The zero value is ready to use.
+// A Pace spaces out the commits of one task. The zero value is ready to use.
 type Pace struct{ ended time.Time }
 
-// Rest waits until [Round] has passed since its last return, or until ctx ends. A source calls it after a commit if it
-// has nothing more to read. After an idle period it returns immediately, so an isolated change never waits.
+// Rest waits until [Round] has passed since the previous call returned, or until ctx ends. A source calls Rest after a
+// commit if there is nothing more to read. After an idle period Rest returns immediately, so an isolated change never
+// waits.
 func (p *Pace) Rest(ctx context.Context) {
-	_ = backoff.Sleep(ctx, Round-time.Since(p.ended)) // the source's next operation detects a stop
+	_ = backoff.Sleep(ctx, Round-time.Since(p.ended)) // if ctx has ended, the source's next operation fails
 	p.ended = time.Now()
 }

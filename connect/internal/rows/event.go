@@ -14,16 +14,16 @@ import (
 // An Event is a [change.Event] whose rows are parsed into fields.
 type Event struct {
 	Op            change.Op
-	Before, After Row   // nil for null
-	Time          int64 // ms since the Unix epoch; 0 if it has none
+	Before, After Row   // nil if the event has null there
+	Time          int64 // ms since the Unix epoch; 0 if the event has no time
 	Source        Row
-	Columns       Value // nil if it has none
-	Withheld      bool  // Debezium's placeholder for an unchanged value was removed from a row
-	Debezium      bool  // Debezium wrote the event; it sends a truncation to only one partition
+	Columns       Value // nil if the event has no "columns"
+	Withheld      bool  // a column was dropped from a row because it held Debezium's placeholder for "unchanged"
+	Debezium      bool  // the event is from Debezium, which sends a truncation to only one partition
 }
 
-// BeginsSnapshot reports whether the event is the truncation that precedes a snapshot's rows and its
-// [change.SnapshotEnd].
+// BeginsSnapshot reports whether the event is the truncation that begins a snapshot. The snapshot's rows and a
+// [change.SnapshotEnd] follow such an event.
 func (e *Event) BeginsSnapshot() bool {
 	return e.Op == change.Truncate && e.Source.Get("snapshot").Text() == change.SnapshotFirst && !e.Debezium
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package table keeps a map in a compacted topic with one partition: the workers' configs, offsets and statuses.
+// Package table keeps a map in a compacted topic with one partition. Connect workers store their configs, offsets and
+// statuses in such tables.
 package table
 
 import (
@@ -49,7 +50,7 @@ func Create(ctx context.Context, cluster *kafkaio.Kafka, replicas int16, tables 
 			}
 			continue
 		}
-		// Small segments are compacted early, and a worker reads the whole topic when it starts.
+		// Use small segments, which are compacted sooner, because a worker reads the whole topic when it starts.
 		if err := cluster.CreateTopics(ctx, []kafkaio.NewTopic{{
 			Name: t.Topic, Partitions: 1, Replication: replicas, Configs: map[string]string{"cleanup.policy": "compact"},
 			Optional: map[string]string{"segment.bytes": "52428800", newtopic.MinInSync: "2"},
@@ -60,8 +61,9 @@ func Create(ctx context.Context, cluster *kafkaio.Kafka, replicas int16, tables 
 	return nil
 }
 
-// Read returns the entries whose keys have one of the prefixes, including everything committed before the call. It
-// waits for a leader and for open transactions until ctx ends. The values must not be modified.
+// Read returns the entries whose keys have one of the prefixes, including everything committed before the call. If the
+// partition has no leader or has open transactions, Read waits until that changes or ctx ends. The values must not be
+// modified.
 func (t *Table) Read(ctx context.Context, prefixes ...string) (map[string][]byte, error) {
 	select {
 	case t.lock <- struct{}{}:
@@ -98,7 +100,7 @@ func (t *Table) catchUp(ctx context.Context) error {
 	})
 }
 
-// retry calls read until it succeeds or fails with a non-retriable error.
+// retry calls the function read until it succeeds or fails with a non-retriable error.
 func retry(ctx context.Context, read func() error) error {
 	delays := backoff.Exponential{First: 2 * time.Millisecond, Max: 100 * time.Millisecond}
 	for try := 1; ; try++ {
@@ -147,7 +149,7 @@ func (t *Table) Write(ctx context.Context, entries ...Entry) error {
 		var err error
 		select {
 		case err = <-results:
-		case <-ctx.Done(): // the client does not abandon a record once it has sent it
+		case <-ctx.Done(): // needed because Produce ignores ctx once the record has been sent
 			err = context.Cause(ctx)
 		}
 		if err != nil {
@@ -157,7 +159,7 @@ func (t *Table) Write(ctx context.Context, entries ...Entry) error {
 	return nil
 }
 
-// Post appends an entry without waiting. It calls failed if the write fails.
+// Post appends an entry without waiting. If the write fails, it passes the error to the function failed.
 func (t *Table) Post(e Entry, failed func(error)) {
 	t.reader.Client.TryProduce(context.Background(), t.record(e), func(_ *kgo.Record, err error) {
 		if err != nil && !errors.Is(err, kgo.ErrClientClosed) {

@@ -4,7 +4,8 @@
 //
 //	file.Sink{Path: "lake", Format: "parquet", Parquet: parquet.Format{}}
 //
-// It is in this module so that the main module does not depend on a Parquet library. It does not link an S3 client.
+// This package is in the S3 connector's module, so that the main module does not depend on a Parquet library. Importing
+// it does not link an S3 client.
 package parquet
 
 import (

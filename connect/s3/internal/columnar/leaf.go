@@ -20,7 +20,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// leafOf returns the function that appends a column's values as JSON, in the formats of package change.
+// leafOf returns the function that appends the values of a Parquet leaf column as JSON, in the formats of package
+// change.
 func leafOf(t parquet.Type) func(dst []byte, v parquet.Value) []byte {
 	switch l := logical(t).(type) {
 	case *format.StringType, *format.EnumType:
@@ -52,7 +53,7 @@ func leafOf(t parquet.Type) func(dst []byte, v parquet.Value) []byte {
 			return appendUnsigned
 		}
 	}
-	if old := t.ConvertedType(); old != nil && *old == deprecated.Interval { // it has no logical type
+	if old := t.ConvertedType(); old != nil && *old == deprecated.Interval { // INTERVAL has no logical type
 		return appendInterval
 	}
 	return appendPlain
@@ -87,7 +88,7 @@ func appendPlain(dst []byte, v parquet.Value) []byte {
 		return strconv.AppendBool(dst, v.Boolean())
 	case parquet.Int32, parquet.Int64:
 		return strconv.AppendInt(dst, whole(v), 10)
-	case parquet.Int96: // Spark's and Hive's timestamp: nanoseconds of a Julian day
+	case parquet.Int96: // a timestamp of Spark or Hive: a Julian day, and nanoseconds within that day
 		const unixDay = 2440588
 		n := v.Int96()
 		return appendTime(dst, time.Unix((int64(n[2])-unixDay)*secondsPerDay, int64(n[1])<<32|int64(n[0])), timestampLayout)

@@ -14,8 +14,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// Rows yields the rows of a Parquet file as JSON objects, starting at row number from. Each row is valid until the next
-// one. An error ends the sequence.
+// Rows yields the rows of a Parquet file as JSON objects. The parameter from is the number of rows to skip. Each row is
+// valid until the next one is yielded. An error ends the sequence.
 func Rows(in io.ReaderAt, size, from int64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		var t table
@@ -34,7 +34,8 @@ func Rows(in io.ReaderAt, size, from int64) iter.Seq2[[]byte, error] {
 
 var errEnd = errors.New("no more rows")
 
-// guard converts a panic to an error, because the library panics on some damaged files.
+// guard calls the function do and converts a panic to an error, because the Parquet library panics on some damaged
+// files.
 func guard(do func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -44,16 +45,16 @@ func guard(do func() error) (err error) {
 	return do()
 }
 
-// A table is a file that is being read.
+// A table is a Parquet file that is being read.
 type table struct {
 	root    *node
-	groups  []parquet.RowGroup // not yet opened
-	rows    parquet.Rows       // of the open group
+	groups  []parquet.RowGroup // the row groups that are not open yet
+	rows    parquet.Rows       // the reader of the open row group
 	left    int64              // rows of the open group that are yet to be read
 	skip    int64
 	batch   []parquet.Row
 	unread  []parquet.Row
-	columns [][]parquet.Value // the remaining values of the current row
+	columns [][]parquet.Value // for each leaf column, the current row's values that are not yet written
 	text    []byte
 }
 
@@ -114,8 +115,8 @@ func (t *table) readBatch() error {
 
 // A node is a field of a schema, with its Parquet definition and repetition levels.
 type node struct {
-	name               []byte // as JSON, with a colon
-	first, end         int    // its columns
+	name               []byte // the field's name as a JSON string, followed by a colon
+	first, end         int    // the range of the leaf columns below this node
 	defined, repeats   int
 	optional, repeated bool
 	shape              shape
@@ -127,8 +128,8 @@ type shape int
 
 const (
 	asObject shape = iota
-	asField        // only its single field is written: a list, or the group around an element
-	asMap          // its one field is repeated, and has a key and a value
+	asField        // write only the single field: for a list, or the group around a list element
+	asMap          // write a JSON object: the single field is repeated, and has a key and a value
 	asEntry
 )
 
@@ -152,7 +153,7 @@ func nodeOf(c *parquet.Column) *node {
 	if inner := n.fields[0]; len(n.fields) == 1 && inner.repeated {
 		switch logical(c.Type()).(type) {
 		case *format.ListType:
-			// Old writers put no group around an element, and indicate that by the name.
+			// Old writers put no group around each list element. They name the repeated field "array" or "..._tuple".
 			name := c.Columns()[0].Name()
 			if n.shape = asField; len(inner.fields) == 1 && name != "array" && !strings.HasSuffix(name, "_tuple") {
 				inner.shape = asField
@@ -173,7 +174,7 @@ func logical(t parquet.Type) any {
 	return nil
 }
 
-// field writes a node that may be null or repeated.
+// field appends the JSON of a node that may be null or repeated.
 func (t *table) field(n *node) {
 	switch {
 	case n.repeated:
@@ -185,7 +186,8 @@ func (t *table) field(n *node) {
 	}
 }
 
-// absent reports whether a node has no value here. If so, it consumes the placeholder in each of the node's columns.
+// absent reports whether a node has no value at this point of the row. If so, it consumes the null that each of the
+// node's columns holds for it.
 func (t *table) absent(n *node) bool {
 	if t.columns[n.first][0].DefinitionLevel() >= n.defined {
 		return false
@@ -206,7 +208,7 @@ func (t *table) all(n *node, open, shut byte) {
 	t.text = append(t.text, shut)
 }
 
-// one writes one value of a node.
+// one appends the JSON of a single value of a node.
 func (t *table) one(n *node) {
 	switch {
 	case n.leaf != nil:
@@ -218,7 +220,7 @@ func (t *table) one(n *node) {
 	case n.shape == asEntry:
 		start := len(t.text)
 		if t.field(n.fields[0]); t.text[start] != '"' {
-			t.text, _ = jsontext.AppendQuote(t.text[:start], string(t.text[start:])) // it is JSON
+			t.text, _ = jsontext.AppendQuote(t.text[:start], string(t.text[start:])) // quote a key that is not a string
 		}
 		t.text = append(t.text, ':')
 		t.field(n.fields[1])

@@ -2,8 +2,8 @@
 
 // Package columnar translates between JSON rows and Parquet.
 //
-// It writes flat tables whose columns are all nullable. No value loses a digit: if a column can't hold a value, its
-// type changes. It also reads nested tables.
+// It writes flat tables whose columns are all nullable. No value loses a digit: if a column can't hold a value, the
+// column's type changes. When reading, it also supports nested tables.
 package columnar
 
 import (
@@ -23,19 +23,20 @@ const (
 	mostSchemas = 1024 // cached per task
 )
 
-// A Column is a column of a table. Its type is "" while it has had only nulls.
+// A Column is a column of a table. Its Type is "" as long as all its values have been null.
 type Column struct {
 	Name      string      `json:"name"`
 	Type      change.Type `json:"type,omitempty"`
 	Precision int         `json:"precision,omitempty"` // of a decimal
 	Scale     int         `json:"scale,omitempty"`
-	Large     bool        `json:"large,omitempty"` // it has held an integer that does not fit a double
+	Large     bool        `json:"large,omitempty"` // the column has held an integer that does not fit a double
 
-	declared bool // declared by a change event, so its values are in that format
+	declared bool // a change event declared the column, so its values have the formats of package change
 }
 
-// A Schema is the columns of an object. It may gain columns, and integers may become doubles, because earlier rows
-// still fit. Any other change makes a new Schema.
+// A Schema lists the columns of one Parquet file. While the file is being filled, its Schema may gain columns, and
+// integer columns may become doubles, because the earlier rows still fit. Any other change makes a new Schema, and
+// therefore a new file.
 type Schema struct {
 	columns  []Column
 	index    map[string]int
@@ -58,7 +59,7 @@ func (s *Schema) Declared() bool { return s.declared }
 
 // Schemas holds the current schemas of a task's topics. The zero value is ready to use.
 type Schemas struct {
-	byTopic map[string]map[string]*Schema // and by the text of the declared columns
+	byTopic map[string]map[string]*Schema // by topic, then by the JSON of the declared columns
 	count   int
 	members formats.Members
 	values  values
@@ -81,7 +82,8 @@ func (all *Schemas) set(topic string, declared []byte, s *Schema) {
 	all.byTopic[topic][string(declared)] = s
 }
 
-// Fit returns the topic's schema, changed so that it holds a row. declared is the member "columns" of a change event, or nil.
+// Fit returns the topic's schema, changed as needed to hold a row. The parameter declared is the "columns" member of a
+// change event, or nil.
 func (all *Schemas) Fit(topic string, declared, row []byte) (*Schema, error) {
 	s := all.byTopic[topic][string(declared)]
 	if s == nil {
@@ -126,8 +128,8 @@ func (s *Schema) cut(n int) {
 	s.columns = s.columns[:n]
 }
 
-// widen returns the narrowest column that holds both value and c's values. keeps reports whether the earlier rows can
-// stay in the same object.
+// widen returns the narrowest column that holds both the new value and c's earlier values. The result keeps reports
+// whether the new value can go into the same file as the earlier rows.
 func (v *values) widen(c Column, value jsontext.Value) (_ Column, keeps bool) {
 	if parsed, ok := v.of(&c, value); ok {
 		const exact = 1 << 53

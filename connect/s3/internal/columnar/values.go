@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	widestDecimal = 38 // digits, in 16 bytes
-	narrowDecimal = 18 // digits, in an int64
+	widestDecimal = 38 // the most digits of a decimal that is stored in 16 bytes
+	narrowDecimal = 18 // the most digits of a decimal that is stored in an int64
 	secondsPerDay = 24 * 60 * 60
 )
 
@@ -29,14 +29,14 @@ const (
 	timestampLayout = "2006-01-02T15:04:05.999999999"
 )
 
-// values converts JSON to Parquet values, which are valid until reset.
+// A values converts JSON values to Parquet values. The results are valid until reset is called.
 type values struct {
 	arena []byte
 }
 
 func (v *values) reset() { v.arena = v.arena[:0] }
 
-// typeOf returns the narrowest type of a value that is not null.
+// typeOf returns the narrowest column type that can hold a non-null value.
 func (v *values) typeOf(value jsontext.Value) change.Type {
 	if value.Kind() == '"' {
 		return change.Text

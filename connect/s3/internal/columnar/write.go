@@ -22,10 +22,10 @@ import (
 func (s *Schema) Write(out io.Writer, rows iter.Seq[[]byte], compression string) error {
 	columns := slices.DeleteFunc(s.Columns(), func(c Column) bool { return c.Type == "" })
 	if len(columns) == 0 {
-		columns = []Column{{Name: "value", Type: change.Text}} // a table needs one
+		columns = []Column{{Name: "value", Type: change.Text}} // a Parquet file needs at least one column
 	}
 	typed := newSchema(columns, s.declared)
-	// Every reader supports version 1 pages with plain encoding.
+	// Use version 1 pages with plain encoding, which every Parquet reader supports.
 	w := parquet.NewWriter(out, typed.parquet(), parquet.Compression(codec(compression)), parquet.DataPageVersion(1))
 
 	const batchValues = 1 << 14
@@ -94,7 +94,7 @@ func (s *Schema) parquet() *parquet.Schema {
 	return parquet.NewSchema("record", root)
 }
 
-// ordered is a group that keeps the order of its fields. A [parquet.Group] sorts them by name.
+// ordered is a Parquet group that keeps the order of its fields, whereas a [parquet.Group] sorts them by name.
 type ordered struct {
 	parquet.Group
 	fields []parquet.Field
