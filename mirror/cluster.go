@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// retryTimeout is how long a request is retried before the session ends.
+// retryTimeout is how long a request is retried. After that, the flow restarts from its last commit.
 const retryTimeout = 30 * time.Second
 
 // A clusterClient is the client of one cluster, with the cluster's alias.
@@ -57,10 +57,10 @@ type layout struct {
 
 type topicLayout struct {
 	id      [16]byte
-	leaders []leader // by partition
+	leaders []leader // indexed by partition
 }
 
-type leader struct{ node, epoch int32 } // -1 if there is none
+type leader struct{ node, epoch int32 } // both are -1 if the partition has no leader
 
 func (t topicLayout) leader(partition int32) leader {
 	if partition < 0 || int(partition) >= len(t.leaders) {
@@ -69,8 +69,9 @@ func (t topicLayout) leader(partition int32) leader {
 	return t.leaders[partition]
 }
 
-// mark returns the value of the header that prevents loops: the topic's id, or the cluster's if topics have none.
-// Clusters that were set up from one example often share their id.
+// mark returns the id that identifies a topic in the record header that prevents mirroring loops. It is the topic's id
+// or, on a cluster without topic ids, the cluster's id. The topic's id is preferred because clusters that were set up
+// from the same example config often have the same cluster id.
 func (l layout) mark(topic string) []byte {
 	if id := l.topics[topic].id; id != [16]byte{} {
 		return base64.RawURLEncoding.AppendEncode(nil, id[:])
@@ -111,7 +112,7 @@ func (s *clusterClient) layout(ctx context.Context, topics ...string) (layout, e
 	return l, nil
 }
 
-// create creates a topic unless it exists, and reports whether it did.
+// create creates a topic unless it exists, and reports whether it created the topic.
 func (s *clusterClient) create(ctx context.Context, log *slog.Logger, t newtopic.Topic) (bool, error) {
 	created, err := newtopic.Create(ctx, s.client, log, t)
 	if err != nil {
@@ -127,7 +128,7 @@ func (s *clusterClient) ensure(ctx context.Context, log *slog.Logger, topic stri
 		if err != nil || l.topics[topic].leader(0).node >= 0 {
 			return err
 		}
-		// Use small segments: compaction skips the active segment, and every start reads the whole topic.
+		// Use small segments. Compaction skips the active segment, and the mirror reads the whole topic at every start.
 		if _, exists := l.topics[topic]; !exists {
 			if _, err := s.create(ctx, log, newtopic.Topic{
 				Name: topic, Partitions: 1, Replication: replicas,
@@ -140,7 +141,8 @@ func (s *clusterClient) ensure(ctx context.Context, log *slog.Logger, topic stri
 	})
 }
 
-// retry calls try until it returns anything but a retriable Kafka error, for at most retryTimeout.
+// retry calls the function try until it returns nil or an error that is not a retriable Kafka error. It gives up after
+// retryTimeout.
 func retry(ctx context.Context, try func() error) error {
 	delays := backoff.Exponential{First: 2 * time.Millisecond, Max: 500 * time.Millisecond}
 	for n, began := 1, time.Now(); ; n++ {

@@ -28,10 +28,10 @@ type Cluster struct {
 	// Required.
 	Alias         string
 	Brokers       string    // comma-separated host:port. Required, unless ClientOptions set seed brokers.
-	ClientOptions []kgo.Opt // for TLS and SASL; hooks do not see the byte counts of batches. Default: none.
+	ClientOptions []kgo.Opt // for TLS and SASL; kgo hooks get no byte counts for batches. Default: none.
 }
 
-// Off is the interval that disables checkpoints or heartbeats.
+// Off is the value of a flow's CheckpointInterval or HeartbeatInterval that disables checkpoints or heartbeats.
 const Off time.Duration = -1
 
 // Transactions says whether a flow writes in transactions.
@@ -46,8 +46,8 @@ const (
 	Never
 )
 
-// A Flow copies topics from one cluster to another. Its lists hold regular expressions, which must match a whole name.
-// A nil list selects the default; an empty list matches nothing.
+// A Flow copies topics from one cluster to another. The lists of topics, groups and configs hold regular expressions,
+// which must match a whole name. A nil list selects the default; an empty list matches nothing.
 type Flow struct {
 	Source, Target Cluster // Required.
 
@@ -57,17 +57,18 @@ type Flow struct {
 	ExcludeGroups  []string // Default: console-consumer-.*, connect-.*, __.*
 	ExcludeConfigs []string // Default: the topic configs about replicas and timestamps.
 
-	// Separator joins the source's alias and a topic's name to form the name of the copy. Default: ".".
+	// Separator is put between the source's alias and a topic's name to form the name of the copy. Default: ".".
 	Separator string
-	// IdentityNames gives each copy the name of its source topic. A header on each record then prevents loops. Default:
-	// false.
+	// IdentityNames gives each copy the same name as its source topic. The flow then adds a header to each record,
+	// which keeps the record from being mirrored in a loop. Default: false.
 	IdentityNames bool
 	// NoLoopHeader omits that header. Use it only if the copies are never mirrored back. Default: false.
 	NoLoopHeader bool
 
-	// SyncGroups commits translated offsets for the target's consumer groups that have no members. Default: false.
+	// SyncGroups commits the translated offsets of consumer groups on the target, for groups that have no members
+	// there. Default: false.
 	SyncGroups bool
-	NoConfigs  bool // copy topic configs only when the copy is created, and no later changes. Default: false.
+	NoConfigs  bool // do not copy changes to topic configs after creating the copy. Default: false.
 	// SourceDefaults also copies the configs that a topic inherits from the source's brokers, such as their retention.
 	// Default: false.
 	SourceDefaults bool
@@ -77,11 +78,11 @@ type Flow struct {
 	OffsetSyncsOnTarget bool // write offset syncs to the target. Default: to the source.
 
 	Transactions      Transactions // Default: IfAllowed.
-	ReplicationFactor int16        // of topics that the flow creates. Default: 3, or less on a smaller cluster.
+	ReplicationFactor int16        // for the topics that the flow creates. Default: 3, or less on a smaller cluster.
 
 	CommitInterval     time.Duration // at most 30s. Default: 500ms.
-	RefreshInterval    time.Duration // for topics, partitions, configs and ACLs. Default: 10s.
-	CheckpointInterval time.Duration // for the offsets of groups; may be Off. Default: 5s.
+	RefreshInterval    time.Duration // how often topics, configs and ACLs are compared. Default: 10s.
+	CheckpointInterval time.Duration // how often group offsets are translated; may be Off. Default: 5s.
 	HeartbeatInterval  time.Duration // may be Off. Default: 1s.
 	// TakeoverAfter is how long a standby process waits for a commit by the active process before it takes over.
 	// Default: 15s.

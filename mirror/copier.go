@@ -20,30 +20,31 @@ import (
 )
 
 const (
-	// flowPages is how many pages of the offset mapping a flow keeps. Its partitions get equal shares, but at least
-	// leastPages each.
+	// flowPages limits the size of the mapping from source to target offsets, which the ledger stores in pages. A flow
+	// keeps this many pages. Its partitions get equal shares, but at least leastPages each.
 	flowPages, leastPages = 1 << 16, 16
 	// grace is how long the final commit may take at shutdown.
 	grace = 10 * time.Second
-	// slowWrite is how long writing one fetch response may take before the copier merges batches into fewer, larger
-	// ones.
+	// slowWrite is the time limit for writing one fetch response. If writing takes longer, the copier starts to merge
+	// the batches of those partitions into fewer, larger ones.
 	slowWrite = 250 * time.Millisecond
 	// afterError is how long a partition pauses after a failed fetch.
 	afterError = 200 * time.Millisecond
 )
 
-// A copier copies the records. While it writes one fetch response, it fetches the next.
+// A copier copies a flow's records from the source to the target. While it writes one fetch response, it fetches the
+// next. It records its progress in the ledger, the state that the flow commits on the target.
 type copier struct {
 	*flow
 	producer *producer
 	follower *follower
 	ledger   *ledger.Ledger
-	// copied carries the offsets of the last records copied by a commit, for offset syncs. Its capacity is 1; while it
-	// is full, new offsets wait for the next commit.
+	// copied passes the offsets of each partition's last committed record to the goroutine that writes MirrorMaker 2's
+	// offset syncs. Its capacity is 1. If it is full at a commit, the new offsets are sent at a later commit.
 	copied chan map[ledger.Key]ledger.Point
 
 	known      map[ledger.Key]*partitionState // all partitions seen in this session
-	partitions []*partitionState              // the partitions of the newest routes
+	partitions []*partitionState              // the partitions that are currently being copied
 
 	fetches   sync.WaitGroup
 	busy      map[int32]bool // brokers with a fetch in flight
@@ -65,11 +66,11 @@ func (c *copier) run(ctx context.Context) error {
 	defer c.fetches.Wait()
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()
-	// Writing outlasts ctx, so that the last commit can be made.
+	// The context for writing stays alive after ctx ends, so that the last commit can be made.
 	writing, stopWriting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopWriting()
 	defer context.AfterFunc(ctx, func() {
-		_ = backoff.Sleep(writing, grace) // or until the last commit is made
+		_ = backoff.Sleep(writing, grace) // returns early once the last commit is made
 		stopWriting()
 	})()
 	due := time.NewTicker(c.CommitInterval)
@@ -100,7 +101,7 @@ func (c *copier) run(ctx context.Context) error {
 	return c.commit(writing, ledger.Claim(""))
 }
 
-// follow applies new routes.
+// follow applies new routes. A route pairs a source topic with its copy, and has the partition leaders of both.
 func (c *copier) follow(routes []route) error {
 	c.partitions = c.partitions[:0]
 	for i := range routes {
@@ -219,14 +220,16 @@ func (c *copier) write(ctx context.Context, left []*fetchPartition) error {
 	}
 }
 
-// note records the result of a sent batch in the ledger.
+// note records in the ledger the target offsets at which a batch was written, or blocks the partition if the batch was
+// rejected.
 func (c *copier) note(l *partitionState, b *repack.Batch, sent *outgoingBatch) error {
 	switch {
 	case sent.rejected != nil:
 		c.block(l, fmt.Errorf("write to %s on %s: %w", sent.to.Topic, c.target.alias, sent.rejected))
 		return nil
 	case sent.base < l.End().Down:
-		// The next session aborts this batch, so that it does not precede the records that are copied again.
+		// The target has lost records. End the session: the next one aborts the transaction with this batch, so that
+		// the batch does not precede the lost records, which it copies again.
 		c.shortened[l.key] = sent.base
 		return fmt.Errorf("%s-%d on %s is shorter than it was", sent.to.Topic, sent.to.Partition, c.target.alias)
 	}
@@ -243,8 +246,8 @@ func (c *copier) note(l *partitionState, b *repack.Batch, sent *outgoingBatch) e
 	return nil
 }
 
-// commit saves the ledger's changes and commits the transaction. Without changes it still commits periodically, to show
-// standby processes that this one is alive.
+// commit saves the ledger's changes and commits the transaction. Even without changes it commits from time to time, to
+// show standby processes that this process is alive.
 func (c *copier) commit(ctx context.Context, last ...ledger.Record) error {
 	var changes []ledger.Record
 	for key, l := range c.known {

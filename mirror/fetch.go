@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// fetchBytes and partitionBytes limit a fetch response, unless its first batch is larger. partitionBytes leaves
-	// space for added headers in a merged batch, because any overflow costs an extra produce request.
+	// fetchBytes and partitionBytes limit a fetch response, unless its first batch is larger. partitionBytes is a
+	// little under the 1 MiB of a produced batch, so that a partition's records still fit one batch after they get the
+	// mirror's header. Any overflow would cost an extra produce request.
 	fetchBytes, partitionBytes = 6 << 20, 960 << 10
 	// worthFetching is the MinBytes of a fetch: with this much data, a broker responds before the wait time is over.
 	worthFetching = 256 << 10
@@ -38,7 +39,8 @@ func fetchOf(partition int32, from leader, offset int64) kmsg.FetchRequestTopicP
 	return p
 }
 
-// A fetch is one request to a broker of the source. Its goroutine owns it until it hands it to the copier.
+// A fetch is one request to a broker of the source. It belongs to the goroutine that sends the request, until that
+// goroutine passes it to the copier.
 type fetch struct {
 	node       int32
 	partitions []*fetchPartition
@@ -53,24 +55,25 @@ type fetchPartition struct {
 	route      *route
 	partition  int32
 	offset     int64
-	lastEpoch  int32 // leader epoch of the previous offset, if compareLogs must check the log; else -1
+	lastEpoch  int32 // the leader epoch of offset-1 if compareLogs must check it, or else -1
 	merge      bool
 
-	witness    topicidentity.Record // state.Witness when the fetch started
+	witness    topicidentity.Record // a copy of state.Witness; see checkWitnesses
 	witnessDue bool
 
 	// The result.
 	repack.Fetched
 	logStart, stable int64
-	outside          bool // the offset is not in the source's log, which ends at Next
-	diverged         bool // from Next on, the log differs from the one that was read
-	replaced         bool // the witness has changed, so the topic was recreated
+	outside          bool // the offset is outside the source's log; Next is the log's end
+	diverged         bool // from offset Next on, the source's log differs from what was read
+	replaced         bool // the source topic was recreated; see checkWitnesses
 	newWitness       topicidentity.Record
 	err              error
 }
 
-// compareLogs asks a new leader where the most recently read epochs end in its log (KIP-320). After an unclean
-// election, the leader may have different records at offsets that were already copied.
+// compareLogs checks that a new leader's log matches the records read so far. For each partition that needs the check,
+// it asks the leader where the last leader epoch that was read ends (KIP-320). After an unclean election, the leader
+// may have different records at offsets that were already copied.
 func (f *flow) compareLogs(ctx context.Context, r *fetch) error {
 	req, byKey := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[ledger.Key]*fetchPartition{}
 	req.ReplicaID = -1
@@ -149,8 +152,9 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 }
 
 // checkWitnesses detects recreated topics on a source without topic ids. A witness is the offset and checksum of a
-// known record. For each partition that has a new witness, checkWitnesses verifies the old one. It runs after the
-// fetch, so an intact old witness also proves that the fetched records are from the same topic.
+// record that was fetched earlier. If the source now has a different record there, the topic was recreated. From time
+// to time a fetch picks a new witness for a partition, and checkWitnesses then verifies the old one. Because this check
+// comes after the fetch, it also proves that the fetched records are still from the same topic.
 func (f *flow) checkWitnesses(ctx context.Context, r *fetch) {
 	const atOnce = 16
 	due := slices.DeleteFunc(slices.Clone(r.partitions), func(a *fetchPartition) bool { return a.witness.IsZero() || a.newWitness.IsZero() })
@@ -158,7 +162,7 @@ func (f *flow) checkWitnesses(ctx context.Context, r *fetch) {
 		a := due[i]
 		found, err := topicidentity.Find(ctx, f.source.client.Client, a.route.topic, a.partition, a.witness.Offset)
 		if a.replaced = found.Refutes(a.witness); err != nil {
-			a.err = fmt.Errorf("%w: %w", kerr.OffsetNotAvailable, err) // the records are fetched again
+			a.err = fmt.Errorf("%w: %w", kerr.OffsetNotAvailable, err) // retriable, so the records are fetched again
 		}
 	})
 }

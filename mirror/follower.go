@@ -24,7 +24,8 @@ type route struct {
 	rules       repack.Rules
 }
 
-// errCopyDeleted ends a session before a deleted copy is recreated, so that no batch in flight reaches the new topic.
+// errCopyDeleted means that a topic's copy was deleted on the target. The flow stops and restarts from its last commit
+// before it recreates the copy, so that no batch in flight reaches the new topic.
 var errCopyDeleted = errors.New("a copy was deleted")
 
 // A follower keeps the target's topics in sync with the source's topics.
@@ -34,9 +35,10 @@ type follower struct {
 	stale  chan struct{} // capacity 1: signals that the routes are out of date
 
 	began  time.Time
-	limits map[string]int          // max.message.bytes, by the name of a copy
+	limits map[string]int          // the max.message.bytes of each copy, by its name
 	seen   map[string]topicConfigs // the source's configs at the last refresh, by topic
-	// mutual is set if the target mirrors to the source under identity names. Each side is then source and copy.
+	// mutual is set if the target is also mirrored to the source, with unchanged topic names. Each topic is then both a
+	// source and a copy.
 	mutual bool
 }
 
@@ -82,8 +84,9 @@ func (f *follower) run(ctx context.Context) error {
 	}
 }
 
-// reconcile creates missing topics and partitions on the target, and publishes the routes. If thorough is set, it also
-// compares the configs and ACLs of all topics. A failure of one topic is logged and does not block the others.
+// reconcile creates missing topics and partitions on the target, and sends the new routes to the copier. If the flag
+// thorough is set, it also compares the configs and ACLs of all topics. A failure of one topic is logged and does not
+// block the others.
 func (f *follower) reconcile(ctx context.Context, thorough bool) error {
 	source, err := f.source.layout(ctx)
 	if err != nil {
@@ -97,7 +100,7 @@ func (f *follower) reconcile(ctx context.Context, thorough bool) error {
 	f.mutual = f.IdentityNames && (mirrorsBack || f.opposite != nil)
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(source.topics)), func(topic string) bool { return !f.copies(topic) })
 	if _, ok := source.topics[heartbeats]; !ok && f.HeartbeatInterval > 0 && time.Since(f.began) < retryTimeout {
-		f.refreshSoon() // it is being created
+		f.refreshSoon() // the heartbeats topic is about to be created
 	}
 	due := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool {
 		name := f.copyName(topic)
@@ -166,7 +169,7 @@ func (f *follower) reconcileTopic(ctx context.Context, topic string, partitions 
 	has := len(target.topics[name].leaders)
 	if has == 0 {
 		delete(f.seen, topic)
-		if theirs.err != nil { // without the configs, the copy of a compacted topic would get cleanup.policy=delete
+		if theirs.err != nil { // without the configs, a compacted topic's copy would get cleanup.policy=delete
 			return theirs.err
 		}
 		return f.createCopy(ctx, topic, partitions, f.wanted(theirs))
@@ -189,12 +192,14 @@ func (f *follower) reconcileTopic(ctx context.Context, topic string, partitions 
 func (f *follower) createCopy(ctx context.Context, topic string, partitions int, wanted topicConfigs) error {
 	name := f.copyName(topic)
 	t := newtopic.Topic{Name: name, Partitions: int32(partitions), Replication: f.ReplicationFactor}
-	t.Configs = map[string]string{timestampType: "CreateTime"} // whatever the target's default: a copy keeps its timestamps
+	// Override the target's default, so that copied records keep their timestamps.
+	t.Configs = map[string]string{timestampType: "CreateTime"}
 	maps.Copy(t.Configs, wanted)
 	created, err := f.target.create(ctx, f.log, t)
 	if errors.Is(err, newtopic.ErrConfig) {
-		// Create the topic without the configs. The next reconcile sets the ones that the target accepts, before
-		// anything is copied. cleanup.policy is tried now, because not every value can be set later.
+		// The target has rejected a config, so create the topic without the configs. The next reconcile sets those that
+		// the target accepts, before anything is copied. Only cleanup.policy is still tried now, because some of its
+		// values can't be set later.
 		if policy, ok := wanted["cleanup.policy"]; ok {
 			t.Optional = map[string]string{"cleanup.policy": policy}
 		}
@@ -216,7 +221,8 @@ func (f *follower) addPartitions(ctx context.Context, name string, partitions in
 	if err == nil {
 		err = explain(resp[name].Err, new(resp[name].ErrMessage))
 	}
-	// InvalidPartitions is no failure: the broker that sent the metadata may not know the new partitions yet.
+	// InvalidPartitions means that the partitions exist already: the metadata came from a broker that did not know them
+	// yet.
 	if err != nil && !errors.Is(err, kerr.InvalidPartitions) {
 		return fmt.Errorf("add partitions to %s on %s: %w", name, f.target.alias, err)
 	}

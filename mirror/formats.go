@@ -11,11 +11,16 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// The records of MirrorMaker 2, in the types of Kafka's protocol (Heartbeat.java, OffsetSync.java, Checkpoint.java):
+// formatVersion is the version field in the records of MirrorMaker 2. These are their layouts, in the types of Kafka's
+// protocol (see Heartbeat.java, OffsetSync.java and Checkpoint.java). Upstream is an offset on the source cluster, and
+// downstream is the matching offset on the target.
 //
-//	heartbeat    source string | target string                  version int16 | timestamp int64
-//	offset sync  topic string | partition int32                 upstream int64 | downstream int64
-//	checkpoint   group string | topic string | partition int32  version int16 | upstream int64 | downstream int64 | metadata string
+//	heartbeat    key:    source string | target string
+//	             value:  version int16 | timestamp int64
+//	offset sync  key:    topic string | partition int32
+//	             value:  upstream int64 | downstream int64
+//	checkpoint   key:    group string | topic string | partition int32
+//	             value:  version int16 | upstream int64 | downstream int64 | metadata string
 const formatVersion = 0
 
 func heartbeatRecord(source, target string, now time.Time) *kgo.Record {
@@ -35,13 +40,14 @@ func offsetSyncRecord(topic string, of ledger.Key, at ledger.Point) *kgo.Record 
 	}
 }
 
-// A groupPartition identifies a group's offset in one partition of the cluster that stores the checkpoint.
+// A groupPartition is the key of a checkpoint: a consumer group, and a partition on the cluster that stores the
+// checkpoint.
 type groupPartition struct {
 	group string
 	ledger.Key
 }
 
-// A checkpoint is a group's offset on the source, and its translation.
+// A checkpoint is a group's offset on the source (Up), with its translation for the target (Down).
 type checkpoint struct {
 	ledger.Point
 	metadata string
@@ -57,7 +63,8 @@ func checkpointRecord(topic string, of groupPartition, c checkpoint) *kgo.Record
 	}
 }
 
-// apply applies a record of the checkpoints topic. Like MirrorMaker 2's client, it skips records that it can't decode.
+// apply updates the checkpoints with one record of the checkpoints topic. Like MirrorMaker 2's client, it skips records
+// that it can't decode.
 func (all *checkpoints) apply(key, value []byte) error {
 	k, v := kbin.Reader{Src: key}, kbin.Reader{Src: value}
 	of := groupPartition{k.String(), ledger.Key{Topic: k.String(), Partition: k.Int32()}}

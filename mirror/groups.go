@@ -19,14 +19,15 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// A groupSync translates the offsets of the source's groups for the target. It translates forward for a topic that the
-// flow copies. It translates backward, with the opposite flow's ledger, for a topic that is itself a copy of a target
-// topic.
+// A groupSync translates the offsets of the source's consumer groups into offsets on the target. It uses ledgers, in
+// which flows record the target offset of each copied record. For a topic that this flow copies, it translates forward
+// with this flow's ledger. A source topic may also be a copy of a target topic, made by the opposite flow, which
+// mirrors from the target to the source. For such a topic it translates backward with the opposite flow's ledger.
 type groupSync struct {
 	*flow
 	transactional bool
 
-	back              *tail[ledger.Ledger] // of the opposite flow
+	back              *tail[ledger.Ledger] // the opposite flow's ledger
 	written, received *tail[checkpoints]   // the checkpoints written by this flow, and by the opposite flow
 	out               topicWriter
 	from, to          layout
@@ -45,7 +46,8 @@ func newGroups(f *flow, transactional bool) *groupSync {
 // A move is a translated offset.
 type move struct {
 	checkpoint
-	// echo is set if the source's offset is one that the opposite flow has translated from the target.
+	// echo is set if no consumer committed the offset on the source, but the opposite flow did, by translating it from
+	// the target. Such an offset must not be committed back to the target.
 	echo bool
 }
 
@@ -81,10 +83,11 @@ func (g *groupSync) sync(ctx context.Context) error {
 
 // look reads the offsets of the source's groups, and the data needed to translate them. The order matters:
 //
-//   - The opposite flow commits a group's offset before it writes the checkpoint. So its checkpoints are read before
-//     the offsets; otherwise an offset that it is about to rewind would not be recognized as an echo.
-//   - This flow's ledger is read last, up to the high watermark, so that it lists every copied record that the opposite
-//     flow has read past.
+//   - The opposite flow's checkpoints are read before the offsets. That flow commits a group's offset first and writes
+//     the checkpoint afterwards. In the other order, look could get an old offset with a newer checkpoint, and the
+//     offset would not be recognized as an echo.
+//   - This flow's ledger is read last, and up to the high watermark. It then lists every record that this flow has
+//     copied to the target before the opposite flow's position there.
 func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err error) {
 	if g.from, err = g.source.layout(ctx); err != nil {
 		return nil, err
@@ -123,14 +126,14 @@ func (g *groupSync) addMove(moves map[groupPartition]move, group string, o kadm.
 	}
 	at := groupPartition{group, there}
 	if old, ok := g.written.state[at]; ok && fit == ledger.Earlier && old.Up <= o.At {
-		offset = max(offset, old.Down) // it was translated before its page was dropped
+		offset = max(offset, old.Down) // reuse the exact translation from before the ledger dropped this range
 	}
 	received, ok := g.received.state[groupPartition{group, here}]
 	moves[at] = move{checkpoint{ledger.Point{Up: o.At, Down: offset}, o.Metadata}, ok && received.Down == o.At}
 }
 
-// translate returns the target partition and offset of the first record that a consumer at the given source offset has
-// not read.
+// translate takes a consumer's partition and offset on the source. It returns the target partition and offset of the
+// first record that the consumer has not read.
 func (g *groupSync) translate(here ledger.Key, offset int64) (there ledger.Key, _ int64, _ ledger.Fit) {
 	name := g.copyName(here.Topic)
 	copied := entry(&g.positions.state, here, g.from.topics[here.Topic], g.to.topics[name])
@@ -162,12 +165,14 @@ func (g *groupSync) translate(here ledger.Key, offset int64) (there ledger.Key, 
 }
 
 // translateMutual translates an offset of a topic that is mirrored in both directions under one name. Each cluster has
-// the records of both, in a different order. So a consumer resumes at the first unread record that came from the
-// source, or the first that came from the target, whichever is earlier.
+// the records produced on both clusters, but in a different order. So translateMutual finds two offsets on the target:
+// the first unread record that was produced on the source, and the first that was produced on the target. The consumer
+// resumes at the earlier one.
 func (g *groupSync) translateMutual(copied, original *ledger.Partition, offset int64) (int64, ledger.Fit) {
 	forward, forwardFit := copied.Forward(offset)
 	back, backFit := original.Back(offset)
-	// At the end, the next copied record will follow everything that the opposite flow has read.
+	// The consumer has read all records copied so far. Any record that is copied later will come after everything that
+	// the opposite flow has read, so the backward translation alone is safe.
 	if forwardFit == ledger.AtEnd && g.transactional {
 		return back, backFit
 	}
@@ -183,8 +188,9 @@ func entry(l *ledger.Ledger, key ledger.Key, source, target topicLayout) *ledger
 	return p
 }
 
-// moveIdle commits translated offsets on the target. It rewinds an offset only if that offset is still the one that
-// this flow wrote, and the group has rewound on the source.
+// moveIdle commits translated offsets on the target, for the groups that have no members there. It normally only
+// advances an offset. It rewinds one only if the group has rewound on the source, and the target's offset is still the
+// one that this flow committed.
 func (g *groupSync) moveIdle(ctx context.Context, moves map[groupPartition]move) (failure error) {
 	byGroup := map[string][]groupPartition{}
 	for at, m := range moves {
@@ -208,7 +214,7 @@ func (g *groupSync) moveIdle(ctx context.Context, moves map[groupPartition]move)
 				err = committed.Error()
 			}
 		}
-		// The coordinator rejects a commit from a non-member while the group has members.
+		// These two errors are expected: they mean that the group has members on the target.
 		if err != nil && !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.RebalanceInProgress) {
 			failure = fmt.Errorf("move group %s on %s: %w", group, g.target.alias, clientconfig.Needs("READ", err))
 		}

@@ -20,7 +20,7 @@ type meter struct {
 
 	mu             sync.Mutex
 	active         bool
-	partitions     []gauged // replaced, never changed
+	partitions     []gauged // each commit replaces the slice; it is never modified
 	records, bytes map[string]int64
 	heartbeatMs    int64
 }
@@ -53,14 +53,16 @@ func (m *meter) commit(states []*partitionState, records, bytes map[string]int64
 	}
 }
 
-// deactivate records that the session has ended. The age of the last heartbeat keeps growing.
+// deactivate records that this process has stopped copying. It keeps heartbeatMs, so the reported heartbeat age keeps
+// growing.
 func (m *meter) deactivate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.active, m.partitions = false, nil
 }
 
-// standBy records that another process runs the flow. That process reports the heartbeat age.
+// standBy records that another process runs the flow. It stops reporting the heartbeat age, which is now up to that
+// process.
 func (m *meter) standBy() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"sync"
 )
 
-// Run mirrors until ctx ends, then commits the records it has copied and returns nil. It logs failures and retries,
-// even while a cluster is unreachable. It returns an error only if cfg is invalid, if both ends of a flow are the same
-// cluster, or if a login or certificate is rejected before the flow has started.
+// Run runs the flows until ctx ends. It then commits the records that it has copied, and returns nil. After a failure
+// it logs the error and retries, even while a cluster is unreachable. It returns an error only if cfg is invalid, if
+// both ends of a flow are the same cluster, or if a login or certificate is rejected before the flow has started.
 //
 // Several processes may run the same flow. The process that started last is active, and the others stand by.
 func Run(ctx context.Context, cfg Config) error {

@@ -12,8 +12,8 @@ import (
 // heartbeats is the topic that a flow writes its heartbeats to.
 const heartbeats = "heartbeats"
 
-// copyName returns the name that a topic of the source has on the target. As in MirrorMaker 2, heartbeats get the
-// prefix under identity names too.
+// copyName returns the name that a topic of the source has on the target. That is the topic's name prefixed with the
+// source's alias, unless IdentityNames is set. As in MirrorMaker 2, heartbeat topics always get the prefix.
 func (f *Flow) copyName(topic string) string {
 	if f.IdentityNames && !f.isHeartbeats(topic) {
 		return topic
@@ -25,7 +25,8 @@ func (f *Flow) isHeartbeats(topic string) bool {
 	return topic == heartbeats || strings.HasSuffix(topic, f.Separator+heartbeats)
 }
 
-// cameFromTarget reports whether one of the prefixes of a topic's name is the target's alias.
+// cameFromTarget reports whether a topic was mirrored from the target cluster, directly or through others. In that case
+// one of the prefixes of its name is the target's alias.
 func (f *Flow) cameFromTarget(topic string) bool {
 	if f.IdentityNames && !f.isHeartbeats(topic) {
 		return false
@@ -39,8 +40,8 @@ func (f *Flow) internalName(first, second string) string {
 	return first + f.Separator + second + f.Separator + "internal"
 }
 
-// positionsName returns the name of the ledger topic of a flow from the given cluster. MirrorMaker 2 treats it as one
-// of its own internal topics and does not copy it.
+// positionsName returns the name of the topic in which a flow from the given cluster stores its progress. The name is
+// chosen so that MirrorMaker 2 takes the topic for one of its own internal topics, and does not copy it.
 func (f *Flow) positionsName(from Cluster) string { return f.internalName("mm2-positions", from.Alias) }
 
 func (f *Flow) checkpointsName(from Cluster) string { return f.internalName(from.Alias, "checkpoints") }

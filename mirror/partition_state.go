@@ -15,28 +15,29 @@ import (
 
 // A partitionState is the copier's state for one partition.
 type partitionState struct {
-	*ledger.Partition // the position written so far
+	*ledger.Partition // the partition's ledger entry: how far it has been written to the target
 	key               ledger.Key
 	route             *route
 
-	// The fetch position, which runs ahead of the written position.
+	// The next offset to fetch, and the leader epoch before it. Fetching runs ahead of writing.
 	ahead      int64
 	aheadEpoch int32
-	compared   int32 // the last leader epoch in which the leader's log was confirmed to match the records read
-	generation int   // incremented by rewind; responses to earlier generations are dropped
+	compared   int32 // the last leader epoch whose leader was found to have the records read so far
+	generation int   // incremented by rewind, so that the responses to earlier fetches are dropped
 	fetching   bool
 	notBefore  time.Time
 	served     time.Time         // when a response last had records
 	doubt      topicreader.Doubt // tracks out-of-range errors since the last good response
-	witnessed  time.Time         // when the witness was last checked; zero after an error
+	witnessed  time.Time         // when the last check for a recreated topic was made; zero after an error
 
-	// merge is set when one request per batch is too slow for the partition, and cleared when it has caught up.
+	// merge makes the copier merge small batches. It is set when sending one request per batch is too slow for the
+	// partition, and cleared when the partition has caught up.
 	merge  bool
 	behind int64 // the lag after the last response with records
 
-	// The source's log start and last stable offset in the last response; stable is -1 before the first.
+	// The source's log start offset and last stable offset, as of the last response. Until then, stable is -1.
 	logStart, stable int64
-	unsynced         bool // the last copied record has no offset sync yet
+	unsynced         bool // no MirrorMaker 2 offset sync has been written for the last copied record
 }
 
 // stateOf returns the state of a partition. A new state starts at the ledger's position.
@@ -45,9 +46,11 @@ func (c *copier) stateOf(key ledger.Key) *partitionState {
 		return l
 	}
 	l := &partitionState{Partition: c.ledger.Of(key), key: key, stable: -1}
-	l.Next = max(l.Next, l.End().Up) // without transactions, pages may have been saved without the position
+	// Without transactions, a crash may have saved the offset mapping but not the position.
+	l.Next = max(l.Next, l.End().Up)
 	_, fit := l.Forward(l.End().Up - 1)
-	l.unsynced = fit == ledger.Exact // the previous process may have died right after its commit
+	// Write the last offset sync again: the previous process may have died between its commit and that write.
+	l.unsynced = fit == ledger.Exact
 	if end, ok := c.shortened[key]; ok {
 		next, _ := l.Back(end)
 		c.reset(l, next, ledger.Point{Up: next, Down: end}, "the copy has lost records: copying them again")
@@ -63,7 +66,8 @@ func (l *partitionState) rewind() {
 	l.generation++
 }
 
-// epochToCompare returns the epoch that was read last if a later leader has not confirmed it yet, or else -1.
+// epochToCompare returns the leader epoch of the last record read, if the partition has a newer leader whose log has
+// not been checked against that record yet. Otherwise it returns -1.
 func (l *partitionState) epochToCompare() int32 {
 	if now := l.route.from.leader(l.key.Partition).epoch; l.aheadEpoch < now && l.compared != now {
 		return l.aheadEpoch
@@ -79,7 +83,8 @@ func (l *partitionState) pace(behind int64) {
 
 const sourceReplaced = "the topic was deleted and recreated: its records are appended to the old ones in the copy"
 
-// witnessDue reports whether the next records of a source without a topic id must wait for a check of the witness.
+// witnessDue reports whether the next fetch must check that the source topic was not recreated. Only a topic without an
+// id needs this check, which rereads a known record, the witness.
 func (l *partitionState) witnessDue(now time.Time) bool {
 	const interval = time.Minute
 	return l.route.from.id == [16]byte{} && now.Sub(l.witnessed) > interval
@@ -97,8 +102,9 @@ func (c *copier) verify(l *partitionState) {
 	l.SourceID, l.TargetID = l.route.from.id, l.route.to.id
 }
 
-// relocate moves a partition whose offset is outside the source's log, which ends at end. If diverged is set, end is
-// instead the offset at which the log diverges from the records that were read.
+// relocate handles a partition whose fetch offset is no longer valid on the source, by choosing a new position. If the
+// flag diverged is set, end is the offset at which the source's log diverges from the records that were read. Otherwise
+// the fetch offset was out of range, and end is the end of the log.
 func (c *copier) relocate(l *partitionState, end int64, diverged bool) {
 	switch {
 	case l.Next < l.logStart:
@@ -132,7 +138,8 @@ func (c *copier) block(l *partitionState, cause error) {
 		c.log.Error("a partition is blocked", "topic", l.key.Topic, "partition", l.key.Partition, "offset", l.Next, "error", cause)
 	}
 	pause := c.RefreshInterval
-	if errors.Is(cause, kerr.NotEnoughReplicas) { // an isolated leader returns this error until it is replaced
+	// Retry soon after this error: a leader that is cut off from its followers returns it until it is replaced.
+	if errors.Is(cause, kerr.NotEnoughReplicas) {
 		pause = min(pause, time.Second)
 	}
 	l.Problem, l.notBefore = cause.Error(), time.Now().Add(pause)

@@ -16,7 +16,8 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// every returns a function that runs job at an interval until its context ends. It logs failures and continues.
+// every returns a function that calls job at an interval until the context ends. A failure of job is logged and does
+// not stop the calls.
 func (f *flow) every(interval time.Duration, what string, job func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
@@ -39,8 +40,8 @@ func (f *flow) attempt(ctx context.Context, what string, job func(context.Contex
 	return err
 }
 
-// beat returns a function that writes the heartbeats of the flow from one cluster to another. As in MirrorMaker 2, they
-// go to the second cluster.
+// beat returns a function that periodically writes heartbeats for the pair of clusters from and to. As in MirrorMaker
+// 2, it writes them to the cluster named by the parameter to.
 func (f *flow) beat(from, to *clusterClient) func(context.Context) error {
 	out := topicWriter{cluster: to, topic: heartbeats, replicas: f.ReplicationFactor, log: f.log}
 	return f.every(f.HeartbeatInterval, "write heartbeats to "+to.alias, func(ctx context.Context) error {
@@ -48,7 +49,8 @@ func (f *flow) beat(from, to *clusterClient) func(context.Context) error {
 	})
 }
 
-// writeOffsetSyncs writes, after each commit, an offset sync for the last record copied in each partition.
+// writeOffsetSyncs writes MirrorMaker 2's offset syncs, which pair a source offset with its target offset. After each
+// commit, it writes one for the last record copied in each partition.
 func (f *flow) writeOffsetSyncs(ctx context.Context, copied <-chan map[ledger.Key]ledger.Point) error {
 	out := topicWriter{cluster: f.source, topic: f.internalName("mm2-offset-syncs", f.Target.Alias), replicas: f.ReplicationFactor, log: f.log}
 	if f.OffsetSyncsOnTarget {
@@ -79,7 +81,7 @@ func (o *topicWriter) write(ctx context.Context, records ...*kgo.Record) error {
 			return err
 		}
 	}
-	// ProduceSync would outlast ctx while a request to a dead broker is in flight.
+	// Do not use ProduceSync, which ignores the end of ctx while a request to a dead broker is in flight.
 	results := make(chan error, len(records))
 	for _, r := range records {
 		o.cluster.client.Produce(ctx, r, func(_ *kgo.Record, err error) { results <- err })
@@ -94,13 +96,13 @@ func (o *topicWriter) write(ctx context.Context, records ...*kgo.Record) error {
 		}
 	}
 	if o.exists = failure == nil; failure != nil {
-		o.cluster.client.PurgeTopicsFromProducing(o.topic) // otherwise the client keeps the id of a deleted topic
+		o.cluster.client.PurgeTopicsFromProducing(o.topic) // the topic may have been deleted, so forget its id
 		return fmt.Errorf("topic %s of %s: %w", o.topic, o.cluster.alias, failure)
 	}
 	return nil
 }
 
-// A failureLog logs each persistent failure once a minute, and logs the recovery.
+// A failureLog logs a recurring failure at most once a minute, and logs when the operation succeeds again.
 type failureLog struct {
 	log *slog.Logger
 

@@ -28,15 +28,15 @@ import (
 // requestBytes bounds a produce request that has more than one batch.
 const requestBytes = 16 << 20
 
-// A producer sends encoded batches to the target during one session. It is idempotent, and transactional if it has an
-// id. After an error it is unusable.
+// A producer sends encoded batches to the target. It is idempotent, and transactional if it has a transactional id.
+// After an error it is unusable, and the flow starts a new session with a new producer.
 type producer struct {
 	*clusterClient
 	id        string // the transactional id; "" without transactions
 	identity  batch.Producer
 	sequences map[ledger.Key]int32
 	added     map[ledger.Key]bool    // partitions added to the open transaction
-	topics    map[string]topicLayout // each topic's id as first seen in the session, with its current leaders
+	topics    map[string]topicLayout // by topic: its id as first seen in this session, and its current leaders
 }
 
 // An outgoingBatch is a batch for a partition of the target.
@@ -47,15 +47,15 @@ type outgoingBatch struct {
 	// Set by send.
 	records  int32
 	base     int64 // the offset of the first record
-	rejected error // the target rejected the batch, and would reject a retry
+	rejected error // set if the target rejected the batch and would also reject a retry
 
 	sent      bool
-	uncertain bool // an earlier attempt may have written it
+	uncertain bool // an earlier attempt may have written the batch
 	err       error
 }
 
 // openProducer returns a producer that uses version 1 of the transaction protocol, which every broker since Kafka 0.11
-// supports. Its client never retries a request by itself: see [producer.commit].
+// supports. Its client never retries a request by itself, because a repeated EndTxn is unsafe; see [producer.commit].
 func openProducer(target *clusterClient) (*producer, error) {
 	versions := kversion.Stable()
 	for key, most := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.EndTxn: 4} {
@@ -69,7 +69,7 @@ func openProducer(target *clusterClient) (*producer, error) {
 	return &producer{clusterClient: s, sequences: map[ledger.Key]int32{}, added: map[ledger.Key]bool{}, topics: map[string]topicLayout{}}, nil
 }
 
-// asRetriable wraps a connection failure so that [retry] retries it. The client then tries another broker.
+// asRetriable wraps a connection failure so that [retry] retries it. On the retry, the client picks another broker.
 func asRetriable(err error) error {
 	if _, broken := errors.AsType[*net.OpError](err); broken || kafkaio.Unreached(err) {
 		return fmt.Errorf("%w: %w", kerr.NetworkException, err)
@@ -141,7 +141,7 @@ func (p *producer) findLeaders(ctx context.Context, batches []*outgoingBatch) er
 	if err != nil {
 		return asRetriable(err)
 	}
-	for topic, t := range l.topics { // a broker may not know a new topic yet
+	for topic, t := range l.topics { // keep the old leaders of a topic that this broker does not know yet
 		if err := p.setLeaders(topic, t); err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func (p *producer) findLeaders(ctx context.Context, batches []*outgoingBatch) er
 	return nil
 }
 
-// produce sends each batch once, to all leaders in parallel, and sets its err.
+// produce sends each batch once, to all leaders in parallel, and stores the result in the batch's err field.
 func (p *producer) produce(ctx context.Context, batches []*outgoingBatch) {
 	byNode := map[int32][]*outgoingBatch{}
 	for _, c := range batches {
@@ -204,7 +204,7 @@ func (p *producer) request(ctx context.Context, node int32, batches []*outgoingB
 	}
 }
 
-// save writes records to the ledger's topic.
+// save writes records to the topic that holds the flow's ledger.
 func (p *producer) save(ctx context.Context, topic string, records []ledger.Record) error {
 	const batchBytes = 256 << 10
 	var b batch.Builder

@@ -20,7 +20,8 @@ import (
 	"github.com/millrace/millrace/mirror/internal/ledger"
 )
 
-// A flow is a [Flow] that runs in this process.
+// A flow is a [Flow] that runs in this process. Several processes may run the same Flow, but only one owns it at a
+// time. The ledger, a compacted topic on the target, names the owner and records how far it has copied.
 type flow struct {
 	*settings
 	source, target *clusterClient
@@ -28,12 +29,12 @@ type flow struct {
 	failures       failureLog
 	meter          meter
 
-	me        string // this process, as the ledger's owner
+	me        string // the name under which this process owns the flow
 	positions *tail[ledger.Ledger]
 	entered   bool // this process has owned the flow at some time
-	fenced    bool // the last session ended by losing the flow
-	// shortened holds the end offsets of target partitions that have lost records, until a commit has rewound their
-	// positions.
+	fenced    bool // the last session ended because this process was fenced
+	// shortened holds the end offsets of target partitions that were found to have lost records. An entry stays until a
+	// commit has rewound the partition's position.
 	shortened map[ledger.Key]int64
 }
 
@@ -69,7 +70,7 @@ func isConfigError(err error) bool {
 	return untrusted || errors.Is(err, errOneCluster) || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
-// run starts one session after another until ctx ends.
+// run starts one session after another until ctx ends. A session lasts until the first failure.
 func (f *flow) run(ctx context.Context) error {
 	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for pause := delays.First; ; pause = delays.After(pause) {
@@ -131,7 +132,7 @@ func (f *flow) session(ctx context.Context) error {
 	}
 	if f.HeartbeatInterval > 0 {
 		parts = append(parts, f.beat(f.source, f.target))
-		// Also write heartbeats on the source, which this flow then copies.
+		// Also write heartbeats on the source, unless the opposite flow does. This flow then copies them to the target.
 		if f.opposite == nil || f.opposite.HeartbeatInterval < 0 {
 			parts = append(parts, f.beat(f.target, f.source))
 		}
@@ -139,7 +140,8 @@ func (f *flow) session(ctx context.Context) error {
 	return runAll(ctx, parts...)
 }
 
-// checkEnds contacts both clusters, so that a process that can't reach them does not replace one that can.
+// checkEnds contacts both clusters before this process first claims the flow. A process that can't reach them must not
+// take the flow from one that can.
 func (f *flow) checkEnds(ctx context.Context) error {
 	if f.entered {
 		return nil
@@ -155,8 +157,8 @@ func (f *flow) checkEnds(ctx context.Context) error {
 	return err
 }
 
-// standBy waits while another process keeps committing. A process that has just started does not wait, because it
-// usually replaces one that was killed.
+// standBy waits as long as another process owns the flow and keeps committing. A process that has just started does not
+// wait, because it usually replaces one that was killed.
 func (f *flow) standBy(ctx context.Context) error {
 	told := false
 	for seen, since := int64(-1), time.Now(); f.entered; {
@@ -166,7 +168,7 @@ func (f *flow) standBy(ctx context.Context) error {
 		if f.positions.next != seen {
 			seen, since = f.positions.next, time.Now()
 		}
-		// After this process was fenced, the ledger may still name it, until the other process commits its claim.
+		// If this process was fenced, the ledger may still name it as the owner, until the new owner commits its claim.
 		owner := f.positions.state.Owner
 		if owner == "" || owner == f.me && !f.fenced || time.Since(since) >= f.TakeoverAfter {
 			break
@@ -184,7 +186,7 @@ func (f *flow) standBy(ctx context.Context) error {
 	return nil
 }
 
-// claim fences the previous process, and reads the ledger as that process left it.
+// claim makes this process the flow's owner. It fences the previous owner, and reads the ledger as that owner left it.
 func (f *flow) claim(ctx context.Context, p *producer) error {
 	id := "millrace-mirror-" + f.String()
 	if f.Transactions == Never {
@@ -208,8 +210,9 @@ func (f *flow) claim(ctx context.Context, p *producer) error {
 	return f.positions.catchUp(ctx, topicreader.HighWatermark)
 }
 
-// watchOwner returns a function that ends the session when another process claims the flow after the given ledger
-// offset. It replaces fencing for sessions without transactions.
+// watchOwner returns a function that ends the session when another process claims the flow. The function reads the
+// ledger's topic starting at the offset from. Sessions without transactions need it, because the broker does not fence
+// them.
 func (f *flow) watchOwner(from int64) func(context.Context) error {
 	claims := &tail[ledger.Ledger]{cluster: f.target, topic: f.positions.topic, next: from, state: ledger.Ledger{Owner: f.me}, apply: (*ledger.Ledger).ApplyOwner}
 	return func(ctx context.Context) error {

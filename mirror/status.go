@@ -19,9 +19,9 @@ import (
 type Status struct {
 	Source    string    `json:"source"`
 	Target    string    `json:"target"`
-	Owner     string    `json:"owner"`              // host, process id and a random suffix; "" after a graceful stop
+	Owner     string    `json:"owner"`              // the active process, as host:pid:random; "" after a graceful stop
 	Committed time.Time `json:"committed,omitzero"` // zero if the flow has never run
-	Heartbeat time.Time `json:"heartbeat,omitzero"` // the source's newest heartbeat on the target
+	Heartbeat time.Time `json:"heartbeat,omitzero"` // the time of the newest heartbeat copied to the target
 	// SourceError is set if the request to the source failed. All lags are then unknown.
 	SourceError string            `json:"source_error,omitempty"`
 	Partitions  []PartitionStatus `json:"partitions"`
@@ -41,8 +41,8 @@ type PartitionStatus struct {
 }
 
 // ReadStatus reads the status of a flow from its clusters, whether or not the flow is running. It lists all partitions
-// that the flow selects, including those not yet started. It fails if the request to the target fails. If the source
-// does not respond before ctx ends, ReadStatus returns the target's data alone.
+// that the flow selects, including those that it has not begun to copy. It fails if the request to the target fails. If
+// the source does not respond before ctx ends, ReadStatus returns only the data from the target.
 func ReadStatus(ctx context.Context, flow Flow) (Status, error) {
 	s, err := resolve(flow)
 	if err != nil {
@@ -99,7 +99,7 @@ func (f *flow) sourceRanges(ctx context.Context) (l layout, starts, ends kadm.Li
 			delete(l.topics, topic)
 		}
 	}
-	if len(topics) > 0 { // a partition that is missing from a response has an unknown lag
+	if len(topics) > 0 { // errors are ignored: the affected partitions get an unknown lag
 		starts, _ = f.source.admin.ListStartOffsets(ctx, topics...)
 		ends, _ = f.source.admin.ListCommittedOffsets(ctx, topics...)
 	}

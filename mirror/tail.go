@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// A tail builds a state from the committed records of one of the mirror's own topics. It is not safe for concurrent
-// use.
+// A tail follows one of the mirror's own topics, and builds a state of type S from the topic's committed records. It is
+// not safe for concurrent use.
 type tail[S any] struct {
 	cluster *clusterClient
 	topic   string
@@ -30,8 +30,8 @@ type tail[S any] struct {
 	next   int64
 }
 
-// catchUp reads the topic up to the end offset that bound selects at the time of the call. The state of a topic that
-// does not exist is empty.
+// catchUp reads the topic up to its current end. The parameter bound says whether that is the high watermark or the
+// last stable offset. If the topic does not exist, the state is empty.
 func (t *tail[S]) catchUp(ctx context.Context, bound topicreader.Bound) error {
 	until := int64(-1)
 	err := retry(ctx, func() error {
@@ -88,7 +88,7 @@ func (t *tail[S]) fetch(ctx context.Context, from leader, waitMs int32) (*kmsg.F
 			return nil, err
 		}
 		t.state, t.next = *new(S), start
-		return nil, kerr.OffsetNotAvailable // retriable: the next attempt starts there
+		return nil, kerr.OffsetNotAvailable // retriable: the next attempt reads from the log's start
 	}
 	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 		return nil, err

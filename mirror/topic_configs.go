@@ -28,9 +28,9 @@ type topicConfigs map[string]string
 
 // A description holds the configs of a topic.
 type description struct {
-	own       topicConfigs // set for the topic itself
-	inherited topicConfigs // set for its brokers
-	all       topicConfigs // with the defaults
+	own       topicConfigs // the configs set on the topic itself
+	inherited topicConfigs // the configs that the topic inherits from its brokers' settings
+	all       topicConfigs // all configs, including defaults
 	err       error
 }
 
@@ -76,8 +76,8 @@ func (s *clusterClient) describe(ctx context.Context, topics []string) (map[stri
 	return all, nil
 }
 
-// follows reports whether a config is copied. The "mirror." configs, which make a topic a mirror topic on Millrace's
-// broker, are never copied.
+// follows reports whether a topic config is copied. Configs that start with "mirror." are never copied, because
+// Millrace's broker uses them to make a topic a mirror of another.
 func (f *follower) follows(config string) bool {
 	return f.configs.selects(config) && !strings.HasPrefix(config, "mirror.")
 }
@@ -86,7 +86,7 @@ func (f *follower) follows(config string) bool {
 func (f *follower) wanted(source description) topicConfigs {
 	wanted := maps.Clone(source.own)
 	for key, value := range source.inherited {
-		if f.SourceDefaults || key == maxMessageBytes { // the copy must accept every record
+		if f.SourceDefaults || key == maxMessageBytes { // always copy the size limit: the copy must accept every record
 			wanted[key] = value
 		}
 	}
@@ -94,19 +94,20 @@ func (f *follower) wanted(source description) topicConfigs {
 	return wanted
 }
 
-// configure changes the configs of a copy to the wanted values. It changes one at a time, so that a rejected config
-// does not block the others.
+// configure changes the configs of a topic's copy to the wanted values. It changes one config at a time, so that a
+// rejected config does not block the others.
 func (f *follower) configure(ctx context.Context, topic string, wanted topicConfigs, ours *description) (failures error) {
 	before, known := f.seen[topic]
 	f.seen[topic] = wanted
 	switch {
 	case f.NoConfigs && (!known || len(before) > 0 || f.limits[f.copyName(topic)] > 0):
-		return nil // NoConfigs applies, except to the configs that createCopy had to leave out
+		return nil // with NoConfigs, go on only to set configs that createCopy had to leave out
 	case f.mutual && !known:
 		return nil
 	case !f.mutual:
-		// A one-way copy is compared with its actual configs. Mutual copies pass on only changes; otherwise each flow
-		// would undo the changes made on its target.
+		// For a one-way copy, compare the wanted configs with the copy's actual ones. For a topic that is mirrored in
+		// both directions, compare them with the source's previous configs, and so pass on only changes. Otherwise each
+		// flow would undo the changes that users make on its target.
 		before = ours.own
 	}
 	name := f.copyName(topic)

@@ -20,10 +20,11 @@ import (
 // transactionTimeout is how long the target keeps a dead process's transaction open if no other process takes over.
 const transactionTimeout = time.Minute
 
-// errReplaced ends a session when another process has claimed the flow.
+// errReplaced stops the copying in this process when another process has claimed the flow.
 var errReplaced = errors.New("another process has taken the flow over")
 
-// isFenced reports whether the session has lost the flow to another process, or its transaction to the timeout.
+// isFenced reports whether an error means that another process has taken the flow over, or that this process's
+// transaction has timed out.
 func isFenced(err error) bool {
 	return errors.Is(err, errReplaced) || kafkaio.ProducerFenced(err)
 }
@@ -34,7 +35,8 @@ func rejectsTransactions(err error) bool {
 		errors.Is(err, kerr.UnsupportedForMessageFormat)
 }
 
-// begin gets a producer id. With a transactional id, it aborts the open transaction of that id and fences its producer.
+// begin gets a producer id. If a transactional id is given, the broker also aborts that id's open transaction and
+// fences its previous producer.
 func (p *producer) begin(ctx context.Context, id string) error {
 	err := retry(ctx, func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
@@ -54,8 +56,8 @@ func (p *producer) begin(ctx context.Context, id string) error {
 	return nil
 }
 
-// addToTransaction adds the partitions of batches to the transaction. It marks a batch as rejected if its partition may
-// not be written.
+// addToTransaction adds the partitions of batches to the transaction. It marks a batch as rejected if the target does
+// not allow writing to the batch's partition.
 func (p *producer) addToTransaction(ctx context.Context, batches []*outgoingBatch) error {
 	if p.id == "" {
 		return nil
@@ -97,7 +99,7 @@ func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[le
 				p.added[key] = true
 			case isRejection(err):
 				fresh[key].rejected = clientconfig.Needs("WRITE", err)
-			case errors.Is(err, kerr.OperationNotAttempted): // because of another partition
+			case errors.Is(err, kerr.OperationNotAttempted): // another partition of the request has failed
 				if failure == nil {
 					failure = kerr.ConcurrentTransactions
 				}
@@ -109,8 +111,9 @@ func (p *producer) takeAdded(resp *kmsg.AddPartitionsToTxnResponse, fresh map[le
 	return failure
 }
 
-// commit commits the open transaction. A request without a response is not retried: the first request could arrive late
-// and commit half of the next transaction (KAFKA-17754). The session ends instead, and the next one has a new epoch.
+// commit commits the open transaction. If the request gets no response, commit does not retry it, because the first
+// request could still arrive late and commit half of the next transaction (KAFKA-17754). Instead commit fails, and the
+// flow restarts with a new producer epoch.
 func (p *producer) commit(ctx context.Context) error {
 	if len(p.added) == 0 {
 		return nil

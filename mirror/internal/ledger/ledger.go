@@ -3,16 +3,20 @@
 // Package ledger encodes the state that a mirror flow keeps in a compacted topic on its target: which process runs the
 // flow, how far each partition has been copied, and the target offset of each copied record. It does no I/O.
 //
-// A key begins with a one-byte kind. Numbers are uvarints unless noted, and strings are prefixed with their length.
+// A record's key begins with one byte that gives its kind. Numbers are uvarints unless noted, and strings are prefixed
+// with their length.
 //
-//	'o'                              the owner's name
-//	'a'                              when the owner last committed, in ms
-//	'p' topic partition              source id [16] | target id [16] | started | next | epoch+1 | latest | lost | resets | problem
-//	'w' topic partition              offset | sum uint64: the witness of a source without a topic id; a sum of 0 is none
-//	'r' topic partition from.Up      from.Down | runs; null for a dropped page
+//	Kind      Key                          Value
+//	owner     'o'                          the name of the process that runs the flow
+//	alive     'a'                          when that process last committed, in ms
+//	position  'p' topic partition          source topic id [16] | target topic id [16] | started | next | epoch+1 |
+//	                                       latest | lost | resets | problem
+//	witness   'w' topic partition          offset | checksum uint64, which is 0 if there is no witness
+//	page      'r' topic partition from.Up  from.Down | runs; or null if the page was dropped
 //
-// A witness is a known source record, which is read again to detect a recreated topic. Records of other kinds are
-// ignored, so that a later version can add kinds.
+// [Position] explains the fields of a position. A witness is a known record of a source topic that has no id; the flow
+// reads it again to detect that the topic was recreated. A page is one piece of the mapping from source offsets (Up) to
+// target offsets (Down). Records of other kinds are ignored, so that a later version can add kinds.
 package ledger
 
 import (
@@ -71,7 +75,7 @@ func (l *Ledger) Clone() *Ledger {
 	for k, p := range l.Partitions {
 		q := c.Of(k)
 		q.Position, q.saved, q.pages = p.Position, p.Position, slices.Clone(p.pages)
-		if last := len(q.pages) - 1; last >= 0 { // only the last page is written to
+		if last := len(q.pages) - 1; last >= 0 { // Add modifies only the last page, so the others can be shared
 			q.pages[last].data = slices.Clone(q.pages[last].data)
 		}
 	}
@@ -84,8 +88,8 @@ func Claim(owner string) Record { return Record{[]byte{kindOwner}, appendText(ni
 // Alive returns the record that shows other processes that the owner is alive.
 func Alive(nowMs int64) Record { return Record{[]byte{kindAlive}, appendCounts(nil, nowMs)} }
 
-// AppendChanges appends the records that save the changes since the last call. Pages precede the position, so that
-// after a partial write the position is never ahead of the pages.
+// AppendChanges appends the records that save the partition's changes since the last call. The pages of the offset
+// mapping come before the position, so that after a partial write the position is never ahead of the mapping.
 func (p *Partition) AppendChanges(dst []Record, k Key) []Record {
 	key := func(kind byte, more ...int64) []byte {
 		return appendCounts(appendCounts(appendText([]byte{kind}, k.Topic), int64(k.Partition)), more...)
@@ -147,7 +151,7 @@ func (l *Ledger) Apply(key, value []byte) error {
 	return nil
 }
 
-// ApplyOwner is [Ledger.Apply] for a reader that needs only the owner.
+// ApplyOwner is like [Ledger.Apply], but ignores all records except those that name the owner.
 func (l *Ledger) ApplyOwner(key, value []byte) error {
 	if len(key) == 0 || key[0] != kindOwner {
 		return nil

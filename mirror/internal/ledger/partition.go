@@ -13,11 +13,11 @@ import (
 
 // A Position is how far a partition has been copied.
 type Position struct {
-	SourceID, TargetID [16]byte             // of the topics; zero on clusters without topic ids
-	Witness            topicidentity.Record // a known source record that identifies a topic without an id
+	SourceID, TargetID [16]byte             // the ids of the two topics; zero on clusters without topic ids
+	Witness            topicidentity.Record // a known source record, to detect a recreated topic that has no id
 	Next               int64                // the next source offset to copy
-	Started            bool                 // the source's log has reached Next, so records before a later log start offset are lost
-	Epoch              int32                // the source's leader epoch before Next, or -1
+	Started            bool                 // copying has begun, so a log start offset beyond Next means lost records
+	Epoch              int32                // the leader epoch of the source record before Next, or -1
 	Latest             int64                // the timestamp of the last batch that was copied, in ms
 	Lost               int64                // offsets that the source deleted before they were copied
 	Resets             int64                // how often a topic was recreated or the source was truncated
@@ -27,12 +27,13 @@ type Position struct {
 // A Point pairs a source offset (Up) with a target offset (Down).
 type Point struct{ Up, Down int64 }
 
-// pageRuns is the number of runs after which a new page begins.
+// pageRuns is the number of runs that fill a page.
 const pageRuns = 64
 
-// A page maps the offsets of all records copied between two points. It stores runs of records whose offsets are
-// consecutive on both sides. A run is three uvarints: the gap after the previous run in the source, the same gap in the
-// target, and the run's length.
+// A page is one piece of the mapping from source offsets to target offsets. It covers the records copied between two
+// points, and stores them as runs. A run is a series of records whose offsets are consecutive in both the source and
+// the target. It is encoded as three uvarints: the number of source offsets skipped since the previous run, the number
+// of target offsets skipped, and the run's length.
 type page struct {
 	from, end Point
 	data      []byte
@@ -72,7 +73,7 @@ func (g *page) all() iter.Seq2[Point, int64] {
 type Partition struct {
 	Position
 
-	pages   []page   // by offset; a page begins where the one before ends, unless pages were dropped between them
+	pages   []page   // sorted by offset; contiguous, except where Trim has dropped pages
 	dropped []int64  // keys of pages whose removal is not saved yet
 	saved   Position // the position that AppendChanges last saved
 }
@@ -85,8 +86,8 @@ func (p *Partition) End() Point {
 	return p.pages[len(p.pages)-1].end
 }
 
-// Add notes that n records with consecutive offsets were copied, the first of them at the given offsets. Neither may
-// be before [Partition.End].
+// Add notes that n records with consecutive offsets were copied. The Point at holds the offsets of the first record,
+// neither of which may be before [Partition.End].
 func (p *Partition) Add(at Point, n int64) {
 	if last := len(p.pages) - 1; last < 0 || p.pages[last].runs >= pageRuns && at != p.End() {
 		p.pages = append(p.pages, page{from: p.End(), end: p.End()})
@@ -94,7 +95,7 @@ func (p *Partition) Add(at Point, n int64) {
 	p.pages[len(p.pages)-1].add(at, n)
 }
 
-// Reset discards the mapping. Offsets before from can no longer be translated.
+// Reset discards the mapping, and starts a new one at the Point from. Earlier offsets can no longer be translated.
 func (p *Partition) Reset(from Point) {
 	p.drop(0, len(p.pages))
 	p.pages = []page{{from: from, end: from, changed: true}}
@@ -107,8 +108,9 @@ func (p *Partition) drop(from, to int) {
 	p.pages = slices.Delete(p.pages, from, to)
 }
 
-// Trim drops the pages before the source's log start offset. It then drops pages from the older half until at most the
-// given number remain, which must be at least 4. The resulting gaps grow in proportion to their age.
+// Trim limits the size of the mapping. It drops the pages before the source's log start offset. It then drops pages
+// from the older half until no more than most pages remain; most must be at least 4. It chooses the pages so that each
+// gap in the mapping is small in proportion to the gap's age.
 func (p *Partition) Trim(logStart int64, most int) {
 	p.drop(0, sort.Search(max(len(p.pages)-1, 0), func(i int) bool { return p.pages[i].end.Up >= logStart }))
 	for len(p.pages) > most {

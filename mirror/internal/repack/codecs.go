@@ -18,7 +18,7 @@ import (
 type workspace struct {
 	stored       []stored
 	records      []plan.Raw
-	plain        []byte // of the batch that was decompressed last
+	plain        []byte // the buffer for the batch that was decompressed last
 	decompressor kgo.Decompressor
 	scratch      batch.Scratch
 	lz4          lz4Compressor
@@ -49,7 +49,7 @@ func (w *workspace) compressor(codec kgo.CompressionCodecType) kgo.Compressor {
 	return compressors[codec]()
 }
 
-// compressors are made at their first use.
+// compressors holds, for each codec, a function that creates the compressor at its first use.
 var compressors = [...]func() kgo.Compressor{
 	kgo.CodecNone: lazy(kgo.NoCompression()), kgo.CodecGzip: lazy(kgo.GzipCompression()),
 	kgo.CodecSnappy: lazy(kgo.SnappyCompression()), kgo.CodecZstd: lazy(kgo.ZstdCompression()),
@@ -62,14 +62,15 @@ func lazy(codec kgo.CompressionCodec) func() kgo.Compressor {
 	})
 }
 
-// An lz4Compressor writes frames like Kafka's Java client: 64 KiB blocks, and no checksum besides the batch's CRC.
-// franz-go's compressor adds a checksum, and first copies the data to a 4 MiB buffer.
+// An lz4Compressor writes frames like Kafka's Java client: 64 KiB blocks, and no checksum besides the batch's CRC. It
+// replaces franz-go's compressor, which adds a checksum and first copies the data to a 4 MiB buffer.
 type lz4Compressor struct{ w recordbatch.Compressor }
 
 // Compress implements kgo.Compressor.
 func (c *lz4Compressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
 	if c.w == nil {
-		c.w, _ = recordbatch.NewCompressor(recordbatch.CodecLZ4, recordbatch.CodecLZ4.DefaultLevel()) // both are valid
+		// This cannot fail, because the codec and the level are valid.
+		c.w, _ = recordbatch.NewCompressor(recordbatch.CodecLZ4, recordbatch.CodecLZ4.DefaultLevel())
 	}
 	c.w.Reset(dst)
 	if _, err := c.w.Write(src); err != nil || c.w.Close() != nil {

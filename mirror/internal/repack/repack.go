@@ -2,9 +2,9 @@
 
 // Package repack turns a fetch response into batches that a producer can send to another partition.
 //
-// A batch is passed on unchanged where possible. Its records are decoded and encoded again if compaction has changed
-// it, if it has log append times, if it is too large for the target, or if its records get a header. Small batches are
-// merged, because a produce request takes only one batch per partition.
+// A batch is passed on unchanged where possible. Its records are decoded and encoded again only if compaction has
+// changed the batch, if the batch has log append times or is too large for the target, or if the records need an extra
+// header. Small batches are merged, because a produce request takes only one batch per partition.
 package repack
 
 import (
@@ -21,18 +21,18 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Via is the name of the header that holds the id of a topic that a record has come through.
+// Via is the name of the record header that holds the id of a topic from which the record was copied.
 const Via = "millrace.mirror.via"
 
 const (
 	// Small batches are merged to save produce requests, but only if the fetch returned more than fewBatches batches.
-	// An uncompressed batch is merged if it has fewer than small bytes. A compressed batch is merged only if it has
-	// fewer than tiny bytes, because compressing a larger one again costs more than the saved request. With
-	// Rules.Hurry, the limit is small for both.
+	// The constant small is the size in bytes below which an uncompressed batch is merged. The constant tiny is that
+	// size for a compressed batch, because recompressing a larger one costs more than the saved request. With
+	// Rules.Hurry, the limit small applies to compressed batches too.
 	small, tiny = 128 << 10, 4 << 10
 	fewBatches  = 4
 
-	// mergedBytes bounds a batch that is written here, before compression.
+	// mergedBytes limits the size, before compression, of a batch that this package encodes.
 	mergedBytes = 1 << 20
 	// recordFraming is an upper bound on the encoding overhead of a record.
 	recordFraming = 40
@@ -53,11 +53,11 @@ type Rules struct {
 // A Span is a range of consecutive offsets.
 type Span struct{ First, Count int64 }
 
-// A Batch is ready for [Adopt].
+// A Batch is an encoded record batch for the target. It can be sent once [Adopt] has set its producer.
 type Batch struct {
 	Bytes  []byte
 	Spans  []Span // the offsets of its records in the source
-	Latest int64  // timestamp
+	Latest int64  // the greatest timestamp of its records
 
 	builder *batch.Builder
 }
@@ -80,8 +80,9 @@ type Fetched struct {
 
 var builders = sync.Pool{New: func() any { return new(batch.Builder) }}
 
-// Cut returns the committed records of a fetch response, starting at an offset. The batches may point into the
-// response. If valid batches precede a corrupt one, Cut returns them without an error; the next fetch reports it.
+// Cut returns the committed records of a fetch response as batches, starting at the offset from. The batches may point
+// into the response. If valid batches precede a corrupt one, Cut returns the valid ones without an error. The next
+// fetch then starts at the corrupt batch, and Cut reports the error for it.
 func Cut(fetched *kmsg.FetchResponseTopicPartition, from int64, rules Rules) (Fetched, error) {
 	c := cutter{Rules: rules, workspace: workspaces.Get().(*workspace), out: Fetched{Next: from, Epoch: -1}}
 	defer workspaces.Put(c.workspace)
@@ -112,10 +113,10 @@ type cutter struct {
 	Rules
 	*workspace
 	out     Fetched
-	open    Batch // being written, if it has a builder
+	open    Batch // the batch being encoded, if its builder is set
 	codec   kgo.CompressionCodecType
 	via     []plan.Header // the headers added to each record
-	bare    []byte        // via, encoded
+	bare    []byte        // the encoded form of via, for records without headers of their own
 	headers []plan.Header // scratch
 	encoded []byte        // scratch
 }
@@ -138,7 +139,7 @@ func (c *cutter) take(s *stored, many bool) error {
 	default:
 		got, err := batch.DecodeInto(c.records, s.bytes, c.out.Next, c.decompressor)
 		if err != nil {
-			c.records = nil // the slice may hold stale records beyond its length
+			c.records = nil // do not reuse the slice: it may hold stale records beyond its length
 			return err
 		}
 		if s.codec() != c.codec {

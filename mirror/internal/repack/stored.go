@@ -19,7 +19,7 @@ import (
 type stored struct {
 	recordbatch.Header
 	bytes []byte
-	// hidden is set for a transaction marker, and for a batch of an aborted transaction.
+	// hidden is set for a batch that is not copied: a transaction marker, or a batch of an aborted transaction.
 	hidden bool
 }
 
@@ -51,7 +51,7 @@ func split(all []stored, fetched *kmsg.FetchResponseTopicPartition) ([]stored, e
 	aborted := slices.SortedFunc(slices.Values(fetched.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
-	aborting := map[int64]bool{} // by producer
+	aborting := map[int64]bool{} // the producer ids whose current transaction is aborted
 	for src := fetched.RecordBatches; len(src) >= recordbatch.MagicEnd; {
 		n := recordbatch.Size(src)
 		if n > int64(len(src)) {
@@ -79,7 +79,8 @@ func split(all []stored, fetched *kmsg.FetchResponseTopicPartition) ([]stored, e
 	return all, nil
 }
 
-// Adopt rewrites the header of a batch in place, so that p can send it. It returns the number of records in the batch.
+// Adopt rewrites the header of a batch in place, so that the producer p can send it. It returns the number of records
+// in the batch.
 func Adopt(b []byte, p batch.Producer, sequence int32) int32 {
 	h := recordbatch.ReadHeader(b)
 	p.Assign(&h, sequence)
