@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/registry/internal/store"
 )
 
-// metrics collects the metrics listed in docs/guide/registry.md. No label holds a subject.
+// metrics collects the metrics listed in docs/guide/registry.md. None of them has a label for the subject.
 type metrics struct {
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 	all      []prometheus.Collector
 }
 
-// newMetrics registers the metrics, unless registerer is nil.
+// newMetrics creates the metrics, and registers them unless registerer is nil.
 func newMetrics(s *store.Store, registerer prometheus.Registerer) (*metrics, error) {
 	const prefix = "millrace_registry_"
 	counter := func(name, help string, value func() int64) prometheus.Collector {

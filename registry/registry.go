@@ -36,9 +36,9 @@ type Config struct {
 	ClientOptions []kgo.Opt // TLS, SASL or a dialer for the brokers. Default: none.
 
 	Topic             string        // holds the schemas; created if missing. Default: "_schemas".
-	ReplicationFactor int16         // of a new Topic. Default: 3, or less on a smaller cluster.
-	Compatibility     string        // the level that applies unless the API sets one. Default: "BACKWARD".
-	Timeout           time.Duration // how long the start or a write waits for the cluster. Default: 30s.
+	ReplicationFactor int16         // used if Topic must be created. Default: 3, or less on a smaller cluster.
+	Compatibility     string        // the compatibility level, unless one is set through the API. Default: "BACKWARD".
+	Timeout           time.Duration // how long Open or a write waits for the cluster. Default: 30s.
 
 	// Listen is the TCP address of the API. An empty host means 127.0.0.1, and port 0 picks a free port. Default: none;
 	// the registry serves only as an [http.Handler].
@@ -84,7 +84,7 @@ type Registry struct {
 	metrics *metrics
 	server  *http.Server // nil without Config.Listen
 	url     string
-	public  bool // it listens on more than the loopback interface
+	public  bool // the server listens on more than the loopback interface
 	serving sync.WaitGroup
 	closing sync.Once
 

@@ -22,8 +22,8 @@ import (
 const (
 	mediaType    = "application/vnd.schemaregistry.v1+json"
 	maxBodyBytes = 16 << 20
-	// largeBodyBytes is the size above which requests are served one at a time, because parsing takes hundreds of times
-	// a body's size in memory.
+	// largeBodyBytes is the body size above which requests are served one at a time. Parsing a schema takes hundreds of
+	// times the body's size in memory.
 	largeBodyBytes = 256 << 10
 )
 
@@ -75,7 +75,7 @@ func (r *Registry) admit(w http.ResponseWriter, req *http.Request) (*api.Request
 	return routed, err
 }
 
-// readBody returns the body as UTF-8. It may be a file with a byte order mark.
+// readBody returns the body as UTF-8. The body may come from a file with a byte order mark.
 func readBody(w http.ResponseWriter, req *http.Request) ([]byte, error) {
 	if req.Body == nil || req.Body == http.NoBody {
 		return nil, nil
@@ -107,7 +107,8 @@ func (r *Registry) answer(req *http.Request, routed *api.Request) ([]byte, error
 		return err
 	}
 	written, err := r.store.Do(req.Context(), decide)
-	// Another registry may have just added the item, and clients treat "not found" as final.
+	// Before responding "not found", which clients treat as final, catch up with the topic and try again. Another
+	// registry may have just added the item.
 	if e, ok := errors.AsType[*policy.Error](err); ok && e.Code.Status() == http.StatusNotFound {
 		if err = r.store.Sync(req.Context()); err == nil {
 			written, err = r.store.Do(req.Context(), decide)

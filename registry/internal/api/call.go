@@ -19,21 +19,21 @@ import (
 type call struct {
 	*Request
 	policy.Registry
-	invalid error // the error of the first invalid parameter; it replaces the response
+	invalid error // the error for the first invalid parameter, returned instead of the result
 	facts   []any
 }
 
 // An Answer is the result of a request.
 type Answer struct {
-	Body  []byte // nil: no content
-	Facts []any  // attributes for the log line of a change
+	Body  []byte // nil if the response has no content
+	Facts []any  // log attributes that describe the change, if the request made one
 }
 
 // A text is a response that is sent verbatim, not as JSON.
 type text string
 
-// Answer executes the request. After an error, the caller must discard the records that it has added to the registry's
-// Change.
+// Answer executes the request. A request that changes the registry adds records to registry.Change, for the caller to
+// write to the topic. After an error, the caller must discard those records.
 func (r *Request) Answer(registry policy.Registry) (Answer, error) {
 	c := &call{Request: r, Registry: registry}
 	result, err := r.route.answer(c)
@@ -50,13 +50,15 @@ func (c *call) reject(code policy.Code, format string, args ...any) {
 	c.invalid = cmp.Or(c.invalid, policy.Errorf(code, format, args...))
 }
 
-// scope returns the subject of the path as it is written, or the context if the path has no subject.
+// scope returns the subject in the request's path, without resolving an alias. If the path has no subject, scope
+// returns the request's context, which is a namespace of subjects.
 func (c *call) scope() subjects.Name { return subjects.ParseName(c.path["{subject}"], c.context) }
 
-// subject returns the subject of the path, with an alias resolved.
+// subject returns the subject in the request's path. If that is an alias, subject returns the subject that it stands
+// for.
 func (c *call) subject() subjects.Name { return c.Unalias(c.scope()) }
 
-// place returns the subject and version of the path. Without a version the number is 0.
+// place returns the subject and version in the request's path. If the path has no version, the Number is 0.
 func (c *call) place() subjects.Place {
 	p := subjects.Place{Name: c.subject()}
 	switch given := c.path["{version}"]; strings.ToLower(given) {
@@ -88,10 +90,10 @@ func (c *call) number(name string) int {
 	return n
 }
 
-// deletedOnly also reads the spelling that Python's client sends.
+// deletedOnly reads the parameter "deletedOnly", which Python's client spells "deleted_only".
 func (c *call) deletedOnly() bool { return c.flag("deletedOnly") || c.flag("deleted_only") }
 
-// filter returns the filter that the parameters about deleted versions ask for.
+// filter returns the filter for versions that the parameters "deleted" and "deletedOnly" select.
 func (c *call) filter() subjects.Filter {
 	switch {
 	case c.deletedOnly():
@@ -111,7 +113,8 @@ func (c *call) decode(into any) {
 	}
 }
 
-// page filters and converts items with pick, and returns the page that the parameters offset and limit select.
+// page returns the page of items that the query parameters "offset" and "limit" select. The function pick converts each
+// item, and returns false to leave it out.
 func page[T, R any](c *call, items iter.Seq[T], pick func(T) (R, bool)) []R {
 	offset, limit, found := c.number("offset"), c.number("limit"), []R{}
 	for item := range items {

@@ -70,14 +70,14 @@ type Request struct {
 	Body []byte
 
 	route   route
-	context string            // of the prefix /contexts/{context}
+	context string            // the schema context (a namespace) in the path prefix /contexts/{context}
 	scoped  bool              // the path has that prefix
 	path    map[string]string // the values of the pattern's wildcards
 	query   url.Values
 }
 
-// Route finds the route of a request. It ignores doubled and trailing slashes. [http.ServeMux] would respond to them
-// with a redirect, which registry clients don't follow.
+// Route finds the route of a request. It ignores doubled and trailing slashes. It does not use [http.ServeMux], which
+// would respond to such paths with a redirect that registry clients don't follow.
 func Route(method string, u *url.URL) (*Request, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
@@ -127,5 +127,5 @@ func match(pattern string, parts []string) map[string]string {
 	return values
 }
 
-// contextName returns ".c" for "c", ".c" and ":.c:".
+// contextName normalizes the name of a context: "c", ".c" and ":.c:" all become ".c".
 func contextName(text string) string { return "." + strings.TrimPrefix(strings.Trim(text, ":"), ".") }

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// shown is the JSON form of a version in responses.
+// A shown is the JSON form of a schema version in responses.
 type shown struct {
 	Subject string `json:"subject,omitempty"`
 	Version int32  `json:"version,omitempty"`
@@ -99,7 +99,8 @@ func idOf(v *subjects.Version) any {
 	}{v.Context, v.ID}
 }
 
-// distinct returns a page of the distinct results of part, over the versions that pass a filter.
+// distinct applies the function part to each version that passes the filter. It returns the requested page of the
+// results, without duplicates.
 func (c *call) distinct(versions iter.Seq[*subjects.Version], filter subjects.Filter, part func(*subjects.Version) any) []any {
 	seen := map[any]bool{}
 	return page(c, versions, func(v *subjects.Version) (any, bool) {
@@ -133,7 +134,8 @@ func byGUID(c *call) (*subjects.Version, error) {
 	return nil, policy.Errorf(policy.SchemaNotFound, "Schema %q not found", c.path["{guid}"])
 }
 
-// schemaOfGUID responds without subject and id, which differ between contexts.
+// schemaOfGUID responds with the schema that has a GUID. It omits the subject and the id, because the same schema can
+// have different ones in different contexts.
 func schemaOfGUID(c *call) (any, error) {
 	v, err := byGUID(c)
 	if err != nil {
@@ -168,7 +170,7 @@ func listSchemas(c *call) (any, error) {
 	return list, nil
 }
 
-// listed yields the versions that the parameters subjectPrefix, deleted and latestOnly choose.
+// listed yields the versions that the query parameters "subjectPrefix", "deleted" and "latestOnly" select.
 func (c *call) listed(yield func(*subjects.Version) bool) {
 	filter, latestOnly, versions := c.filter(), c.flag("latestOnly"), c.Versions
 	if latestOnly {

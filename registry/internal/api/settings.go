@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// inherits reports whether a request asks for the effective config or mode, which may be inherited from a wider scope.
+// inherits reports whether a request asks for the effective config or mode. A subject that has none of its own inherits
+// it from its context or from the global settings.
 func (c *call) inherits() bool { return c.path["{subject}"] == "" || c.flag("defaultToGlobal") }
 
 func getConfig(c *call) (any, error) {
@@ -28,7 +29,8 @@ func getConfig(c *call) (any, error) {
 func putConfig(c *call) (any, error) {
 	var update subjects.Config
 	c.decode(&update)
-	c.facts = []any{"settings", slices.Sorted(maps.Keys(update))} // not the values: metadata may be sensitive
+	// Log only the names of the settings, because values such as metadata may be sensitive.
+	c.facts = []any{"settings", slices.Sorted(maps.Keys(update))}
 	if level := update["compatibility"]; level != nil {
 		c.facts = append(c.facts, "compatibility", strings.Trim(string(level), `"`))
 	}

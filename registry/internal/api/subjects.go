@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// prefix returns the parameter subjectPrefix. Under /contexts/{context} it does not match other contexts by a wildcard.
+// prefix returns the query parameter "subjectPrefix", or the default value otherwise. If the request's path starts with
+// /contexts/{context}, a wildcard for the context in the prefix matches only that context.
 func (c *call) prefix(otherwise string) subjects.Name {
 	if c.query.Has("subjectPrefix") {
 		otherwise = c.query.Get("subjectPrefix")

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema"
 )
 
-// Check returns the reasons why a schema is not compatible with a version. With the number 0 it is
-// checked as a registration would check it.
+// Check returns the reasons why a schema is not compatible with the version at p. If p.Number is 0, Check compares the
+// schema with the same versions as a registration would.
 func (r Registry) Check(p subjects.Place, content subjects.Content, normalize bool) ([]string, error) {
 	earlier := r.Newest(p.Name)
 	if p.Number != 0 {
@@ -32,7 +32,8 @@ func (r Registry) Check(p subjects.Place, content subjects.Content, normalize bo
 	return r.conflicts(c, s, earlier), nil
 }
 
-// conflicts returns the incompatibilities of c with the newest earlier version that has any.
+// conflicts checks the new schema c against the earlier versions that the compatibility level requires. It returns the
+// incompatibilities with the newest version that has any.
 func (r Registry) conflicts(c candidate, s settings, newestFirst iter.Seq[*subjects.Version]) []string {
 	direction, transitive := strings.CutSuffix(s.Level, "_TRANSITIVE")
 	if direction == "NONE" {

@@ -41,10 +41,11 @@ type settings struct {
 
 var settable = []string{storedLevel, "compatibilityGroup", "alias", "normalize", "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
 
-// fixed are settings of Confluent's registry that can have only one value here.
+// fixed lists the settings of Confluent's registry for which this registry supports only one value, with that value.
 var fixed = map[string]string{"validateFields": "false", "validateRules": "false", "validateNewSchemas": "true", "compatibilityPolicy": `"STRICT"`}
 
-// settingsOf decodes a config. With an error it still returns the settings that have the right type.
+// settingsOf decodes a config. Even if it returns an error, the result has the settings whose values are of the right
+// type.
 func settingsOf(config subjects.Config) (s settings, err error) {
 	err = json.Unmarshal(subjects.Encode(config), &s)
 	return s, err
@@ -55,7 +56,8 @@ func (r Registry) settings(n subjects.Name) settings {
 	return s
 }
 
-// scopes returns the scopes in which the config and mode of n are looked up, the widest first.
+// scopes returns the scopes in which the config and mode of n are looked up, the widest first: the global settings, n's
+// context, and n itself.
 func scopes(n subjects.Name) []subjects.Name {
 	return []subjects.Name{{Context: subjects.GlobalContext}, {Context: n.Context}, n}
 }
@@ -79,7 +81,7 @@ func (r Registry) OwnConfig(n subjects.Name) subjects.Config {
 	return config
 }
 
-// UpdateConfig changes the settings that update names. A null removes one.
+// UpdateConfig changes the settings that are named in update. A null value removes the setting.
 func (r Registry) UpdateConfig(n subjects.Name, update subjects.Config) error {
 	config := subjects.Config{}
 	maps.Copy(config, r.Config(n))

@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
-// versionProperty is the property of metadata that repeats the number of its version.
+// versionProperty is the metadata property in which a schema version may repeat its own version number.
 const versionProperty = "confluent:version"
 
-// inherit returns c with the metadata and rules that it inherits from the previous version, which may be nil, and from
-// the config.
+// inherit returns c with the metadata and rules that it inherits from the config and from the previous version. The
+// previous version, before, may be nil.
 func inherit(c subjects.Content, before *subjects.Version, s settings) subjects.Content {
 	if before != nil {
 		c.Metadata, c.RuleSet = cmp.Or(c.Metadata, before.Metadata), cmp.Or(c.RuleSet, before.RuleSet)
@@ -31,7 +31,8 @@ func withVersion(m *subjects.Metadata, number int32) *subjects.Metadata {
 	return mergeMetadata(m, &subjects.Metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(number))}})
 }
 
-// sameContract reports whether c has the metadata and rules of v. Either may leave out the versionProperty.
+// sameContract reports whether c and v have the same metadata and rules, which Confluent calls a data contract. It does
+// not count as a difference if one of them omits the versionProperty.
 func sameContract(c subjects.Content, v *subjects.Version) bool {
 	implied, empty := withVersion(nil, v.Number), new(subjects.RuleSet)
 	stored := mergeMetadata(implied, v.Metadata)
@@ -47,7 +48,8 @@ func sortedSet(parts ...[]string) []string {
 	return slices.Compact(all)
 }
 
-// mergeMetadata returns new metadata in which later layers win, or nil if all layers are nil.
+// mergeMetadata merges the given metadata into a new value. Later arguments override earlier ones. It returns nil if
+// all arguments are nil.
 func mergeMetadata(layers ...*subjects.Metadata) *subjects.Metadata {
 	if cmp.Or(layers...) == nil {
 		return nil
@@ -66,7 +68,8 @@ func mergeMetadata(layers ...*subjects.Metadata) *subjects.Metadata {
 	return merged
 }
 
-// mergeRuleSets returns a new set in which later layers win, or nil if all layers are nil.
+// mergeRuleSets merges the given rule sets into a new one. Later arguments override earlier ones. It returns nil if all
+// arguments are nil.
 func mergeRuleSets(layers ...*subjects.RuleSet) *subjects.RuleSet {
 	if cmp.Or(layers...) == nil {
 		return nil
@@ -81,8 +84,8 @@ func mergeRuleSets(layers ...*subjects.RuleSet) *subjects.RuleSet {
 	return &all
 }
 
-// mergeRules appends newer to rules, with defaults filled in, and removes older rules with the same names. It modifies
-// rules.
+// mergeRules appends the rules in newer to the slice rules, with their defaults filled in, and removes the older rules
+// that have the same names. It modifies the slice rules in place.
 func mergeRules(rules, newer []subjects.Rule) []subjects.Rule {
 	replaced := map[string]bool{}
 	for _, r := range newer {

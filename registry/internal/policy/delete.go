@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
-// DeleteVersion deletes a version and returns its number. A permanent deletion must follow a soft one.
+// DeleteVersion deletes a version and returns its number. A version can be deleted permanently only after it has been
+// soft-deleted.
 func (r Registry) DeleteVersion(p subjects.Place, permanent bool) (int32, error) {
 	filter := subjects.All
 	if p.Number == Latest && !permanent {
@@ -37,7 +38,8 @@ func (r Registry) DeleteVersion(p subjects.Place, permanent bool) (int32, error)
 	return v.Number, r.checkUnreferenced(subjects.Live, v)
 }
 
-// DeleteSubject deletes all versions of a subject and returns their numbers. A permanent deletion must follow a soft one.
+// DeleteSubject deletes all versions of a subject and returns their numbers. A subject can be deleted permanently only
+// after it has been soft-deleted.
 func (r Registry) DeleteSubject(n subjects.Name, permanent bool) ([]int32, error) {
 	if !r.Has(n, subjects.All) {
 		return nil, NoSubject(n)
@@ -80,8 +82,8 @@ func (r Registry) removeSettings(n subjects.Name) {
 	r.PutMode(n, "")
 }
 
-// remove deletes versions permanently. Even a soft-deleted version that refers to them prevents that, because records
-// written with it must stay readable.
+// remove deletes versions permanently. It fails if another version refers to one of them. That holds even if the
+// referring version is soft-deleted, because records written with it must stay readable.
 func (r Registry) remove(versions ...*subjects.Version) error {
 	for _, v := range versions {
 		r.RemoveVersion(v.Place)
@@ -89,7 +91,8 @@ func (r Registry) remove(versions ...*subjects.Version) error {
 	return r.checkUnreferenced(subjects.All, versions...)
 }
 
-// checkUnreferenced fails if a version that passes a filter refers to one of versions without being among them.
+// checkUnreferenced fails if one of the given versions is referred to by another version that passes the filter.
+// References among the given versions do not count.
 func (r Registry) checkUnreferenced(filter subjects.Filter, versions ...*subjects.Version) error {
 	among := make(map[*subjects.Version]bool, len(versions))
 	for _, v := range versions {

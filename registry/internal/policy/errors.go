@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package policy decides what a registry accepts: new versions, deletions, configs and modes. It does no I/O: its
-// methods read a state and add the records of a change.
+// Package policy decides what a schema registry accepts: new versions, deletions, configs and modes. It does no I/O.
+// Its methods read the registry's state, and collect the records that the caller must write to the registry's topic.
 package policy
 
 import (
@@ -60,7 +60,7 @@ func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
-// NoSubject returns the error for a missing subject. Some clients compare its text.
+// NoSubject returns the error for a missing subject. Its text must not change, because some clients match on it.
 func NoSubject(n subjects.Name) error { return Errorf(SubjectNotFound, "Subject '%s' not found.", n) }
 
 // NoVersion returns the error for a missing version.

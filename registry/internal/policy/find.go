@@ -11,10 +11,11 @@ import (
 	"github.com/millrace/millrace/internal/encoding/subjects"
 )
 
-// Latest stands for the highest number among the versions of a subject.
+// Latest is a version number that stands for a subject's highest version.
 const Latest = -1
 
-// A Registry evaluates one request against a state.
+// A Registry evaluates one request. Its Change gives access to the registry's state, and collects the records that the
+// request writes.
 type Registry struct {
 	*subjects.Change
 	Level string // the compatibility level that applies if no config sets one
@@ -25,7 +26,7 @@ func (r Registry) Has(n subjects.Name, filter subjects.Filter) bool {
 	return subjects.First(r.Newest(n), filter) != nil
 }
 
-// Version returns a version that passes a filter. The number may be Latest.
+// Version returns the version at p, if it passes the filter. p.Number may be Latest.
 func (r Registry) Version(p subjects.Place, filter subjects.Filter) (*subjects.Version, error) {
 	v := r.At(p)
 	if p.Number == Latest {
@@ -40,8 +41,9 @@ func (r Registry) Version(p subjects.Place, filter subjects.Filter) (*subjects.V
 	return nil, NoSubject(p.Name)
 }
 
-// ByID returns a version with the given id, preferably of the subject in hint. If hint has no context, the subject is
-// searched in all contexts, because deserializers know the subject of a record but not its context.
+// ByID returns a version whose schema has the given id. Ids are unique only within a context, which is a namespace of
+// subjects. ByID prefers the subject named in hint. If hint is in the default context, ByID looks for that subject in
+// all contexts, because deserializers know the subject of a record but not its context.
 func (r Registry) ByID(hint subjects.Name, id int32) (*subjects.Version, error) {
 	for _, n := range append(r.namesakes(hint), subjects.Name{Context: hint.Context}) {
 		if v := subjects.First(r.WithID(n, id), subjects.All); v != nil {
@@ -51,7 +53,8 @@ func (r Registry) ByID(hint subjects.Name, id int32) (*subjects.Version, error) 
 	return nil, Errorf(SchemaNotFound, "Schema %d not found", id)
 }
 
-// Locate returns n, or, if the default context lacks that subject, the subject of that name in another context.
+// Locate normally returns n. But if n is in the default context and does not exist there, Locate returns a subject of
+// the same name in another context, if there is one.
 func (r Registry) Locate(n subjects.Name) subjects.Name {
 	for _, other := range r.namesakes(n) {
 		if r.Has(other, subjects.All) {
@@ -72,7 +75,7 @@ func (r Registry) namesakes(n subjects.Name) []subjects.Name {
 	return all
 }
 
-// Unalias returns the subject that n is an alias of, or n.
+// Unalias returns the subject that n is an alias of. If n is not an alias, it returns n.
 func (r Registry) Unalias(n subjects.Name) subjects.Name {
 	if own, _ := settingsOf(r.Config(n)); own.Alias != "" && n.Subject != "" {
 		return subjects.ParseName(own.Alias, n.Context)
@@ -80,7 +83,7 @@ func (r Registry) Unalias(n subjects.Name) subjects.Name {
 	return n
 }
 
-// ReferencedBy returns the ids of the schemas that refer to a version and pass a filter, in order.
+// ReferencedBy returns the sorted schema ids of the versions that refer to the version at p and pass the filter.
 func (r Registry) ReferencedBy(p subjects.Place, filter subjects.Filter) []int32 {
 	var ids []int32
 	for v := range r.Referrers(p) {

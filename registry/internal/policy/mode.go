@@ -13,7 +13,7 @@ import (
 const (
 	readWrite        = "READWRITE"
 	readOnly         = "READONLY"
-	readOnlyOverride = "READONLY_OVERRIDE" // wins over the modes of narrower scopes
+	readOnlyOverride = "READONLY_OVERRIDE" // read-only, even for contexts and subjects with their own mode
 	importing        = "IMPORT"
 )
 
@@ -44,8 +44,9 @@ func describe(n subjects.Name) string {
 	return "Subject '" + n.String() + "'"
 }
 
-// SetMode sets the mode of a subject or context. Without force, import mode requires that it has no live versions, and
-// permanently removes its soft-deleted versions.
+// SetMode sets the mode of a subject or context. Unless force is set, switching to the mode IMPORT has two effects: it
+// fails if the subject or context has versions that are not deleted, and otherwise it permanently removes the
+// soft-deleted ones.
 func (r Registry) SetMode(n subjects.Name, mode string, force bool) error {
 	if !slices.Contains(modes, mode) {
 		return Errorf(InvalidMode, "The mode %q is not one of %s", mode, strings.Join(modes, ", "))
@@ -65,7 +66,8 @@ func (r Registry) SetMode(n subjects.Name, mode string, force bool) error {
 	return nil
 }
 
-// DeleteMode removes the mode of a subject or context. With recursive, the subjects of a context lose theirs too.
+// DeleteMode removes the mode of a subject or context. If n is a context and recursive is set, DeleteMode also removes
+// the modes of the context's subjects.
 func (r Registry) DeleteMode(n subjects.Name, recursive bool) {
 	r.PutMode(n, "")
 	if !recursive || n.Subject != "" {

@@ -18,7 +18,7 @@ type candidate struct {
 	parsed *schema.Schema
 }
 
-// maxSchemaBytes limits the schema of a request. The record of a longer one would not fit the topic.
+// maxSchemaBytes limits the size of a schema in a request. A longer schema would not fit into a record of the topic.
 const maxSchemaBytes = 8 << 20
 
 // prepare parses the schema of a request for a subject.
@@ -33,7 +33,7 @@ func (r Registry) prepare(n subjects.Name, c subjects.Content, normalize bool) (
 	c.Metadata, c.RuleSet = mergeMetadata(c.Metadata), mergeRuleSets(c.RuleSet)
 	for i, ref := range c.References {
 		if v, err := r.Version(ref.Target(n.Context), subjects.Live); err == nil {
-			c.References[i].Version = v.Number // in place of Latest
+			c.References[i].Version = v.Number // replace Latest with the actual number
 		}
 	}
 	parsed, err := r.parse(n.Context, c)
@@ -49,8 +49,8 @@ func (r Registry) prepare(n subjects.Name, c subjects.Content, normalize bool) (
 	return candidate{c, parsed}, checkRuleSet(c.RuleSet)
 }
 
-// parse parses a schema of a context, with its transitive references. Of two references with the same name, the first
-// wins.
+// parse parses a schema together with its transitive references, which it resolves in the given context. Of two
+// references with the same name, the first wins.
 func (r Registry) parse(context string, c subjects.Content) (*schema.Schema, error) {
 	var all []schema.Reference
 	seen := map[string]bool{}
@@ -95,8 +95,8 @@ func (r Registry) Text(v *subjects.Version, format string) (text string, err err
 	return text, nil
 }
 
-// forms returns the texts that match a version in a lookup. Avro's serializers send a schema with its references
-// inlined.
+// forms returns the schema texts that match a version in a lookup. For Avro, one of them has the references inlined,
+// because that is how Avro's serializers send a schema.
 func (r Registry) forms(v *subjects.Version) []string {
 	forms := []string{v.Schema}
 	parsed, err := r.parse(v.Context, v.Content)

@@ -14,8 +14,11 @@ import (
 // A Registration is a request to register a schema.
 type Registration struct {
 	subjects.Content
-	ID     int32 `json:"id"`      // below 0: any
-	Number int32 `json:"version"` // 0: any; Latest: the schema is to be the latest version, even if an older one has it
+	// ID is the schema id to use. If it is negative, the registry chooses the id.
+	ID int32 `json:"id"`
+	// Number is the version number to use. If it is 0, the registry chooses the number. If it is Latest, the schema
+	// must become the latest version, even if an older version has the same schema.
+	Number int32 `json:"version"`
 }
 
 // Lookup returns the newest version of a subject that has the given schema and passes a filter.
@@ -45,7 +48,8 @@ func (r Registry) find(n subjects.Name, c subjects.Content, filter subjects.Filt
 	return nil
 }
 
-// inherited returns c with the metadata and rules that a new version would have, without an inherited versionProperty.
+// inherited returns c with the metadata and rules that it would inherit as a new version of subject n. The
+// versionProperty is not inherited.
 func (r Registry) inherited(n subjects.Name, c subjects.Content) subjects.Content {
 	own := c.Metadata.Property(versionProperty)
 	if c = inherit(c, subjects.First(r.Newest(n), subjects.Live), r.settings(n)); own == "" && c.Metadata != nil {
@@ -54,8 +58,8 @@ func (r Registry) inherited(n subjects.Name, c subjects.Content) subjects.Conten
 	return c
 }
 
-// Register returns the version of a subject that has the given schema, and adds one if there is none. A request with
-// only metadata or rules uses the schema of the latest version.
+// Register returns the version of a subject that has the given schema, and adds such a version if there is none. A
+// request that has metadata or rules but no schema uses the schema of the latest version.
 func (r Registry) Register(n subjects.Name, req Registration, normalize bool) (*subjects.Version, error) {
 	if n.Subject == "" {
 		return nil, Errorf(InvalidSubject, "The subject has no name")
@@ -67,7 +71,7 @@ func (r Registry) Register(n subjects.Name, req Registration, normalize bool) (*
 	if req.Schema == "" && latest != nil && (req.Metadata != nil || req.RuleSet != nil) {
 		req.Schema, req.Type, req.References = latest.Schema, latest.Type, latest.References
 	}
-	if req.ID == 0 && r.ModeFor(n) != importing { // the zero value of a client's struct
+	if req.ID == 0 && r.ModeFor(n) != importing { // a client sends 0 if its struct's ID is unset
 		req.ID = -1
 	}
 	c, err := r.prepare(n, req.Content, normalize)

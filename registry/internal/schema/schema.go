@@ -26,13 +26,13 @@ const (
 	JSON     Type = "JSON"
 )
 
-// MaxBytes limits the text of a schema together with that of its references.
+// MaxBytes limits the total text size of a schema and its references.
 const MaxBytes = 16 << 20
 
 var errTooLarge = fmt.Errorf("the schema is too large: together with its references, the limit is %d MiB", MaxBytes>>20)
 
-// maxValues limits the JSON values of a schema together with those of its references. Parsing takes up to 1.5 KB
-// for each.
+// maxValues limits the total number of JSON values in a schema and its references. Parsing takes up to 1.5 KB of memory
+// for each value.
 const maxValues = 500_000
 
 // A Reference is a schema that another one uses. Name is the name of an Avro type, the path of a Protobuf import, or
@@ -48,8 +48,8 @@ type Schema struct {
 	}
 }
 
-// Parse parses a schema. refs holds its references and theirs, dependencies first. A Protobuf schema is the text of a
-// .proto file, or a FileDescriptorProto in base64.
+// Parse parses a schema. The slice refs holds the schema's direct and indirect references, each after those that it
+// depends on. A Protobuf schema is the text of a .proto file, or a FileDescriptorProto in base64.
 func Parse(t Type, text string, refs []Reference) (*Schema, error) {
 	text = charset.Decode(text)
 	if err := checkSize(t, text, refs); err != nil {
@@ -105,14 +105,15 @@ func checkSize(t Type, text string, refs []Reference) error {
 	return nil
 }
 
-// Canonical returns the text that the registry stores, compares and returns. It parses to the same schema.
+// Canonical returns the text that the registry stores, compares and returns. Parsing that text gives the same schema.
 func (s *Schema) Canonical() string { return s.parsed.Canonical() }
 
 // Normalized returns the canonical text, with all order-independent parts sorted.
 func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 
-// Format returns the text that ?format= asks for: "resolved" of Avro, "serialized" or "ignore_extensions" of Protobuf.
-// Clients ask before they know the type, so a format of another type gives the canonical text.
+// Format returns the text that the query parameter "format" asks for: "resolved" for Avro, and "serialized" or
+// "ignore_extensions" for Protobuf. A format that belongs to another schema type gives the canonical text, because
+// clients ask for a format before they know the schema's type.
 func (s *Schema) Format(format string) (string, error) {
 	switch strings.ToLower(format) {
 	case "", "default":
@@ -134,8 +135,8 @@ func (s *Schema) Format(format string) (string, error) {
 	return s.Canonical(), nil
 }
 
-// Incompatibilities returns the reasons why reader cannot read data that was written with writer, or nothing if it can.
-// Each has the form "ERROR_TYPE at PLACE: cause".
+// Incompatibilities returns the reasons why data that was written with the writer's schema cannot be read with the
+// reader's schema. The result is empty if it can. Each reason has the form "ERROR_TYPE at PLACE: cause".
 func Incompatibilities(reader, writer *Schema) []string {
 	switch {
 	case reader.typ != writer.typ:

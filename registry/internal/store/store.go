@@ -2,9 +2,9 @@
 
 // Package store keeps the state of a registry in sync with its topic, and writes changes to the topic.
 //
-// Registries that share a topic elect no leader. Before a request is served, the topic is read up to the end that the
-// partition's leader reports. [Store.Sync] also guards against a stale partition leader. write.go explains how
-// concurrent writes are serialized.
+// Registries that share a topic elect no leader among themselves. Before a registry serves a request, it reads the
+// topic up to the end that the partition's leader reports. That broker may have been replaced without knowing it;
+// [Store.Sync] also guards against that. The file write.go explains how concurrent writes are serialized.
 package store
 
 import (
@@ -34,14 +34,16 @@ const (
 type Config struct {
 	Client   []kgo.Opt
 	Topic    string
-	Replicas int16 // of a new topic; 0: three, or what a smaller cluster allows
+	Replicas int16 // used if the topic is created; 0 means three, or less on a smaller cluster
 	Timeout  time.Duration
 	Logger   *slog.Logger
 }
 
-// A Store is the state and its topic. It must be closed.
+// A Store holds the registry's state in memory, and keeps it in sync with the topic. It must be closed.
 type Store struct {
-	Skipped, Written, Retried atomic.Int64 // unreadable records; changes; failed attempts at a change
+	// Skipped counts unreadable records, Written counts committed changes, and Retried counts failed attempts to write
+	// a change.
+	Skipped, Written, Retried atomic.Int64
 
 	cfg       Config
 	newClient watchdog.Opener
@@ -58,7 +60,7 @@ type Store struct {
 	state   *snapshot
 	last    atomic.Int64 // the offset of the last record applied; set under mu
 	end     atomic.Int64 // all offsets below it have been read
-	awaited atomic.Int64 // the offset of the change being committed; none once it is applied
+	awaited atomic.Int64 // the first offset of the change being committed; set to none once it is read back
 
 	writeLock chan struct{} // held by the request that writes; guards the fields below
 	producer  *kgo.Client   // nil until the first change, and after a failed attempt
@@ -67,13 +69,14 @@ type Store struct {
 // none stands for a missing offset.
 const none = -1
 
-// A snapshot is a state that does not change while it has readers. So a request parses and compares schemas without a lock.
+// A snapshot is a state that is not modified while it has readers: new records are applied to a copy. A request can
+// therefore parse and compare schemas without holding a lock.
 type snapshot struct {
 	*subjects.State
-	readers atomic.Int32 // raised under Store.mu
+	readers atomic.Int32 // incremented only while holding Store.mu
 }
 
-// A round is one read of the topic to its end. All requests that arrived before it began share it.
+// A round is one read of the topic to its end. It serves all requests that arrived before it began.
 type round struct {
 	done chan struct{}
 	err  error
@@ -125,8 +128,9 @@ func (s *Store) Size() (names, versions int) {
 	return s.state.Size()
 }
 
-// Do calls decide with the current state, and writes the records that it adds to the Change. If the state
-// changes before they are written, decide is called again. Do reports whether it has written records.
+// Do calls the function decide with a Change that is based on the current state, and writes the records that decide
+// adds to the Change. If the state changes before the records are written, Do calls decide again. Do reports whether it
+// has written records.
 func (s *Store) Do(ctx context.Context, decide func(*subjects.Change) error) (written bool, err error) {
 	s.refresh(ctx)
 	d := &decision{decide: decide}

@@ -21,7 +21,7 @@ import (
 // maxMessageBytes is the max.message.bytes of a new topic.
 const maxMessageBytes = 8 << 20
 
-// load creates or checks the topic, and reads it. It retries, because not all brokers know a new topic at once.
+// load creates or checks the topic, and reads it. It retries, because a new topic takes a moment to reach all brokers.
 func (s *Store) load(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()

@@ -2,9 +2,9 @@
 
 package store
 
-// A change is one transaction. It is committed only if no other record was written between the state that it is based
-// on and its own first offset. So the topic never holds two conflicting records, and compaction can't keep the wrong
-// one.
+// Each change to the registry is one transaction, computed from the state as of some offset. The writer produces the
+// change's records, reads the topic up to the first of them, and commits only if it finds no record after that offset.
+// So the topic never holds two conflicting records, of which compaction might keep the wrong one.
 //
 // All registries of a topic share one transactional id. A registry that wants to write takes the id over, which aborts
 // any open transaction of a killed or paused registry. A fenced registry waits for a random time, takes the id back,
@@ -36,8 +36,8 @@ type decision struct {
 	decide    func(*subjects.Change) error
 	records   []subjects.Record
 	rejection error // the error that decide returned
-	after     int64 // the offset of the last record that decide has seen
-	offset    int64 // of the first record, once a commit was requested; else none
+	after     int64 // the offset of the last record in the state that decide was called with
+	offset    int64 // the offset of the change's first record, once its commit is requested; else none
 }
 
 func (s *Store) decide(d *decision) error {
@@ -80,7 +80,9 @@ func (s *Store) write(ctx context.Context, d *decision) error {
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
-		wait = min(max(wait, time.Since(began)), delays.Max) // on a slow cluster, the other registry needs longer too
+		// Wait at least as long as this attempt took, so that a competing registry can finish its write on a slow
+		// cluster.
+		wait = min(max(wait, time.Since(began)), delays.Max)
 		if err := backoff.Sleep(ctx, wait+rand.N(2*wait)); err != nil {
 			return fmt.Errorf("%w after %v: %w", err, s.cfg.Timeout, cause)
 		}
@@ -104,7 +106,8 @@ func (s *Store) attempt(ctx context.Context, d *decision) error {
 			return err
 		}
 	}
-	if d.offset != none { // an earlier commit failed, or only its response was lost
+	// An earlier attempt requested a commit and got an error. The commit may have succeeded anyway, so check first.
+	if d.offset != none {
 		if applied, err := s.outcome(ctx, d); applied || err != nil {
 			return err
 		}
@@ -163,9 +166,12 @@ func (s *Store) transact(ctx context.Context, d *decision) error {
 	return s.producer.EndTransaction(ctx, kgo.TryCommit)
 }
 
-// produce sends records and returns the offset of the first. Unlike ProduceSync, it gives up on records in flight when ctx ends.
+// produce sends records and returns the offset of the first. Unlike ProduceSync, it gives up on records in flight when
+// ctx ends.
 func (s *Store) produce(ctx context.Context, records []subjects.Record) (int64, error) {
-	const atOnce = 256 // tombstones of a large subject: their batch must fit a topic with Kafka's default limit
+	// Deleting a large subject makes many tombstones. Send them in chunks, so that each batch fits Kafka's default size
+	// limit.
+	const atOnce = 256
 	first := int64(none)
 	results := make(chan kgo.ProduceResult, atOnce)
 	for chunk := range slices.Chunk(records, atOnce) {
@@ -189,7 +195,8 @@ func (s *Store) produce(ctx context.Context, records []subjects.Record) (int64, 
 	return first, nil
 }
 
-// outcome waits until the transaction of d has ended in the topic, and reports whether it was committed.
+// outcome waits until the end of d's transaction has been read from the topic, and reports whether the transaction was
+// committed.
 func (s *Store) outcome(ctx context.Context, d *decision) (applied bool, err error) {
 	if err := s.readUpTo(ctx, d.offset+1); err != nil {
 		return false, err
@@ -201,8 +208,8 @@ func (s *Store) outcome(ctx context.Context, d *decision) (applied bool, err err
 	return applied, nil
 }
 
-// readUpTo waits until all offsets below end are read. It polls, because a broker writes a transaction's marker after
-// it has acknowledged the commit.
+// readUpTo waits until all offsets below end are read. It must poll, because a broker writes a transaction's marker
+// only after acknowledging the commit.
 func (s *Store) readUpTo(ctx context.Context, end int64) error {
 	delays := backoff.Exponential{First: time.Millisecond, Max: 100 * time.Millisecond}
 	for wait := time.Duration(0); s.end.Load() < end; wait = delays.After(wait) {

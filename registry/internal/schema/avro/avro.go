@@ -3,8 +3,9 @@
 // Package avro parses, prints and compares Avro schemas as Avro's Java library does inside Confluent's registry. Its
 // comparison also checks logical types and invalid defaults.
 //
-// It does not use the Avro library of the serdes. A registry must accept what Java accepts, such as defaults of the
-// wrong type, must return the same text as Java, and must list all incompatibilities instead of the first.
+// It does not use the Avro library that Millrace's serdes use, because a registry has different needs. It must accept
+// whatever Java accepts, such as defaults of the wrong type. It must return the same text as Java. And it must list all
+// incompatibilities instead of only the first.
 package avro
 
 import (
@@ -23,20 +24,22 @@ type Schema struct {
 	canonical string
 }
 
-// A node is a type.
+// A node is one Avro type in a schema.
 type node struct {
 	kind     string          // a primitive, record, enum, fixed, array, map or union
-	source   *jsontree.Value // has the doc and the properties
+	source   *jsontree.Value // the type's JSON, which has its doc and properties
 	name     name
 	aliases  []name
-	imported bool // defined by a reference
+	imported bool // the type is defined in a referenced schema
 	fields   []*field
 	byName   map[string]*field
 	symbols  map[string]bool
 	size     int64
-	element  *node // of an array or a map
+	element  *node // the element type of an array or a map
 	branches []*node
-	readers  map[string][]*node // the branches by simple name; "" has the unnamed ones and those with aliases
+	// readers indexes a union's branches by their name without the namespace. Unnamed branches, and branches with
+	// aliases, are under the key "".
+	readers map[string][]*node
 }
 
 type field struct {
@@ -76,7 +79,8 @@ func primitive(kind string) bool {
 	return slices.Contains([]string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}, kind)
 }
 
-// Parse parses a schema, which may use all named types of refs.
+// Parse parses a schema. The sequence refs yields the name and text of each referenced schema, whose named types the
+// schema may use.
 func Parse(text string, refs iter.Seq2[string, string]) (*Schema, error) {
 	s := &Schema{types: map[name]*node{}}
 	for refName, refText := range refs {
@@ -98,13 +102,13 @@ func Parse(text string, refs iter.Seq2[string, string]) (*Schema, error) {
 	return s, nil
 }
 
-// Canonical returns the text that Java's Schema.toString gives. The types of references appear by name.
+// Canonical returns the text that Java's Schema.toString gives. Types from referenced schemas appear only by name.
 func (s *Schema) Canonical() string { return s.canonical }
 
 // Normalized returns the canonical text with sorted properties and aliases.
 func (s *Schema) Normalized() string { return s.print(true, isImported) }
 
-// Resolved returns the canonical text with the types of references defined in it.
+// Resolved is like Canonical, but includes the definitions of the types from referenced schemas.
 func (s *Schema) Resolved() string { return s.print(false, func(*node) bool { return false }) }
 
 func isImported(n *node) bool { return n.imported }

@@ -13,25 +13,27 @@ import (
 
 const maxName = 1000 // bytes of a name or a namespace
 
-// A parser reads one document. It continues after an error, and keeps the first error.
+// A parser reads one JSON document, which is a schema or one of its references. It continues after an error, and keeps
+// the first error.
 type parser struct {
-	types    map[name]*node // of this document and of those before it
+	types    map[name]*node // the named types of this document and of those parsed before it
 	defined  map[name]bool  // the names defined in this document
 	imported bool
 	uses     []use
 	unions   []*node
-	repeated []*node // definitions that an earlier document has too
+	repeated []*node // definitions of names that an earlier document also defines
 	err      error
 }
 
-// A use is a type given by name. It is looked up at the end, because its definition may follow it.
+// A use is a place where a document refers to a type by name. The name is looked up after the whole document is read,
+// because the definition may come later.
 type use struct {
 	slot  **node
 	name  *jsontree.Value
 	space string
 }
 
-// parse returns the type that a document describes, and adds its named types to types.
+// parse returns the type that a document describes, and adds the document's named types to the map types.
 func parse(document string, types map[name]*node, imported bool) (*node, error) {
 	v, err := jsontree.Parse(withoutComments(document))
 	if err != nil {
@@ -72,7 +74,8 @@ func (p *parser) need(v *jsontree.Value, key string, kind jsontree.Kind) *jsontr
 	return nil
 }
 
-// read stores the type that v describes in slot, now or when all names are known.
+// read stores the type that v describes in *slot. If v only names a type, the slot is filled later, when all names are
+// known.
 func (p *parser) read(slot **node, v *jsontree.Value, space string) {
 	switch {
 	case p.err != nil:
@@ -133,7 +136,8 @@ func (p *parser) readObject(slot **node, v *jsontree.Value, space string) {
 	}
 }
 
-// define registers n under its name. It returns n, or the earlier definition if a reference already defines that name.
+// define registers the type n under its name, and returns n. If a referenced schema already defines that name, define
+// returns the earlier definition instead.
 func (p *parser) define(n *node, space string) *node {
 	v := n.source
 	if own := v.Get("namespace"); own.Is(jsontree.String) {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// These members are not properties. Java drops those that have no meaning for a type.
+// These lists hold the JSON keys that Avro reserves in a type, an enum and a field. All other keys are custom
+// properties. Like Java, the printer drops a reserved key that has no meaning for the type at hand.
 var (
 	typeKeys  = []string{"type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "size", "symbols"}
 	enumKeys  = append([]string{"default"}, typeKeys...)
@@ -26,7 +27,7 @@ type printer struct {
 	printed map[*node]bool
 }
 
-// print returns the text of the schema. Named types for which omit returns true appear only by name.
+// print returns the text of the schema. Named types for which the function omit returns true appear only by name.
 func (s *Schema) print(normalize bool, omit func(*node) bool) string {
 	p := &printer{Writer: jsontree.Writer{Sort: normalize, Number: javaNumber}, types: s.types, omit: omit, printed: map[*node]bool{}}
 	p.node(s.root, "")
@@ -39,7 +40,7 @@ func (p *printer) node(n *node, space string) {
 		jsontree.List(&p.Writer, n.branches, func(b *node) { p.node(b, space) })
 	case p.printed[n] || p.omit(n):
 		if n.name.space == "" && p.types[name{space, n.name.simple}] == nil {
-			space = "" // no other type hides it
+			space = "" // the plain name is unambiguous: the enclosing namespace has no such type
 		}
 		p.Quote(n.name.within(space))
 	case n.named():
@@ -59,7 +60,7 @@ func (p *printer) node(n *node, space string) {
 	}
 }
 
-// within returns the text that stands for n in a namespace.
+// within returns the text that refers to n from inside the given namespace.
 func (n name) within(space string) string {
 	keyword := primitive(n.simple) || slices.Contains([]string{"record", "enum", "fixed", "array", "map", "union"}, n.simple)
 	if n.space == space && (space == "" || !keyword) {
@@ -125,7 +126,8 @@ func (p *printer) field(f *field, space string) {
 	p.WriteByte('}')
 }
 
-// fieldDefault writes a default. For a float, "1" becomes 1.0, and in the normalized text 1 does too.
+// fieldDefault writes a field's default value. For a float or double field, it writes the string "1" as 1.0. In the
+// normalized text, it also writes the number 1 as 1.0.
 func (p *printer) fieldDefault(d *jsontree.Value, typ *node) {
 	if (typ.kind == "float" || typ.kind == "double") && (p.Sort || d.Is(jsontree.String)) {
 		if text, ok := javaDouble(d.Text); ok {
@@ -136,7 +138,8 @@ func (p *printer) fieldDefault(d *jsontree.Value, typ *node) {
 	p.Value(d)
 }
 
-// properties returns the members of v that are not among keys. In the normalized text a logical type comes first.
+// properties returns the members of v that are not among keys. For the normalized text it sorts them, with
+// "logicalType" first.
 func (p *printer) properties(v *jsontree.Value, keys []string) []*jsontree.Value {
 	list := slices.DeleteFunc(slices.Clone(v.Items()), func(m *jsontree.Value) bool { return slices.Contains(keys, m.Key) })
 	if p.Sort {

@@ -47,7 +47,8 @@ func check(c *walk, r, w *node) {
 	}
 }
 
-// matchesName reports whether n can read a writer's type of that name. Namespaces matter only in aliases.
+// matchesName reports whether the reader's type n matches the name of a writer's type. The type's own name matches in
+// any namespace, but an alias must match the writer's full name.
 func (n *node) matchesName(writer name) bool {
 	return n.name.simple == writer.simple || slices.Contains(n.aliases, writer)
 }

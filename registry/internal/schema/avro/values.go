@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// logicalTypes lists the types that each logical type of the specification is valid for. Readers ignore any other.
+// logicalTypes maps each logical type of the Avro specification to the types that it may annotate. Readers ignore a
+// logical type on any other type.
 var logicalTypes = map[string][]string{
 	"decimal": {"bytes", "fixed"}, "big-decimal": {"bytes"}, "uuid": {"string", "fixed"}, "duration": {"fixed"},
 	"date": {"int"}, "time-millis": {"int"}, "time-micros": {"long"},
@@ -49,10 +50,10 @@ func checkLogicalTypes(c *walk, r, w *node) {
 	}
 }
 
-// maxDefaultDepth stops the check of a default that refers to itself.
+// maxDefaultDepth limits the recursion in isValue, which would be endless for a default value that contains itself.
 const maxDefaultDepth = 3000
 
-// isValue reports whether v is a valid default for the type n. It may match any branch of a union, as in Avro 1.12 and
+// isValue reports whether v is a valid default for the type n. For a union, v may match any branch, as in Avro 1.12 and
 // later.
 func isValue(c *walk, n *node, v *jsontree.Value, depth int) bool {
 	if v == nil || depth > maxDefaultDepth || !c.Spend(1) {

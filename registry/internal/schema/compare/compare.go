@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package compare walks the graphs of two schemas side by side, and collects the places where a rule fails.
+// Package compare walks the graphs of a reader's and a writer's schema side by side, and collects the places where a
+// compatibility rule fails. A pair of nodes "fits" if the rule holds for it.
 //
-// The verdict on each pair of nodes is cached, so a shared type is compared once. A pair that recurs while it is being
-// decided is assumed to fit. If it then fails, the positive verdicts reached in the meantime are discarded. A failure
-// is final, so the work is polynomial.
+// The verdict on each pair is cached, so a shared type is compared once. In a recursive schema, a pair can come up
+// again while it is still being decided, and is then assumed to fit. If that pair turns out to fail, the positive
+// verdicts reached in the meantime are discarded. A negative verdict is never discarded, so the work is polynomial.
 package compare
 
 import (
@@ -16,10 +17,10 @@ import (
 // The limits of one comparison.
 const (
 	maxSteps     = 20_000_000
-	stepsPerPair = 10 // a pair takes memory as well as time
+	stepsPerPair = 10 // a new pair counts as this many steps, because it also takes memory
 	maxDepth     = 50_000
 	maxFindings  = 100
-	maxText      = 500 // bytes of a place or a cause
+	maxText      = 500 // the most bytes of a finding's path, and of its cause
 )
 
 type verdict uint8
@@ -27,31 +28,31 @@ type verdict uint8
 const (
 	unknown verdict = iota
 	deciding
-	assumed // deciding, and another verdict relies on it
+	assumed // still deciding, and another verdict has assumed that the pair fits
 	fits
 	fails
-	reported // fails, and is among the findings
+	reported // the pair fails, and is already among the findings
 )
 
 type pair[N comparable] struct{ reader, writer N }
 
-// A Rule checks one pair of nodes by calling the methods of the Walk. It may be called more than once per pair. A pair
-// must never fail because another pair fits.
+// A Rule checks one pair of nodes by calling the methods of the Walk. It may be called more than once per pair. A rule
+// must be monotonic: it must never fail a pair because another pair fits.
 type Rule[N comparable] func(walk *Walk[N], reader, writer N)
 
 // A Walk is one comparison of two schemas.
 type Walk[N comparable] struct {
 	rule     Rule[N]
 	verdicts map[pair[N]]verdict
-	fitting  []pair[N] // in the order of their verdicts
+	fitting  []pair[N] // the pairs found to fit, in the order in which they were decided
 	steps    int
-	depth    int  // active calls of Fits; findings are recorded only at depth 0
-	failed   bool // of the innermost call of Fits
+	depth    int  // the number of active calls of Fits; findings are recorded only at 0
+	failed   bool // the pair of the innermost call of Fits has failed
 	path     []string
 	findings []string
 }
 
-// Run returns the findings of rule for two schemas.
+// Run applies a rule to the root nodes of two schemas, and returns the findings: one message for each failure.
 func Run[N comparable](reader, writer N, rule Rule[N]) []string {
 	w := &Walk[N]{rule: rule, verdicts: map[pair[N]]verdict{}}
 	w.Compare(reader, writer)
@@ -110,8 +111,8 @@ func (w *Walk[N]) decide(p pair[N]) bool {
 	return false
 }
 
-// Compare requires that a pair fits. The pair lies at path below the current one. A pair that occurs in several places
-// is reported at the first.
+// Compare checks a nested pair of nodes, and fails the current pair unless the nested pair fits. The path leads from
+// the current pair to the nested one. A pair that occurs in several places is reported only at the first.
 func (w *Walk[N]) Compare(reader, writer N, path ...string) {
 	if w.depth > 0 {
 		w.failed = w.failed || !w.Fits(reader, writer)
@@ -127,10 +128,10 @@ func (w *Walk[N]) Compare(reader, writer N, path ...string) {
 	w.path = w.path[:len(w.path)-len(path)]
 }
 
-// At is a path below the current pair.
+// An At is a path in the schema, relative to the current pair.
 type At []string
 
-// Fail fails the current pair, with an error type and a cause.
+// Fail marks the current pair as failing. The finding has the given error type and path, and the formatted cause.
 func (w *Walk[N]) Fail(errorType string, at At, format string, args ...any) {
 	if w.depth > 0 {
 		w.failed = true

@@ -8,8 +8,9 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/compare"
 )
 
-// otherKind checks nodes of different kinds. They fit if one of the reader's alternatives reads the writer, or if the
-// reader reads one of the conditions that the writer's data meets.
+// otherKind checks a reader's node r and a writer's node w of different kinds, such as a string and an anyOf. They are
+// compatible in two cases: r lists alternatives, and one of them accepts all data of w; or w is an allOf, and r accepts
+// all data of one of its subschemas.
 func (c checker) otherKind(r, w *node) {
 	if (r.kind != "allOf" || len(r.parts) == 1) && slices.ContainsFunc(r.parts, func(part *node) bool { return c.Fits(part, w) }) {
 		return
@@ -21,8 +22,8 @@ func (c checker) otherKind(r, w *node) {
 	c.explain(r.parts, w, nil)
 }
 
-// combinations checks two nodes of the kinds allOf, anyOf and oneOf. Each part of the shorter list needs a part of its
-// own in the other list.
+// combinations checks two nodes that each combine subschemas (parts) with allOf, anyOf or oneOf. Each part of the node
+// with fewer parts must be paired with a different, compatible part of the other node.
 func (c checker) combinations(r, w *node) {
 	read, written := len(r.parts), len(w.parts)
 	switch {
@@ -50,22 +51,25 @@ func (c checker) combinations(r, w *node) {
 	}
 }
 
-// explain adds the findings of the first candidate that has the writer's kind. It is called after a failure.
+// explain adds details after a failure. It compares w with the first of the reader's candidates that has the same kind,
+// and so reports why the closest match fails.
 func (c checker) explain(candidates []*node, w *node, at compare.At) {
 	if i := slices.IndexFunc(candidates, func(r *node) bool { return r.followed().kind == w.followed().kind }); i >= 0 {
 		c.Compare(candidates[i], w, at...)
 	}
 }
 
-// A matching pairs the writer's parts with parts of the reader that read them, by augmenting paths.
+// A matching pairs each of the writer's parts with a different part of the reader that accepts its data. It is a
+// bipartite matching, found by augmenting paths.
 type matching struct {
 	checker
 	readers []*node
-	free    []*node         // the readers without a partner
-	partner map[*node]*node // by reader
+	free    []*node         // the reader's parts that are not paired yet
+	partner map[*node]*node // for each paired part of the reader, the writer's part
 }
 
-// pair returns nil if every part of the shorter list can be paired, or else an unpaired writer.
+// pair pairs the writer's parts with m.readers. It returns nil if it can pair every part of the shorter of the two
+// lists. Otherwise it returns a writer's part that it could not pair.
 func (m *matching) pair(writers []*node) *node {
 	spare := max(len(writers)-len(m.readers), 0)
 	for _, w := range m.pairUnchanged(writers) {
@@ -78,8 +82,8 @@ func (m *matching) pair(writers []*node) *node {
 	return nil
 }
 
-// pairUnchanged pairs the parts that have the same text, so that long lists take linear time in any order. It returns
-// the other writers.
+// pairUnchanged pairs the parts that have the same text in both schemas, and returns the writer's remaining parts. This
+// shortcut keeps the time linear for long lists, even if they were reordered.
 func (m *matching) pairUnchanged(writers []*node) (rest []*node) {
 	byText := map[digest]*node{}
 	for _, r := range m.readers {
@@ -96,7 +100,7 @@ func (m *matching) pairUnchanged(writers []*node) (rest []*node) {
 	return rest
 }
 
-// place finds a partner for w. It may move other writers to other readers.
+// place finds a reader's part for the writer's part w. To free one, it may pair other parts of the writer differently.
 func (m *matching) place(w *node, tried map[*node]bool) bool {
 	for i, r := range m.free {
 		if m.Fits(r, w) {

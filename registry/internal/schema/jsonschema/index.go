@@ -16,7 +16,7 @@ const maxAddress = 2000 // bytes of a resolved $id
 
 var drafts = map[string]int{"draft-04": 4, "draft-06": 6, "draft-07": 7, "draft/2019-09": 2019, "draft/2020-12": 2020}
 
-// draftOf returns the draft whose metaschema has the address, or 0.
+// draftOf returns the number of the JSON Schema draft whose metaschema has the given URL, or 0.
 func draftOf(address string) int {
 	_, path, _ := strings.Cut(address, "://json-schema.org/")
 	name, _, _ := strings.Cut(path, "/schema")
@@ -27,7 +27,7 @@ func draftOf(address string) int {
 type scope struct {
 	draft    int
 	base     *url.URL
-	resource *jsontree.Value // the nearest schema with an address: the one that "#" means
+	resource *jsontree.Value // the nearest enclosing schema with an $id; "#" refers to it
 	document *jsontree.Value
 }
 
@@ -40,7 +40,7 @@ type anchor struct {
 type index struct {
 	scopes    map[*jsontree.Value]scope
 	addresses map[string]*jsontree.Value
-	names     map[string]*jsontree.Value // the references
+	names     map[string]*jsontree.Value // the referenced documents, by name
 	anchors   map[anchor]*jsontree.Value
 }
 
@@ -60,7 +60,8 @@ func newIndex(root *jsontree.Value, refs iter.Seq2[string, string]) (*index, err
 	return x, nil
 }
 
-// publish gives v an address, and returns the scope within v. An address that is no URL has no effect.
+// publish registers v under an address, such as its $id, and returns the scope that applies within v. An address that
+// is not a valid URL is ignored.
 func (x *index) publish(v *jsontree.Value, address string, s scope) scope {
 	address, _, _ = strings.Cut(address, "#")
 	if u, err := s.base.Parse(address); address != "" && err == nil && len(u.String()) <= maxAddress {
@@ -70,7 +71,8 @@ func (x *index) publish(v *jsontree.Value, address string, s scope) scope {
 	return s
 }
 
-// add records the addresses and anchors in v. Unknown keywords may hold schemas too.
+// add records the $id addresses and the anchors in v. It also searches the values of unknown keywords, which may hold
+// schemas too.
 func (x *index) add(v *jsontree.Value, s scope) {
 	if v.Is(jsontree.Object) || v.Parent == nil {
 		s = x.enter(v, s)
@@ -121,7 +123,8 @@ func (x *index) find(ref *jsontree.Value) *jsontree.Value {
 		fragment = decoded
 	}
 	if address == "" {
-		// Schema generators give each property an $id, but still use "#" for the whole document.
+		// Fall back to the whole document. Some schema generators give each property an $id, but still use "#" to mean
+		// the document.
 		return cmp.Or(x.within(s.resource, fragment), x.within(s.document, fragment))
 	}
 	resource := x.names[address]

@@ -3,8 +3,10 @@
 // Package jsonschema parses and compares JSON Schemas of the drafts 4 to 2020-12, with the same results as Confluent's
 // registry.
 //
-// The comparison is structural. Each schema becomes a node of one kind. A schema that mixes kinds, such as a type with
-// an enum, becomes an allOf of them. The package does not use a validator's compiler, which rejects schemas that
+// The comparison is structural. Each schema becomes a node of one kind, such as "string" or "enum". A schema that mixes
+// kinds, such as a type with an enum, becomes an allOf with one node for each kind.
+//
+// The package does not use the schema compiler of the validation library. That compiler rejects schemas that
 // Confluent's registry accepts, and takes quadratic time in the number of properties.
 package jsonschema
 
@@ -22,7 +24,8 @@ type Schema struct {
 	canonical string
 }
 
-// These are the kinds of nodes besides the types of JSON, allOf, anyOf, oneOf, not, if, enum and const.
+// These are additional kinds of nodes. The other kinds are named after the JSON types, and after the keywords allOf,
+// anyOf, oneOf, not, if, enum and const.
 const (
 	anything   = "any value"
 	nothing    = "no value"
@@ -30,27 +33,27 @@ const (
 	metaschema = "a JSON Schema"
 )
 
-// A node is a schema, or the keywords of one kind in it.
+// A node is a schema. If the schema mixes kinds, a node may also stand for just the keywords of one kind.
 type node struct {
 	kind    string
 	source  *jsontree.Value
-	digest  digest  // of source, if the node is listed in an allOf, anyOf or oneOf
-	parts   []*node // of allOf, anyOf and oneOf
-	target  *node   // of $ref and not
+	digest  digest  // the hash of source, if the node is listed in an allOf, anyOf or oneOf
+	parts   []*node // the subschemas of an allOf, anyOf or oneOf
+	target  *node   // the schema that a $ref or a "not" refers to
 	values  map[digest]bool
-	listed  []value // the same values in their order
+	listed  []value // the values of an enum or const, in their order
 	bounds  map[string]float64
 	integer bool
 	factor  *big.Rat // multipleOf
 
 	// The members of an object are its properties. The members of an array are the positions of its tuple.
 	members  table[*node]
-	closed   bool  // other members are forbidden
-	others   *node // the schema of other members
+	closed   bool  // members that are not listed are forbidden
+	others   *node // the schema of the members that are not listed
 	patterns table[*node]
 	required map[string]bool
-	needs    table[map[string]bool] // dependencies on names
-	implies  table[*node]           // dependencies on schemas
+	needs    table[map[string]bool] // dependentRequired: the properties that each property requires
+	implies  table[*node]           // dependentSchemas: the schema that each property requires
 	items    *node                  // the schema of all elements
 }
 
@@ -74,7 +77,8 @@ func (t *table[V]) add(key string, v V) {
 
 func (n *node) combined() bool { return n.kind == "allOf" || n.kind == "anyOf" || n.kind == "oneOf" }
 
-// implicit reports whether n combines the keywords or the types of one schema.
+// implicit reports whether n is an allOf or anyOf that the schema's text does not have. The loader creates such nodes
+// for a schema that mixes kinds or lists several types.
 func (n *node) implicit() bool { return len(n.parts) > 0 && n.parts[0].source == n.source }
 
 func (n *node) String() string {
@@ -93,7 +97,8 @@ func (n *node) String() string {
 	return n.kind
 }
 
-// Parse parses a schema. A $ref in it may lead to one of refs, by its name or its $id.
+// Parse parses a schema. The sequence refs yields the name and text of each referenced schema. A $ref may refer to such
+// a schema by that name or by its $id.
 func Parse(text string, refs iter.Seq2[string, string]) (*Schema, error) {
 	document, err := jsontree.Parse(text)
 	if err != nil {

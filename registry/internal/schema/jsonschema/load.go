@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// keywords lists the keywords that imply a kind where "type" does not name it.
+// keywords lists the keywords that belong to each kind of node. A schema with such a keyword has that kind, even if its
+// "type" does not say so.
 var keywords = []struct {
 	kind  string
 	names []string
@@ -32,13 +33,14 @@ var since = map[string]int{
 	"prefixItems": 2019, "$recursiveRef": 2019, "$dynamicRef": 2019,
 }
 
-// A loader builds the nodes of all schemas that are reachable from the root. It keeps the first error.
+// A loader turns a JSON Schema document into nodes, one for each subschema that is reachable from the root. It keeps
+// the first error.
 type loader struct {
 	index   *index
 	digests digests
 	nodes   map[*jsontree.Value]*node
 	queue   []*node
-	schema  *jsontree.Value // the one being read
+	schema  *jsontree.Value // the subschema being read
 	draft   int
 	err     error
 }
@@ -56,7 +58,7 @@ func load(document *jsontree.Value, x *index) (*node, error) {
 	return root, l.err
 }
 
-// node returns the node of a schema, which may not be filled yet, or nil for nil.
+// node returns the node for the subschema v, or nil if v is nil. A new node is queued, and filled in later.
 func (l *loader) node(v *jsontree.Value) *node {
 	if v != nil && l.nodes[v] == nil {
 		l.nodes[v] = &node{source: v}
@@ -234,7 +236,8 @@ func (l *loader) factor() *big.Rat {
 		l.fail(v, "multipleOf must be above 0 and within the range of a double")
 		return nil
 	}
-	factor, _ := new(big.Rat).SetString(strconv.FormatFloat(f, 'g', -1, 64)) // in decimal, 0.3 is a multiple of 0.1
+	// Convert through the decimal text, so that 0.3 is an exact multiple of 0.1.
+	factor, _ := new(big.Rat).SetString(strconv.FormatFloat(f, 'g', -1, 64))
 	return factor
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/compare"
 )
 
-// Objects and tuples follow the same rules for their members. A wording has the names that differ.
+// A wording holds the names that error messages use for one sort of member. The properties of objects and the positions
+// of tuples are both called members here, and follow the same compatibility rules.
 type wording struct{ noun, keyword, errorType, othersKeyword, othersErrorType string }
 
 var (
@@ -104,7 +105,7 @@ func (c checker) members(r, w *node, words wording) {
 	}
 }
 
-// removed checks a member that only the writer lists.
+// removed checks a member that the writer's schema lists and the reader's schema r does not.
 func (c checker) removed(name string, r, written *node, words wording) {
 	at := compare.At{words.keyword, name}
 	for _, read := range c.unlisted(r, name) {
@@ -118,7 +119,7 @@ func (c checker) removed(name string, r, written *node, words wording) {
 	}
 }
 
-// added checks a member that only the reader lists.
+// added checks a member that the reader's schema lists and the writer's schema w does not.
 func (c checker) added(name string, read, w *node, words wording) {
 	at := compare.At{words.keyword, name}
 	if w.open() && read.kind != anything {
@@ -134,8 +135,9 @@ func (c checker) added(name string, read, w *node, words wording) {
 	}
 }
 
-// unlisted returns the schema that n has for a member that it does not list, which may be nil. If a pattern cannot be
-// run, the result has the schemas for both of its outcomes.
+// unlisted returns the schemas that may apply to a member that n does not list by name. Normally that is one schema:
+// the first matching one in patternProperties, or else n.others, which may be nil. If Go cannot evaluate a pattern, the
+// result covers both cases, that the pattern matches and that it does not.
 func (c checker) unlisted(n *node, name string) (schemas []*node) {
 	for _, pattern := range n.patterns.keys {
 		matches, known := c.matches(pattern, name)

@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// checkPattern rejects a pattern that is invalid in every regexp dialect. Go lacks look-ahead and back-references, so
-// other errors prove nothing. Unicode classes and flags are not parsed, because that is slow.
+// checkPattern rejects a pattern that is invalid in every regexp dialect, such as one with an unclosed bracket. It
+// ignores other errors, because they may only mean that the pattern uses a feature that Go lacks, such as look-ahead.
+// It parses in POSIX mode, because parsing Unicode classes and flags is slow.
 func (l *loader) checkPattern(at *jsontree.Value, pattern string) {
 	_, err := syntax.Parse(strings.ReplaceAll(pattern, "[^]", "[^x]"), syntax.POSIX) // in JavaScript, [^] is any character
 	if e, ok := errors.AsType[*syntax.Error](err); ok {
@@ -27,10 +28,11 @@ func (l *loader) checkPattern(at *jsontree.Value, pattern string) {
 // A matcher is a compiled pattern. Its regexp is nil if Go cannot run the pattern.
 type matcher struct {
 	regexp *regexp.Regexp
-	size   int // instructions
+	size   int // the number of instructions in the compiled program
 }
 
-// matches reports whether a pattern matches a name, and whether that is known.
+// matches reports whether a pattern matches a name. The result known is false if Go cannot run the pattern, or if the
+// comparison has exceeded its work limit.
 func (c checker) matches(pattern, name string) (matches, known bool) {
 	m, ok := c.matchers[pattern]
 	if !ok && c.Spend(100*len(pattern)) {

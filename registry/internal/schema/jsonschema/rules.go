@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/jsontree"
 )
 
-// A checker holds the rules. In all of them r is the reader's node and w the writer's. The error types describe the
-// change from the writer to the reader: ADDED means that only the reader has the keyword.
+// A checker has one method for each compatibility rule. In all of them, r is the reader's node and w the writer's. The
+// error types describe the change from the writer to the reader: ADDED means that only the reader has the keyword.
 type checker struct {
 	*compare.Walk[*node]
 	matchers map[string]matcher
 }
 
-// Incompatibilities returns the reasons why reader may reject data that writer accepts.
+// Incompatibilities returns the reasons why the reader's schema may reject data that the writer's schema accepts.
 func Incompatibilities(reader, writer *Schema) []string {
 	matchers := map[string]matcher{}
 	return compare.Run(reader.root, writer.root, func(walk *compare.Walk[*node], r, w *node) { checker{walk, matchers}.check(r, w) })
@@ -40,7 +40,7 @@ func (c checker) check(r, w *node) {
 	}
 }
 
-// width returns the number of entries that a rule visits in n.
+// width returns the number of entries in n that a rule visits. It measures the work of checking n.
 func (n *node) width() int {
 	return len(n.parts) + len(n.listed) + len(n.members.keys) + len(n.needs.keys) + len(n.implies.keys)
 }
@@ -52,8 +52,8 @@ func (n *node) followed() *node {
 	return n
 }
 
-// connectBytes reports whether n is Kafka Connect's schema for bytes. Connect describes a decimal as either a string or
-// a number.
+// connectBytes reports whether n is Kafka Connect's schema for bytes. Two such schemas are compatible even if their
+// types differ, because Connect describes a decimal as either a string or a number.
 func (n *node) connectBytes() bool { return n.source.Get("connect.type").Str() == "bytes" }
 
 func (c checker) sameKind(r, w *node) {
@@ -104,7 +104,7 @@ func (c checker) bounds(r, w *node) {
 	}
 }
 
-// stricter reports that the reader's value of a keyword is stricter than the writer's.
+// stricter records the failure that the reader's value of a keyword is stricter than the writer's.
 func (c checker) stricter(errorType, keyword string, r, w *node) {
 	var written any = "none"
 	if v := w.source.Get(keyword); v != nil {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsontree holds a JSON document as a tree that keeps the order of members and the spelling of numbers. Both are
-// a part of a schema's canonical text.
+// Package jsontree holds a JSON document as a tree that keeps the order of members and the spelling of numbers. Both
+// must be preserved in a schema's canonical text.
 package jsontree
 
 import (
@@ -36,7 +36,7 @@ var kinds = [...]Kind{'n': Null, 't': Bool, 'f': Bool, '0': Number, '"': String,
 type Value struct {
 	Kind   Kind
 	Text   string // the content of a string, or the literal of another scalar
-	Key    string // the name or the index in Parent
+	Key    string // this value's member name or array index in Parent
 	Parent *Value
 	items  []*Value
 	index  map[string]int
@@ -159,7 +159,8 @@ func (v *Value) Sorted() []*Value {
 	return slices.SortedFunc(slices.Values(v.items), func(a, b *Value) int { return strings.Compare(a.Key, b.Key) })
 }
 
-// Errorf returns an error that names the path of v. The path begins with the Key of the document's root.
+// Errorf returns an error that names the path of v, in the form DOCUMENT#/a/b. DOCUMENT is the Key of the root value,
+// which the caller may have set to the document's name.
 func (v *Value) Errorf(format string, args ...any) error {
 	var path []string
 	for ; v.Parent != nil; v = v.Parent {

@@ -51,7 +51,7 @@ func (w *Writer) Member(v *Value) {
 	w.Value(v)
 }
 
-// Key begins a member of the object that is open.
+// Key writes the name of the next member of the current object, preceded by a comma if needed.
 func (w *Writer) Key(name string) {
 	if !strings.HasSuffix(w.String(), "{") {
 		w.WriteByte(',')
@@ -60,7 +60,7 @@ func (w *Writer) Key(name string) {
 	w.WriteByte(':')
 }
 
-// List writes an array, and calls write for each element.
+// List writes an array, and calls the function write for each element.
 func List[T any](w *Writer, elements []T, write func(T)) {
 	w.WriteByte('[')
 	for i, e := range elements {

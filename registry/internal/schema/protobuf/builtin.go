@@ -6,7 +6,7 @@ import (
 	"github.com/bufbuild/protocompile"
 )
 
-// standard finds the files under google/protobuf, which come with every compiler.
+// standard resolves imports of the files under google/protobuf, which come with every Protobuf compiler.
 var standard = protocompile.WithStandardImports(protocompile.CompositeResolver{})
 
 const (
@@ -15,7 +15,8 @@ const (
 	confluentType = `syntax = "proto3"; package confluent.type; `
 )
 
-// builtIn has the names and numbers of the other types that Confluent's clients import without a reference.
+// builtIn holds, by import path, the other .proto files that Confluent's clients import without declaring a reference.
+// The files are reduced to the names and numbers of their types and fields.
 var builtIn = map[string]string{
 	metaPath: `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
 		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
@@ -26,7 +27,7 @@ var builtIn = map[string]string{
 		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
 		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
 	"confluent/type/decimal.proto":  confluentType + `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
-	"confluent/types/decimal.proto": `syntax = "proto3"; import public "confluent/type/decimal.proto";`, // its path in the clients of Python and Go
+	"confluent/types/decimal.proto": `syntax = "proto3"; import public "confluent/type/decimal.proto";`, // as the Python and Go clients import it
 	"confluent/type/variant.proto":  confluentType + `message Variant { bytes metadata = 1; bytes value = 2; }`,
 	"confluent/types/variant.proto": `syntax = "proto3"; import public "confluent/type/variant.proto";`,
 

@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// A compiler links a file with its imports.
+// A compiler parses a .proto file and links it with its imports.
 type compiler struct {
 	sources  map[string]string
-	files    map[string]linker.File // nil while a file is being compiled
+	files    map[string]linker.File // by path; the value is nil while that file is being compiled
 	imported protoregistry.Files
 	linked   linker.Symbols
 	symbols  *symbols
@@ -34,7 +34,8 @@ func newCompiler(sources map[string]string) *compiler {
 }
 
 func (c *compiler) compile(path, text string) (linker.Result, error) {
-	// A .proto file has a semicolon or a brace, so it is never valid base64.
+	// Text that is valid base64 is an encoded descriptor. It cannot be a .proto file, which always has a semicolon or a
+	// brace.
 	if data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
 		if text, err = c.textOf(path, data); err != nil {
 			return nil, err
@@ -81,7 +82,7 @@ func (c *compiler) link(parsed parser.Result, imports linker.Files) (linker.Resu
 	if _, err := options.InterpretOptions(file, reporter.NewHandler(nil)); err != nil {
 		return nil, err
 	}
-	// Java accepts names that differ only in case or underscores.
+	// Tolerate conflicting JSON names, because Java accepts field names that differ only in case or underscores.
 	if err := untolerated(file.ValidateOptions(tolerating("JSON name", "camel-case name"), &c.linked)); err != nil {
 		return nil, err
 	}
@@ -94,7 +95,8 @@ func (c *compiler) link(parsed parser.Result, imports linker.Files) (linker.Resu
 	return file, nil
 }
 
-// tolerating returns a handler that stops at the first error that has none of the phrases.
+// tolerating returns an error handler that ignores each error whose text contains one of the phrases. Any other error
+// stops the compilation.
 func tolerating(phrases ...string) *reporter.Handler {
 	return reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
 		if slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(err.Unwrap().Error(), p) }) {
@@ -104,7 +106,8 @@ func tolerating(phrases ...string) *reporter.Handler {
 	}, nil))
 }
 
-// untolerated returns nil for ErrInvalidSource, which only signals that a handler has tolerated errors.
+// untolerated returns err, unless it is ErrInvalidSource. That error only signals that the handler has ignored some
+// errors.
 func untolerated(err error) error {
 	if errors.Is(err, reporter.ErrInvalidSource) {
 		return nil
@@ -152,7 +155,7 @@ func (c *compiler) load(path string) (linker.File, error) {
 	return nil, errors.New("no reference has this name")
 }
 
-// textOf returns the text of an encoded FileDescriptorProto.
+// textOf converts an encoded FileDescriptorProto to the text of a .proto file.
 func (c *compiler) textOf(path string, data []byte) (string, error) {
 	encoded := &descriptorpb.FileDescriptorProto{}
 	if err := new(tokenCount).addEncoded(data, encoded.ProtoReflect().Descriptor(), 0); err != nil {

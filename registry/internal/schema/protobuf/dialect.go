@@ -2,7 +2,8 @@
 
 package protobuf
 
-// Confluent's parser accepts some texts that protoc rejects, and Java's serializer and Kafka Connect write such texts.
+// Confluent's parser accepts some .proto files that protoc rejects, and Java's serializer and Kafka Connect write such
+// files. The functions here adjust a parsed file so that the linker accepts it too.
 
 import (
 	"fmt"
@@ -18,7 +19,7 @@ import (
 
 type rawOption = *descriptorpb.UninterpretedOption
 
-// eachOptions calls visit for the options of each element of a descriptor.
+// eachOptions calls the function visit with the options of each element of a descriptor.
 func eachOptions(element protoreflect.Message, visit func(options protoreflect.Message)) {
 	element.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		if f.Name() == "options" {
@@ -44,7 +45,8 @@ func setUninterpreted(options protoreflect.Message, list []rawOption) {
 	}
 }
 
-// importMeta adds the import of confluent/meta.proto to a file that uses its options without it.
+// importMeta adds an import of confluent/meta.proto to a file that uses Confluent's options without importing that
+// file.
 func importMeta(file *descriptorpb.FileDescriptorProto) {
 	imported := slices.ContainsFunc(file.Dependency, func(path string) bool { return strings.HasSuffix(path, metaPath) })
 	eachOptions(file.ProtoReflect(), func(options protoreflect.Message) {
@@ -56,7 +58,8 @@ func importMeta(file *descriptorpb.FileDescriptorProto) {
 	})
 }
 
-// hideUndefinedOptions removes the options that neither the file nor its imports define. restore puts them back.
+// hideUndefinedOptions removes the options that neither the file nor its imports define, because the linker would
+// reject them. The returned function restore puts them back.
 func hideUndefinedOptions(file *descriptorpb.FileDescriptorProto, imports linker.Files) (restore func()) {
 	extensions := extensionNames(file, imports)
 	hidden := map[proto.Message][]rawOption{}
@@ -83,7 +86,8 @@ func hideUndefinedOptions(file *descriptorpb.FileDescriptorProto, imports linker
 	}
 }
 
-// extensionNames returns the names of the extensions that a file sees, in full and without their leading parts.
+// extensionNames returns the names by which a file may refer to its own and its imported extensions. For an extension
+// a.b.c, these are a.b.c, b.c and c.
 func extensionNames(file *descriptorpb.FileDescriptorProto, imports linker.Files) map[string]bool {
 	names, visited := map[string]bool{}, map[string]bool{}
 	add := func(full protoreflect.FullName) {
@@ -115,10 +119,11 @@ func extensionNames(file *descriptorpb.FileDescriptorProto, imports linker.Files
 	return names
 }
 
-// mapEntries holds the messages that a text declares with "option map_entry = true".
+// mapEntries holds the messages that a .proto file explicitly declares with "option map_entry = true".
 type mapEntries map[protoreflect.FullName]*descriptorpb.DescriptorProto
 
-// takeMapEntryOptions removes the option map_entry, so that its messages are linked like any other.
+// takeMapEntryOptions removes the option map_entry from a file's messages, so that the linker treats them like any
+// other message. It returns the messages that had the option.
 func takeMapEntryOptions(file *descriptorpb.FileDescriptorProto) mapEntries {
 	entries := mapEntries{}
 	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error {
@@ -136,7 +141,7 @@ func takeMapEntryOptions(file *descriptorpb.FileDescriptorProto) mapEntries {
 	return entries
 }
 
-// markMapEntries sets the option map_entry again, in the linked file.
+// markMapEntries restores the option map_entry after linking, for the messages that takeMapEntryOptions returned.
 func (s *symbols) markMapEntries(file linker.File, entries mapEntries) error {
 	return walk.Descriptors(file, func(d protoreflect.Descriptor) error {
 		f, ok := d.(protoreflect.FieldDescriptor)
@@ -153,7 +158,7 @@ func (s *symbols) markMapEntries(file linker.File, entries mapEntries) error {
 	})
 }
 
-// isEntryOf reports whether f and entry can be written as a map<>.
+// isEntryOf reports whether the repeated field f and its message type entry can be written as a map<> field.
 func isEntryOf(f protoreflect.FieldDescriptor, entry protoreflect.MessageDescriptor) bool {
 	key, value := entry.Fields().ByNumber(1), entry.Fields().ByNumber(2)
 	return f.Cardinality() == protoreflect.Repeated && !f.IsExtension() && entry.Parent() == f.Parent() &&

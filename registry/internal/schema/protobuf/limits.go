@@ -13,14 +13,15 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// The linker takes quadratic time in each of these sizes.
+// These sizes of a Protobuf schema are limited because the linker takes quadratic time in each of them.
 const (
-	maxDepth  = 100    // levels of messages and of the values of options
+	maxDepth  = 100    // nesting levels of messages and of option values
 	maxName   = 1000   // bytes
 	maxFields = 10_000 // per message
 )
 
-// maxTokens limits the tokens and comments of a schema and its imports. Parsing takes up to 1.5 KB for each.
+// maxTokens limits the number of tokens and comments in a schema and its imports. Parsing takes up to 1.5 KB of memory
+// for each.
 const maxTokens = 500_000
 
 var (
@@ -28,15 +29,16 @@ var (
 	errTooLong = fmt.Errorf("the schema is too large: together with its imports, it has more than %d tokens", maxTokens)
 )
 
-// A tokenCount checks the files of a schema before they are parsed.
+// A tokenCount counts the tokens in the files of a schema, in order to reject an oversized schema before it is parsed.
 type tokenCount int
 
-// addText counts the tokens of a .proto file. Go's scanner agrees with Protobuf's on where strings and comments end.
+// addText counts the tokens of a .proto file. It can use Go's scanner, because that agrees with Protobuf's on where
+// strings and comments end.
 func (n *tokenCount) addText(text string) error {
 	var s scanner.Scanner
 	s.Init(strings.NewReader(text))
 	s.Mode = scanner.GoTokens &^ (scanner.SkipComments | scanner.ScanRawStrings)
-	s.Error = func(*scanner.Scanner, string) {} // left to the parser
+	s.Error = func(*scanner.Scanner, string) {} // the parser reports syntax errors later
 	depth := 0
 	for token := s.Scan(); token != scanner.EOF; token = s.Scan() {
 		switch token {
@@ -45,7 +47,7 @@ func (n *tokenCount) addText(text string) error {
 		case '}', '>':
 			depth--
 		}
-		if depth > 2*maxDepth { // checkTree has the exact rule
+		if depth > 2*maxDepth { // a rough check; checkTree applies the exact limit after parsing
 			return errTooDeep
 		}
 		if *n++; *n > maxTokens {
@@ -55,7 +57,8 @@ func (n *tokenCount) addText(text string) error {
 	return nil
 }
 
-// addEncoded counts each field of an encoded message as a token. It leaves malformed bytes to the decoder.
+// addEncoded counts each field of an encoded descriptor as a token. It stops at malformed bytes, which the decoder
+// reports later.
 func (n *tokenCount) addEncoded(data []byte, message protoreflect.MessageDescriptor, depth int) error {
 	for len(data) > 0 && depth <= maxDepth {
 		number, typ, size := protowire.ConsumeField(data)
@@ -99,7 +102,8 @@ func checkTree(n ast.Node, depth int) error {
 	return nil
 }
 
-// checkSizes checks a name, and the messages that are declared under it.
+// checkSizes checks the length of a name. It also checks the names and field counts of the given messages and of their
+// nested messages.
 func checkSizes(name string, messages []*descriptorpb.DescriptorProto) error {
 	if len(name) > maxName {
 		return fmt.Errorf("the name %.50q... is longer than %d bytes", name, maxName)

@@ -32,7 +32,8 @@ func (p *printer) fieldOptions(f protoreflect.FieldDescriptor) []string {
 	return ordered(p, options, optionName)
 }
 
-// jsonName returns the name that a field has in JSON by default. Some descriptors state it, and others do not.
+// jsonName returns a field's default name in JSON. The printer omits a json_name that equals the default, because some
+// descriptors state the default and others do not.
 func jsonName(name protoreflect.Name) string {
 	words := strings.Split(string(name), "_")
 	for i, word := range words {
@@ -76,7 +77,8 @@ func (p *printer) options(encoded proto.Message, scope protoreflect.Descriptor) 
 	return ordered(p, options, optionName)
 }
 
-// decoded returns a copy of options in which the custom ones are fields instead of unknown bytes.
+// decoded returns a copy of an options message in which the custom options are extension fields instead of unknown
+// bytes.
 func (p *printer) decoded(options proto.Message) protoreflect.Message {
 	m := options.ProtoReflect().New()
 	data, err := proto.Marshal(options)
@@ -173,7 +175,7 @@ func rawValue(o rawOption) string {
 	return quote(string(o.StringValue))
 }
 
-// bracketed returns options as they follow a field.
+// bracketed formats a field's options as the bracketed list that follows the field's number.
 func bracketed(options []string) string {
 	switch len(options) {
 	case 0:
@@ -192,7 +194,7 @@ func lines(left, right string, elements ...string) string {
 	return left + "\n  " + strings.ReplaceAll(strings.Join(elements, ",\n"), "\n", "\n  ") + "\n" + right
 }
 
-// float formats a number without any plus sign, which Java's parser can't read.
+// float formats a number. It omits plus signs, as in 1e+10, because Java's parser can't read them.
 func float(f float64, bits int) string {
 	text := strings.ToLower(strings.ReplaceAll(strconv.FormatFloat(f, 'g', -1, bits), "+", ""))
 	if text == "-0" {

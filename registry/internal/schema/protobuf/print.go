@@ -16,18 +16,19 @@ import (
 type style struct {
 	normalized        bool
 	withoutExtensions bool
-	fromDescriptor    bool // the client counts the entries of all maps as messages
+	fromDescriptor    bool // the schema came as a descriptor, in which every map entry type has a message index
 }
 
-// A printer writes a file as text. It keeps the order of messages, because records name their message by its index.
+// A printer writes a Protobuf file descriptor as .proto text. It must keep the order of messages, because a Kafka
+// record identifies its message type by that message's index in the file.
 type printer struct {
 	style
 	*symbols
 	out     []byte
 	depth   int
 	opened  bool                           // the current block is still empty
-	gap     bool                           // an empty line precedes the next line
-	inline  map[protoreflect.FullName]bool // the messages that a map or a group declares
+	gap     bool                           // the next line must be preceded by an empty line
+	inline  map[protoreflect.FullName]bool // the messages that a map or group field declares implicitly
 	waiting []protoreflect.MessageDescriptor
 	err     error
 }
@@ -76,7 +77,8 @@ func (p *printer) block(head string, body func()) {
 	}
 }
 
-// ordered sorts a list for the normalized text.
+// ordered sorts a list in place if the printer writes the normalized text, and otherwise leaves it as it is. It returns
+// the list.
 func ordered[T any, K cmp.Ordered](p *printer, elements []T, key func(T) K) []T {
 	if p.normalized {
 		slices.SortStableFunc(elements, func(a, b T) int { return cmp.Compare(key(a), key(b)) })
@@ -96,11 +98,13 @@ func (p *printer) imports(file protoreflect.FileDescriptor) {
 	}
 }
 
-// enter decides which messages of c are declared by their fields.
+// enter starts the printing of a file or message c. It decides which nested messages are not printed on their own,
+// because a map or group field declares them implicitly.
 func (p *printer) enter(c container, fields []protoreflect.FieldDescriptor) {
 	p.waiting = all(c.Messages())
-	// Java's deserializer does not count a map<> as a message. So if the client has counted an entry, and another
-	// message follows it, the entries stay messages.
+	// Every map field has an implicit message type, its entry. Java's deserializer gives that type no message index if
+	// the field is written as map<>. But the client that registered the schema may have given it one, and then the
+	// indexes of all later messages would shift. In that case, keep the entries as explicit messages.
 	counted, keepEntries := false, false
 	for _, m := range p.waiting {
 		keepEntries = keepEntries || counted && !m.IsMapEntry() && !p.normalized
@@ -117,12 +121,12 @@ func isGroup(f protoreflect.FieldDescriptor) bool {
 	return f.Kind() == protoreflect.GroupKind && f.Syntax() == protoreflect.Proto2
 }
 
-// declares reports whether f is printed as a map or a group.
+// declares reports whether f is printed as a map or a group, and so declares its own message type.
 func (p *printer) declares(f protoreflect.FieldDescriptor) bool {
 	return (f.IsMap() || isGroup(f)) && p.inline[f.Message().FullName()]
 }
 
-// messagesBefore prints the waiting messages of the current container up to an index.
+// messagesBefore prints the nested messages that are not printed yet and whose index is below the given one.
 func (p *printer) messagesBefore(index int) {
 	for len(p.waiting) > 0 && p.waiting[0].Index() < index {
 		m := p.waiting[0]
@@ -132,12 +136,13 @@ func (p *printer) messagesBefore(index int) {
 	}
 }
 
-// printPreceding prints the messages that must come before the first map or group that fields declare.
+// printPreceding keeps the order of messages when the given fields are about to be printed. If one of the fields is a
+// map or a group, which declares a message, printPreceding first prints the messages with lower indexes.
 func (p *printer) printPreceding(fields ...protoreflect.FieldDescriptor) {
 	switch i := slices.IndexFunc(fields, p.declares); {
 	case i < 0:
 	case p.normalized && fields[i].IsMap():
-		p.messagesBefore(math.MaxInt) // clients that normalize do not count the entries of maps
+		p.messagesBefore(math.MaxInt) // print all: clients that normalize give map entries no index
 	default:
 		p.messagesBefore(fields[i].Message().Index())
 	}
@@ -206,7 +211,7 @@ func oneofOf(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
 	return f.ContainingOneof()
 }
 
-// byOneof returns the members of each oneof, in the order of fields.
+// byOneof groups the fields that belong to a oneof by that oneof, keeping their order.
 func byOneof(fields []protoreflect.FieldDescriptor) (oneofs [][]protoreflect.FieldDescriptor) {
 	positions := map[protoreflect.OneofDescriptor]int{}
 	for _, f := range fields {
@@ -254,7 +259,7 @@ func (p *printer) field(f protoreflect.FieldDescriptor) {
 	}
 }
 
-// label returns the label that the text has for f, or "".
+// label returns the label that precedes f in the .proto text, such as "repeated", or "".
 func label(f protoreflect.FieldDescriptor) string {
 	if f.Cardinality() == protoreflect.Repeated || f.HasOptionalKeyword() || f.Syntax() == protoreflect.Proto2 && f.ContainingOneof() == nil {
 		return f.Cardinality().String()
@@ -306,7 +311,7 @@ func (p *printer) enum(e protoreflect.EnumDescriptor) {
 	p.reservedNames(e, e.ReservedNames())
 	p.optionLines(e)
 	values := all(e.Values())
-	ordered(p, values[1:], protoreflect.EnumValueDescriptor.Number) // the first one is the default
+	ordered(p, values[1:], protoreflect.EnumValueDescriptor.Number) // the first value stays first: it is the default
 	for _, v := range values {
 		p.line("%s = %d%s;", v.Name(), v.Number(), bracketed(p.options(v.Options(), e)))
 	}

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// ownPath is the path of the schema itself. Clients know it by this name.
+// ownPath is the file name given to the schema itself, as opposed to its imports. Clients use the same name.
 const ownPath = "default"
 
 // A Schema is a parsed Protobuf schema.
@@ -27,10 +27,11 @@ type Schema struct {
 	canonical, normalized string
 }
 
-// Parse parses a .proto file, or a FileDescriptorProto in base64. It may import refs and the built-in files.
+// Parse parses a .proto file, or a FileDescriptorProto in base64. The schema may import the built-in files, and the
+// files whose path and text refs yields.
 func Parse(text string, refs iter.Seq2[string, string]) (s *Schema, err error) {
 	defer func() {
-		// The libraries expect the output of a compiler, and a client may send anything.
+		// The libraries expect valid compiler output, and may panic on the arbitrary input that a client can send.
 		if cause := recover(); cause != nil {
 			s, err = nil, fmt.Errorf("the schema cannot be compiled: %.500v", cause)
 		}
@@ -40,7 +41,8 @@ func Parse(text string, refs iter.Seq2[string, string]) (s *Schema, err error) {
 		return nil, err
 	}
 	if s.canonical != text {
-		// The registry stores the canonical text, so the schema must be the one that this text gives.
+		// Parse the canonical text too, and return that result, because that text is what the registry stores and
+		// parses later.
 		if s, err = parse(s.canonical, sources); err != nil {
 			return nil, fmt.Errorf("in the canonical text: %w", err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/registry/internal/schema/compare"
 )
 
-// A checker holds the rules. In all of them r is the reader's element and w the writer's.
+// A checker has one method for each compatibility rule. In all of them, r is the reader's element and w the writer's.
 type checker struct{ *compare.Walk[container] }
 
 type fieldsByNumber = map[protoreflect.FieldNumber]protoreflect.FieldDescriptor
@@ -82,7 +82,8 @@ func (c checker) message(r, w protoreflect.MessageDescriptor) {
 	}
 }
 
-// readersOneof checks that the writer sets at most one of the members.
+// readersOneof checks the fields of one of the reader's oneofs. It fails if the writer could set more than one of these
+// fields at the same time.
 func (c checker) readersOneof(members []protoreflect.FieldDescriptor, written fieldsByNumber) {
 	var together []protoreflect.Name
 	plain, seen := 0, map[protoreflect.OneofDescriptor]bool{}
@@ -105,7 +106,8 @@ func (c checker) readersOneof(members []protoreflect.FieldDescriptor, written fi
 	c.Fail(errorType, place(members[0])[:1], "the writer may set the fields %s together, and the reader's oneof keeps only one", together)
 }
 
-// writersOneof checks that the reader knows all members, unless it knows neither the oneof nor any of them.
+// writersOneof checks the fields of one of the writer's oneofs. The reader must have all of these fields, unless it has
+// dropped the oneof entirely. The flag known says whether the reader has a oneof of the same name.
 func (c checker) writersOneof(members []protoreflect.FieldDescriptor, read fieldsByNumber, known bool) {
 	known = known || slices.ContainsFunc(members, func(f protoreflect.FieldDescriptor) bool { return read[f.Number()] != nil })
 	for _, f := range members {
@@ -128,7 +130,7 @@ func (c checker) field(r, w protoreflect.FieldDescriptor, at compare.At) {
 	case r.Message() != nil && localName(r.Message()) != localName(w.Message()):
 		changed("FIELD_NAMED_TYPE_CHANGED")
 	case r.Message() != nil:
-		// The schema's own messages are compared where they are declared.
+		// Compare only imported message types here. The schema's own messages are compared where they are declared.
 		own := r.Message().ParentFile().Path() == ownPath && w.Message().ParentFile().Path() == ownPath
 		if !own && !c.Fits(r.Message(), w.Message()) {
 			c.Fail("FIELD_NAMED_TYPE_CHANGED", at, "the reader's %s cannot read the writer's", r.Message().FullName())
@@ -141,7 +143,7 @@ func (c checker) field(r, w protoreflect.FieldDescriptor, at compare.At) {
 	}
 }
 
-// encoding returns one kind for all scalar types that can read each other.
+// encoding returns a representative kind for f's scalar type. Types that can read each other's data get the same kind.
 func encoding(f protoreflect.FieldDescriptor) protoreflect.Kind {
 	switch f.Kind() {
 	case protoreflect.Int32Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.BoolKind, protoreflect.EnumKind:

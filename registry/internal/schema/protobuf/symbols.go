@@ -14,9 +14,9 @@ import (
 
 // symbols holds the facts about a schema and its imports that the printer needs.
 type symbols struct {
-	names           map[protoreflect.FullName]bool // of all elements and packages
+	names           map[protoreflect.FullName]bool // the full names of all elements and packages
 	extensions      protoregistry.Types
-	declaredEntries map[protoreflect.FullName]bool // the entries of maps that the text declares as messages
+	declaredEntries map[protoreflect.FullName]bool // the map entry types that the text declares as explicit messages
 }
 
 func newSymbols() *symbols {
@@ -32,15 +32,17 @@ func (s *symbols) add(file protoreflect.FileDescriptor) {
 		return nil
 	})
 	for _, f := range extensionsIn(file) {
-		_ = s.extensions.RegisterExtension(dynamicpb.NewExtensionType(f)) // a descriptor is added again as text
+		// Ignore duplicates: a schema that comes as a descriptor is added a second time, after its conversion to text.
+		_ = s.extensions.RegisterExtension(dynamicpb.NewExtensionType(f))
 	}
 }
 
-// keywords cannot begin the name of a type.
+// keywords lists the words with which the printed name of a type must not begin.
 var keywords = strings.Fields(`double float int32 int64 uint32 uint64 sint32 sint64 fixed32 fixed64 sfixed32 sfixed64 bool string bytes
 	group map message enum oneof option optional required repeated reserved extend extensions stream`)
 
-// shortName returns the shortest name that means d within scope. A name from another package keeps its package.
+// shortName returns the shortest name that refers to d from within scope. The name of an element in another package
+// always includes that package.
 func (s *symbols) shortName(d, scope protoreflect.Descriptor) string {
 	parts := strings.Split(string(d.FullName()), ".")
 	start := len(parts) - 1
