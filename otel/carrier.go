@@ -28,7 +28,8 @@ func (c Carrier) Get(key string) string {
 	return ""
 }
 
-// Set replaces all values of a header with one value. It changes a copy, because other records may share the headers.
+// Set replaces all values of a header with one value. It replaces the slice of headers instead of modifying it, because
+// other records may share that slice.
 func (c Carrier) Set(key, value string) {
 	headers := make([]processor.Header, 0, len(*c.Headers)+1)
 	for _, h := range *c.Headers {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package otel continues OpenTelemetry traces through a Millrace application. A record that carries a sampled trace
-// context gets a span in each task that processes it. Its results carry the context of that span, so a downstream
-// consumer's span becomes its child.
+// context gets a span in each task that processes the record. The output records carry the context of that span, so a
+// downstream consumer's span becomes its child. To enable tracing, set the Trace field of the application's config:
 //
 //	cfg.Trace = otel.Trace()
 //
@@ -87,7 +87,8 @@ func attributes(r processor.Taken) []attribute.KeyValue {
 		semconv.MessagingDestinationPartitionID(strconv.Itoa(int(r.Partition))),
 		semconv.KafkaOffset(int(r.Offset)),
 	}
-	if r.Key != nil && utf8.Valid(r.Key) && !bytes.ContainsFunc(r.Key, unicode.IsControl) { // it is text
+	// Record the key only if it is text.
+	if r.Key != nil && utf8.Valid(r.Key) && !bytes.ContainsFunc(r.Key, unicode.IsControl) {
 		list = append(list, semconv.KafkaMessageKey(string(r.Key)))
 	}
 	if r.Value == nil {
