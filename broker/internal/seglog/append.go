@@ -18,13 +18,13 @@ import (
 
 // Appended describes where a batch was written.
 type Appended struct {
-	BaseOffset, LastOffset int64 // of the batch; of the original if Duplicate
+	BaseOffset, LastOffset int64 // the batch's offsets; for a duplicate, the offsets of the original
 	LogStartOffset         int64
-	MaxTimestamp           int64 // ms; of the batch
+	MaxTimestamp           int64 // the batch's highest timestamp, in ms
 	LogAppendTime          int64 // ms; -1 if batches keep their create time
 	Duplicate              bool  // the batch was in the log already, nothing was written
 
-	Ticket uint32 // set with ErrUnverified
+	Ticket uint32 // set with ErrUnverified; see [Batch]
 }
 
 // Append validates a batch as a client sent it, and appends it as [Log.AppendBatch] does. Errors: those of
@@ -37,8 +37,9 @@ func (l *Log) Append(batch []byte, epoch int32, now time.Time) (Appended, error)
 	return l.AppendBatch(&b, epoch, now)
 }
 
-// AppendBatch appends a batch. It sets the base offset and the leader epoch in place; the CRC does not cover them. now
-// is wall-clock time. AppendBatch does not wait for the disk: see [FlushPolicy]. On an error the log is unchanged.
+// AppendBatch appends a batch. It writes the base offset and the leader epoch into the batch's bytes, which leaves the
+// CRC valid. The argument now is wall-clock time. AppendBatch does not wait for the disk: see [FlushPolicy]. On an
+// error the log is unchanged.
 //
 // Errors: [ErrTooLarge], sequence check errors, [ErrStaleLeaderEpoch], [ErrLogFailed], [ErrClosed], and disk errors.
 // After a full disk or a short write the torn bytes are truncated, and the next append may succeed.
@@ -97,7 +98,7 @@ func (l *Log) append(b *Batch, s *segment, epoch int32, now time.Time) (Appended
 	return a, nil
 }
 
-// put writes a batch that has its offset and leader epoch to the active segment. The caller holds mu.
+// put writes a batch to the active segment. The batch's offset and leader epoch are already set. The caller holds mu.
 func (l *Log) put(s *segment, b *Batch, nowMs int64) error {
 	h := &b.Header
 	if err := l.write(s, b.bytes, h); err != nil {
@@ -146,9 +147,11 @@ func (l *Log) duplicate(h *recordbatch.Header, original *batchEntry) Appended {
 	}
 }
 
-// Refuse must be called for each batch that is reported to a client as not written. The producer's later batches are
-// then out of order until it resends this one. If the log already holds the batch (it was accepted earlier, though the
-// topic would reject it now), Refuse returns its position and true, and the client must get that result.
+// Refuse must be called for each batch that is reported to a client as not written. The log then rejects the producer's
+// later batches as out of order, until the producer resends this one.
+//
+// The log may already hold the batch, if an earlier attempt was accepted before the topic's rules changed. Refuse then
+// returns the batch's position and true, and the client must get that result in place of the error.
 func (l *Log) Refuse(batch []byte, now time.Time) (Appended, bool) {
 	h, err := ParseHeader(batch)
 	if err != nil || h.ProducerID < 0 || h.Length != len(batch) || checkCRC(batch, &h) != nil {
@@ -166,7 +169,7 @@ func (l *Log) Refuse(batch []byte, now time.Time) (Appended, bool) {
 	return Appended{}, false
 }
 
-// write puts the batch at the end of s and publishes the bytes.
+// write writes the batch at the end of s, and makes its bytes visible to readers.
 func (l *Log) write(s *segment, batch []byte, h *recordbatch.Header) error {
 	h.PutPosition(batch)
 	size := s.size.Load()
@@ -222,11 +225,11 @@ func (l *Log) active() *segment {
 	return segs[len(segs)-1]
 }
 
-// roll seals the active segment and returns a new one. The caller holds mu, and
-// closing is not set.
+// roll ends (seals) the active segment and returns a new active one. The caller holds mu, and has checked that
+// l.closing is not set.
 func (l *Log) roll() (*segment, error) { return l.rollTo(l.end.Load()) }
 
-// rollTo is roll for a segment that begins at base, which is the log end offset or above.
+// rollTo is like roll, but the new segment begins at the offset base, which is at least the log end offset.
 func (l *Log) rollTo(base int64) (*segment, error) {
 	s, end := l.active(), l.end.Load()
 	next, err := l.createSegment(base)
@@ -254,8 +257,9 @@ func (l *Log) createSegment(base int64) (*segment, error) {
 	return s, nil
 }
 
-// finalizeSegment syncs a segment that was just sealed, and writes its indexes, a producer snapshot for its end, and
-// the recovery point. It runs concurrently with appends.
+// finalizeSegment syncs a segment that was just sealed, and writes its indexes and a snapshot of the producer state at
+// its end. It then advances the recovery point, the offset below which recovery trusts the log. It runs concurrently
+// with appends.
 func (l *Log) finalizeSegment(s *segment, end int64, snapshot []byte) {
 	s.unreserve()
 	err := l.Flush(context.Background(), end)
@@ -279,13 +283,14 @@ func (l *Log) finalizeSegment(s *segment, end int64, snapshot []byte) {
 	l.pruneSnapshots()
 }
 
-// writeSnapshot writes the producer state before offset. The caller holds meta and syncs the directory.
+// writeSnapshot writes a snapshot of the producer state as of offset. The caller holds l.meta, and must sync the
+// directory afterwards.
 func (l *Log) writeSnapshot(offset int64, snapshot []byte) error {
 	return replaceFile(l.cfg.FS, fileName(l.cfg.Dir, offset, snapshotSuffix), snapshot, failpoint.SnapshotRename)
 }
 
-// pruneSnapshots removes all but the newest two snapshots up to the recovery point. The second is a fallback in case
-// the newest is unreadable. The caller holds meta.
+// pruneSnapshots removes old producer snapshots. Of the snapshots up to the recovery point it keeps the newest two, so
+// that there is a fallback if the newest is unreadable. The caller holds l.meta.
 func (l *Log) pruneSnapshots() {
 	files, err := l.listFiles()
 	if err != nil {
@@ -303,7 +308,7 @@ func (l *Log) pruneSnapshots() {
 // dirFiles lists the contents of a log's directory, each list sorted by offset.
 type dirFiles struct {
 	segments, snapshots []int64
-	moved               []int64 // log start offsets from the names of renamed checkpoints
+	moved               []int64 // log start offsets from the names of checkpoint files (see checkpoint.go)
 	swaps               []swap
 	strays              []string // unfinished or deleted files, and indexes without their log file
 }

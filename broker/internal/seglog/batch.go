@@ -46,10 +46,10 @@ func checkCRC(batch []byte, h *recordbatch.Header) error {
 
 // A Batch is a record batch that [ValidateBatch] has accepted. [Log.AppendBatch] does not check it again.
 //
-// The first batch of a transaction is rejected with [ErrUnverified] and a ticket. Once the transaction coordinator has
-// confirmed that the partition is part of the transaction, the caller appends the batch again with the ticket. The
-// ticket is valid unless the transaction has ended in the meantime. Without this check, a delayed batch would open a
-// transaction that never ends.
+// The first batch of a transaction is rejected with [ErrUnverified] and a ticket, a number that changes whenever a
+// transaction of the producer ends. Once the transaction coordinator has confirmed that the partition is part of the
+// transaction, the caller appends the batch again with the ticket. The ticket is valid unless the transaction has ended
+// in the meantime. Without this check, a delayed batch would open a transaction that never ends.
 type Batch struct {
 	recordbatch.Header
 	Ticket uint32
@@ -64,7 +64,7 @@ func (b *Batch) Bytes() []byte { return b.bytes }
 
 // ValidateBatch checks one v2 batch as a client sent it; b must hold exactly that batch. The returned Batch aliases b.
 // The records of a compressed batch are not decompressed. Errors: [ErrCorruptBatch], [ErrUnsupportedMagic],
-// [ErrBadCodec], [ErrInvalidRecord], and [ErrTooLarge] over maxBytes.
+// [ErrBadCodec], [ErrInvalidRecord], and [ErrTooLarge] if the batch is longer than maxBytes.
 func ValidateBatch(b []byte, maxBytes int) (Batch, error) {
 	h, err := ParseHeader(b)
 	if err == nil {

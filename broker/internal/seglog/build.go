@@ -66,8 +66,8 @@ func OwnBatch(recs []Record, opts ...BatchOption) Batch {
 	return Batch{Header: h, Ticket: Trusted, bytes: b}
 }
 
-// BuildBatch makes an uncompressed v2 batch of recs, ready for [Log.Append]:
-// for the topics that the broker itself writes to. recs must not be empty.
+// BuildBatch builds an uncompressed v2 batch of recs, ready for [Log.Append]. It is meant for the topics that the
+// broker itself writes to. recs must not be empty.
 func BuildBatch(recs []Record, opts ...BatchOption) []byte {
 	h := recordbatch.Header{LeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 	for _, o := range opts {

@@ -12,14 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/crc"
 )
 
-// The metadata files ("marks") of a log, big endian:
+// A log has three small metadata files, called marks. The checkpoint holds the recovery point, below which all records
+// are known to be durable. The cleaner-checkpoint holds the progress of compaction, and .clean records a clean stop.
+// Their formats, in big endian:
 //
 //	checkpoint  "MRCP" | version uint16 = 1 | log start offset int64 | recovery point int64 | CRC
 //	cleaner-checkpoint  "MRCC" | version uint16 = 1 | compacted up to int64 | sparse up to int64 | CRC
 //	.clean      "MRCL" | version uint16 = 1 | log end offset int64 | base of the last segment int64 | its bytes int64 | CRC
 //
-// The CRC-32C, a uint32, covers all preceding bytes. On a full disk the checkpoint is not rewritten but renamed to
-// <offset>.checkpoint, and the name holds the log start offset.
+// The CRC-32C, a uint32, covers all preceding bytes. A full disk has no space for a new checkpoint. The existing file
+// is then renamed to <offset>.checkpoint, where the offset is the new log start offset.
 const (
 	checkpointName = "checkpoint"
 	startSuffix    = ".checkpoint"
@@ -81,7 +83,7 @@ func (l *Log) readMark(name, magic string, n int) ([]int64, error) {
 }
 
 // readCheckpoint reads the checkpoint file and any checkpoints that were renamed on a full disk. A crash may leave
-// several. The log start offset and the recovery point never decrease, so the highest of each applies.
+// several. The log start offset and the recovery point never decrease, so the highest value of each is the current one.
 func (l *Log) readCheckpoint(moved []int64) (start, recovery int64, err error) {
 	point, err := l.readMark(checkpointName, checkpointMagic, checkpointFields)
 	if err == nil {
@@ -106,7 +108,8 @@ func (l *Log) readCheckpoint(moved []int64) (start, recovery int64, err error) {
 }
 
 // writeCheckpoint makes the log start offset and the recovery point durable. It writes the leader epochs first, because
-// recovery does not read batches below the recovery point to find epochs. The caller holds meta.
+// recovery could not find a missing epoch: it does not read the batches below the recovery point. The caller holds
+// l.meta.
 func (l *Log) writeCheckpoint(start, recovery int64) error {
 	recovery = max(recovery, l.recovery.Load())
 	if err := l.writeEpochs(); err != nil {
@@ -145,8 +148,8 @@ func (l *Log) renameCheckpoint(start int64) error {
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// writeCleaned makes the cleaner's offsets durable: the log is compacted below cleaned, and may have offset gaps below
-// sparse. The caller holds meta.
+// writeCleaned makes the progress of compaction durable. The log is compacted below the offset cleaned, and may have
+// offset gaps below the offset sparse. The caller holds l.meta.
 func (l *Log) writeCleaned(cleaned, sparse int64) error {
 	if cleaned == l.cleaned.Load() && sparse == l.sparse.Load() {
 		return nil

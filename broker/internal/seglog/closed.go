@@ -4,8 +4,8 @@ package seglog
 
 import "github.com/millrace/millrace/internal/sys/vfs"
 
-// ClosedAt returns the end offset of the log in dir, which is not open. ok is false unless the files are as [Log.Close]
-// left them, as far as can be seen without reading a segment. It changes nothing.
+// ClosedAt returns the end offset of the log in dir, without opening the log. ok is true only if the files appear to be
+// as [Log.Close] left them. The check reads no segment and changes nothing.
 func ClosedAt(fsys vfs.FS, dir string) (end int64, ok bool) {
 	l := &Log{cfg: Config{FS: fsys, Dir: dir}}
 	files, err := l.listFiles()

@@ -24,7 +24,7 @@ type unpacker struct {
 	*bufio.Reader // reads at most maxBatchMemory bytes
 
 	limited io.LimitedReader // R is the decompressor
-	long    bytes.Buffer     // a record that does not fit the Reader
+	long    bytes.Buffer     // holds a record that is longer than the Reader's buffer
 	codecs  recordbatch.Decompressor
 	from    *Unpackers
 }
@@ -33,8 +33,8 @@ type unpacker struct {
 // use.
 type Unpackers struct{ pool sync.Pool }
 
-// sharedUnpackers serves callers that read few batches. It does not pool zstd decoders: they contain a channel, which
-// must not pass between the synctest bubbles of users' tests.
+// sharedUnpackers serves callers that read few batches. It does not pool zstd decoders. Such a decoder contains a
+// channel, and a channel that was made in one testing/synctest bubble must not be used in another.
 var sharedUnpackers Unpackers
 
 // unpack returns a reader that decompresses body. The caller releases it.

@@ -24,7 +24,7 @@ type Compaction struct {
 
 // Dirt describes how much of a log needs compaction.
 type Dirt struct {
-	Clean, Cleanable int64 // bytes already compacted, and bytes that can be compacted now
+	Clean, Cleanable int64 // the bytes that are already compacted, and that can be compacted now
 	Overdue          bool  // some cleanable records are older than MaxLag
 }
 
@@ -61,8 +61,8 @@ func (l *Log) Dirt(c Compaction, now time.Time) (Dirt, error) {
 	return d, nil
 }
 
-// cleanableUpTo returns the end of the last segment that may be compacted. The active segment, segments above the
-// recovery point and open transactions are excluded.
+// cleanableUpTo returns the end offset of the last segment that may be compacted. It excludes the active segment,
+// segments that are not yet known to be durable (above the recovery point), and open transactions.
 func (l *Log) cleanableUpTo(segs []*segment, c Compaction, now time.Time) (int64, error) {
 	upTo, limit := segs[0].base, min(c.Limit, l.recovery.Load())
 	limit = l.transactions.earliest(limit) // the outcome of an open transaction is unknown
@@ -85,7 +85,7 @@ func (l *Log) cleanableUpTo(segs []*segment, c Compaction, now time.Time) (int64
 	return upTo, nil
 }
 
-// beganBefore reports whether the first batch is older than t.
+// beganBefore reports whether the segment's first batch is older than t.
 func (s *segment) beganBefore(t time.Time) (bool, error) {
 	if err := s.acquire(); err != nil {
 		return false, err
@@ -98,12 +98,12 @@ func (s *segment) beganBefore(t time.Time) (bool, error) {
 	return err == nil && h.MaxTimestamp < t.UnixMilli(), err
 }
 
-// A Cleaner compacts logs: in sealed segments it keeps only the latest record of each key. Records keep their offsets
-// and order, and batches keep their producer and sequences. A Cleaner runs one compaction at a time and is not safe for
-// concurrent use; reads and appends continue during a compaction.
+// A Cleaner compacts logs: in all segments but the active one, it keeps only the latest record of each key. Records
+// keep their offsets and order, and batches keep their producer and sequences. A Cleaner runs one compaction at a time
+// and is not safe for concurrent use; reads and appends continue during a compaction.
 type Cleaner struct {
-	// MapBytes bounds the key map (log.cleaner.dedupe.buffer.size). A log with more keys is compacted in several
-	// rounds. Default: 128 MiB.
+	// MapBytes limits the size of the key map, which holds the latest offset of each key
+	// (log.cleaner.dedupe.buffer.size). A log with more keys is compacted in several rounds. Default: 128 MiB.
 	MapBytes int64
 	// BytesPerSecond limits reads and writes together. Default: no limit.
 	BytesPerSecond float64
@@ -120,7 +120,7 @@ type Cleaner struct {
 	batch     []byte    // buffer for a re-encoded batch
 	out       []byte    // write buffer for the new segment
 	seen      []seenKey // keys of the current batch
-	verdicts  []verdict // one for each record of the current batch
+	verdicts  []verdict // whether to keep each record of the current batch
 }
 
 type seenKey struct {
@@ -182,7 +182,8 @@ func (c *Cleaner) Compact(ctx context.Context, l *Log, p Compaction, now time.Ti
 	return done, nil
 }
 
-// enter makes Close wait for a call of l.wg.Done. It returns false if Close has already begun.
+// enter registers a compaction with l.wg, so that Close waits until the caller calls l.wg.Done. It returns false if
+// Close has already begun.
 func (l *Log) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,8 +212,8 @@ type rewrite struct {
 	done  *Compacted
 
 	aborted []Aborted      // aborted transactions that may have records in the log
-	copied  abortTracker   // tracks aborted transactions at copy's position
-	left    map[int64]bool // by producer: some batch of its current transaction was kept
+	copied  abortTracker   // tracks the aborted transactions at the position of the method copy
+	left    map[int64]bool // by producer: whether a batch of its current transaction was kept
 
 	fresh *segment // the segment being written
 	at    int64    // bytes written to its file
@@ -248,8 +249,9 @@ func (w *rewrite) round(ctx context.Context, upTo int64) error {
 	return l.writeCleaned(w.end, max(l.sparse.Load(), w.end))
 }
 
-// groupSize returns how many segments from the start of segs can be rewritten into one: at least one, and only
-// segments that begin before end. The last of segs is the active one, which is never rewritten.
+// groupSize returns how many segments from the start of segs can be merged into one. The result is at least 1. It
+// counts only segments that begin before the offset end. The last of segs is the active segment, which is never
+// rewritten.
 func (l *Log) groupSize(segs []*segment, end int64) int {
 	t := l.Tuning()
 	size, n := segs[0].size.Load(), 1
@@ -284,8 +286,9 @@ func (c *Cleaner) mapBytes() int64 {
 	return c.MapBytes
 }
 
-// eachBatch calls fn with each CRC-checked batch of s that ends at or after from, until fn returns false. If the key
-// map shows that all records of a batch are superseded, the batch is not read and fn gets nil.
+// eachBatch calls fn for the batches of s, starting with the batch that holds the offset from, until fn returns false.
+// It checks the CRC of each batch. If the key map shows that all records of a batch are superseded, the batch is not
+// read, and fn gets its header and nil bytes.
 func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func(*recordbatch.Header, []byte) (bool, error)) error {
 	if err := s.acquire(); err != nil {
 		return err
@@ -294,7 +297,7 @@ func (w *rewrite) eachBatch(ctx context.Context, s *segment, from int64, fn func
 	walk := newWalker(s, 0, s.base, s.size.Load(), scanWindow)
 	walk.window = w.c.window[:0]
 	defer func() { w.c.window = walk.window }()
-	var h recordbatch.Header // escapes to fn
+	var h recordbatch.Header // declared once, because passing it to fn moves it to the heap
 	for {
 		next, pos, err := walk.next()
 		if errors.Is(err, io.EOF) {
@@ -338,7 +341,7 @@ func (p *throttle) wait(ctx context.Context, n int) error {
 		p.ahead = math.Max(0, p.ahead-now.Sub(p.since).Seconds()*p.rate)
 	}
 	p.since, p.ahead = now, p.ahead+float64(n)
-	const slack = 0.1 // seconds: shorter sleeps are accumulated
+	const slack = 0.1 // in seconds; shorter sleeps are postponed until they add up
 	if p.ahead < slack*p.rate {
 		return ctx.Err()
 	}

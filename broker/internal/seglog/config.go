@@ -31,8 +31,8 @@ type Config struct {
 	// OnFlush is called with the duration and result of each sync. It may be called from many goroutines and must not
 	// block. Default: none.
 	OnFlush func(took time.Duration, err error)
-	// OnDamage makes reads verify the batches that they return, and is called when [Log.Damage] begins to report
-	// damage. It must not block. Default: none, which leaves verification to the consumer.
+	// OnDamage is called when [Log.Damage] begins to report damage. It must not block. Setting it also makes reads
+	// verify the CRCs of the batches that they return. Default: none, which leaves verification to the consumer.
 	OnDamage func()
 }
 

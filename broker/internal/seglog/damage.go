@@ -18,8 +18,9 @@ import (
 // checkWindow is the read size for verifying batches.
 const checkWindow = 64 << 10
 
-// A damageWatch is the corruption state of a log with [Config.OnDamage]. Batches are verified when they are read,
-// except for recent ones: their CRC was checked at the append, and followers and most consumers read only those.
+// A damageWatch tracks corruption in a log that has [Config.OnDamage] set. Batches are verified when they are read.
+// Recent batches are exempt: their CRC was checked at the append, and they are all that followers and most consumers
+// read.
 type damageWatch struct {
 	recent atomic.Int64 // batches from this offset on are recent
 	aging  atomic.Int64 // the log end offset at the last call of [Log.Age]
@@ -45,8 +46,8 @@ func (l *Log) Check(offset int64) {
 	}
 }
 
-// Suspect checks the batch that err names, if it is a [*CorruptError]. Such an error alone proves no damage: a
-// producer may have sent records that can't be decoded.
+// Suspect verifies the batch that err names, if err is a [*CorruptError]. Such an error alone does not prove damage,
+// because a producer may have sent records that cannot be decoded.
 func (l *Log) Suspect(err error) {
 	if corrupt, ok := errors.AsType[*CorruptError](err); ok {
 		l.Check(corrupt.Offset)
@@ -77,8 +78,8 @@ func (l *Log) checkedSlice(from int64, maxBytes int, limit int64, minOne bool) (
 	return Slice{NextOffset: from}, err
 }
 
-// checkGap releases s and returns an error if s skips offsets that no compaction has removed. A follower would copy the
-// gap.
+// checkGap returns an error, and releases s, if s skips offsets that no compaction has removed. Without this check, a
+// follower would copy the gap.
 func (l *Log) checkGap(from int64, s *Slice) error {
 	first := s.NextOffset
 	if s.n > 0 {
@@ -123,8 +124,8 @@ func (w *walker) checkNext() error {
 	return w.checkCRC(&h, pos)
 }
 
-// noteDamage records err, the possibly nil result of a read at offset, if it indicates damage. The first damage is
-// kept.
+// noteDamage records the error of a read at offset, if the error indicates damage. err may be nil. Only the first
+// damage is kept.
 func (l *Log) noteDamage(err error, offset int64) {
 	found, _ := errors.AsType[*CorruptError](err)
 	if found == nil && (errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrNotExist)) {
@@ -139,8 +140,8 @@ func (l *Log) noteDamage(err error, offset int64) {
 // MayBeShort reports whether the log may have lost records: [Open] truncated it, or found no checkpoint.
 func (l *Log) MayBeShort() bool { return l.mayBeShort }
 
-// Extent returns the last leader epoch and the recovery point of the log in dir, for a log that fails to open. They are
-// -1 and 0 if unknown.
+// Extent is for a log that fails to open. It returns the last leader epoch of the log in dir, and the offset up to
+// which the log was durable. If they are unknown, it returns -1 and 0.
 func Extent(fsys vfs.FS, dir string) (epoch int32, end int64) {
 	l := &Log{cfg: Config{FS: fsys, Dir: dir}}
 	if files, err := l.listFiles(); err == nil {

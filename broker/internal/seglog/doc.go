@@ -9,8 +9,8 @@
 // The last segment is active and takes appends; the others are sealed. "The appender" is the goroutine that holds
 // Log.mu.
 //
-// Lock order: Log.meta, Log.mu, a segment's locks, handle.mu, Handles.mu. The lock of [Recent] is only taken with
-// TryLock.
+// Lock order: Log.meta, Log.mu, a segment's locks, handle.mu, Handles.mu. The lock of [Recent] has no place in this
+// order, because it is only taken with TryLock.
 //
 // The files and the rules of recovery are in docs/reference/log.md.
 package seglog

@@ -22,8 +22,8 @@ var (
 	// ErrInvalidProducerEpoch: a newer epoch of this producer was seen (INVALID_PRODUCER_EPOCH).
 	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
 	// ErrUnknownProducer is what brokers before Kafka 2.0 return for a producer without state (UNKNOWN_PRODUCER_ID).
-	// This log accepts such a producer with any sequence (KIP-360) and never returns the error. It exists for the table
-	// of error codes.
+	// This log accepts such a producer with any sequence (KIP-360) and never returns the error. The error exists only
+	// for the broker's table of error codes.
 	ErrUnknownProducer = errors.New("unknown producer id")
 	// ErrUnverified: the batch is the first of a transaction, and it is not known that the transaction is open. See [Batch].
 	ErrUnverified = errors.New("transaction is not verified")
@@ -42,8 +42,8 @@ var (
 	ErrClosed = errors.New("log is closed")
 )
 
-// A CorruptError reports damage to a log file that the log does not repair by itself, because durable data would be
-// lost: see docs/reference/log.md.
+// A CorruptError reports damage to a log file that the log does not repair by itself, because a repair would discard
+// durable data: see docs/reference/log.md.
 type CorruptError struct {
 	File     string // path of the damaged file
 	Position int64  // byte at which the damage was seen

@@ -49,7 +49,7 @@ func writeFile(fsys vfs.FS, name string, b []byte) error {
 }
 
 // replaceFile atomically replaces a file's content with b. The change is durable once the directory is synced. The
-// failpoints are hit before the rename.
+// given failpoints, at which tests can crash the process, are hit before the rename.
 func replaceFile(fsys vfs.FS, name string, b []byte, points ...failpoint.Name) error {
 	temp := name + tempSuffix
 	if err := vfs.WriteFile(fsys, temp, b); err != nil {

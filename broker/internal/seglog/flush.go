@@ -19,7 +19,7 @@ import (
 type flusher struct {
 	upTo    atomic.Int64 // offsets below this are durable
 	created atomic.Int64 // files created so far
-	listed  int64        // how many of them have a durable directory entry; owned by the running sync
+	listed  int64        // how many of those files have a durable directory entry; owned by the running sync
 
 	mu      sync.Mutex
 	running chan struct{} // guarded by mu: closed when the running sync ends; nil if none runs
@@ -71,8 +71,8 @@ func (l *Log) Flush(ctx context.Context, upTo int64) error {
 	return nil
 }
 
-// shortFlush is the most bytes for which BeginFlush starts writeback. More would take much CPU time, so that is left to
-// each log's own sync.
+// shortFlush is the maximum number of unsynced bytes for which BeginFlush starts writeback. Starting it for more bytes
+// would take much CPU time, so longer tails are left to each log's own sync.
 const shortFlush = 256 << 10
 
 // BeginFlush starts writeback of a short unsynced tail, and does not wait for it. If a caller does so for several logs
@@ -128,8 +128,8 @@ func (l *Log) syncOnce() error {
 	return nil
 }
 
-// flushLater schedules a sync one interval from now in FlushInterval mode, unless one is scheduled. The caller holds
-// mu.
+// flushLater schedules a sync for one flush interval from now, unless a sync is already scheduled. It applies only to
+// the mode FlushInterval. The caller holds mu.
 func (l *Log) flushLater() {
 	flush := l.Tuning().Flush
 	if flush.Mode != FlushInterval || l.flushSoon {

@@ -14,7 +14,7 @@ func checkRecords(b []byte, n int32) error {
 	return checkRecordsFrom(rest, first, n)
 }
 
-// checkRecordsFrom is checkRecords for the records from an index on.
+// checkRecordsFrom is like checkRecords, but b begins with the record whose index is first.
 func checkRecordsFrom(b []byte, first, n int32) error {
 	for i := first; i < n; i++ {
 		size, w := varint(b)
@@ -44,14 +44,14 @@ func checkRecordsFrom(b []byte, first, n int32) error {
 	return nil
 }
 
-// fieldsFit reports whether b is exactly a key, a value and headers.
+// fieldsFit reports whether b consists of exactly a record's key, value and headers.
 func fieldsFit(b []byte) bool {
 	_, b = nullable(b)
 	_, b = nullable(b)
 	return headersFit(b)
 }
 
-// headersFit reports whether b is exactly a count and as many headers.
+// headersFit reports whether b consists of exactly a header count and that many headers.
 func headersFit(b []byte) bool {
 	n, w := varint(b)
 	if w <= 0 || n < 0 {
@@ -66,26 +66,27 @@ func headersFit(b []byte) bool {
 	return len(b) == 0
 }
 
-// shortFieldEnd returns the end of the key or value whose length prefix is at b[at:]. It returns len(b) unless the
-// prefix is valid and at most two bytes long.
+// shortFieldEnd returns the end of the key or value whose length prefix is at b[at:]. If the prefix is invalid or
+// longer than two bytes, it returns len(b).
 func shortFieldEnd(b []byte, at int) int {
 	if at+1 >= len(b) {
 		return len(b)
 	}
 	size, w := twoBytes(b[at], b[at+1])
-	if size != 1 && size&^0x3ffe != 0 { // 1 is null; other odd numbers are negative
+	if size != 1 && size&^0x3ffe != 0 { // in zigzag encoding, 1 is null and other odd values are negative
 		return len(b)
 	}
 	return at + w + size>>1
 }
 
-// skipCommon is the fast path of checkRecords. It skips leading valid records, at most n, as long as their lengths,
-// timestamp delta and offset delta take at most two, five and three bytes. It returns the remaining bytes and the index
-// of their first record.
+// skipCommon is the fast path of checkRecords. It skips up to n valid records at the front of b, and returns the
+// remaining bytes and the index of their first record. It stops at a record with unusually long varints: more than two
+// bytes for a length, five for the timestamp delta, or three for the offset delta.
 func skipCommon(b []byte, n int32) (rest []byte, i int32) {
-	const front, more = 16, 0x80 // bytes examined; the varint continuation bit
+	const front, more = 16, 0x80 // the bytes examined per record, and the varint continuation bit
 	at := 0
-	// delta is the varint of i, the first byte lowest, and mask covers its bytes.
+	// delta holds the varint encoding of i, which is the expected offset delta, with its first byte lowest. mask
+	// selects the bytes of that encoding.
 	for delta, mask := uint64(0), uint64(0xff); i < min(n, 1<<20) && at <= len(b)-front; i++ {
 		head := (*[front]byte)(b[at:])
 		length, w := int(head[0]), 1
@@ -105,7 +106,7 @@ func skipCommon(b []byte, n int32) (rest []byte, i int32) {
 			break
 		}
 		at = end
-		if delta += 2; delta&0x7f == 0 { // a carry
+		if delta += 2; delta&0x7f == 0 { // the first byte has overflowed, so encode the varint anew
 			var next [8]byte
 			mask = 1<<(8*binary.PutVarint(next[:], int64(i)+1)) - 1
 			delta = binary.LittleEndian.Uint64(next[:])

@@ -13,8 +13,9 @@ import (
 )
 
 // Handles limits the number of open segment files across all logs that share it. Files that were not used recently are
-// closed, and reopened on demand. A file that is in use or has unsynced bytes stays open even over the limit, because a
-// new descriptor might not report a failed writeback. It is safe for concurrent use.
+// closed, and reopened on demand. A file that is in use or has unsynced bytes stays open even over the limit. Unsynced
+// bytes count because an fsync on a new descriptor might not report that their writeback has failed. Handles is safe
+// for concurrent use.
 //
 // Lock order: handle.mu before Handles.mu.
 type Handles struct {
@@ -22,7 +23,7 @@ type Handles struct {
 
 	mu   sync.Mutex
 	open []*handle // guarded by mu, in no order
-	hand int       // guarded by mu: position in open of the CLOCK eviction algorithm
+	hand int       // guarded by mu: the hand of the CLOCK eviction algorithm, an index in the slice open
 }
 
 // NewHandles returns a Handles that allows limit open files, at least one.
@@ -38,7 +39,7 @@ func (hs *Handles) Open() int {
 // maxSearched is how many handles one eviction pass of add examines.
 const maxSearched = 256
 
-// add counts h, which was just opened, and closes others over the limit.
+// add registers h, which was just opened, and closes other files if the limit is exceeded.
 func (hs *Handles) add(h *handle) {
 	hs.mu.Lock()
 	h.at = len(hs.open)
@@ -58,8 +59,8 @@ func (hs *Handles) Trim() (open, limit int) {
 	return open, hs.limit
 }
 
-// evictLocked takes files over the limit off the list, for the caller to close. It
-// looks at n handles at most.
+// evictLocked removes files from the list until the limit is met, and returns them for the caller to close. It examines
+// at most n handles.
 func (hs *Handles) evictLocked(n int) (victims []vfs.File) {
 	for range min(2*len(hs.open), n) {
 		if len(hs.open) <= hs.limit {
@@ -97,12 +98,13 @@ func (hs *Handles) removeLocked(h *handle) {
 	}
 }
 
-// A handle is one segment's file, open or not. Between pin and unpin the file is open, and f may be used.
+// A handle is one segment's file, open or not. Between calls of pin and unpin the file is open, and the field f may be
+// used.
 type handle struct {
 	files *Handles
 	fs    vfs.FS
 	dirty func() bool // reports whether the file has unsynced bytes
-	used  atomic.Bool // used since the clock hand last passed
+	used  atomic.Bool // used since the CLOCK eviction algorithm last examined it
 	at    int         // index in files.open, guarded by files.mu
 
 	mu   sync.Mutex // held while the file is opened, renamed or closed
@@ -111,7 +113,7 @@ type handle struct {
 	pins int        // guarded by mu
 }
 
-// pin opens the file unless it is open.
+// pin keeps the file open until unpin is called, and opens it if necessary.
 func (h *handle) pin() error {
 	h.used.Store(true)
 	h.mu.Lock()
@@ -154,8 +156,8 @@ func (h *handle) openLocked(flag int) error {
 	return nil
 }
 
-// evict returns the file for the caller to close, or nil if it must stay open. The caller holds files.mu, so evict only
-// tries h.mu, and treats a locked handle as in use.
+// evict returns the file for the caller to close, or nil if it must stay open. The caller holds files.mu, so waiting
+// for h.mu would break the lock order. evict therefore uses TryLock, and treats a locked handle as in use.
 func (h *handle) evict() vfs.File {
 	if h.used.Swap(false) || !h.mu.TryLock() {
 		return nil

@@ -18,25 +18,27 @@ type indexes struct {
 	offsets []offsetEntry
 	times   []timeEntry
 	aborted []Aborted // transactions whose abort marker is in the segment, in marker order
-	lead    int64     // base offset minus the first offset of the earliest transaction open at the base; 0 if none was open
+	// lead is the segment's base offset minus the first offset of the oldest transaction that was open at the start of
+	// the segment. It is 0 if no transaction was open.
+	lead int64
 }
 
-// unknownLead is the lead of an index rebuilt from the segment alone: a transaction may have begun at any earlier
-// offset.
+// unknownLead is the value of indexes.lead in an index that was rebuilt from the segment alone. A transaction may then
+// have begun at any earlier offset.
 const unknownLead = math.MaxInt64
 
 // An offsetEntry maps the relative base offset of a batch to its byte position.
 type offsetEntry struct{ rel, pos int32 }
 
-// A timeEntry says that ts is the highest timestamp so far, first reached by the batch that begins at rel. All records
-// before that batch are older.
+// A timeEntry records that ts is the segment's highest timestamp so far, first reached by the batch at the relative
+// offset rel. All records before that batch are older.
 type timeEntry struct {
 	ts  int64 // ms
 	rel int32
 }
 
-// floor is the last entry whose batch begins at rel or before; the segment's
-// first batch if there is none.
+// floor returns the last entry whose batch begins at or before the relative offset rel. If there is none, it returns an
+// entry for the segment's first batch.
 func (x *indexes) floor(rel int64) offsetEntry {
 	i := sort.Search(len(x.offsets), func(i int) bool { return int64(x.offsets[i].rel) > rel })
 	if i == 0 {
@@ -45,8 +47,8 @@ func (x *indexes) floor(rel int64) offsetEntry {
 	return x.offsets[i-1]
 }
 
-// floorBefore is the last entry whose batch begins before the position pos and
-// before rel; the segment's first batch if there is none.
+// floorBefore returns the last entry whose batch begins before both the byte position pos and the relative offset rel.
+// If there is none, it returns an entry for the segment's first batch.
 func (x *indexes) floorBefore(pos, rel int64) offsetEntry {
 	i := sort.Search(len(x.offsets), func(i int) bool {
 		return int64(x.offsets[i].pos) >= pos || int64(x.offsets[i].rel) >= rel
@@ -57,7 +59,8 @@ func (x *indexes) floorBefore(pos, rel int64) offsetEntry {
 	return x.offsets[i-1]
 }
 
-// cut returns the last entry at or before the position pos. ok is true if batches before rel continue beyond pos.
+// cut returns the last entry at or before the byte position pos, where a read that is limited to pos can end. ok is
+// true only if the index shows that the read reaches pos before it reaches the relative offset rel.
 func (x *indexes) cut(pos, rel int64) (_ offsetEntry, ok bool) {
 	i := sort.Search(len(x.offsets), func(i int) bool { return int64(x.offsets[i].pos) > pos })
 	if i == 0 || i == len(x.offsets) || int64(x.offsets[i].rel) > rel {
@@ -83,11 +86,12 @@ func (x *indexes) before(ts int64) (_ timeEntry, ok bool) {
 //	trailer     magic "MRIX" | version uint16 = 1 | entry size uint16 | entries uint32 | log bytes uint32 |
 //	            CRC-32C uint32 of all before
 //
-// Where transactions were aborted, or were open at the segment's base, .index has them between its entries and a
-// trailer of version 2:
+// If the segment has aborted transactions, or a transaction was open at its base, the trailer of .index has version 2.
+// Between the entries and the trailer come the aborted transactions, then indexes.lead and the number of aborted
+// transactions:
 //
-//	each: producer id int64 | first offset int64 | offset of the marker int64
-//	lead int64 | how many uint32
+//	each transaction  producer id int64 | first offset int64 | offset of the marker int64
+//	after them        lead int64 | transaction count uint32
 const (
 	indexMagic      = "MRIX"
 	indexVersion    = 1
@@ -111,8 +115,8 @@ func appendTrailer(b []byte, version uint16, entrySize, entries int, logBytes in
 	return be.AppendUint32(b, crc.Sum(b))
 }
 
-// entriesOf checks the trailer of the index file b against a log file of logBytes. It returns the bytes of the entries,
-// and of the aborted transactions if there are any.
+// entriesOf checks the trailer of the index file b, given the length of the segment's log file in logBytes. It returns
+// the bytes of the entries, and the bytes of the aborted transactions if there are any.
 func entriesOf(b []byte, entrySize int, logBytes int64) (entries, aborted []byte, err error) {
 	n := len(b) - indexTrailer
 	if n < 0 {
@@ -163,7 +167,7 @@ func (x *indexes) decodeAborted(b []byte) error {
 	return nil
 }
 
-// encode returns the contents of both index files for a log file of logBytes.
+// encode returns the contents of both index files. logBytes is the length of the segment's log file.
 func (x *indexes) encode(logBytes int64) (offsets, times []byte) {
 	be := binary.BigEndian
 	offsets = make([]byte, 0, len(x.offsets)*offsetEntrySize+indexTrailer)
@@ -262,7 +266,7 @@ func (b *indexer) begin(h *recordbatch.Header) {
 	b.began[h.ProducerID] = h.BaseOffset
 }
 
-// end records a marker at offset. It is called after add for the marker's batch.
+// end records the transaction marker at offset. The method add must already have been called for the marker's batch.
 func (b *indexer) end(x *indexes, e *storedMarker, offset int64) {
 	first, open := b.began[e.ProducerID]
 	delete(b.began, e.ProducerID)
@@ -274,8 +278,8 @@ func (b *indexer) end(x *indexes, e *storedMarker, offset int64) {
 	}
 }
 
-// flushTime adds an entry for the highest timestamp, unless there is one. The last entry of a sealed segment is its
-// maximum.
+// flushTime adds an entry for the highest timestamp so far, unless the index has one. So the last entry of a finished
+// segment holds the segment's highest timestamp.
 func (b *indexer) flushTime(x *indexes) {
 	if n := len(x.times); b.any && (n == 0 || x.times[n-1].ts < b.max.ts) {
 		x.times = append(x.times, b.max)

@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Keyed describes records that a topic accepts without further checks: they are well-formed, and have a key, no
-// headers, at most [KeyedBytes], and a timestamp within bounds. Skipping them takes a fraction of the time of parsing
-// them.
+// Keyed is a fast path for validating produced records. It describes the common records that a topic accepts without
+// further checks. Such a record is well-formed, has a key and no headers, is at most [KeyedBytes] long, and has a
+// timestamp within the bounds. Recognizing and skipping these records takes a fraction of the time of parsing them.
 type Keyed struct {
-	Earliest, Latest int64 // ms, both included
+	Earliest, Latest int64 // the bounds of the timestamp in ms, both inclusive
 	OrNull           bool  // the key may be null
 	Passed           int32 // records skipped so far
 }
@@ -21,8 +21,8 @@ type Keyed struct {
 // KeyedBytes is the length of the longest record that [Keyed] describes.
 const KeyedBytes = 1 << 13
 
-// pass skips matching records at the front of b, which begins with the record of index first. It may stop early, and
-// never skips the last record of the batch.
+// pass skips the records at the front of b that k describes. The argument first is the index of b's first record in the
+// batch. pass may stop early, and never skips the last record of the batch.
 func (k *Keyed) pass(h *recordbatch.Header, b []byte, first int32) (bytes int, records int32) {
 	const front = 24 // bytes examined
 	if h.LogAppendTime() {
@@ -56,7 +56,8 @@ func (k *Keyed) pass(h *recordbatch.Header, b []byte, first int32) (bytes int, r
 	return bytes, records
 }
 
-// twoBytes returns a varint of up to two bytes in zigzag form, and its width. A longer one is 1<<14 or more.
+// twoBytes decodes a varint of up to two bytes, and returns its value, still zigzag-encoded, and its width. For a
+// longer varint, the value is 1<<14 or more.
 func twoBytes(first, second byte) (v, width int) {
 	if first < 0x80 {
 		return int(first), 1
@@ -64,7 +65,8 @@ func twoBytes(first, second byte) (v, width int) {
 	return int(first) - 0x80 + int(second)<<7, 2
 }
 
-// fiveBytes returns the varint at the low end of a word in zigzag form, and its width. If that is above five, v is undefined.
+// fiveBytes decodes the varint in the low bytes of a word, and returns its value, still zigzag-encoded, and its width.
+// If the width is above five, the value is undefined.
 func fiveBytes(word uint64) (v int64, width int) {
 	last := bits.TrailingZeros64(^word&0x8080808080 | 0x80<<40)
 	word &= 1<<(last&63) - 1

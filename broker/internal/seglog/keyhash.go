@@ -10,21 +10,23 @@ import (
 	"encoding/binary"
 )
 
-// A keyHash identifies a key. It depends on a secret, so a producer cannot construct colliding keys.
+// A keyHash identifies a record key in the [keyMap], the hash table that compaction uses. The hash depends on a secret,
+// so a producer cannot construct colliding keys.
 type keyHash struct {
 	rank uint64 // orders the keys that compete for a slot
 	more uint32
-	home uint32 // chooses the first slot, and is not stored in it
+	home uint32 // selects the slot where a search begins; not stored in the table
 }
 
-// A keyHasher computes the CBC-MAC of a key's length, as a varint, and its bytes. CBC-MAC is a pseudorandom function as
-// long as no message is a prefix of another, which the length ensures.
+// A keyHasher computes the CBC-MAC of a message that consists of a key's length, as a varint, and the key's bytes.
+// CBC-MAC is a pseudorandom function as long as no message is a prefix of another. The leading length ensures that.
 type keyHasher struct {
 	cipher  cipher.Block
 	message []byte
 }
 
-// A key of more than longKey bytes is shortened by SHA-256 first, which costs less per byte and more per call.
+// A key of more than longKey bytes is first shortened with SHA-256. SHA-256 costs less per byte than CBC-MAC, but more
+// per call.
 const longKey = 128
 
 func newKeyHasher() *keyHasher {

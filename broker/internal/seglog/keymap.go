@@ -8,20 +8,22 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// A keyMap maps key hashes to their latest offset, up to a fixed capacity. It is an open-addressing table without
-// deletion. A search probes only past keys of a higher rank (Amble and Knuth's ordered hashing), so it is short even
-// for a missing key in a full table.
+// A keyMap maps the hashes of record keys to their latest offset, for compaction. It is an open-addressing table of
+// fixed capacity, without deletion. It uses Amble and Knuth's ordered hashing: each key has a rank, which is part of
+// its hash, and a search stops at the first key of a lower rank. So a search is short even for a missing key in a full
+// table.
 //
-// A key is compared with at most a few dozen others, on 96 bits that are independent of its slot.
+// Keys are compared by their hashes only. A false match is very unlikely, because a key is compared with at most a few
+// dozen others, on 96 bits that are independent of its slot.
 //
-// The map also marks each offset that it replaces, so records in the mapped range can be classified without hashing
-// their keys again.
+// When a later record replaces a key's offset, the map marks the old offset in a bitmap. Compaction can then tell which
+// records are superseded without hashing their keys again.
 type keyMap struct {
 	slots []keySlot
 	keys  int
 	limit int      // maximum number of keys; at least one slot stays free
 	base  int64    // no offset in the map is lower
-	marks []uint64 // bitmap of replaced offsets from base on; may cover only the first ones
+	marks []uint64 // the bitmap of replaced offsets, starting at base; may be too short for all
 }
 
 type keySlot struct {
@@ -44,7 +46,7 @@ func (m *keyMap) reset(records, maxBytes int64, load float64) {
 	n := max(int(min(headroom*float64(records)/load, float64((maxBytes-8*words)/keySlotBytes), math.MaxInt32)), 16)
 	if m.slots == nil {
 		m.slots = make([]keySlot, n)
-	} else { // reuse the table of an earlier round, which had more records left
+	} else { // reuse the table of an earlier compaction round, which is large enough
 		n = min(n, len(m.slots))
 		m.slots = m.slots[:n]
 		clear(m.slots)

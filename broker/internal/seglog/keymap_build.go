@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// buildKeyMap adds the keys from offset from on to the key map, until the map is full or upTo is reached, and sets
-// w.end.
+// buildKeyMap fills the key map, which holds the latest offset of each key for one round of compaction. It reads the
+// log starting at the offset from, until the map is full or the offset upTo is reached. It sets w.end to the offset at
+// which it stopped.
 func (w *rewrite) buildKeyMap(ctx context.Context, segs []*segment, from, upTo int64) error {
 	w.c.keys.reset(upTo-from, w.c.mapBytes(), cmp.Or(w.c.LoadFactor, defaultLoadFactor))
 	w.end = from
@@ -35,8 +36,8 @@ func (w *rewrite) buildKeyMap(ctx context.Context, segs []*segment, from, upTo i
 	return nil
 }
 
-// mapBatch adds the keys of a batch to the key map, unless void is set, and advances w.end past the batch. It returns
-// false if not all keys fit.
+// mapBatch adds the keys of a batch to the key map, and advances w.end past the batch. It returns false if not all keys
+// fit. The argument void is set for a marker or an aborted batch, whose keys are not added.
 func (w *rewrite) mapBatch(h *recordbatch.Header, b []byte, from int64, void bool) bool {
 	m := &w.c.keys
 	w.c.seen = w.c.seen[:0]
@@ -47,7 +48,7 @@ func (w *rewrite) mapBatch(h *recordbatch.Header, b []byte, from int64, void boo
 			}
 			return nil
 		})
-		if err != nil { // the producer's fault: the batch is kept unchanged, and supersedes no record
+		if err != nil { // the producer sent bad records: the batch is kept unchanged, and supersedes no record
 			w.log.cfg.Logger.Warn("a batch can't be compacted", "dir", w.log.cfg.Dir, "offset", h.BaseOffset, "cause", err)
 			w.c.seen = w.c.seen[:0]
 		}
@@ -55,7 +56,9 @@ func (w *rewrite) mapBatch(h *recordbatch.Header, b []byte, from int64, void boo
 	if !m.admit(len(w.c.seen), max(from, h.BaseOffset), h.LastOffset()) {
 		return false
 	}
-	if !rising(w.c.seen) { // offsets in a compressed batch may be unchecked, and one mark could stand for two records
+	// The offsets in a compressed batch may never have been checked. If two records share an offset, the map's bitmap
+	// of replaced offsets cannot tell them apart, so drop the bitmap.
+	if !rising(w.c.seen) {
 		m.marks = nil
 	}
 	for _, k := range w.c.seen {

@@ -40,7 +40,7 @@ func (e *epochs) latest() int32 {
 // EpochAt is the leader epoch of the record at offset, -1 if that is not known.
 func (l *Log) EpochAt(offset int64) int32 { return l.epochs.at(offset) }
 
-// at is the epoch of the record at offset, -1 if the list begins after it.
+// at returns the epoch of the record at offset, or -1 if the first known epoch begins after that offset.
 func (e *epochs) at(offset int64) int32 {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -63,7 +63,8 @@ func (e *epochs) assign(epoch int32, offset int64) {
 }
 
 // endOffset implements OffsetForLeaderEpoch as Kafka's LeaderEpochFileCache does. It returns the largest known epoch
-// that is not above epoch, and the offset at which the next one begins; -1, -1 for an epoch that is not known yet.
+// that is not above the given one, and the offset at which the following epoch begins. If the given epoch is newer than
+// all known ones, it returns -1, -1.
 func (e *epochs) endOffset(epoch int32, logEnd int64) (int32, int64) {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -81,7 +82,7 @@ func (e *epochs) endOffset(epoch int32, logEnd int64) (int32, int64) {
 	return -1, -1
 }
 
-// truncate forgets the epochs that begin at end or after it.
+// truncate forgets the epochs that begin at or after the offset end.
 func (e *epochs) truncate(end int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -90,7 +91,7 @@ func (e *epochs) truncate(end int64) {
 	e.list = e.list[:i]
 }
 
-// deleteBefore forgets the epochs that ended before start.
+// deleteBefore forgets the epochs that ended before the offset start.
 func (e *epochs) deleteBefore(start int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

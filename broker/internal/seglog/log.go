@@ -23,19 +23,20 @@ const maxRelative = math.MaxInt32
 // A Log is one partition's log. All methods are safe for concurrent use. One append runs at a time; reads run
 // concurrently with it and with each other, without the log's lock.
 //
-// Lock order: meta, mu, a segment's locks, handle.mu, Handles.mu. The other locks are leaves.
+// Lock order: meta, mu, a segment's locks, handle.mu, Handles.mu. The locks not listed here are innermost: their holder
+// takes no further lock.
 type Log struct {
 	cfg   Config
-	tuned atomic.Pointer[Tuning] // overrides cfg unless nil
+	tuned atomic.Pointer[Tuning] // the settings from [Log.Tune], which override cfg; nil if there are none
 
-	mu        sync.Mutex // held by the appender during its write
+	mu        sync.Mutex // held by the goroutine that appends, during its write
 	producers producers  // guarded by mu
 	closing   bool       // guarded by mu: no new append or roll may begin
 	flushSoon bool       // guarded by mu: a FlushInterval sync is scheduled
 
 	segs   atomic.Pointer[[]*segment] // sorted by base offset, never empty while open; copy-on-write under mu
 	start  atomic.Int64               // log start offset
-	end    atomic.Int64               // log end offset, published after the bytes
+	end    atomic.Int64               // log end offset; advanced only after the batch's bytes are readable
 	epochs epochs
 	loaded indexCache
 
@@ -43,23 +44,23 @@ type Log struct {
 	mayBeShort bool // never changes after Open
 
 	transactions transactions
-	appended     atomic.Int64 // bytes since the log was opened
+	appended     atomic.Int64 // bytes appended since the log was opened
 
 	flush   flusher
 	failure atomic.Pointer[error] // why appends are permanently rejected
 	closed  atomic.Bool           // reads are rejected
 
 	meta      sync.Mutex    // serializes writes of metadata files, and the removal and swap of segments
-	recovery  atomic.Int64  // recovery point in the checkpoint: offsets below are durable; written under meta
+	recovery  atomic.Int64  // the recovery point: offsets below are known to be durable; written under meta
 	cleaned   atomic.Int64  // offsets below are compacted; written under meta
 	sparse    atomic.Int64  // offset gaps may exist only below this; written under meta
-	covered   atomic.Int64  // offset of the newest durable producer snapshot; written under meta
-	moved     []int64       // guarded by meta: log start offsets in the names of renamed checkpoints, ascending
+	covered   atomic.Int64  // offset of the newest durable snapshot of producer state; written under meta
+	moved     []int64       // guarded by meta: offsets in the names of checkpoints (checkpoint.go), ascending
 	retired   []retiredFile // guarded by meta: files awaiting delayed removal
-	unswapped error         // guarded by meta: a failed swap, which blocks compaction until the log is reopened
+	unswapped error         // guarded by meta: why a compacted segment was only partly swapped in
 
 	wg        sync.WaitGroup // finalizeSegment, flushLater, compactions
-	stop      chan struct{}  // closed by quiesce
+	stop      chan struct{}  // closed when the log begins to close
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -89,9 +90,9 @@ func (l *Log) ActiveSize() int64 { return l.active().size.Load() }
 // LatestEpoch is the leader epoch of the last batch, -1 if there was none.
 func (l *Log) LatestEpoch() int32 { return l.epochs.latest() }
 
-// EndOffsetForEpoch implements OffsetForLeaderEpoch (KIP-320). It returns the largest epoch in the log that is not
-// above epoch, and the offset after its last record. Both are -1 if epoch is newer than all in the log. For an epoch
-// older than all, it returns epoch itself and the log's first offset.
+// EndOffsetForEpoch implements OffsetForLeaderEpoch (KIP-320). It returns the log's largest epoch that is not above the
+// given one, and the offset after the last record of that epoch. Both are -1 if the given epoch is newer than all in
+// the log. If it is older than all, the results are the given epoch and the log's first offset.
 func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64) {
 	return l.epochs.endOffset(epoch, l.end.Load())
 }
@@ -111,8 +112,8 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	case upTo <= start:
 		return start, nil
 	}
-	// Recovery rebuilds the producers' sequences from the batches. If a crash kept the new log start offset and lost
-	// batches below it, a retry of one of them would be written again at a later offset.
+	// Sync the records first. Recovery rebuilds the producers' sequences from the batches. If a crash kept the new log
+	// start offset but lost batches below it, a producer's retry of such a batch would be written a second time.
 	if err := l.Flush(context.Background(), upTo); err != nil {
 		return start, fmt.Errorf("delete records up to %d: %w", upTo, err)
 	}
@@ -122,9 +123,11 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	return upTo, nil
 }
 
-// moveStart durably sets the log start offset to upTo, and then removes the segments below it. It works on a full disk
-// too: it then renames the checkpoint and immediately removes the segments that a producer snapshot covers. The other
-// segments are removed once there is space for a new snapshot. The caller holds meta.
+// moveStart durably sets the log start offset to upTo, and then removes the segments below it. The caller holds meta.
+//
+// On a full disk, moveStart stores the offset by renaming the checkpoint file, and removes segments without the usual
+// delay. It can then remove only segments that an existing snapshot of the producer state covers. The other segments
+// are removed once there is space for a new snapshot.
 func (l *Log) moveStart(upTo int64) error {
 	delay := l.Tuning().FileDeleteDelay
 	covered, err := l.keepProducers(upTo)
@@ -151,9 +154,10 @@ func (l *Log) moveStart(upTo int64) error {
 	return nil
 }
 
-// keepProducers writes a producer snapshot if segments below upTo were sealed so recently that no snapshot covers them.
-// Once they are deleted, recovery could not otherwise detect a resent batch as a duplicate. It returns the offset of
-// the newest snapshot, which is usable once the recovery point has reached it. The caller holds meta.
+// keepProducers makes sure that a snapshot of the producer state covers the segments below upTo, and writes one if
+// necessary. Without it, once those segments are deleted, recovery could not recognize a resent batch as a duplicate.
+// It returns the offset of the newest snapshot. Recovery uses a snapshot only if the recovery point has reached the
+// snapshot's offset. The caller holds meta.
 func (l *Log) keepProducers(upTo int64) (covered int64, err error) {
 	segs := *l.segs.Load()
 	n := below(segs, upTo)
@@ -176,7 +180,7 @@ func (l *Log) keepProducers(upTo int64) (covered int64, err error) {
 	return end, nil
 }
 
-// below counts the segments that end at or below start, excluding the last segment.
+// below counts the segments that end at or below the offset start. It never counts the last segment.
 func below(segs []*segment, start int64) (n int) {
 	for n < len(segs)-1 && segs[n+1].base <= start {
 		n++
@@ -184,8 +188,8 @@ func below(segs []*segment, start int64) (n int) {
 	return n
 }
 
-// dropBelow removes the segments that end at or below start from the list, and returns them. It keeps the active
-// segment and segments that no snapshot covers.
+// dropBelow removes the segments that end at or below the offset start from the list, and returns them. It keeps the
+// active segment, and segments that no snapshot of the producer state covers.
 func (l *Log) dropBelow(start int64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -286,7 +290,8 @@ func (l *Log) finalizeAll() error {
 	if err := errors.Join(append(errs, l.checkpointAtEnd(end))...); err != nil {
 		return fmt.Errorf("close log: %w", err)
 	}
-	// No sync: the data that the marker describes is durable, and losing the marker only slows the next Open.
+	// The clean-stop marker is not synced. The data that it describes is durable, and losing the marker only slows the
+	// next Open.
 	last := segs[len(segs)-1]
 	if err := writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, cleanName), encodeMark(cleanMagic, end, last.base, last.size.Load())); err != nil {
 		return fmt.Errorf("close log: %w", err)
@@ -294,7 +299,7 @@ func (l *Log) finalizeAll() error {
 	return nil
 }
 
-// checkpointAtEnd writes a snapshot and a checkpoint for the end of a closing log, unless they exist.
+// checkpointAtEnd writes a producer snapshot and a checkpoint for the end of a closing log, unless they already exist.
 func (l *Log) checkpointAtEnd(end int64) error {
 	l.meta.Lock()
 	defer l.meta.Unlock()

@@ -18,12 +18,12 @@ type Marker struct {
 	CoordinatorEpoch int32
 	Commit           bool
 
-	// Before, unless it is 0, restricts the marker to a transaction that began before this offset. If the producer has
-	// no such transaction, nothing is written. This makes it safe to repeat a marker that may already have been
+	// Before restricts the marker to a transaction that began before this offset; 0 means no restriction. If the
+	// producer has no such transaction, nothing is written. So it is safe to repeat a marker that may already have been
 	// written.
 	Before int64
-	// Ticket, unless it is 0, is a result of [Log.Ticket]. If the producer has had another marker since, this one is
-	// rejected.
+	// Ticket is a result of [Log.Ticket], or 0 for no check. The marker is rejected if the producer has had another
+	// marker since that call.
 	Ticket uint32
 }
 
@@ -33,8 +33,8 @@ type Marker struct {
 //	key    version int16 = 0 | type int16: 0 abort, 1 commit
 //	value  version int16 = 0 | coordinator epoch int32
 //
-// If the transaction began in an earlier segment, a record header holds its first offset, so that the segment's index
-// can be rebuilt from the segment alone.
+// If the transaction began in an earlier segment, a record header holds the transaction's first offset, so that the
+// segment's index can be rebuilt from the segment alone.
 const (
 	controlAbort  = 0
 	controlCommit = 1
@@ -80,7 +80,8 @@ func (m *Marker) header() recordbatch.Header {
 	}
 }
 
-// encode builds the control batch and completes its header in h. With withFirst, the record carries the offset first.
+// encode builds the control batch and completes its header in h. If withFirst is set, the record gets a header with the
+// argument first, which is the transaction's first offset.
 func (m *Marker) encode(h *recordbatch.Header, first int64, withFirst bool, nowMs int64) []byte {
 	be := binary.BigEndian
 	kind := uint16(controlAbort)
@@ -99,7 +100,8 @@ func (m *Marker) encode(h *recordbatch.Header, first int64, withFirst bool, nowM
 	return b
 }
 
-// Ends reports whether EndTransaction would write m, and returns the error with which it would reject m.
+// Ends is a dry run of [Log.EndTransaction]. It reports whether m would be written, and returns the error with which m
+// would be rejected.
 func (l *Log) Ends(m Marker) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,7 +168,7 @@ func parseMarker(h *recordbatch.Header, batch []byte) (storedMarker, error) {
 	return e, err
 }
 
-// marker reads the control batch h, which next returned with pos.
+// marker parses a control batch. h and pos are the results of [walker.next] for that batch.
 func (w *walker) marker(h *recordbatch.Header, pos int64) (storedMarker, error) {
 	if h.Length > maxControlBatch {
 		return storedMarker{}, errNoMarker

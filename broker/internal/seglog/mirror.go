@@ -9,20 +9,22 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// foreignProducer is a bit set in the producer ids of mirrored batches; this broker's ids are far below it. Without it,
-// a local producer with the same id would be fenced, or its first batches dropped as duplicates.
+// foreignProducer is a bit that is set in the producer ids of batches copied from another cluster. This broker's own
+// ids are far below it. Without the bit, a local producer could have the same id as a foreign one. The local producer
+// would then be fenced, or its first batches would be dropped as duplicates.
 const foreignProducer = 1 << 62
 
 // Mirror appends the batches of a fetch from another cluster at their original offsets, and ignores a partial batch at
-// the end. In place, it sets their leader epoch to epoch and marks their producer ids as foreign. It returns the byte
-// and record counts of the complete batches. Errors: those of [Log.Replicate], and [ErrUnsupportedMagic].
+// the end. It modifies data: each batch gets the given leader epoch, and its producer id is marked as foreign. It
+// returns the byte and record counts of the complete batches. Errors: those of [Log.Replicate], and
+// [ErrUnsupportedMagic].
 func (l *Log) Mirror(data []byte, epoch int32, now time.Time) (bytes int, records int64, err error) {
 	for {
 		h, ok, err := FirstBatch(data[bytes:])
 		if err != nil && bytes == 0 {
 			return 0, 0, fmt.Errorf("mirror at offset %d: %w", l.end.Load(), err)
 		}
-		if !ok { // the error is returned by the call that starts at the bad batch
+		if !ok { // a bad batch is reported by the next call, whose data starts with it
 			return bytes, records, l.Replicate(data[:bytes], epoch, now)
 		}
 		adopt(data[bytes:bytes+h.Length], &h, epoch)
@@ -51,8 +53,9 @@ func adopt(batch []byte, h *recordbatch.Header, epoch int32) {
 	h.Seal(batch)
 }
 
-// EndsWith reports whether the log's last batch may be a copy of the batch at the start of data, which [FirstBatch] has
-// accepted as h. Compaction on either side may have removed some or all of its records.
+// EndsWith reports whether the log's last batch may be a copy of the batch at the start of data. h is that batch's
+// header, from [FirstBatch]. The two need not be equal, because compaction in either cluster may have removed some or
+// all of the records.
 func (l *Log) EndsWith(data []byte, h recordbatch.Header) (bool, error) {
 	end := l.end.Load()
 	if h.NextOffset() != end {

@@ -17,9 +17,9 @@ type Packing struct {
 	Level  int // see [recordbatch.NewCompressor]
 }
 
-// Pack returns the batch compressed with the codec of p: the batch itself if it already is. Otherwise each
-// record is checked. The result is at most maxBytes long. Memory is bounded by that and by one record, time by
-// the limits of decompression.
+// Pack returns the batch compressed with the codec of p. A batch that already has this codec is returned unchanged.
+// Otherwise Pack checks each record and builds a new batch of at most maxBytes. It needs memory for the new batch and
+// for one record. The limits on decompressed sizes bound its running time.
 //
 // Errors: those of [EachRecord], and [ErrTooLarge].
 func (p Packing) Pack(batch Batch, maxBytes int) (Batch, error) {
@@ -62,7 +62,7 @@ const pendingBytes = 32 << 10
 // packers has a *sync.Pool for each Packing.
 var packers sync.Map
 
-// begin starts a batch with a header like h, of at most maxBytes, in the memory of buf.
+// begin starts a batch whose header is modelled on h. The batch is built in buf, and may grow to maxBytes.
 func (p Packing) begin(h recordbatch.Header, buf []byte, maxBytes int) (*packer, error) {
 	pool, ok := packers.Load(p)
 	if !ok {
@@ -119,7 +119,7 @@ func (w *packer) finish() (Batch, error) {
 	return b, nil
 }
 
-// bounded collects bytes, up to max of them.
+// bounded is a writer that collects bytes, and fails beyond max bytes.
 type bounded struct {
 	b   []byte
 	max int

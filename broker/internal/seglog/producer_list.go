@@ -12,9 +12,9 @@ import (
 type ProducerState struct {
 	ID               int64
 	Epoch            int16
-	LastSequence     int32 // of its last record; -1 if unknown
-	LastTimestamp    int64 // ms; of its last batch; -1 if unknown
-	CoordinatorEpoch int32 // of the coordinator that ended its last transaction; -1 if none did
+	LastSequence     int32 // the sequence of its last record; -1 if unknown
+	LastTimestamp    int64 // the timestamp of its last batch, in ms; -1 if unknown
+	CoordinatorEpoch int32 // the epoch of the coordinator that ended its last transaction; -1 if none did
 	TransactionStart int64 // first offset of its open transaction; -1 if none is open
 }
 
@@ -37,7 +37,8 @@ func (l *Log) Producers() []ProducerState {
 	return all
 }
 
-// ExpireProducers forgets the producers that have been idle for ProducerExpiry, as an append does.
+// ExpireProducers forgets the producers that have been idle for [Config.ProducerExpiry]. Appends do so too, so only an
+// idle log needs this call.
 func (l *Log) ExpireProducers(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

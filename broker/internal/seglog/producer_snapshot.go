@@ -11,14 +11,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/crc"
 )
 
-// The producer snapshot, big endian:
+// A producer snapshot stores the state of all idempotent producers as of an offset, so that recovery need not read the
+// batches before it. Its format, in big endian:
 //
-//	magic "MRPS" | version uint16 = 1 or 2 | offset int64 | producers uint32
-//	  each: id int64 | epoch int16 | last seen int64 | batches uint8
-//	    each: first int32 | last int32 | last offset int64 | max timestamp int64
-//	    in version 2, which is written only if one of them had a transaction:
-//	    coordinator epoch int32, -1: none | offset at which the open transaction began int64, -1: none is open
-//	CRC-32C uint32 of all before
+//	header          magic "MRPS" | version uint16 = 1 or 2 | offset int64 | producer count uint32
+//	each producer   id int64 | epoch int16 | last seen int64 | batch count uint8
+//	  each batch    first sequence int32 | last sequence int32 | last offset int64 | max timestamp int64
+//	  in version 2  coordinator epoch int32 | first offset of the open transaction int64
+//	trailer         CRC-32C uint32 of all preceding bytes
+//
+// Version 2 is written only if some producer has had a transaction. Its two fields are -1 if they do not apply.
 const (
 	snapshotMagic       = "MRPS"
 	snapshotPlain       = 1
@@ -74,7 +76,7 @@ func (ps *producers) encode(offset int64) []byte {
 	return be.AppendUint32(b, crc.Sum(b))
 }
 
-// decode replaces the state with a snapshot's, whose offset must be the one given.
+// decode replaces the state with the state in the snapshot b. It fails if the snapshot is not for the given offset.
 func (ps *producers) decode(b []byte, offset int64) error {
 	be := binary.BigEndian
 	if len(b) < snapshotHeader+4 || string(b[:4]) != snapshotMagic {

@@ -16,7 +16,7 @@ import (
 // keptBatches is how many batches a producer may have in flight, and so how many of its last batches it can resend.
 const keptBatches = 5
 
-// producers holds the state of idempotent producers, by producer id. The appender owns it.
+// producers holds the state of idempotent producers, by producer id. It is guarded by Log.mu.
 type producers struct {
 	byID  map[int64]*producer
 	swept int64 // ms: when idle producers were last dropped
@@ -34,8 +34,8 @@ func (ps *producers) find(id int64) *producer {
 	return ps.recent
 }
 
-// A producer is one producer's epoch and its last batches, oldest first. It has no batches as long as all its batches
-// were rejected.
+// A producer holds one producer's epoch and its last batches, oldest first. The list of batches is empty if the log has
+// rejected all that the producer sent.
 type producer struct {
 	epoch    int16
 	rejected int32 // if there are no batches: the lowest rejected sequence
@@ -44,7 +44,7 @@ type producer struct {
 
 	first       int64  // first offset of its open transaction; -1 if none is open
 	coordinator int32  // epoch of the coordinator that ended its last transaction; -1 if none did
-	ended       uint32 // transactions that were ended since the log was opened
+	ended       uint32 // the number of its transactions that have ended since the log was opened
 }
 
 func newProducer(epoch int16, nowMs int64) *producer {
@@ -71,9 +71,9 @@ func newProducers() producers {
 // notAfter reports whether sequence a is b or comes before it.
 func notAfter(a, b int32) bool { return sequenceDistance(a, b) < math.MaxInt32/2 }
 
-// check validates a data batch before it is written. It returns nil, nil if the batch may be appended, the original's
-// entry if it is a duplicate, or the error to reject it with. The first batch of a transaction needs a ticket: see
-// [Batch].
+// check validates a data batch before it is written. If the batch may be appended, both results are nil. If it is a
+// duplicate, check returns the entry of the original. Otherwise it returns the error to reject the batch with. The
+// first batch of a transaction needs a ticket: see [Batch].
 func (ps *producers) check(b *Batch) (*batchEntry, error) {
 	h := &b.Header
 	if h.ProducerID < 0 || h.Control() {
@@ -85,10 +85,12 @@ func (ps *producers) check(b *Batch) (*batchEntry, error) {
 	}
 	p := ps.find(h.ProducerID)
 	open := p != nil && p.first >= 0
-	begins := !open || h.ProducerEpoch > p.epoch // the open transaction's marker may be in flight
+	// A higher epoch begins a new transaction too, because the marker of the open one may be in flight.
+	begins := !open || h.ProducerEpoch > p.epoch
 	switch {
 	case begins && h.Transactional() && b.Ticket != Trusted && b.Ticket != ps.ticket(h.ProducerID):
-		return nil, fmt.Errorf("%w: producer %d", ErrUnverified, h.ProducerID) // before err: it may turn out to be fenced
+		// This takes precedence over a sequence error, because the verification may show that the producer is fenced.
+		return nil, fmt.Errorf("%w: producer %d", ErrUnverified, h.ProducerID)
 	case err != nil:
 		return nil, err
 	case open && (!h.Transactional() || h.ProducerEpoch != p.epoch):
@@ -153,8 +155,8 @@ func (ps *producers) open() []OpenTransaction {
 	return open
 }
 
-// checkSequence checks the epoch and sequences of a batch. A batch older than the remembered ones is rejected as out of
-// order too: a low sequence does not prove that it was written.
+// checkSequence checks the epoch and sequences of a batch. A batch that is older than the remembered ones is rejected
+// as out of order. It is not treated as a duplicate, because a low sequence does not prove that the batch was written.
 //
 // An unknown producer, new or expired, may begin with any sequence (KIP-360). It must not skip a rejected batch,
 // though, because that batch could then never be written in order.
@@ -199,8 +201,8 @@ func (ps *producers) checkSequence(h *recordbatch.Header) (*batchEntry, error) {
 }
 
 // reject records a rejected batch if its producer has no batch in the log. The producer's later batches are then
-// rejected until it resends this one. Snapshots omit this state: after a restart a producer resends everything, in
-// order.
+// rejected until it resends this one. This state is not stored, because after a broker restart a producer resends all
+// unacknowledged batches in order.
 func (ps *producers) reject(h *recordbatch.Header, nowMs int64) {
 	if h.ProducerID < 0 || h.ProducerEpoch < 0 || h.BaseSequence < 0 {
 		return

@@ -19,9 +19,9 @@ type Read struct {
 	EndOffset   int64  // log end offset
 }
 
-// Read returns whole batches as stored, starting with the batch that holds offset from. The batches total at most
-// maxBytes, come from one segment, and begin below limit (the high watermark). With minOne the first batch is returned
-// even if it is longer than maxBytes. CRCs are checked only with [Config.OnDamage].
+// Read returns whole batches as stored, starting with the batch that holds the offset from. The batches total at most
+// maxBytes, come from one segment, and begin below the offset limit (the high watermark). If minOne is set, the first
+// batch is returned even if it is longer than maxBytes. CRCs are checked only if [Config.OnDamage] is set.
 //
 // Errors: [ErrOffsetOutOfRange] unless log start offset <= from <= log end offset, [*CorruptError] for a damaged file,
 // [ErrClosed].
@@ -66,8 +66,8 @@ func (l *Log) Read(from int64, maxBytes int, limit int64, minOne bool) (Read, er
 }
 
 // eachFrom calls fn for the segment that holds offset and for later segments, until fn is done. fn may use the
-// segment's file. If a segment disappears meanwhile, eachFrom looks it up again: compaction has replaced it with one
-// that begins at the same offset or before.
+// segment's file. If a segment disappears meanwhile, eachFrom repeats the lookup. Compaction has then replaced the
+// segment with one that begins at the same offset or before.
 func (l *Log) eachFrom(offset int64, fn func(*segment) (done bool, err error)) error {
 	for {
 		if l.closed.Load() {
@@ -96,8 +96,7 @@ func (l *Log) eachFrom(offset int64, fn func(*segment) (done bool, err error)) e
 	}
 }
 
-// read fills in r.Data and r.NextOffset. ok is false if the segment has no batch
-// at from or after it.
+// read fills in r.Data and r.NextOffset. ok is false if the segment has no batch at or after the offset from.
 func (s *segment) read(r *Read, from int64, maxBytes int, limit int64, minOne bool) (ok bool, err error) {
 	h, pos, err := s.locate(from)
 	if errors.Is(err, io.EOF) {
@@ -157,8 +156,8 @@ func (s *segment) locate(offset int64) (recordbatch.Header, int64, error) {
 	}
 }
 
-// walkFrom returns a walker at a batch near offset and not after it. If the index entry does not match the file, the
-// index is rebuilt.
+// walkFrom returns a walker, which iterates over batches, positioned at the last indexed batch that is not after
+// offset. If the index entry does not match the file, the index is rebuilt.
 func (s *segment) walkFrom(offset int64) (*walker, error) {
 	x, err := s.index()
 	if err != nil {
@@ -176,7 +175,7 @@ func (s *segment) walkFrom(offset int64) (*walker, error) {
 }
 
 // walkAt returns a walker at the batch of index entry e, or a *CorruptError if that batch is not there. goal is the
-// relative offset that the caller seeks. The segment's first batch is not verified.
+// relative offset that the caller seeks. An entry for the segment's first batch is trusted without a check.
 func (s *segment) walkAt(e offsetEntry, goal int64) (*walker, error) {
 	w := newWalker(s, int64(e.pos), s.base+int64(e.rel), s.size.Load(), lookupWindow)
 	w.alone = int64(e.rel) == goal

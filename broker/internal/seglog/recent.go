@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// recentBatch is the length of the longest cached batch. For a longer one the copy costs about as much as it saves.
+	// recentBatch is the length of the longest cached batch. Copying a longer batch costs about as much as the system
+	// call that it saves.
 	recentBatch = 8 << 10
 	// leastRecent is the initial size of the ring.
 	leastRecent = 8 * recentBatch
@@ -22,12 +23,12 @@ const (
 // It is safe for concurrent use and never blocks: under contention, a batch is not cached, or is read from its file.
 type Recent struct {
 	most   int64
-	wanted atomic.Int64 // size of the ring from the next add on
+	wanted atomic.Int64 // the size that the ring should have; the next add applies it
 	served atomic.Uint64
 
 	mu    sync.RWMutex
 	ring  []byte
-	first int64 // place of the first batch in this ring; a place is a position among all bytes ever added
+	first int64 // the place of the ring's first batch; a place is a position among all bytes ever added
 	end   int64 // place of the next batch
 }
 
@@ -60,7 +61,7 @@ func (r *Recent) add(batch []byte) int64 {
 	return place
 }
 
-// read fills p from a place on. It reports false if those bytes are gone.
+// read fills p with the bytes that start at the given place. It reports false if those bytes are no longer cached.
 func (r *Recent) read(p []byte, place int64) bool {
 	if !r.mu.TryRLock() {
 		return false

@@ -17,17 +17,17 @@ import (
 // maxHeaders limits the headers of a record. A two-byte header takes twenty times as much memory once parsed.
 const maxHeaders = 1 << 20
 
-// Limits on decompressed sizes. Records are streamed, so the batch limit bounds work, not memory.
+// Limits on decompressed sizes. Records are decompressed one at a time, so the limit for a batch bounds work, not
+// memory.
 const (
-	maxRecordBytes = 64 << 20 // of one record
-	maxBatchMemory = 1 << 30  // of all records of a stored batch, which a mirror or an earlier release may have accepted
+	maxRecordBytes = 64 << 20 // the limit for one record
+	maxBatchMemory = 1 << 30  // for a stored batch; generous, as a mirror or an earlier release may have accepted it
 )
 
-// EachRecord calls fn for each record of batch, in order, and returns fn's first
-// error as it is. The slices of a Record are valid until fn returns. The CRC is not
-// checked. All codecs are read, snappy both raw and in xerial's framing. Memory is
-// bounded by the longest record (at most 64 MiB) whatever the batch claims. Errors:
-// [ErrCorruptBatch], [ErrUnsupportedMagic], [ErrBadCodec], [ErrInvalidRecord].
+// EachRecord calls fn for each record of a batch, in order, and returns fn's first error unchanged. The slices of a
+// Record are valid until fn returns. The CRC is not checked. All codecs are supported, and snappy may be raw or in
+// xerial's framing. Memory use is bounded by the longest record (at most 64 MiB), whatever lengths the batch claims.
+// Errors: [ErrCorruptBatch], [ErrUnsupportedMagic], [ErrBadCodec], [ErrInvalidRecord].
 func EachRecord(batch []byte, fn func(Record) error) error {
 	return sharedUnpackers.EachRecord(batch, fn)
 }
@@ -37,10 +37,10 @@ func (u *Unpackers) EachRecord(batch []byte, fn func(Record) error) error {
 	return eachRecord(u, batch, fn, nil, false)
 }
 
-// EveryRecord is EachRecord for a batch that has passed [ValidateBatch] and is not stored yet. It also rejects input
-// that would stop or mislead a consumer: non-consecutive offsets, bytes after the last record, a compressed stream with
-// a bad end, and, with [ErrTooLarge], more than 256 MiB of records. If skip is not nil, fn may not be called for the
-// records that skip describes.
+// EveryRecord is a stricter EachRecord, for a produced batch that has passed [ValidateBatch]. It also rejects input
+// that would stop or mislead a consumer: non-consecutive offsets, bytes after the last record, and a compressed stream
+// with a bad end. More than 256 MiB of records is rejected with [ErrTooLarge]. If skip is not nil, EveryRecord may omit
+// the call of fn for the records that skip describes.
 func (u *Unpackers) EveryRecord(batch []byte, skip *Keyed, fn func(Record) error) error {
 	return eachRecord(u, batch, fn, skip, true)
 }
@@ -79,7 +79,7 @@ func eachRecord(from *Unpackers, batch []byte, fn func(Record) error, skip *Keye
 func eachPlain(h *recordbatch.Header, body []byte, skip *Keyed, fn func(Record) error) error {
 	var rec Record
 	for i := int32(0); i < h.Records; i++ {
-		if skip != nil && len(rec.Headers) == 0 { // else the next one probably has headers too
+		if skip != nil && len(rec.Headers) == 0 { // after a record with headers, the next probably cannot be skipped
 			bytes, records := skip.pass(h, body, i)
 			body, i = body[bytes:], i+records
 		}
@@ -98,7 +98,8 @@ func eachPlain(h *recordbatch.Header, body []byte, skip *Keyed, fn func(Record) 
 	return nil
 }
 
-// eachStreamed reads the records of a decompressed stream, one at a time. gapless: offset deltas must be 0, 1, ...
+// eachStreamed reads the records of a decompressed stream, one at a time. If gapless is set, the offset deltas must be
+// 0, 1, ...
 func eachStreamed(h *recordbatch.Header, u *unpacker, skip *Keyed, gapless bool, fn func(Record) error) error {
 	var rec Record
 	br := u.Reader
@@ -127,7 +128,7 @@ func eachStreamed(h *recordbatch.Header, u *unpacker, skip *Keyed, gapless bool,
 }
 
 // nextRecord returns a record without its length, valid until the next call. A record that does not fit br's buffer is
-// copied to long, which grows with the bytes actually read, not with the claimed length.
+// copied to the buffer named long, which grows with the bytes actually read, not with the claimed length.
 func nextRecord(br *bufio.Reader, long *bytes.Buffer) ([]byte, error) {
 	size, err := binary.ReadVarint(br)
 	switch {

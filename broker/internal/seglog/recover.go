@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Open opens the log in cfg.Dir, or creates an empty one. After an unclean stop it verifies the batches above the
-// recovery point and truncates a torn tail. Damage below the recovery point, where all data was durable, is a
-// [*CorruptError], and nothing is changed. The rules are in docs/reference/log.md. Only one Log may be open per
-// directory; the broker's lock on its data directory ensures that.
+// Open opens the log in cfg.Dir, or creates an empty one. The log's checkpoint file holds the recovery point, an offset
+// below which all data was durable. After an unclean stop, Open verifies the batches above the recovery point and
+// truncates a torn tail. Damage below the recovery point is a [*CorruptError], and nothing is changed. The rules are in
+// docs/reference/log.md. Only one Log may be open per directory; the broker's lock on its data directory ensures that.
 func Open(cfg Config) (*Log, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -40,13 +40,13 @@ type recovery struct {
 	segs  []*segment
 	files dirFiles
 
-	marked  bool  // there is a checkpoint
-	point   int64 // if marked: its recovery point
+	marked  bool  // the log has a checkpoint file
+	point   int64 // the recovery point in that file, if there is one
 	start   int64 // log start offset
-	durable int64 // recovery point: offsets below were durable
+	durable int64 // offsets below this were durable
 	clean   bool  // the log was closed cleanly, so nothing needs a check
-	last    int64 // if clean: base of the last segment
-	lastLen int64 // if clean: its bytes
+	last    int64 // after a clean stop, the base offset of the last segment
+	lastLen int64 // after a clean stop, the size of the last segment
 	from    int64 // where the scan of batch headers begins
 	gone    int   // number of leading segments to remove: they are incomplete and below the log start offset
 	checked int64 // bytes of the batches above the recovery point
@@ -106,16 +106,17 @@ func (r *recovery) readMarks() error {
 	if cerr == nil && err == nil && mark[0] >= r.start {
 		r.clean, r.durable, r.last, r.lastLen = true, mark[0], mark[1], mark[2]
 	}
-	// No sync: a crash may bring the marker back. It then either describes the same bytes as before, which are durable
-	// and never change, or its length does not match the segment.
+	// The removal is not synced, so a crash may bring the clean-stop marker back. That is harmless. Either the marker
+	// still describes the same bytes, which are durable and never change, or the length in it does not match the
+	// segment.
 	if err := l.cfg.FS.Remove(filepath.Join(l.cfg.Dir, cleanName)); err != nil {
 		return fmt.Errorf("remove the clean-stop marker: %w", err)
 	}
 	return nil
 }
 
-// readCleaned reads how far the log was compacted. A missing file means that it never was. With an unreadable file,
-// gaps are allowed up to the recovery point.
+// readCleaned reads how far the log was compacted. A missing file means that the log was never compacted. If the file
+// is unreadable, offset gaps are allowed up to the recovery point.
 func (r *recovery) readCleaned() error {
 	l := r.l
 	mark, err := l.readMark(cleanerName, cleanerMagic, cleanerFields)
@@ -154,7 +155,7 @@ func (r *recovery) loadProducers() error {
 }
 
 // openSegments opens the segment files. It deletes segments that lie wholly below both the log start offset and the
-// snapshot: a crash interrupted their removal.
+// producer snapshot, because a crash has interrupted their removal.
 func (r *recovery) openSegments() error {
 	l, bases := r.l, r.files.segments
 	if len(bases) > 1 && bases[1] <= r.start {
@@ -182,8 +183,8 @@ func (r *recovery) openSegments() error {
 	return nil
 }
 
-// loadEpochs reads the leader epochs; without their file, the scan rebuilds them from the batches. It also sets r.from,
-// which depends on that file and on the snapshot.
+// loadEpochs reads the file of leader epochs. Without that file, the later scan rebuilds the epochs from the batches.
+// loadEpochs also sets r.from, the start of the scan, which depends on that file and on the producer snapshot.
 func (r *recovery) loadEpochs() error {
 	r.from = math.MaxInt64
 	l := r.l
@@ -194,7 +195,7 @@ func (r *recovery) loadEpochs() error {
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			l.cfg.Logger.Warn("rebuild leader epochs", "dir", l.cfg.Dir, "cause", err)
-			l.epochs.dirty = true // a file that is missing is written once there is an epoch
+			l.epochs.dirty = true // rewrite a bad file; a missing one is written with the first epoch
 		}
 		r.from = r.start
 	}
@@ -212,7 +213,7 @@ func (r *recovery) loadEpochs() error {
 	return nil
 }
 
-// scan reads the batches from r.from on, and truncates the log where it is torn.
+// scan reads the batches starting at the offset r.from, and truncates the log where it is torn.
 func (r *recovery) scan() error {
 	want := r.start
 	if len(r.segs) > 0 && r.segs[0].base < want {
@@ -256,19 +257,20 @@ func (r *recovery) scan() error {
 	return r.checkEnd(want)
 }
 
-// meets reports whether a segment at base may follow when want is the next offset. Compaction may have removed the
-// batches in between.
+// meets reports whether a segment with the given base offset may come next, if the expected offset is want. The offsets
+// may differ, because compaction may have removed the batches in between.
 func (r *recovery) meets(base, want int64) bool {
 	return base == want || base > want && base <= r.l.sparse.Load()
 }
 
-// mustHave reports whether any record from offset on was durable and not deleted. The log may be incomplete below its
-// start offset: segments are removed one by one, and a crash brings some of them back.
+// mustHave reports whether any record from offset on was durable and not deleted, so that its absence means damage.
+// Records below the log start offset may be missing: segments are removed one by one, and a crash can bring only some
+// of them back.
 func (r *recovery) mustHave(offset int64) bool {
 	return offset < r.durable && r.start < r.durable
 }
 
-// checkEnd rejects a log that ends before its recovery point without other signs of damage.
+// checkEnd returns an error if the log ends before its recovery point, even though no damage was seen.
 func (r *recovery) checkEnd(end int64) error {
 	if !r.mustHave(end) {
 		return nil
@@ -380,8 +382,9 @@ func (r *recovery) replay(s *segment, w *walker, h *recordbatch.Header, pos int6
 	return nil
 }
 
-// cut truncates the log at the damage. With keep, segment i keeps its bytes before the damage; otherwise it is removed.
-// All later segments are removed. If durable records would be lost, cut returns the damage instead.
+// cut truncates the log at the damage. If keep is set, segment i keeps its bytes before the damage. Otherwise segment i
+// is removed. All later segments are removed. If durable records would be lost, cut changes nothing and returns the
+// damage as an error.
 func (r *recovery) cut(i int, keep bool, damage *CorruptError) error {
 	if r.mustHave(damage.Offset) {
 		return damage
@@ -413,7 +416,7 @@ func (r *recovery) cut(i int, keep bool, damage *CorruptError) error {
 	return nil
 }
 
-// finish makes the recovered state durable, so that appends can build on it, and publishes the log.
+// finish makes the recovered state durable, so that appends can build on it, and installs the segments in the log.
 func (r *recovery) finish() error {
 	l := r.l
 	if end := l.end.Load(); end < r.start {

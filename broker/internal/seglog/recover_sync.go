@@ -8,11 +8,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// shortTail is the most bytes that recovery leaves above the recovery point. Checking them again after the next crash
-// costs less than the two syncs of a checkpoint.
+// shortTail is the maximum number of bytes that recovery leaves above the recovery point, which is the offset below
+// which the next recovery trusts the log. Checking so few bytes again after the next crash costs less than the two
+// syncs that a new checkpoint needs.
 const shortTail = 1 << 20
 
-// sync makes the data left by an unclean stop durable, and writes the indexes of the sealed segments that were scanned.
+// sync makes the data left by an unclean stop durable, and writes the indexes of the scanned segments, except the
+// active one.
 func (r *recovery) sync() error {
 	l := r.l
 	unsynced := !r.clean && (r.torn || l.end.Load() > r.durable)
@@ -40,7 +42,7 @@ func (r *recovery) sync() error {
 		return err
 	}
 	err := r.moveRecoveryPoint()
-	if r.marked && vfs.IsFull(err) { // the next recovery begins where this one did
+	if r.marked && vfs.IsFull(err) { // on a full disk, the next recovery begins where this one did
 		l.cfg.Logger.Warn("the disk is full: the recovery point is not advanced", "dir", l.cfg.Dir, "cause", err)
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // Replicate appends whole batches of a leader's log, keeping their offsets and leader epochs. The batches may skip
-// offsets that the leader has compacted away. A batch with an epoch above maxEpoch is rejected. Batches before an error
-// are kept.
+// offsets that the leader has compacted away. A batch with an epoch above maxEpoch is rejected. After an error, the
+// batches that were already appended stay in the log.
 //
 // Errors: [ErrCorruptBatch], [ErrOffsetOutOfRange] for a batch that begins before the log end offset,
 // [ErrStaleLeaderEpoch], and the disk and closed-log errors of [Log.AppendBatch].
@@ -42,7 +42,7 @@ func (l *Log) Replicate(data []byte, maxEpoch int32, now time.Time) error {
 	return nil
 }
 
-// allowGaps marks the log as sparse up to the last batch of data that follows a gap.
+// allowGaps records that the log may have offset gaps, up to the last batch in data that follows a gap.
 func (l *Log) allowGaps(data []byte) error {
 	sparse, next := int64(0), l.end.Load()
 	for {
@@ -98,8 +98,9 @@ func (l *Log) appendCopy(b *Batch, nowMs int64) error {
 	return l.put(s, b, nowMs)
 }
 
-// addFirstOffset adds the transaction's first offset to a marker if the transaction began before s. The leader has done
-// so only for its own segment boundaries.
+// addFirstOffset adds a transaction's first offset to its marker if the transaction began before the segment s (see
+// marker.go). The leader has added the offset only where its own segments require it, and its segment boundaries differ
+// from ours.
 func (l *Log) addFirstOffset(b *Batch, s *segment) {
 	first := l.producers.openSince(b.ProducerID)
 	e, err := parseMarker(&b.Header, b.bytes)
@@ -112,7 +113,8 @@ func (l *Log) addFirstOffset(b *Batch, s *segment) {
 	b.Header = h
 }
 
-// FirstBatchOffset returns the log start offset, or if that is inside a batch the offset at which the batch begins.
+// FirstBatchOffset returns the base offset of the batch that holds the log start offset. It is lower than the log start
+// offset if that is in the middle of a batch.
 func (l *Log) FirstBatchOffset() int64 {
 	start := l.start.Load()
 	s, err := l.Slice(start, 0, math.MaxInt64, true)
@@ -123,8 +125,9 @@ func (l *Log) FirstBatchOffset() int64 {
 	return min(start, s.first)
 }
 
-// Filler returns an empty batch that ends at end. A follower receives it if compaction has removed all batches from its
-// position to the end of the log, which it could not reach otherwise.
+// Filler returns an empty batch that ends at the offset end. A follower receives it if compaction has removed all
+// batches between the follower's position and the end of the log. Without it, the follower could never reach the log
+// end offset.
 func (l *Log) Filler(end int64) []byte {
 	h := recordbatch.Header{
 		BaseOffset: end - 1, LeaderEpoch: l.EpochAt(end - 1),
@@ -135,8 +138,9 @@ func (l *Log) Filler(end int64) []byte {
 	return b
 }
 
-// EpochEnd returns the highest leader epoch of the log that is not above epoch, and the offset after its records. If
-// the log has none, it returns epoch itself and the offset at which the log's records begin.
+// EpochEnd returns the log's highest leader epoch that is not above the given epoch, and the offset after the records
+// of that epoch. If the log has no such epoch, it returns the given epoch and the offset at which the log's records
+// begin.
 func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {
 	end = l.end.Load() // loaded before the epochs: an append may begin a new one
 	e := &l.epochs

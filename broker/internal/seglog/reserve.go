@@ -4,20 +4,21 @@ package seglog
 
 import "github.com/millrace/millrace/internal/sys/vfs"
 
-// A segment larger than reserveFrom has disk space preallocated after its end: up to 1/reserveShare of its length or
-// one reserveUnit, and at most reserveMost. That saves a fifth of the time of writes to the page cache.
+// A segment larger than reserveFrom has disk space preallocated after its end, which makes writes to the page cache a
+// fifth faster. The amount is 1/reserveShare of the segment's length, but at least about one reserveUnit and at most
+// reserveMost.
 const (
 	reserveFrom  = 8 << 20
 	reserveShare = 8
 	reserveMost  = 8 << 20
 )
 
-// reserveUnit is the largest page size of the page cache. Preallocations need not be contiguous on disk, and ext4 reads
-// a page that spans two of them block by block, so they are aligned to this size.
+// reserveUnit is the largest page size of the page cache, and preallocations are aligned to it. Two preallocations need
+// not be contiguous on disk, and if a page spans both, ext4 reads that page slowly, block by block.
 const reserveUnit = 2 << 20
 
-// reserve preallocates space for a write that ends at end, and for later writes. Only the appender calls it, with s
-// acquired.
+// reserve preallocates space for a write that ends at the byte position end, and for later writes. The caller holds
+// Log.mu and has acquired s.
 func (s *segment) reserve(end int64) {
 	from := max(reserveFrom, s.reserved, s.size.Load())
 	if end <= from {
@@ -29,7 +30,8 @@ func (s *segment) reserve(end int64) {
 	}
 }
 
-// unreserve frees the preallocated space after a sealed segment, which may stem from an earlier run.
+// unreserve frees the preallocated space after a segment that takes no more appends. The space may have been
+// preallocated before the broker's last restart.
 func (s *segment) unreserve() {
 	size := s.size.Load()
 	if size < reserveFrom {

@@ -14,13 +14,13 @@ import (
 
 // A Retention limits the age and size of a log. Negative values mean no limit.
 type Retention struct {
-	Age   time.Duration // retention.ms: applies to both a segment's highest timestamp and its last write
-	Bytes int64         // retention.bytes: the oldest segment is removed if at least this much remains
+	Age   time.Duration // retention.ms: both a segment's highest timestamp and its last write must be older
+	Bytes int64         // retention.bytes: the oldest segment is removed if at least this much remains without it
 }
 
 // Retain removes the oldest segments that exceed r, and returns how many. It durably advances the log start offset
-// before it removes a file. Records at limit (the high watermark) or above are kept. The active segment is never
-// removed: if it has expired too, the log rolls first.
+// before it removes a file. Records at or above the offset limit (the high watermark) are kept. If the active segment
+// has expired too, Retain first starts a new active segment, and then removes the old one.
 func (l *Log) Retain(r Retention, limit int64, now time.Time) (removed int, err error) {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -75,7 +75,8 @@ func (l *Log) expiredSegments(segs []*segment, r Retention, limit int64, now tim
 	return n, start, nil
 }
 
-// expired reports whether all records have both their timestamp and their arrival before t.
+// expired reports whether every record of the segment is older than t, both by its timestamp and by its time of
+// arrival.
 func (s *segment) expired(t time.Time) (bool, error) {
 	if old, err := s.olderThan(t); !old || err != nil {
 		return false, err
@@ -127,7 +128,7 @@ func (s *segment) olderThan(t time.Time) (bool, error) {
 	return err == nil && written.Before(t), err
 }
 
-// rollAt seals the active segment if it ends at end and has records.
+// rollAt starts a new active segment if the current one has records and ends at the offset end.
 func (l *Log) rollAt(end int64) (rolled bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -141,8 +142,8 @@ func (l *Log) rollAt(end int64) (rolled bool, err error) {
 	return err == nil, err
 }
 
-// RollOlder seals the active segment if its first record arrived at least age ago, as the next append would. This lets
-// an idle log be compacted too.
+// RollOlder starts a new active segment if the first record of the current one has reached the given age, as the next
+// append would. The active segment is never compacted, so without this call an idle log would not be.
 func (l *Log) RollOlder(age time.Duration, now time.Time) error {
 	l.mu.Lock()
 	seen := l.active().firstSeen
@@ -206,8 +207,8 @@ func (l *Log) Sweep(now time.Time) error {
 	return l.sweep(now)
 }
 
-// sweep removes the files whose delay is over at now, all if now is zero. The caller
-// holds meta.
+// sweep removes the files whose delay is over at the time now. If now is zero, it removes all waiting files. The caller
+// holds l.meta.
 func (l *Log) sweep(now time.Time) error {
 	var errs []error
 	l.retired = slices.DeleteFunc(l.retired, func(r retiredFile) bool {

@@ -14,7 +14,10 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// rewriteGroup compacts the segments in old, which end before end, into one new segment.
+// This file writes the compacted segments of one round of compaction. The key map holds the latest offset of each key
+// in the range that the round covers (the mapped range).
+
+// rewriteGroup compacts the segments in old into one new segment. The argument end is the offset after these segments.
 func (w *rewrite) rewriteGroup(ctx context.Context, old []*segment, end int64) (err error) {
 	l := w.log
 	base := old[0].base
@@ -117,8 +120,9 @@ func (w *rewrite) filter(h *recordbatch.Header, b []byte) ([]byte, error) {
 	return kept, err
 }
 
-// filterMarker keeps a transaction's marker while any of its batches remain, and after that for the tombstone lifetime:
-// a consumer may have read the records before they were removed, and still needs the marker.
+// filterMarker is filter for a transaction marker. It keeps the marker while any batch of the transaction remains, and
+// after that for the tombstone lifetime. A consumer may have read the records before they were removed, and still needs
+// the marker.
 func (w *rewrite) filterMarker(h *recordbatch.Header, b []byte) ([]byte, error) {
 	left := w.left[h.ProducerID]
 	delete(w.left, h.ProducerID)
@@ -171,8 +175,8 @@ const (
 	keyedTombstone         // likewise
 )
 
-// initialVerdict classifies a record without consulting the key map. It drops expired tombstones, and records without a
-// key, which date from before the topic was compacted.
+// initialVerdict classifies a record without consulting the key map. It drops expired tombstones. It also drops records
+// without a key, which can only date from before the topic became a compacted topic.
 func (w *rewrite) initialVerdict(h *recordbatch.Header, r *Record, aborted bool) verdict {
 	switch {
 	case r.Offset >= w.end:
@@ -227,9 +231,9 @@ func (w *rewrite) classify(h *recordbatch.Header, b []byte, aborted bool) (filte
 	return f, nil
 }
 
-// repack encodes the surviving records of b, or all if verdicts is nil, as a batch with the same offsets, producer,
-// sequences and codec. With horizon, the base timestamp becomes the delete horizon, as in Kafka: the time at which the
-// batch's tombstones may be removed. Record timestamps are then relative to it.
+// repack encodes the surviving records of b, or all records if verdicts is nil, as a batch with the same offsets,
+// producer, sequences and codec. If horizon is set, the base timestamp becomes Kafka's delete horizon, the time at
+// which the batch's tombstones may be removed. Record timestamps are then relative to that time.
 func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, verdicts []verdict) ([]byte, error) {
 	nh := *h
 	if horizon {
@@ -255,8 +259,8 @@ func (w *rewrite) repack(h *recordbatch.Header, b []byte, horizon bool, verdicts
 	return out.bytes, err
 }
 
-// emptyBatch returns the header-only form of a producer's last batch after all its records were removed. It preserves
-// the producer's sequences. It has no timestamp, because no record with that time remains.
+// emptyBatch returns the header-only form of a producer's last batch after all its records were removed. The empty
+// batch preserves the producer's sequences. It has no timestamp, because it has no records.
 func emptyBatch(h *recordbatch.Header) []byte {
 	nh := *h
 	nh.Attributes &^= recordbatch.AttrCodec | recordbatch.AttrDeleteHorizon

@@ -33,32 +33,33 @@ const (
 	dirPerm  = vfs.PrivateDir
 )
 
-// errGone says that a segment was deleted, or compacted, since its list was loaded.
+// errGone means that a segment was deleted, or replaced by compaction, after the caller loaded the log's segment list.
 var errGone = errors.New("segment is gone")
 
-// A segment is one file of the log and its indexes. One goroutine appends; any goroutine may read the published bytes.
+// A segment is one file of the log and its indexes. Only the log's last segment is active and takes appends. The others
+// are sealed. "The appender" is the goroutine that holds Log.mu. Any goroutine may read the bytes below size.
 type segment struct {
 	log    *Log
 	base   int64  // no batch begins before this offset
 	path   string // the file's final path; handle.path is its current one
 	handle handle
-	refs   atomic.Int32 // one for the log's list, one for each reader; 0: the file is closed
-	size   atomic.Int64 // bytes of whole batches, published after they are written
+	refs   atomic.Int32 // one for the log's list and one for each reader; at 0 the file is closed
+	size   atomic.Int64 // bytes of whole batches; advanced only after they are written
 
 	build     indexer // owned by the appender
 	firstSeen int64   // owned by the appender: wall-clock ms of the first append; 0 if unknown
 	reserved  int64   // owned by the appender: end of the preallocated space
 
 	synced atomic.Int64 // bytes known to be durable
-	open   atomic.Int64 // see openAt; -1: not looked up yet
+	open   atomic.Int64 // the cached result of [segment.openAt], or -1
 
 	files   sync.Mutex // held while the index files are written
 	retired bool       // guarded by files: the index files are deleted, or belong to a replacement segment
 
 	mu      sync.Mutex
-	idx     *indexes    // guarded by mu; nil: in the files only
+	idx     *indexes    // guarded by mu; nil if the indexes are only on disk
 	written bool        // guarded by mu: the index files hold idx
-	max     timeEntry   // guarded by mu: highest timestamp, its batch; valid if hasMax
+	max     timeEntry   // guarded by mu: the highest timestamp and its batch; valid if hasMax
 	hasMax  bool        // guarded by mu
 	tail    []tailBatch // guarded by mu: the last batches appended since Open, while the segment is active
 
@@ -104,7 +105,7 @@ func (l *Log) openSegment(base int64) (*segment, error) {
 	return s, nil
 }
 
-// acquire keeps the file open until release. It returns errGone if the segment was already dropped.
+// acquire keeps the file open until release is called. It returns errGone if the segment was already dropped.
 func (s *segment) acquire() error {
 	for {
 		n := s.refs.Load()
@@ -120,7 +121,7 @@ func (s *segment) acquire() error {
 		return nil
 	}
 	if errors.Is(err, fs.ErrNotExist) && (s.isRetired() || s.log.closed.Load()) {
-		err = errGone // the segment was removed between the reference count and the pin
+		err = errGone // the segment was removed after this call took its reference
 	}
 	s.drop()
 	return err
@@ -139,7 +140,7 @@ func (s *segment) drop() {
 	}
 }
 
-// file is the open file, between acquire and release.
+// file returns the open file. It may be called only between acquire and release.
 func (s *segment) file() vfs.File { return s.handle.f }
 
 func (s *segment) truncate(size int64) error {
@@ -161,8 +162,8 @@ func (s *segment) sync() error {
 // dirty reports whether the segment has unsynced bytes.
 func (s *segment) dirty() bool { return s.synced.Load() < s.size.Load() }
 
-// index returns the indexes from memory, else from the index files, else rebuilt from the log file. It is safe during
-// appends.
+// index returns the segment's indexes. If they are not in memory it reads the index files, and if that fails it
+// rebuilds the indexes from the log file. It is safe during appends.
 func (s *segment) index() (indexes, error) {
 	s.mu.Lock()
 	if s.idx != nil {
@@ -209,15 +210,15 @@ func (s *segment) keepIndex(x *indexes, written bool) {
 	}
 }
 
-// An indexCache holds the sealed segments whose indexes were loaded last. All indexes of a long log would not fit in
-// memory.
+// An indexCache holds the sealed segments whose indexes were loaded last. It is small, because the indexes of a long
+// log would not all fit in memory.
 type indexCache struct {
 	mu   sync.Mutex
 	segs [4]*segment // guarded by mu
 	at   int         // guarded by mu: the oldest
 }
 
-// add puts s in place of the oldest, which it returns.
+// add puts s in place of the oldest segment in the cache, and returns that oldest segment.
 func (r *indexCache) add(s *segment) *segment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -289,9 +290,9 @@ func (s *segment) rebuildIndex(cause error) (indexes, error) {
 	return *x, nil
 }
 
-// mergeIndex replaces the active segment's indexes with x, which b built from the first size bytes. It adds the entries
-// that the appender made meanwhile, for batches from rel on. It returns false if the segment was sealed meanwhile and
-// its indexes were written.
+// mergeIndex installs rebuilt indexes in the active segment. The indexer b has built x from the segment's first size
+// bytes. mergeIndex adds the entries that the appender has made meanwhile, for the batches from the relative offset rel
+// on. It returns false if the segment was sealed meanwhile and its indexes were written.
 func (s *segment) mergeIndex(x *indexes, b *indexer, size int64, rel int32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -362,7 +363,8 @@ func (s *segment) add(h *recordbatch.Header, pos int64) {
 	s.max, s.hasMax, s.written = s.build.max, s.build.any, false
 }
 
-// end indexes a marker at offset, after add was called for its batch. Only the appender calls it.
+// end indexes the transaction marker at offset. The method add must already have been called for the marker's batch.
+// Only the appender calls it.
 func (s *segment) end(e *storedMarker, offset int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -379,8 +381,8 @@ func (s *segment) indexBytes() int {
 	return max(len(s.idx.offsets)*offsetEntrySize+len(s.idx.aborted)*abortedSize, len(s.idx.times)*timeEntrySize)
 }
 
-// writeIndex writes the index files if they are out of date. With drop, it frees the in-memory copy. It must not run
-// concurrently with an append to s.
+// writeIndex writes the index files if they are out of date. If drop is set, it frees the in-memory copy. It must not
+// run concurrently with an append to s.
 func (s *segment) writeIndex(drop bool) error {
 	s.mu.Lock()
 	if s.idx == nil || s.written {
@@ -413,7 +415,8 @@ func (s *segment) writeIndex(drop bool) error {
 	return nil
 }
 
-// removeFiles removes the files of the segment at base, the log file first: the next Open deletes orphaned indexes.
+// removeFiles removes the files of the segment with the given base offset. The log file goes first, because the next
+// Open deletes any index files that a crash leaves without a log file.
 func removeFiles(fsys vfs.FS, dir string, base int64) error {
 	var errs []error
 	for _, suffix := range []string{logSuffix, indexSuffix, timeSuffix} {

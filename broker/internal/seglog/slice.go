@@ -20,14 +20,14 @@ type Slice struct {
 	NextOffset int64 // where the next read starts: after the last batch, or after a compacted gap
 }
 
-// longSlice is the length from which a slice limited by maxBytes ends at an index entry. Reading the headers at its end
-// would jump ahead in the file. The kernel treats that as random access and stops reading ahead, which adds 50% to the
-// cost of reading a log that is not in the page cache.
+// longSlice is the length from which a slice that maxBytes limits ends at an index entry, and not at the last batch
+// that fits. Finding that batch would mean reading headers far ahead in the file. The kernel treats such reads as
+// random access and stops its readahead, which adds 50% to the cost of reading a log that is not in the page cache.
 const longSlice = 64 << 10
 
-// Slice selects the same batches as [Log.Read], with the same errors, but reads only some headers. A long slice may
-// leave up to IndexIntervalBytes more of maxBytes unused. The caller releases the slice, unless there is an error. With
-// [Config.OnDamage] it verifies the batches, unless they are recent.
+// Slice selects the same batches as [Log.Read], with the same errors, but reads only some batch headers. A long slice
+// may be up to IndexIntervalBytes shorter than the result of Read. The caller releases the slice, unless there is an
+// error. If [Config.OnDamage] is set, Slice verifies the batches, except recently appended ones.
 func (l *Log) Slice(from int64, maxBytes int, limit int64, minOne bool) (Slice, error) {
 	if l.cfg.OnDamage == nil {
 		return l.findSlice(from, maxBytes, limit, minOne)
@@ -75,7 +75,8 @@ func (l *Log) findSlice(from int64, maxBytes int, limit int64, minOne bool) (Sli
 	return part, nil
 }
 
-// slice finds the byte range of the requested batches. ok is false if the segment has no batch at from or after it.
+// slice finds the byte range of the requested batches. ok is false if the segment has no batch at or after the offset
+// from.
 func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ Slice, ok bool, err error) {
 	if part, ok := s.sliceTail(from, maxBytes, limit); ok {
 		return part, true, nil
@@ -114,8 +115,8 @@ func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ S
 	return part, true, nil
 }
 
-// extend moves the slice's end to the walker's position, then adds batches up to the byte position last and the offset
-// limit.
+// extend moves the slice's end to the walker's position. It then adds the batches that end at or before the byte
+// position last and begin below the offset limit.
 func (s *Slice) extend(w *walker, last, limit int64) {
 	s.n, s.NextOffset = w.pos-s.pos, w.want
 	for w.pos < last && w.want < limit {
@@ -144,8 +145,7 @@ func (w *walker) skip(e offsetEntry) {
 // Len is the number of bytes.
 func (s *Slice) Len() int { return int(s.n) }
 
-// ReadAt reads bytes from off on. It fills p, or fails with io.EOF at the end of the slice, or with [*CorruptError] if
-// the file ends early.
+// ReadAt implements [io.ReaderAt] for the bytes of the slice. It returns [*CorruptError] if the file ends early.
 func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fmt.Errorf("read a slice at %d: %w", off, ErrOffsetOutOfRange)

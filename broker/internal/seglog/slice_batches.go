@@ -7,15 +7,15 @@ import (
 	"io"
 )
 
-// A Placed locates one batch in a [Slice].
+// A Placed value describes where one batch lies in a [Slice].
 type Placed struct {
-	First, End int64 // its offsets; End is the one after the last
-	From, To   int64 // its bytes within the slice
-	Hidden     bool  // it is a marker, aborted, or without records
+	First, End int64 // the batch's first offset, and the offset after its last
+	From, To   int64 // the batch's byte range within the slice
+	Hidden     bool  // the batch is a transaction marker, is aborted, or has no records
 }
 
-// Batches calls fn for the batches of the slice until fn returns false. It reads their headers only. aborted is a result
-// of [Log.Aborted], or nil if aborted records count too.
+// Batches calls fn for the batches of the slice until fn returns false. It reads their headers only. The argument
+// aborted is a result of [Log.Aborted]. If it is nil, no batch is hidden for being aborted.
 func (s *Slice) Batches(aborted []Aborted, fn func(Placed) bool) error {
 	if s.n == 0 {
 		return nil
@@ -32,7 +32,7 @@ func (s *Slice) Batches(aborted []Aborted, fn func(Placed) bool) error {
 	}
 }
 
-// Narrow reduces the slice to its batches from first to last.
+// Narrow reduces the slice to the batches between first and last, both included.
 func (s *Slice) Narrow(first, last Placed) {
 	s.pos, s.n, s.first, s.NextOffset = s.pos+first.From, last.To-first.From, first.First, last.End
 }

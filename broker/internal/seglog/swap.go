@@ -13,13 +13,14 @@ import (
 	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
-// A swap is a compacted file that replaces the segments in [base, end). Renaming it to its .swap name is the commit
-// point. Each step is durable before the next:
+// A swap replaces the segments in the offset range [base, end) with one compacted file. The rename to the .swap name
+// decides the outcome of a crash: recovery undoes the swap before that rename, and completes it afterwards. Each step
+// is durable before the next begins:
 //
-//	<base>.log.cleaned    is written and synced
-//	<base>-<end>.swap     is its new name: recovery undoes the swap before this step, and completes it after
-//	<each>.log.deleted    are the old files' new names
-//	<base>.log            is its final name
+//  1. The new file is written as <base>.log.cleaned.
+//  2. The new file is renamed to <base>-<end>.swap.
+//  3. Each old file is renamed to <offset>.log.deleted.
+//  4. The new file is renamed to <base>.log.
 type swap struct{ base, end int64 }
 
 // errPartialSwap reports that a swap failed midway.
@@ -40,8 +41,9 @@ func parseSwap(name string) (swap, bool) {
 	return swap{base, end}, err1 == nil && err2 == nil && base >= 0 && base < end
 }
 
-// swapIn replaces the segments in old, which end before end, with fresh, which is written and synced. It returns
-// errGone if some old segment is no longer in the log. Readers of the old segments continue to read them.
+// swapIn replaces the segments in old with the segment fresh, which is already written and synced. The argument end is
+// the offset after the old segments. swapIn returns errGone if one of them is no longer in the log. Readers of the old
+// segments continue to read them.
 func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -58,7 +60,8 @@ func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 		l.cfg.Logger.Warn("the retention of a compacted segment counts from now", "file", fresh.path, "cause", err)
 	}
 	if err := l.moveIn(fresh, old, swap{old[0].base, end}); err != nil {
-		// The next Open can complete or undo this swap, but not a second swap on top of a partial one.
+		// Block further compaction. The next Open can complete or undo this swap, but could not if a second swap were
+		// made on top of it.
 		l.unswapped = fmt.Errorf("%w: %w", errPartialSwap, err)
 		return l.unswapped
 	}
@@ -112,7 +115,7 @@ func (l *Log) moveIn(fresh *segment, old []*segment, w swap) error {
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// replace puts fresh into the list in the place of old.
+// replace puts the segment fresh into the log's segment list, in place of the segments in old.
 func (l *Log) replace(fresh *segment, old []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,17 +6,18 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// tailBatches is how many of its last batches a segment remembers. Caught-up followers and consumers read only these.
+// tailBatches is how many of its last batches a segment remembers the positions of. Caught-up followers and consumers
+// read only these batches, so their reads need no index lookup.
 const tailBatches = 16
 
 // A tailBatch says where a batch lies.
 type tailBatch struct {
-	first, next int64 // offsets
-	pos, end    int64 // bytes
-	place       int64 // of its copy in [Recent], or noPlace
+	first, next int64 // the batch's first offset, and the offset after its last
+	pos, end    int64 // the batch's byte range in the file
+	place       int64 // the position of its copy in the cache [Recent], or noPlace
 }
 
-// remember records the batch that was just written at pos. Only the appender calls it.
+// remember records the batch that was just written at pos. The caller holds Log.mu.
 func (s *segment) remember(h *recordbatch.Header, batch []byte, pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,8 +32,9 @@ func (s *segment) remember(h *recordbatch.Header, batch []byte, pos int64) {
 	s.tail = append(s.tail, tailBatch{h.BaseOffset, h.NextOffset(), pos, pos + int64(h.Length), place})
 }
 
-// sliceTail is [segment.slice] without reading the file. It returns false unless one of the remembered batches holds
-// from and fits maxBytes. limit is not above the log end offset, so only published batches are returned.
+// sliceTail is like [segment.slice], but does not read the file. It returns false unless a remembered batch holds the
+// offset from and fits into maxBytes. The offset limit is never above the log end offset, so a batch that is still
+// being appended is not returned.
 func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,8 +55,9 @@ func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool)
 	return part, part.n > 0
 }
 
-// readTail fills p with the bytes at pos from [Recent]. It returns false unless all are cached. A read within the
-// remembered batches turns on caching for the next batches.
+// readTail fills p with the bytes at the file position pos, taken from the cache [Recent]. It returns false unless all
+// these bytes are cached. A read within the remembered batches shows that a reader has caught up, so it turns on
+// caching for the next batches.
 func (s *segment) readTail(p []byte, pos int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// OffsetForTimestamp finds the first record below limit with timestamp ts (ms) or later, and returns its offset,
-// timestamp and leader epoch. ok is false if there is none. It reads the records of one batch. If the producer sent
-// records that cannot be decoded, the result comes from the batch header.
+// OffsetForTimestamp finds the first record below the offset limit whose timestamp is ts (in ms) or later, and returns
+// its offset, timestamp and leader epoch. ok is false if there is none. It reads the records of one batch. If the
+// producer sent records that cannot be decoded, the result comes from the batch header.
 func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	f := timeSearch{ts: ts, start: l.start.Load(), limit: min(limit, l.end.Load())}
 	from := max(f.start, l.earlierUpTo(ts, f.limit))
@@ -39,7 +39,8 @@ func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoc
 	return f.offset, f.timestamp, f.epoch, true, nil
 }
 
-// earlierUpTo returns an offset below which all records are known to be earlier than ts, or limit. It opens no file.
+// earlierUpTo returns an offset below which all records are known to be earlier than ts. The result is at most limit.
+// It opens no file.
 func (l *Log) earlierUpTo(ts, limit int64) int64 {
 	for _, s := range *l.segs.Load() {
 		s.mu.Lock()
@@ -52,8 +53,8 @@ func (l *Log) earlierUpTo(ts, limit int64) int64 {
 	return limit
 }
 
-// MaxTimestamp finds the record with the highest timestamp below limit, the first
-// of them: its offset, timestamp and leader epoch. ok is false if there is no record.
+// MaxTimestamp finds the record with the highest timestamp below the offset limit, and returns its offset, timestamp
+// and leader epoch. In a tie the first record wins. ok is false if there is no record.
 func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	start := l.start.Load()
 	limit = min(limit, l.end.Load())
@@ -106,7 +107,7 @@ func (s *segment) findAt(f *timeSearch, base int64) error {
 	return nil
 }
 
-// A timeSearch is a lookup by timestamp among the records from start to limit, and its result.
+// A timeSearch is a lookup by timestamp among the records in the offset range [start, limit), and its result.
 type timeSearch struct {
 	ts, start, limit int64
 
@@ -182,13 +183,13 @@ func (s *segment) findIn(f *timeSearch, h *recordbatch.Header, pos int64) error 
 	return nil
 }
 
-// claim takes the result from the batch header, for when the records do not yield one.
+// claim takes the result from the batch header. It is the fallback if the batch's records yield no result.
 func (f *timeSearch) claim(h *recordbatch.Header) {
 	f.offset, f.timestamp, f.epoch, f.ok = max(h.BaseOffset, f.start), h.MaxTimestamp, h.LeaderEpoch, true
 }
 
-// highest is the highest timestamp of the batches from start to limit and the
-// base offset of the first that has it; ok is false if there is no batch.
+// highest returns the highest timestamp in the offset range [start, limit), and the base offset of the first batch that
+// has it. ok is false if the range has no batch.
 func (s *segment) highest(start, limit int64) (ts, base int64, ok bool, err error) {
 	ts, base, ok, err = s.maxTimestamp()
 	if err != nil || !ok || base >= start && base < limit {
@@ -222,8 +223,8 @@ func (s *segment) highest(start, limit int64) (ts, base int64, ok bool, err erro
 	}
 }
 
-// latestIn returns the highest timestamp of the records from start to limit, in a batch that extends beyond that range.
-// If the records cannot be decoded, it returns the header's maximum.
+// latestIn is for a batch that extends beyond the offset range [start, limit). It returns the highest timestamp of the
+// batch's records within that range. If the records cannot be decoded, it returns the header's maximum.
 func (s *segment) latestIn(h *recordbatch.Header, pos, start, limit int64) (int64, error) {
 	batch := make([]byte, h.Length) // the walker has checked the length against the file
 	if err := readFull(s.file(), batch, pos); err != nil {

@@ -23,8 +23,8 @@ type transactions struct {
 type span struct {
 	producer int64
 	first    int64
-	marker   int64 // its offset; -1: the transaction is open
-	before   int64 // bytes appended between Open and its first batch
+	marker   int64 // the offset of its marker; -1 while the transaction is open
+	before   int64 // the value of [Log.AppendedBytes] before its first batch
 }
 
 // begin adds a transaction, which must begin after all others.
@@ -46,7 +46,7 @@ func (t *transactions) end(producer, marker int64) {
 	}
 }
 
-// earliest is the first offset of the open transaction that began first, or end if there is none before it.
+// earliest returns the first offset of the oldest open transaction, capped at the argument end.
 func (t *transactions) earliest(end int64) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,8 +59,8 @@ func (t *transactions) earliest(end int64) int64 {
 }
 
 // Stable returns the last stable offset: all transactions below it have a marker below hw, the high watermark. It is hw
-// if no transaction is pending. hw must never decrease between calls. before is the number of bytes appended between
-// Open and that offset, or -1 if the offset is hw.
+// if no transaction is pending. hw must never decrease between calls. The second result is the value that
+// [Log.AppendedBytes] had at the last stable offset, or -1 if that offset is hw.
 func (l *Log) Stable(hw int64) (offset, before int64) {
 	t := &l.transactions
 	t.mu.Lock()
@@ -90,7 +90,7 @@ func (l *Log) OpenTransactions() []OpenTransaction {
 type Aborted struct{ ProducerID, First, Last int64 }
 
 // Aborted lists the aborted transactions that may have records in [from, to), sorted by first offset. Open transactions
-// are not included, so to must not be above [Log.Stable].
+// are not included, so the offset to must not be above [Log.Stable].
 func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 	if from >= to || mutant.On(mutant.ForgetAborted) {
 		return nil, nil
@@ -100,7 +100,7 @@ func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 		if s.base >= to {
 			open, err := s.openAt()
 			if err != nil || open >= to {
-				return true, err // transactions that end from here on began at to or later
+				return true, err // no transaction that ends in this or a later segment began before the offset to
 			}
 		}
 		x, err := s.index()
@@ -121,8 +121,8 @@ func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 	return found, err
 }
 
-// openAt is the first offset of the earliest transaction that was open where the segment begins, or its base if none
-// was.
+// openAt returns the first offset of the oldest transaction that was open at the start of the segment. If none was
+// open, it returns the segment's base offset.
 func (s *segment) openAt() (int64, error) {
 	if open := s.open.Load(); open >= 0 {
 		return open, nil

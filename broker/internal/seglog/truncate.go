@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// Truncate closes the log, removes the batches that have records from offset to on, and reopens it. A crash leaves a
-// log that ends between to and its old end. After an error the log is closed, and [Open] recovers it as after a crash.
+// Truncate removes the batches that have records at or above the given offset. It closes l, and returns the reopened
+// log. A crash leaves a log that ends somewhere between the new end and the old end. After an error the log is closed,
+// and [Open] recovers it as after a crash.
 //
 // An existing [Slice] may become unreadable, but never returns different bytes.
 func (l *Log) Truncate(to int64) (*Log, error) {
@@ -41,7 +42,8 @@ func (l *Log) Truncate(to int64) (*Log, error) {
 	return fresh, nil
 }
 
-// cutFiles lowers the recovery point, and then shortens the log from its end, one durable step at a time.
+// cutFiles first lowers the recovery point, the offset up to which [Open] expects records. It then shortens the log
+// from its end, one durable step at a time.
 func (l *Log) cutFiles(to int64) error {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -95,8 +97,8 @@ func (s *segment) endBefore(offset int64) (pos, end int64, err error) {
 	}
 }
 
-// Reset closes the log, and returns an empty one in its place that begins at start. A crash leaves the old log, the
-// new one, or none.
+// Reset closes the log, and returns an empty one in its place that begins at the offset start. A crash leaves the old
+// log, the new one, or none.
 func (l *Log) Reset(start int64) (*Log, error) {
 	if err := l.Discard(); err != nil {
 		return nil, err

@@ -37,8 +37,8 @@ func (l *Log) Tuning() Tuning {
 	return l.cfg.tuning()
 }
 
-// Tune changes the log's configuration from the next append on. Segments that
-// exist keep the interval of their indexes. On an error nothing has changed.
+// Tune changes the log's configuration from the next append on. Existing segments keep their index interval. On an
+// error nothing has changed.
 func (l *Log) Tune(t Tuning) error {
 	c, err := l.cfg.With(t).withDefaults()
 	if err != nil {

@@ -15,39 +15,39 @@ import (
 // A walker iterates over the batch headers of a segment. It validates every length and offset that it reads.
 type walker struct {
 	seg  *segment
-	pos  int64 // of the next batch
-	want int64 // its expected offset; the actual one may be higher after compaction
-	end  int64 // bytes of the file
+	pos  int64 // the byte position of the next batch
+	want int64 // the next batch's expected offset; the actual one may be higher after compaction
+	end  int64 // the byte position at which the walk ends
 
 	sparse int64 // compaction may have left gaps below this offset
 
-	window []byte // bytes of the file from at on
+	window []byte // a buffer with the bytes of the file that start at the position in the field at
 	at     int64
 	span   int64 // how much is read at once
-	alone  bool  // read only the next header, because no other is likely to be within span
+	alone  bool  // read only the next header, because the batch is probably longer than span
 }
 
-// A walker's read sizes: several small batches for a lookup, and enough to amortize system calls for a scan of a whole
-// file.
+// The number of bytes that a walker reads at once. A lookup reads several small batches. A scan of a whole file reads
+// enough to amortize the system calls.
 const (
 	lookupWindow = 8 << 10
 	scanWindow   = 256 << 10
 )
 
-// newWalker walks from the batch at pos, whose offset must be want, to end. The
-// caller has acquired s.
+// newWalker returns a walker for the bytes of s between the positions pos and end. The argument want is the expected
+// offset of the batch at pos. The caller has acquired s.
 func newWalker(s *segment, pos, want, end int64, window int) *walker {
 	return &walker{seg: s, pos: pos, want: want, end: end, sparse: s.log.sparse.Load(), span: int64(window)}
 }
 
-// follows reports whether a batch at base may follow when want is the next offset. Offsets are contiguous except for
-// compacted gaps, which lie below sparse.
+// follows reports whether a batch with the given base offset may come next, if the expected offset is want. Offsets are
+// contiguous, except that compaction may have left gaps below the offset sparse.
 func follows(base, want, sparse int64) bool {
 	return base == want || base > want && base < sparse
 }
 
-// next returns the header of the next batch and its position. At the end it is
-// io.EOF; damage is a *CorruptError, after which the walker stays where it is.
+// next returns the header of the next batch and its position. At the end it returns io.EOF. For damage it returns a
+// *CorruptError, and the walker does not advance.
 func (w *walker) next() (recordbatch.Header, int64, error) {
 	if w.pos >= w.end {
 		return recordbatch.Header{}, w.pos, io.EOF
@@ -79,7 +79,7 @@ func (w *walker) next() (recordbatch.Header, int64, error) {
 	return h, pos, nil
 }
 
-// checkCRC reads the whole batch h, which next returned with pos.
+// checkCRC reads a whole batch and checks its CRC. h and pos are the results of [walker.next] for that batch.
 func (w *walker) checkCRC(h *recordbatch.Header, pos int64) error {
 	var sum uint32
 	for at, end := pos+recordbatch.CRCEnd, pos+int64(h.Length); at < end; {
@@ -97,7 +97,8 @@ func (w *walker) checkCRC(h *recordbatch.Header, pos int64) error {
 	return nil
 }
 
-// batch returns the batch h, which next returned with pos, after a check of its CRC. It is valid until the next call.
+// batch returns the bytes of a batch after checking its CRC. h and pos are the results of [walker.next] for that batch.
+// The bytes are valid until the next call.
 func (w *walker) batch(h *recordbatch.Header, pos int64) ([]byte, error) {
 	b, err := w.bytes(pos, h.Length, max(w.span, int64(h.Length)))
 	if err == nil {
@@ -109,7 +110,8 @@ func (w *walker) batch(h *recordbatch.Header, pos int64) ([]byte, error) {
 	return b, nil
 }
 
-// bytes returns n bytes at pos, valid until the next call. If it has to read, it reads up to span bytes, n or more.
+// bytes returns n bytes at pos, which are valid until the next call. If they are not buffered, it reads them and
+// buffers the following bytes too, up to span bytes in total.
 func (w *walker) bytes(pos int64, n int, span int64) ([]byte, error) {
 	if pos < w.at || pos+int64(n) > w.at+int64(len(w.window)) {
 		size := int(min(span, w.end-pos))
