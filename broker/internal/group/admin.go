@@ -41,7 +41,7 @@ func (e describeEvent) apply(c *core) {
 		dm := kmsg.NewDescribeGroupsResponseGroupMember()
 		dm.MemberID, dm.InstanceID = m.id, m.instance
 		dm.ClientID, dm.ClientHost = m.client.ID, m.client.Host
-		if !g.abandoned { // Kafka clears the assignments of an abandoned generation
+		if !g.abandoned { // as in Kafka, show no assignments after a generation that ended without any
 			dm.MemberAssignment = m.assignment
 		}
 		if g.state == stateStable {
@@ -52,12 +52,12 @@ func (e describeEvent) apply(c *core) {
 	c.reply(g, e.token, d)
 }
 
-// A listEvent asks for the groups of the partition, for a ListGroups request,
-// versions 0-5; its reply is a []kmsg.ListGroupsResponseGroup in order of id.
+// A listEvent asks for the groups of one partition of __consumer_offsets, for a ListGroups request, versions 0-5. Its
+// reply is a []kmsg.ListGroupsResponseGroup, sorted by group id.
 type listEvent struct {
 	token  token
-	states []string // KIP-518; none means all
-	types  []string // KIP-848; none means all
+	states []string // the states to list (KIP-518); empty means all
+	types  []string // the group types to list (KIP-848); empty means all
 }
 
 // The group types that ListGroups reports.

@@ -7,14 +7,15 @@ import (
 	"slices"
 )
 
-// assignorNames lists the assignors of consumer groups, the default first. They are sticky to the previous target
-// assignment, not to the partitions that members own while they reconcile.
+// assignorNames lists the assignors of consumer groups, the default first. An assignor computes the target assignment,
+// which members then reach step by step. Stickiness refers to the previous target assignment, not to the partitions
+// that members own at the moment.
 var assignorNames = []string{"uniform", "range"}
 
 // A subscriber is a member as an assignor sees it.
 type subscriber struct {
 	id       string
-	instance string // "" if it is not static
+	instance string // the member's instance id; "" if the member is not static
 	topics   [][16]byte
 	target   partitions // its previous target assignment
 }
@@ -170,8 +171,9 @@ func (u *uniform) homogeneous(subscribers []subscriber) bool {
 	return true
 }
 
-// takeExcess moves partitions to free from members that have more than their share. It requires homogeneous
-// subscriptions. All members get the same share, and the remainder lets some keep one extra partition.
+// takeExcess takes partitions from the members that have more than their share, and appends them to the slice free. All
+// members must subscribe to the same topics. All get the same share, and if the partitions do not divide evenly, some
+// members keep one extra.
 func (u *uniform) takeExcess(subscribers []subscriber, topics []topicSize, free []partitionID) []partitionID {
 	total := len(free)
 	for _, n := range u.count {

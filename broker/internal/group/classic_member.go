@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file serves members of a consumer group that use the classic protocol. They see their member epoch as the
-// generation, and their rebalances do not involve other members. They are never the leader and never wait in JoinGroup
-// or SyncGroup:
+// A KIP-848 consumer group ("modern" in identifiers) may have members that still use the classic protocol. This file
+// serves those members. They see their member epoch as the generation, and their rebalances do not involve other
+// members. They are never the leader and never wait in JoinGroup or SyncGroup:
 //
 //	JoinGroup  updates the subscription, confirms revocations (the subscription
 //	           lists the owned partitions), and reconciles the member
@@ -64,7 +64,7 @@ func (e joinEvent) joinModern(c *core, g *group, protocols []kmsg.JoinGroupReque
 	}
 	changed := c.updateConsumer(g, old, meta)
 	if req.InstanceID != nil && c.downgrade(g, nil) {
-		// The sender replaced the last member that used the consumer protocol.
+		// The sender replaced the last member that used the consumer protocol, so the group is classic again.
 		c.timers.Cancel(timerKey{timerSession, g.id, id})
 		e.park(c, g, g.byID[id], protocols)
 		c.maybeCompleteJoin(g)
@@ -94,7 +94,8 @@ func (e joinEvent) checkStatic(old *consumer) int16 {
 	return errNone
 }
 
-// meta returns the member metadata from the request. Fields that the request lacks keep their values from old.
+// meta returns the member metadata from the request. Fields that the request lacks keep their values from old, the
+// member's previous state.
 func (e joinEvent) meta(old *consumer, id string, sub subscription, protocols []kmsg.JoinGroupRequestProtocol) consumerMeta {
 	meta := consumerMeta{}
 	if old != nil {

@@ -11,67 +11,69 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// Config is what a Coordinator needs to know. The zero value of a field means
-// the default in its comment, which is Kafka's own, unless it says otherwise.
+// Config configures a Coordinator. A field with the zero value takes its default, which is the same as Kafka's unless
+// the comment gives Kafka's too.
 type Config struct {
-	Log        machine.Log // required: __consumer_offsets
-	Partitions int32       // 50: partitions of __consumer_offsets
+	Log        machine.Log // Required. The __consumer_offsets topic.
+	Partitions int32       // Partitions of __consumer_offsets. Default: 50.
 
 	// InitialRebalanceDelay is how long the first rebalance of an empty group
 	// waits for more members (KIP-134). 0 means no wait; Kafka's default for
 	// group.initial.rebalance.delay.ms is 3s.
 	InitialRebalanceDelay time.Duration
-	MinSessionTimeout     time.Duration // 6s: group.min.session.timeout.ms
-	MaxSessionTimeout     time.Duration // 30min: group.max.session.timeout.ms
-	GroupMaxSize          int           // no limit: group.max.size, members a group
-	OffsetRetention       time.Duration // 7 days: offsets.retention.minutes
-	MaxMetadataBytes      int           // 4096: offset.metadata.max.bytes
+	MinSessionTimeout     time.Duration // group.min.session.timeout.ms. Default: 6s.
+	MaxSessionTimeout     time.Duration // group.max.session.timeout.ms. Default: 30min.
+	GroupMaxSize          int           // group.max.size. Default: no limit.
+	OffsetRetention       time.Duration // offsets.retention.minutes. Default: 7 days.
+	MaxMetadataBytes      int           // offset.metadata.max.bytes. Default: 4096.
 
-	// Of consumer groups (KIP-848):
-	ConsumerSessionTimeout    time.Duration   // 45s: group.consumer.session.timeout.ms
-	ConsumerHeartbeatInterval time.Duration   // 5s: group.consumer.heartbeat.interval.ms
-	ConsumerMaxSize           int             // no limit: group.consumer.max.size, members a group
-	Migration                 MigrationPolicy // Bidirectional: group.consumer.migration.policy
+	// The settings of consumer groups (KIP-848):
+	ConsumerSessionTimeout    time.Duration   // group.consumer.session.timeout.ms. Default: 45s.
+	ConsumerHeartbeatInterval time.Duration   // group.consumer.heartbeat.interval.ms. Default: 5s.
+	ConsumerMaxSize           int             // group.consumer.max.size. Default: no limit.
+	Migration                 MigrationPolicy // group.consumer.migration.policy. Default: Bidirectional.
 
-	// ConsumerTimes returns the session timeout and the heartbeat interval of a
-	// consumer group. It is called often, from many goroutines, and must not block.
-	// Nil: the two above for all groups.
+	// ConsumerTimes returns the session timeout and the heartbeat interval of a consumer group. It is called often,
+	// from many goroutines, and must not block. Default: all groups use ConsumerSessionTimeout and
+	// ConsumerHeartbeatInterval.
 	ConsumerTimes func(group string) (session, heartbeat time.Duration)
 
-	// Streams returns the configs of a streams group. It is called like ConsumerTimes. Nil: Kafka's defaults.
+	// Streams returns the configs of a streams group. It is called concurrently and must not block. Default: Kafka's
+	// defaults.
 	Streams func(group string) conf.Streams
 
-	// EndOffset returns the high watermark of a partition, if it is known here. By that of changelogs, a task with
-	// little state moves without a warm-up. It is called like ConsumerTimes. Nil: none is known.
+	// EndOffset returns the high watermark of a partition, if this broker knows it. The assignor of streams groups uses
+	// it to measure changelogs, so that a task with little state can move without a warm-up. It is called concurrently
+	// and must not block. Default: no offset is known.
 	EndOffset func(topic string, partition int32) (offset int64, ok bool)
 
-	// MaxRecordBytes bounds one record and one Append, so that they fit into
-	// a batch of the log: 1000000, within Kafka's default of
-	// max.message.bytes. A group whose record is larger is refused its
-	// assignment.
+	// MaxRecordBytes limits both one record and one append, so that they fit into a batch of the log. If a group's
+	// record would be larger, the group's assignment is rejected. Default: 1000000, which is within Kafka's default
+	// max.message.bytes.
 	MaxRecordBytes int
 
-	// TopicName and TopicID resolve the topic ids of OffsetCommit and
-	// OffsetFetch v10. They are called from many goroutines and must not
-	// block for long. A nil TopicName means that no id is known; a nil
-	// TopicID also that offsets are committed for a topic of any name.
+	// TopicName and TopicID resolve the topic ids of OffsetCommit and OffsetFetch v10. They are called from many
+	// goroutines and must not block for long. If they are nil, no topic id is known. If TopicID is nil, offsets may
+	// also be committed for any topic name.
 	TopicName func(id [16]byte) (name string, ok bool)
 	TopicID   func(name string) (id [16]byte, ok bool)
 
-	// PartitionExists tells which partitions offsets may be committed for. It
-	// is called like TopicID; nil means any of a topic that exists.
+	// PartitionExists reports whether offsets may be committed for a partition. It is called concurrently and must not
+	// block for long. Default: any partition of an existing topic is accepted.
 	PartitionExists func(topic string, partition int32) bool
 
-	// Topics returns all topics as they are: the same picture until something
-	// changes. It is called often, from many goroutines. Nil: no topics.
+	// Topics returns a snapshot of all topics. It returns the same pointer until something changes. It is called often,
+	// from many goroutines. Default: no topics.
 	Topics func() *Topics
-	// HidesTopics says that each heartbeat of a consumer group comes with a [Sight].
+	// HidesTopics is set if clients may lack the permission to see some topics. Each heartbeat of a consumer group then
+	// comes with a [Sight], which filters the topics.
 	HidesTopics bool
 
-	// Share returns the configs of a share group. It is called like ConsumerTimes. Nil: the defaults.
+	// Share returns the configs of a share group. It is called concurrently and must not block. Default: the defaults
+	// of package conf.
 	Share func(group string) *conf.Share
 
-	Logger *slog.Logger // slog.Default()
+	Logger *slog.Logger // Default: slog.Default().
 }
 
 // withDefaults returns c with its zero fields filled in.
@@ -131,8 +133,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// A MigrationPolicy says which groups may change between the classic and the
-// consumer protocol while they have members. Empty ones always may.
+// A MigrationPolicy says which groups may change between the classic and the consumer protocol while they have members.
+// An empty group may always change.
 type MigrationPolicy uint8
 
 // The migration policies.
@@ -140,7 +142,7 @@ const (
 	Bidirectional MigrationPolicy = iota // both ways
 	Upgrade                              // from classic to consumer only
 	Downgrade                            // from consumer to classic only
-	Disabled                             // neither; nor do members of both kinds mix
+	Disabled                             // no conversion, and no group has members of both protocols
 )
 
 func (p MigrationPolicy) upgrades() bool   { return p == Bidirectional || p == Upgrade }

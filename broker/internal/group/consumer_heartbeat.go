@@ -45,7 +45,7 @@ type consumerHeartbeatEvent struct {
 	client Client
 	sees   Sight
 	req    *kmsg.ConsumerGroupHeartbeatRequest
-	fresh  string // member id for a v0 member that has none
+	fresh  string // a new member id, used if a v0 request has none
 }
 
 func (e consumerHeartbeatEvent) apply(c *core) {
@@ -182,8 +182,8 @@ func (e consumerHeartbeatEvent) member(mod *modern, id string) (*consumer, fault
 	return m, e.checkEpoch(m)
 }
 
-// checkEpoch rejects an epoch other than m's. The previous epoch is accepted if the sender owns only partitions that
-// are assigned to m, because then a response was lost.
+// checkEpoch rejects a request whose member epoch is not the epoch of m. The member's previous epoch is accepted too if
+// the sender owns only partitions that are assigned to m: such a sender has merely missed a response.
 func (e consumerHeartbeatEvent) checkEpoch(m *consumer) fault {
 	switch epoch := e.req.MemberEpoch; {
 	case epoch == epochJoin || epoch == m.epoch:
@@ -196,7 +196,7 @@ func (e consumerHeartbeatEvent) checkEpoch(m *consumer) fault {
 	return fault{}
 }
 
-// covers reports whether all partitions in has are assigned to m. It reports false if has is nil.
+// covers reports whether all partitions in the argument has are assigned to m. It reports false for a nil argument.
 func (m *consumer) covers(has *partitions) bool {
 	if has == nil {
 		return false
@@ -226,7 +226,8 @@ func (e consumerHeartbeatEvent) checkMember(c *core, mod *modern, old *consumer,
 	return fault{}
 }
 
-// meta returns the member metadata from the request. Fields that the request omits keep their values from old.
+// meta returns the member metadata from the request. Fields that the request omits keep their values from old, the
+// member's previous state.
 func (e consumerHeartbeatEvent) meta(old *consumer, id string) consumerMeta {
 	req := e.req
 	meta := consumerMeta{}
@@ -285,8 +286,8 @@ func (e consumerHeartbeatEvent) advance(c *core, g *group, id string) (before ow
 	return before, c.reconcile(g, id, e.ownedPartitions(), changed)
 }
 
-// updateConsumer stores the metadata of a member, which is new if old is nil. It reports whether the subscription
-// changed.
+// updateConsumer stores the metadata of a member. old is the member's previous state, or nil for a new member. The
+// result reports whether the subscription changed.
 func (c *core) updateConsumer(g *group, old *consumer, meta consumerMeta) (changed bool) {
 	if old == nil {
 		c.setMeta(g, meta)
@@ -303,7 +304,8 @@ func (c *core) updateConsumer(g *group, old *consumer, meta consumerMeta) (chang
 	return !slices.Equal(old.topics, meta.topics) || old.regex != meta.regex
 }
 
-// replaceConsumer replaces the static member old with member id, which inherits its assignment and target.
+// replaceConsumer replaces the static member old with a new member that has the given id. The new member inherits the
+// assignment and the target assignment.
 func (c *core) replaceConsumer(g *group, old *consumer, id string) *consumer {
 	target := g.modern.targets[old.id]
 	c.dropConsumer(g, old.id)

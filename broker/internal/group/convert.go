@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file converts between classic groups and consumer groups while they have members. A classic group becomes a
-// consumer group when a member joins with the consumer protocol. The other members stay and are still served in the
-// classic protocol (classic_member.go). When the last consumer-protocol member is gone, the group becomes a classic
-// group again and rebalances.
+// This file converts between classic groups and KIP-848 consumer groups ("modern" in identifiers) while they have
+// members. A classic group becomes a consumer group when a member joins with the consumer protocol. The other members
+// stay and are still served in the classic protocol (classic_member.go). When the last consumer-protocol member is
+// gone, the group becomes a classic group again and rebalances.
 
 // upgraded returns the consumer group state equivalent to g, a classic group with members, or the reason why g cannot
 // be converted. It does not modify g.
@@ -34,7 +34,7 @@ func (c *core) upgraded(g *group) (*modern, fault) {
 	return mod, fault{}
 }
 
-// upgradeMember adds m to mod with the assignment that it has.
+// upgradeMember adds the classic member m, with its current assignment, to the consumer group state mod.
 func (c *core) upgradeMember(g *group, mod *modern, m *member) fault {
 	protocol := g.protocol
 	if protocol == "" && len(m.protocols) > 0 { // the group has not been through a join phase
@@ -72,7 +72,8 @@ func (c *core) upgradeMember(g *group, mod *modern, m *member) fault {
 	return fault{}
 }
 
-// upgrade turns g into the consumer group mod. Classic members that are waiting in a rebalance are asked to rejoin.
+// upgrade turns g into a consumer group with the state mod. Classic members that are waiting in a rebalance are asked
+// to rejoin.
 func (c *core) upgrade(g *group, mod *modern) {
 	for _, m := range g.members {
 		c.answerJoin(g, m, joinFailure(m.join.version, m.id, errRebalanceInProgress))
@@ -110,8 +111,8 @@ func (g *group) reset() {
 	*g = *fresh
 }
 
-// downgrade turns the consumer group g into a classic group without the members in leaving, provided that all other
-// members use the classic protocol. It reports whether it converted the group.
+// downgrade turns the consumer group g into a classic group, and leaves out the members whose ids are in the slice
+// leaving. All remaining members must use the classic protocol. downgrade reports whether it converted the group.
 func (c *core) downgrade(g *group, leaving []string) bool {
 	classic := g.downgraded(leaving)
 	if classic == nil || len(classic.members) > c.cfg.GroupMaxSize || !c.cfg.Migration.downgrades() {
@@ -128,7 +129,7 @@ func (c *core) downgrade(g *group, leaving []string) bool {
 	*g = *classic
 	g.transition(c, stateStable)
 	leader := g.leader
-	g.leader = "" // a group restored from this record rebalances at once
+	g.leader = "" // write the record without a leader, so that a group restored from it rebalances at once
 	c.emitGroup(g)
 	g.leader = leader
 	for _, m := range g.members {
@@ -175,7 +176,7 @@ func (c *core) classicAssignment(m *consumer) []byte {
 	for id, of := range m.assigned.partitions().inOrder() {
 		t := c.topics.byID[id]
 		if t == nil {
-			continue // deleted
+			continue // the topic was deleted
 		}
 		a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: t.Name, Partitions: of})
 	}

@@ -10,15 +10,13 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// A Coordinator is the group coordinator of all partitions of
-// __consumer_offsets. Its methods may be called from many goroutines. A
-// request method blocks until its answer may be sent, and never returns nil.
-// If ctx ends first, or the coordinator does not run, the answer is
-// COORDINATOR_NOT_AVAILABLE; what the request did stands, so that a member
-// whose JoinGroup is given up stays until its session ends.
+// A Coordinator is the group coordinator of all partitions of __consumer_offsets. It is safe for concurrent use.
 //
-// A request is only read. Its byte slices are copied where they are kept, its
-// strings are kept as they are.
+// A request method blocks until its response may be sent, and never returns nil. If ctx ends first, or the coordinator
+// is not running, the response is COORDINATOR_NOT_AVAILABLE. The request may still have taken effect. For example, a
+// member that abandons its JoinGroup stays in the group until its session expires.
+//
+// The methods do not modify a request. They copy the byte slices that they keep, but not the strings.
 type Coordinator struct {
 	cfg      Config
 	machines *machine.Machines
@@ -38,30 +36,31 @@ func New(cfg Config) *Coordinator {
 	return c
 }
 
-// Start begins to load all partitions and returns at once. Until a partition
-// is loaded its requests are answered COORDINATOR_LOAD_IN_PROGRESS. The
-// coordinator stops when ctx ends or at Close. Start is called once, and not
-// at the same time as Close.
+// Start begins to load all partitions and returns at once. Until a partition is loaded its requests fail with
+// COORDINATOR_LOAD_IN_PROGRESS. The coordinator stops when ctx ends or at Close. Start is called once, and not at the
+// same time as Close.
 func (c *Coordinator) Start(ctx context.Context) { c.machines.Start(ctx) }
 
-// Close stops the coordinator and waits for all its goroutines. Requests under
-// way are answered COORDINATOR_NOT_AVAILABLE. Calling it twice is safe.
+// Close stops the coordinator and waits for all its goroutines. Requests in flight fail with COORDINATOR_NOT_AVAILABLE.
+// Calling it twice is safe.
 func (c *Coordinator) Close() { c.machines.Close() }
 
 // partitionOf returns the partition that holds group.
 func (c *Coordinator) partitionOf(group string) int32 { return c.machines.PartitionFor(group) }
 
-// ask has partition p step the event that make returns for a token.
+// ask sends an event to the state machine of partition p. The function event builds the event from the token that
+// identifies the request.
 func (c *Coordinator) ask(ctx context.Context, p int32, event func(token) event) *machine.Call {
 	return c.machines.Ask(ctx, p, func(t machine.Token) machine.Event { return event(t) })
 }
 
-// one asks p for a reply of type R, or calls failed with an error code.
+// one sends an event to the state machine of partition p, and waits for its reply of type R. If there is an error code
+// instead of a reply, it returns failed(code).
 func one[R any](ctx context.Context, c *Coordinator, p int32, event func(token) event, failed func(code int16) R) R {
 	return machine.One(ctx, c.machines, p, func(t machine.Token) machine.Event { return event(t) }, failed)
 }
 
-// JoinGroup answers when the join phase that it is part of ends.
+// JoinGroup adds a member to a rebalance, and returns when the join phase of that rebalance ends.
 func (c *Coordinator) JoinGroup(ctx context.Context, client Client, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	return one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return joinEvent{token: t, client: client, req: req, fresh: newUUID()}
@@ -70,7 +69,7 @@ func (c *Coordinator) JoinGroup(ctx context.Context, client Client, req *kmsg.Jo
 	})
 }
 
-// SyncGroup answers when the assignment of the leader is in the log.
+// SyncGroup returns a member's assignment once the leader's assignment is in the log.
 func (c *Coordinator) SyncGroup(ctx context.Context, _ Client, req *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 	return one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return syncEvent{token: t, req: req}
@@ -79,7 +78,7 @@ func (c *Coordinator) SyncGroup(ctx context.Context, _ Client, req *kmsg.SyncGro
 	})
 }
 
-// Heartbeat keeps the session of a member alive and tells it of rebalances.
+// Heartbeat keeps the session of a member alive, and reports rebalances to the member.
 func (c *Coordinator) Heartbeat(ctx context.Context, _ Client, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	return one(ctx, c, c.partitionOf(req.Group), func(t token) event {
 		return heartbeatEvent{token: t, req: req}
@@ -101,9 +100,9 @@ func (c *Coordinator) LeaveGroup(ctx context.Context, _ Client, req *kmsg.LeaveG
 	})
 }
 
-// TopicDeleted drops the committed offsets of topic in all groups. It returns
-// when every partition has taken note of it, or ends; the tombstones reach the
-// log soon after, also if an append fails in between.
+// TopicDeleted drops the committed offsets of a topic in all groups. It returns when the state machine of every
+// partition has been notified or has stopped. The tombstones reach the log soon afterwards, even if an append fails in
+// between.
 func (c *Coordinator) TopicDeleted(topic string) {
 	ctx := context.Background()
 	calls := make([]*machine.Call, len(c.deleted))
@@ -112,7 +111,9 @@ func (c *Coordinator) TopicDeleted(topic string) {
 		calls[p] = c.ask(ctx, p, func(t token) event { return deletionsEvent{t} })
 	}
 	for p, q := range calls {
-		if q.Wait(ctx).Code == machine.CodeNotCoordinator { // it must not hit a later topic of the same name
+		// Another broker coordinates this partition. Forget the deletion, or it could later apply to a new topic with
+		// the same name.
+		if q.Wait(ctx).Code == machine.CodeNotCoordinator {
 			c.deleted[p].done(c.deleted[p].all())
 		}
 	}

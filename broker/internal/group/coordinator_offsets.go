@@ -53,9 +53,8 @@ func (c *Coordinator) topicID(name string) ([16]byte, bool) {
 	return c.cfg.TopicID(name)
 }
 
-// OffsetFetch returns committed offsets: of one group, or, since v8, of
-// several; since v2 of all partitions if no topics are named (null). An offset
-// that was never committed is -1 with no error.
+// OffsetFetch returns the committed offsets of one group or, since v8, of several groups. Since v2, a null list of
+// topics selects all partitions. For a partition without a committed offset, it returns -1 and no error.
 func (c *Coordinator) OffsetFetch(ctx context.Context, _ Client, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.Version = req.Version
@@ -99,8 +98,8 @@ func (e fetchEvent) with(t token) event {
 	return e
 }
 
-// failedTopics sets code on each requested partition. Before v2 the response has no top-level error code, and later
-// versions tolerate the repetition.
+// failedTopics sets the error code on each requested partition. Responses before v2 need that, because they have no
+// top-level error code. In later versions it does no harm.
 func (e fetchEvent) failedTopics(resp *kmsg.OffsetFetchResponse, code int16) {
 	for _, tp := range e.of {
 		addFetched(resp, fetched{topicPartition: tp, committed: committed{offset: -1, leaderEpoch: -1}}, code)

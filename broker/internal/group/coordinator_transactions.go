@@ -19,9 +19,9 @@ type Verify func(partition int32) int16
 func (c *Coordinator) PartitionOf(group string) int32 { return c.partitionOf(group) }
 
 // TxnOffsetCommit stores offsets as pending until their transaction ends, and returns once they are in the log. It
-// calls verify before a transaction first writes to the group's partition of __consumer_offsets. If the transaction
-// ends between that call and the commit, it calls verify again; otherwise the late offset would stay pending forever.
-// Since v6, topics are identified by id.
+// calls the function verify before a transaction first writes to the group's partition of __consumer_offsets. If the
+// transaction ends after that call but before the offsets are stored, verify is called again. Without the second call,
+// the offsets would stay pending forever. Since v6, topics are identified by id.
 func (c *Coordinator) TxnOffsetCommit(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, verify Verify) *kmsg.TxnOffsetCommitResponse {
 	p := c.partitionOf(req.Group)
 	e := c.txnCommit(req)
@@ -86,7 +86,7 @@ func (c *Coordinator) txnCommit(req *kmsg.TxnOffsetCommitRequest) commitEvent {
 	return e
 }
 
-// txnCommitted converts done to the response for req.
+// txnCommitted converts the OffsetCommit response done to the TxnOffsetCommit response for req.
 func txnCommitted(req *kmsg.TxnOffsetCommitRequest, done *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Version = req.Version

@@ -37,20 +37,20 @@ func (s groupState) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}[s]
 }
 
-// A group is the state of one group id. It is a consumer group if modern is set, a streams or share group if kind is
-// set, and otherwise a classic group or one that only has offsets. The classic fields keep their initial values in
-// non-classic groups.
+// A group is the state of one group id. It is a KIP-848 consumer group if the field modern is set, and a streams or
+// share group if the field kind is set. Otherwise it is a classic group, or a group that only has offsets. The fields
+// that describe a classic group keep their initial values in other groups.
 type group struct {
 	id           string
 	state        groupState
 	previous     groupState // the state before the current one
-	since        int64      // when state began, ms since the Unix epoch; -1 unknown
+	since        int64      // when the state began, in ms since the Unix epoch; -1 if unknown
 	protocolType string     // "" if the group never had a member
 	protocol     string     // chosen protocol; "" if none
 	generation   int32
 	abandoned    bool   // a generation ended without assignments, so the members still hold older ones
 	leader       string // member id; "" if none
-	leaderless   bool   // restored from before the first rebalance after a downgrade
+	leaderless   bool   // restored from the record of a conversion to classic, which names no leader
 
 	members     []*member          // in the order in which they joined
 	byID        map[string]*member // members by id
@@ -60,8 +60,8 @@ type group struct {
 	supported   map[string]int     // number of members that support each protocol
 	joining     int                // number of members that wait in JoinGroup
 
-	// State of the initial rebalance delay (KIP-134): whether a member joined since the timer was set, the timer's
-	// duration, and how much longer the delay may be extended.
+	// The state of the initial rebalance delay (KIP-134). joinedSince is set if a member has joined since the timer was
+	// set. delay is the timer's duration, and remainingWait is how much longer the delay may be extended.
 	joinedSince          bool
 	delay, remainingWait time.Duration
 
@@ -69,7 +69,7 @@ type group struct {
 	kind      kind    // set for a streams or share group
 	offsets   map[topicPartition]committed
 	persisted bool   // the log has a metadata record of the group
-	lastSeq   uint64 // number of the last record emitted for the group
+	lastSeq   uint64 // sequence number of the last record emitted for the group
 }
 
 func newGroup(id string) *group {
@@ -84,7 +84,7 @@ func newGroup(id string) *group {
 	}
 }
 
-// A parked request waits for its reply. Its zero value is no request.
+// A parked value is a request that waits for its reply. The zero value means that no request is waiting.
 type parked struct {
 	token   token
 	version int16
@@ -100,7 +100,7 @@ type member struct {
 	protocols        []kmsg.JoinGroupRequestProtocol // in order of preference
 	assignment       []byte
 	isNew            bool   // has not been through a whole join phase yet
-	join, sync       parked // requests that wait
+	join, sync       parked // the member's JoinGroup and SyncGroup requests that await a reply
 }
 
 // metadata returns the metadata that m sent for protocol.
@@ -137,7 +137,8 @@ func (g *group) add(m *member) {
 	delete(g.pendingJoin, m.id)
 }
 
-// remove drops the member or pending member id. If it was the leader, the oldest remaining member takes over.
+// remove drops the member or pending member with the given id. If it was the leader, the oldest remaining member takes
+// over.
 func (g *group) remove(id string) {
 	delete(g.pendingJoin, id)
 	delete(g.pendingSync, id)
@@ -162,7 +163,7 @@ func (g *group) remove(id string) {
 	}
 }
 
-// rename gives m the id of the process that took over its instance id.
+// rename gives the static member m a new member id, after another process has taken over its instance id.
 func (g *group) rename(m *member, id string) {
 	old := m.id
 	delete(g.byID, old)
@@ -283,8 +284,8 @@ func (g *group) stateName() string {
 	return g.state.String()
 }
 
-// validate checks that member id exists and, if it is static, that it was not
-// replaced by another process with the same instance id.
+// validate checks that a member with the given id exists. For a static member, it also checks that no other process
+// with the same instance id has replaced the member.
 func (g *group) validate(id string, instance *string) int16 {
 	if instance != nil {
 		switch current, ok := g.statics[*instance]; {

@@ -12,9 +12,8 @@ import (
 
 // A joinEvent is a JoinGroup request, versions 0-9.
 //
-// Since v4 a dynamic member that comes without an id is first given one
-// (MEMBER_ID_REQUIRED, KIP-394); since v5 members can be static (KIP-345);
-// since v9 a static leader that comes back may skip the assignment (KIP-814).
+// Since v4, a dynamic member without an id first gets an id with the error MEMBER_ID_REQUIRED (KIP-394). Since v5,
+// members can be static (KIP-345). Since v9, a static leader that rejoins may skip computing the assignment (KIP-814).
 type joinEvent struct {
 	token  token
 	client Client
@@ -49,7 +48,7 @@ func (e joinEvent) apply(c *core) {
 		e.fail(c, g, req.MemberID, errInconsistentGroupProtocol)
 		return
 	}
-	if !g.classic() { // empty: it becomes a classic group
+	if !g.classic() { // a group of another type is empty here, and becomes a classic group
 		if req.MemberID != "" || req.ProtocolType == "" || len(protocols) == 0 {
 			code := errInconsistentGroupProtocol
 			if req.MemberID != "" {
@@ -101,14 +100,14 @@ func (c *core) checkJoin(req *kmsg.JoinGroupRequest) int16 {
 	return errNone
 }
 
-// maxInstanceID and maxClientID leave room for the random part of a member id.
+// A generated member id begins with the instance id or the client id. These limits leave room for its random suffix.
 const (
 	maxInstanceID = maxString - 64
 	maxClientID   = 249
 )
 
-// acceptsJoin reports whether the group size limit allows member id to join. In the join phase only members that have
-// rejoined count, so an oversized group loses the members that rejoin last.
+// acceptsJoin reports whether the group size limit allows the member with the given id to join. In the join phase only
+// members that have rejoined count, so an oversized group loses the members that rejoin last.
 func (c *core) acceptsJoin(g *group, id string) bool {
 	m := g.byID[id]
 	switch g.state {
@@ -150,7 +149,7 @@ func (e joinEvent) newMember(c *core, g *group, protocols []kmsg.JoinGroupReques
 	e.fail(c, g, id, errMemberIDRequired)
 }
 
-// addMember adds the sender as member id, which then waits for the rebalance.
+// addMember adds the sender as a member with the given id. Its request then waits for the rebalance.
 func (e joinEvent) addMember(c *core, g *group, id string, protocols []kmsg.JoinGroupRequestProtocol) {
 	m := &member{id: id, instance: e.req.InstanceID, isNew: true}
 	e.update(m)
@@ -181,8 +180,8 @@ func (e joinEvent) rejoin(c *core, g *group, protocols []kmsg.JoinGroupRequestPr
 	case g.state == stateStable && g.leader != id && m.matches(protocols):
 		c.reply(g, e.token, joinReply(g, m, e.req.Version))
 	default:
-		// A leader rejoins a stable group to trigger a rebalance: it has seen a change that its metadata does not show,
-		// such as new partitions.
+		// A leader rejoins a stable group to trigger a rebalance. The leader has seen a change that its JoinGroup
+		// metadata does not show, such as new partitions.
 		e.park(c, g, m, protocols)
 		c.rebalanceOrComplete(g, "member "+id+" rejoins")
 	}
@@ -240,15 +239,16 @@ func (e joinEvent) replaceStatic(c *core, g *group, m *member, id string, protoc
 		}
 		c.answerJoin(g, m, resp)
 	case g.state == stateStable, g.state == stateCompleting:
-		// While completing, the leader may know only the old id, so rebalance again.
+		// The group is waiting for the leader's assignment, which may name only the old id, so rebalance again.
 		c.prepareRebalance(g, "static member "+id+" took over")
 	default:
 		c.maybeCompleteJoin(g)
 	}
 }
 
-// sameSubscription reports whether protocols subscribes to the same topics as m. Only consumer metadata can be parsed
-// here. As in Kafka, other protocol types count as unchanged and cause no rebalance.
+// sameSubscription reports whether the metadata in the argument protocols names the same topics that m subscribes to.
+// Only the metadata of consumers can be parsed here. As in Kafka, other protocol types count as unchanged and cause no
+// rebalance.
 func sameSubscription(g *group, m *member, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if g.protocolType != consumerProtocol {
 		return true

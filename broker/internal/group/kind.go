@@ -2,18 +2,19 @@
 
 package group
 
-// A kind is the state of a group that is neither a classic nor a consumer group. The coordinator uses these methods to
-// list, delete and load the group and to manage its offsets. Requests of other group protocols are rejected.
+// A kind is the state of a streams group or a share group, as opposed to a classic or a consumer group. The coordinator
+// uses these methods to list, delete and load the group and to manage its offsets. Requests of other group protocols
+// are rejected.
 //
-// Each kind defines its own events and adds its key versions to [core.replay]. An event that reads c.topics must be
-// listed in [core.needsTopics].
+// Each kind defines its own events and adds the key versions of its records to [core.replay]. An event that reads
+// c.topics must be listed in [core.needsTopics].
 type kind interface {
-	// typeName is both the type and the protocol type of the group in ListGroups.
+	// typeName returns the name that ListGroups reports as both the group's type and its protocol type.
 	typeName() string
 	stateName() string
 	empty() bool
 
-	// loaded sets the timers of the members after a replay.
+	// loaded starts the timers of the members after the log has been replayed.
 	loaded(c *core, g *group)
 	// timeout is called when a timer of g is due.
 	timeout(c *core, g *group, key timerKey)
@@ -21,9 +22,9 @@ type kind interface {
 	drop(c *core, g *group)
 }
 
-// A committer is a kind whose members commit offsets. An empty group of this kind expires with its last offset, and a
-// classic member may take it over. Groups of other kinds stay until they are deleted, and offset requests for them fail
-// with GROUP_ID_NOT_FOUND.
+// A committer is a kind whose members commit offsets. An empty group of such a kind is deleted when its last offset
+// expires, and becomes a classic group if a classic member joins it. Groups of other kinds stay until they are deleted,
+// and offset requests for them fail with GROUP_ID_NOT_FOUND.
 type committer interface {
 	// subscription returns the topics whose offsets neither expire nor may be deleted.
 	subscription() map[string]bool
@@ -49,8 +50,8 @@ func (g *group) takesOffsets() bool {
 	return ok || g == nil || g.kind == nil
 }
 
-// adopt turns the missing or empty group id into a group of kind k, keeping its offsets. The caller must emit the first
-// record of k in the same step.
+// adopt turns the group with the given id, which must be missing or empty, into a group of kind k. The group keeps its
+// offsets. The caller must emit the first record of k while it handles the same event.
 func (c *core) adopt(id string, k kind) *group {
 	if g := c.groups[id]; g != nil {
 		c.dropMetadata(g)
@@ -59,7 +60,8 @@ func (c *core) adopt(id string, k kind) *group {
 	return c.setKind(id, k)
 }
 
-// setKind is adopt without records, for a replay: compaction may have removed the tombstones of the group's former type.
+// setKind is like adopt, but emits no records. A replay of the log needs it, because compaction may have removed the
+// tombstones of the group's former type.
 func (c *core) setKind(id string, k kind) *group {
 	g := c.groups[id]
 	if g == nil {

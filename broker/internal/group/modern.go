@@ -36,24 +36,26 @@ const (
 )
 
 // modern is the state of a consumer group (KIP-848). All changes go through the setters in modern_emit.go, which emit a
-// record for each.
+// record for each change.
 //
-// A change of members, subscriptions or subscribed topics increments the epoch. A target assignment is then computed
-// for the new epoch, and each member converges to its target through its own heartbeats (reconcile.go).
+// A change of members, subscriptions or subscribed topics increments the group epoch. A target assignment (the targets)
+// is then computed for the new epoch. Each member converges to its target through its own heartbeats (reconcile.go).
 type modern struct {
 	epoch           int32 // the group epoch; 0 before the first record
 	hash            int64 // hash of the subscribed topics
 	assignmentEpoch int32 // epoch of the targets; less than epoch if they are out of date
 	assignmentTime  int64 // when the targets were computed, ms since the Unix epoch
 
-	members      map[string]*consumer   // by member id
-	targets      map[string]partitions  // by member id
-	statics      map[string]string      // instance id to member id
-	owners       map[partitionID]string // the member that owns each partition, or has yet to revoke it
-	regexes      map[string][]string    // sorted topics that match each regular expression
-	topicFilters map[string]Sight       // per regular expression, from its latest subscriber; not in the log
-	seen         *Topics                // the snapshot that hash and regexes were computed from
-	oldMeta      bool                   // the log has an obsolete keyPartitionMeta record
+	members map[string]*consumer   // by member id
+	targets map[string]partitions  // by member id
+	statics map[string]string      // instance id to member id
+	owners  map[partitionID]string // the member that owns each partition, or has yet to revoke it
+	regexes map[string][]string    // sorted topics that match each regular expression
+	// topicFilters holds, for each regular expression, the topic permissions of its latest subscriber. It is not stored
+	// in the log.
+	topicFilters map[string]Sight
+	seen         *Topics // the snapshot of all topics that hash and regexes were computed from
+	oldMeta      bool    // the log has an obsolete keyPartitionMeta record
 }
 
 func newModern() *modern {
@@ -106,7 +108,7 @@ type classicMeta struct {
 // consumerState is the reconciliation state of a member.
 type consumerState struct {
 	state         memberState
-	epoch         int32 // -1: must rejoin; -2: a static member that will be back
+	epoch         int32 // the member epoch; -1 if the member must rejoin, -2 if it is static and has left for now
 	previousEpoch int32 // the member may still use it if it missed a response
 	assigned      owned
 	revoking      owned // partitions that it has yet to revoke
@@ -157,7 +159,7 @@ func (mod *modern) subscription() map[string]bool {
 	return topics
 }
 
-// setTopicFilter records whose permissions apply when the regular expression expr is resolved.
+// setTopicFilter records which topics the regular expression expr may match: the topics that the given [Sight] allows.
 func (mod *modern) setTopicFilter(expr string, sees Sight) {
 	if expr == "" || sees == nil {
 		return
@@ -179,7 +181,8 @@ func (mod *modern) regexInUse(expr string) bool {
 }
 
 // metadataHash returns a hash that changes when a subscribed topic is created, is deleted or gains partitions. It is 0
-// for no topics. Kafka uses a different hash, so it reassigns a group once after taking it over from this broker.
+// for no topics. Kafka uses a different hash. So if Kafka loads a group from this broker's records, it computes a new
+// assignment once.
 func (mod *modern) metadataHash(topics *Topics) int64 {
 	return topics.hash(slices.Sorted(maps.Keys(mod.subscription())))
 }

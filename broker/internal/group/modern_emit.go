@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// This file has the setters of consumer groups. Each one changes the state and emits the matching record, so a replay
-// reaches the same state.
+// This file has the setters of KIP-848 consumer groups. Each setter changes the state and emits the matching record for
+// __consumer_offsets, so replaying the log reaches the same state. "Targets" are the members' target assignments.
 
 // setEpoch increments the epoch of g, which makes the targets out of date.
 func (c *core) setEpoch(g *group) {
@@ -77,13 +77,14 @@ func (c *core) dropConsumer(g *group, id string) {
 	c.emit(g, tombstone(keyMember, g.id, id))
 }
 
-// dropModern makes g a group that only has offsets.
+// dropModern removes the consumer group state from g, which leaves only its offsets.
 func (c *core) dropModern(g *group) {
 	for _, id := range g.modern.ids() {
 		c.dropConsumer(g, id)
 	}
 	c.dropRegexes(g)
-	for _, id := range slices.Sorted(maps.Keys(g.modern.targets)) { // targets without a member, from an inconsistent log
+	// An inconsistent log may have left targets that have no member.
+	for _, id := range slices.Sorted(maps.Keys(g.modern.targets)) {
 		c.emit(g, tombstone(keyTarget, g.id, id))
 	}
 	c.emit(g, groupKeyTombstone(keyTargetEpoch, g.id))

@@ -11,11 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The key versions of consumer group records. Each key begins with the group id, and member keys continue with the
-// member id. All values have version 0, which is flexible: later Kafka releases add tagged fields.
+// The records of consumer groups in __consumer_offsets, identified by the version number that begins their key. Next in
+// each key comes the group id, and in the key of a member's record the member id. All values have version 0, which is a
+// flexible version: later Kafka releases only add tagged fields.
 const (
 	keyEpoch         = 3  // ConsumerGroupMetadata
-	keyPartitionMeta = 4  // ConsumerGroupPartitionMetadata: not written since Kafka 4.1, nor here
+	keyPartitionMeta = 4  // ConsumerGroupPartitionMetadata: obsolete since Kafka 4.1, and never written here
 	keyMember        = 5  // ConsumerGroupMemberMetadata
 	keyTargetEpoch   = 6  // ConsumerGroupTargetAssignmentMetadata
 	keyTarget        = 7  // ConsumerGroupTargetAssignmentMember
@@ -37,7 +38,7 @@ func tombstone(version int16, group, of string) Record {
 
 var valueVersion = []byte{0, 0}
 
-// appendTags ends a message with its tagged fields. The index is the tag, and nil fields are omitted.
+// appendTags ends a message with its tagged fields. A field's index in tags is its tag number. Nil fields are omitted.
 func appendTags(dst []byte, tags ...[]byte) []byte {
 	n := 0
 	for _, t := range tags {
@@ -56,7 +57,7 @@ func appendTags(dst []byte, tags ...[]byte) []byte {
 	return dst
 }
 
-// optionalInt64 returns a tagged field whose default is 0.
+// optionalInt64 encodes v as a tagged field whose default is 0.
 func optionalInt64(v int64) []byte {
 	if v == 0 {
 		return nil
@@ -182,7 +183,7 @@ func openValue(value []byte) (*reader, error) {
 	return &reader{kbin.Reader{Src: value[2:]}}, nil
 }
 
-// tags reads the tagged fields of a message and calls field, unless it is nil, for each.
+// tags reads the tagged fields of a message. It calls the function field for each, unless that function is nil.
 func (r *reader) tags(field func(tag uint32, v *reader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
@@ -298,13 +299,14 @@ func readCurrent(value []byte) (consumerState, error) {
 	s.assigned = r.owned(s.epoch)
 	s.revoking = r.owned(s.epoch)
 	if s.state < memberStable || s.state > memberUnreleased {
-		// A state from a later Kafka release: the member must rejoin, as after a lost record.
+		// The state is from a later Kafka release. Make the member rejoin, as if its record had been lost.
 		s = consumerState{epoch: -1, previousEpoch: -1}
 	}
 	return s, r.end(nil)
 }
 
-// owned reads partitions with their epochs. Records from before Kafka 4.3 have no per-partition epochs and get epoch.
+// owned reads partitions, each with the epoch in which it was assigned. Records from before Kafka 4.3 lack these
+// epochs, so their partitions get the argument epoch.
 func (r *reader) owned(epoch int32) owned {
 	var o owned
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
@@ -341,8 +343,7 @@ func readRegex(value []byte) ([]string, error) {
 	return topics, r.end(nil)
 }
 
-// readEpoch reads the values of both keyEpoch and keyTargetEpoch: an epoch and
-// a number in tag 0.
+// readEpoch reads the value of a keyEpoch or keyTargetEpoch record. Both hold an epoch, and a number in tagged field 0.
 func readEpoch(value []byte) (epoch int32, n int64, err error) {
 	r, err := openValue(value)
 	if err != nil {

@@ -68,8 +68,8 @@ func readModern(version int16, of string, value []byte) (func(*modern), error) {
 	}
 }
 
-// modernOf returns the consumer group id, creating it if it is missing. It replaces a classic group of that name: the
-// group was converted, and compaction may have removed the tombstone.
+// modernOf returns the consumer group with the given id, and creates it if it is missing. It replaces a classic group
+// with that id, because such a group was converted, and compaction may have removed its tombstone.
 func (c *core) modernOf(id string) *modern {
 	g := c.groups[id]
 	if g == nil {

@@ -24,7 +24,7 @@ type committed struct {
 	metadata    string
 	commitTime  int64  // ms since the Unix epoch
 	expireTime  int64  // ms since the Unix epoch; -1 if the configured retention applies
-	order       uint64 // write order: the latest write wins, in whatever order transactions end
+	order       uint64 // a counter of writes, so that the latest write wins whichever transaction ends first
 }
 
 // A commitEvent is an OffsetCommit request, versions 2-10, whose topics the Coordinator has already resolved.
@@ -36,9 +36,12 @@ type commitEvent struct {
 
 	exists func(topic string, partition int32) bool // nil means that all partitions exist
 
-	// txn is the transaction that the offsets belong to, or nil. A transaction's first commit to this partition needs a
-	// current ticket. Without one, the reply is the ticket, a uint64, and the caller verifies the transaction and
-	// retries.
+	// txn is the transaction that the offsets belong to, or nil.
+	//
+	// A transaction's first commit to this partition of __consumer_offsets must carry the producer's current ticket, a
+	// number that changes whenever a transaction of the producer ends. If the ticket is missing or stale, the reply is
+	// the current ticket, a uint64. The caller then verifies that the transaction is open, and retries with that
+	// ticket.
 	txn    *machine.Transaction
 	ticket uint64
 }
@@ -109,7 +112,7 @@ func (c *core) commit(g *group, e *commitEvent, tp topicPartition, p kmsg.Offset
 	}
 	if req.Version < 5 && req.RetentionTimeMillis >= 0 {
 		o.expireTime = o.commitTime + min(req.RetentionTimeMillis, maxRetentionMs)
-		o.leaderEpoch = -1 // the record that has an expire time has no epoch
+		o.leaderEpoch = -1 // the record version that has an expire time has no leader epoch
 	}
 	c.store(g, tp, o, e.txn)
 	r := offsetRecord(g.id, tp, o)
@@ -117,7 +120,8 @@ func (c *core) commit(g *group, e *commitEvent, tp topicPartition, p kmsg.Offset
 	c.emit(g, r)
 }
 
-// store records the offset whose record comes next in the log. With txn, the offset stays pending.
+// store keeps an offset in memory, and gives it the next position in the write order. If txn is not nil, the offset
+// stays pending until the transaction ends.
 func (c *core) store(g *group, tp topicPartition, o committed, txn *machine.Transaction) {
 	c.orders++
 	o.order = c.orders
@@ -144,7 +148,7 @@ func (e commitEvent) check(c *core, g *group) int16 {
 	case g == nil:
 		return errIllegalGeneration
 	case req.Generation < 0 && g.empty():
-		return errNone // a simple consumer, or an administrator
+		return errNone // a consumer that assigns its partitions itself, or an admin client
 	case e.txn != nil && req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil:
 		return errNone // old producers send no consumer metadata
 	case g.modern != nil:
@@ -168,8 +172,8 @@ func (e commitEvent) check(c *core, g *group) int16 {
 }
 
 // checkModern validates a commit by a member of a consumer group. Since Kafka 4.3 (KIP-1251), an older member epoch is
-// accepted if each partition was already assigned to the member in that epoch and has not been revoked since. A commit
-// therefore survives a concurrent epoch bump.
+// accepted if each partition was already assigned to the member in that epoch and has not been revoked since. So an
+// offset commit succeeds even if the member's epoch is bumped at the same time.
 func (e commitEvent) checkModern(mod *modern, c *core) int16 {
 	m := mod.members[e.req.MemberID]
 	if m == nil {
@@ -230,7 +234,7 @@ type fetchEvent struct {
 	epoch  int32            // that member's epoch; -1 with a nil member skips the check
 	all    bool             // fetch every offset of the group
 	stable bool             // reject offsets that an open transaction may change
-	of     []topicPartition // the partitions to fetch, in this order, unless all is set
+	of     []topicPartition // the partitions to fetch, in order; unused if the field all is set
 }
 
 // fetched is the result for one partition. found is false if it has no committed offset.
@@ -321,8 +325,7 @@ func (g *group) partitionsOf(topic string) (partitions []int32) {
 	return partitions
 }
 
-// A topicDeletedEvent drops the offsets of a topic in all groups. It has no
-// reply.
+// A topicDeletedEvent drops the offsets of a topic in all groups. It has no reply.
 type topicDeletedEvent struct{ topic string }
 
 func (e topicDeletedEvent) apply(c *core) {
@@ -338,7 +341,7 @@ func (e topicDeletedEvent) apply(c *core) {
 	}
 }
 
-// dropOffset removes an offset, also from transactions.
+// dropOffset removes a committed offset, and any pending offsets for the same partition in open transactions.
 func (c *core) dropOffset(g *group, tp topicPartition) {
 	delete(g.offsets, tp)
 	c.transactions.drop(groupPartition{g.id, tp})
@@ -385,9 +388,10 @@ func (c *core) expireOffsets() {
 	}
 }
 
-// expired reports whether o has expired. In an empty classic group, retention counts from when the last member left. It
-// counts from the commit in a simple group, and for an unsubscribed topic of a stable classic group or of a non-classic
-// group in any state.
+// expired reports whether the offset o has expired. In an empty classic group, retention counts from when the last
+// member left. It counts from the time of the commit if the group only has offsets. It also counts from the commit if
+// no member subscribes to the topic, provided that the group is stable or is not a classic group. Other offsets do not
+// expire.
 func (c *core) expired(g *group, o committed, unsubscribed bool) bool {
 	var from int64
 	switch {

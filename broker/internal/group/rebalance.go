@@ -18,7 +18,8 @@ func (c *core) rebalanceOrComplete(g *group, reason string) {
 func (c *core) prepareRebalance(g *group, reason string) {
 	if g.state == stateCompleting {
 		// Members that wait for an assignment of this generation must rejoin. Unlike in Kafka, the previous assignment
-		// is kept: members may still be working on it, and an upgrade must not give its partitions to other members.
+		// is kept: members may still be consuming those partitions, and a conversion to a KIP-848 group must not give
+		// them to other members.
 		g.abandoned = true
 		for _, m := range g.members {
 			c.answerSync(g, m, errRebalanceInProgress)
@@ -128,8 +129,8 @@ func (c *core) keepAlive(g *group, m *member) {
 	c.timers.Set(timerKey{timerSession, g.id, m.id}, c.now.Add(m.sessionTimeout))
 }
 
-// drop removes the member or pending member id. Its parked requests fail with UNKNOWN_MEMBER_ID, so a member that is
-// still alive joins again.
+// drop removes the member or pending member with the given id. Its waiting requests fail with UNKNOWN_MEMBER_ID, so a
+// member that is still alive joins again.
 func (c *core) drop(g *group, id string) {
 	if m := g.byID[id]; m != nil {
 		c.answerJoin(g, m, joinFailure(m.join.version, "", errUnknownMemberID))
@@ -150,7 +151,7 @@ func (c *core) sessionEnded(g *group, id string) {
 	case m == nil:
 		return
 	case !m.isNew && (m.join.token != 0 || m.sync.token != 0):
-		return // it is waiting for the coordinator; the response restarts its session
+		return // the member is waiting for a response, which will restart its session
 	}
 	c.drop(g, id)
 	c.note(note{text: "member evicted", group: g.id, member: id, reason: "its session ended"})

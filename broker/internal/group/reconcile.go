@@ -4,9 +4,9 @@ package group
 
 import "slices"
 
-// reconcile moves member id as far towards its target assignment as is possible now. has holds the partitions that the
-// member reports as owned, or nil if it reports no list. A subscription change takes effect at once, even while the
-// member is still revoking partitions.
+// reconcile moves a member of a consumer group as far towards its target assignment as is possible now. The argument
+// has lists the partitions that the member reports as owned, and is nil if the member sent no list. A subscription
+// change takes effect at once, even while the member is still revoking partitions.
 //
 // A member gets a partition only when no other member owns it or has yet to revoke it. A partition that is taken away
 // stays in the member's revoking set until the member confirms the revocation. Until then the member keeps its epoch.
@@ -34,8 +34,8 @@ func (c *core) reconcile(g *group, id string, has *partitions, changed bool) *co
 	return m
 }
 
-// timeRevocation limits how long m may take to revoke its partitions. A classic-protocol member must rejoin in time
-// instead.
+// timeRevocation limits how long m may take to revoke its partitions. A classic-protocol member gets no such timer,
+// because it already has a deadline for rejoining.
 func (c *core) timeRevocation(g *group, m *consumer) {
 	key := timerKey{timerRevoke, g.id, m.id}
 	if m.state == memberUnrevoked && m.classic == nil {
@@ -45,7 +45,8 @@ func (c *core) timeRevocation(g *group, m *consumer) {
 	c.timers.Cancel(key)
 }
 
-// holds reports whether a member that reports has may still own a partition in o.
+// holds reports whether a member may still own a partition in o. The argument has lists the partitions that the member
+// reports as owned. If it is nil, the result is true.
 func (m *consumer) holds(o owned, has *partitions) bool {
 	if has == nil {
 		return true
@@ -71,7 +72,8 @@ func (c *core) subscribedIDs(g *group, m *consumer) map[[16]byte]bool {
 	return ids
 }
 
-// unsubscribed returns the state of m with the partitions of unsubscribed topics moved to revoking.
+// unsubscribed returns a new state for m, in which m must revoke the partitions of the topics that it has unsubscribed
+// from.
 func (c *core) unsubscribed(g *group, m *consumer) consumerState {
 	next := m.consumerState
 	topics := c.subscribedIDs(g, m)
@@ -149,7 +151,7 @@ func (c *core) refresh(g *group, changed bool) {
 		mod.seen = c.topics
 		if hash := mod.metadataHash(c.topics); changed || mod.epoch == 0 || hash != mod.hash {
 			if mod.epoch == 0 && hash != 0 {
-				mod.epoch = 1 // as in Kafka: members are one change, and their topics another
+				mod.epoch = 1 // as in Kafka, the first members and their topics count as two changes
 			}
 			c.setEpoch(g)
 		}

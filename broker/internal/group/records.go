@@ -13,16 +13,17 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// The versions of Kafka's records (OffsetCommitKey.json and its siblings).
+// The versions of the keys and values in __consumer_offsets, as Kafka defines them (OffsetCommitKey.json and its
+// siblings).
 const (
 	keyOffset      = 1 // version 0 has the same layout
 	keyGroup       = 2
-	offsetVersion  = 3 // written
+	offsetVersion  = 3 // the version that is normally written
 	offsetExpiring = 1 // written for a commit with its own retention
 	offsetNewest   = 4 // the newest that can be read
-	groupVersion   = 3 // written
-	// groupNewest is the newest version that can be read. Version 4 is flexible and otherwise the same, but no Kafka
-	// release writes it so far, and kmsg would take minutes to decode a record with a bogus tag count.
+	groupVersion   = 3 // the version that is written
+	// groupNewest is the newest version that can be read. Version 4 only adds tagged fields. It is not read, because no
+	// Kafka release writes it so far, and because kmsg would take minutes to decode a record with a bogus tag count.
 	groupNewest = 3
 )
 
@@ -98,8 +99,8 @@ func groupRecord(g *group) Record {
 // records are skipped, as in Kafka.
 var errUnknownKey = fmt.Errorf("%w: key version", machine.ErrPassedOver)
 
-// replay applies one record of the log and retains neither slice. A record that returns an error has no effect. Any
-// error other than errUnknownKey means that the record is damaged.
+// replay applies one record of the log and keeps no reference to key or value. A record that returns an error has no
+// effect. Any error other than errUnknownKey means that the record is damaged.
 func (c *core) replay(key, value []byte) error {
 	if len(key) < 2 {
 		return fmt.Errorf("key of %d bytes", len(key))
@@ -172,7 +173,7 @@ func (c *core) replayGroup(key, value []byte) error {
 		return nil // the group has been converted to another type
 	}
 	if value == nil {
-		restored = newGroup(k.Group) // its offsets, if any, make it a simple group
+		restored = newGroup(k.Group) // if the group has offsets, it remains as a group with only offsets
 	} else {
 		var err error
 		if restored, err = decodeGroup(k.Group, value); err != nil {
@@ -195,7 +196,7 @@ func decodeGroup(id string, value []byte) (*group, error) {
 		return nil, err
 	}
 	var v kmsg.GroupMetadataValue
-	// The copy is kept: byte fields are slices of it.
+	// Decode a copy, because the group keeps byte fields that alias the input.
 	if err := v.ReadFrom(append([]byte(nil), value...)); err != nil {
 		return nil, err
 	}

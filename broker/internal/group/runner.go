@@ -15,16 +15,16 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// A runner adapts a core to [machine.Core]. It also informs the core of topics that were created, were deleted or
-// gained partitions.
+// A runner adapts a core, the state machine of one partition of __consumer_offsets, to [machine.Core]. It also notifies
+// the core when topics are created, are deleted or gain partitions.
 type runner struct {
 	*core
 	deleted *deletions
 	dropped map[string]int // the deletions that the core has already applied
 }
 
-// deletions holds the deleted topics whose offsets a partition must still drop. It outlives the core, which is
-// discarded if an append fails.
+// deletions holds the deleted topics whose committed offsets a core must still drop. It is kept outside the core,
+// because the core is discarded if an append fails.
 type deletions struct {
 	mu     sync.Mutex
 	topics map[string]int // guarded by mu; number of deletions by topic name

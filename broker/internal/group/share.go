@@ -8,14 +8,14 @@ import (
 )
 
 // A shareGroup holds the members of a share group (KIP-932). Several members may read one partition, so a member gets
-// its target with its next heartbeat, without waiting for revocations. The delivery state of records is in package
-// share.
+// its target assignment with its next heartbeat, without waiting for revocations. The delivery state of records is in
+// package share.
 type shareGroup struct {
 	epoch           int32 // incremented when members, subscriptions or their topics change
 	hash            int64 // hash of the subscribed topics
 	assignmentEpoch int32 // epoch of the targets; less than epoch if they are out of date
 	members         map[string]*shareMember
-	seen            *Topics // the snapshot that hash was computed from
+	seen            *Topics // the snapshot of all topics that hash was computed from
 }
 
 type shareMember struct {
@@ -45,7 +45,7 @@ func (s *shareGroup) empty() bool { return len(s.members) == 0 }
 
 func (s *shareGroup) ids() []string { return slices.Sorted(maps.Keys(s.members)) }
 
-// member returns the member id, which it adds if it is missing.
+// member returns the member with the given id, and adds it if it is missing.
 func (s *shareGroup) member(id string) *shareMember {
 	if s.members[id] == nil {
 		s.members[id] = &shareMember{}
@@ -69,7 +69,7 @@ func (s *shareGroup) drop(c *core, g *group) {
 	c.emit(g, groupKeyTombstone(keyShareEpoch, g.id))
 }
 
-// shareGroupOf returns the share group id. With create it adds the group if no group has the name.
+// shareGroupOf returns the share group with the given id. If create is set and no group has that id, it adds the group.
 func (c *core) shareGroupOf(id string, create bool) (*group, *shareGroup, fault) {
 	g := c.groups[id]
 	s, ok := kindOf[*shareGroup](g)

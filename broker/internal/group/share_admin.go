@@ -53,8 +53,8 @@ func (m *shareMember) describe(id string, topics *Topics) kmsg.ShareGroupDescrib
 	return d
 }
 
-// CheckEmptyShareGroup returns an error code and its message unless id is a share group without members. With create
-// it adds the group if no group has the name.
+// CheckEmptyShareGroup returns an error code and its message unless id is a share group without members. If create is
+// set and no group has that id, it adds the group.
 func (c *Coordinator) CheckEmptyShareGroup(ctx context.Context, id string, create bool) (code int16, message *string) {
 	f := one(ctx, c, c.partitionOf(id), func(t token) event {
 		return shareEmptyEvent{t, id, create}

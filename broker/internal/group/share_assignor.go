@@ -11,15 +11,15 @@ import (
 // shareAssignor is Kafka's name for the assignor of share groups.
 const shareAssignor = "simple"
 
-// A pool holds the partitions of all topics that have the same subscribers. Every partition gets as few readers as are
-// needed to give each member a partition. The members' partition counts differ by at most one, and within these rules
-// members keep their partitions.
+// A pool holds the partitions of all topics that have the same subscribers. If there are more members than partitions,
+// partitions get several readers, but no more than are needed to give each member a partition. The members' partition
+// counts differ by at most one, and within these rules members keep their partitions.
 type pool struct {
 	members    []string
 	partitions []partitionID
 
 	needed   map[partitionID]int    // number of readers that each partition still needs
-	assigned []map[partitionID]bool // indexed like members
+	assigned []map[partitionID]bool // the partitions of each member, in the order of the field members
 }
 
 // newTargets returns the partitions of each member.
@@ -63,7 +63,7 @@ func (s *shareGroup) pools(topics *Topics) map[string]*pool {
 	return pools
 }
 
-// assign gives every partition its readers. had returns the previous target of a member.
+// assign gives every partition its readers. The function had returns a member's previous target assignment.
 func (p *pool) assign(had func(member string) partitions) {
 	readers := (len(p.members) + len(p.partitions) - 1) / len(p.partitions)
 	p.needed = make(map[partitionID]int, len(p.partitions))

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// The versions of the keys of share groups. Keys and values are built like those of consumer groups.
+// The records of share groups in __consumer_offsets, identified by the version number that begins their key. Keys and
+// values have the same structure as the records of consumer groups (modern_records.go).
 const (
 	keyShareMember      = 10 // ShareGroupMemberMetadata
 	keyShareEpoch       = 11 // ShareGroupMetadata

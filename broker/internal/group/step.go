@@ -24,15 +24,17 @@ const (
 type token = machine.Token
 
 // A core is the state machine for the groups of one partition of __consumer_offsets. It belongs to one goroutine, which
-// calls replay for each record of the log, then loaded once, then step for each event.
+// calls [core.replay] for each record of the log, then [core.loaded] once, then [core.step] for each event. The core
+// does no I/O: it emits records and replies, and its driver appends and sends them. Emitted records are numbered
+// consecutively.
 type core struct {
 	cfg    Config
 	groups map[string]*group
-	topics *Topics // the latest snapshot; never nil
+	topics *Topics // the latest snapshot of all topics; never nil
 	timers machine.Timers[timerKey]
 	now    time.Time // never goes back
 	seq    uint64    // records emitted so far
-	orders uint64    // offsets written so far
+	orders uint64    // counts the offset commits, to order them
 
 	transactions transactions
 
@@ -50,14 +52,15 @@ type event interface{ apply(c *core) }
 
 // effects is the output of a step, which the driver carries out.
 type effects struct {
-	records  []Record  // to append, in order; the last is number seq
+	records  []Record  // records to append, in order; the last one has the number seq
 	replies  []reply   // in the order in which they were given
 	notes    []note    // lines for the broker's log
 	seq      uint64    // number of the last record emitted so far, by any step
-	deadline time.Time // when to step again with no event; zero if never
+	deadline time.Time // when to call step again even without an event; zero means never
 }
 
-// A reply is sent once the record numbered after is committed.
+// A reply is a response that waits for the log. It is sent once the log has committed the record whose number is in the
+// field after.
 type reply struct {
 	token token
 	body  any
@@ -88,7 +91,7 @@ func (c *core) step(now time.Time, ev event) effects {
 	return c.end()
 }
 
-// loaded ends the replay: every member restored gets a fresh session.
+// loaded ends the replay of the log, and starts a new session for every restored member.
 func (c *core) loaded(now time.Time) effects {
 	c.begin(now)
 	c.timers.Set(timerKey{kind: timerExpiry}, c.now.Add(expiryInterval))
@@ -162,15 +165,15 @@ func (c *core) fire(key timerKey) {
 	}
 }
 
-// emit adds a record that g depends on.
+// emit queues a record for the log. Replies about g will wait until the record is committed.
 func (c *core) emit(g *group, r Record) {
 	c.seq++
 	g.lastSeq = c.seq
 	c.fx.records = append(c.fx.records, r)
 }
 
-// reply queues a reply to t. It is sent once all records of g so far, including this step's, are committed. If g is
-// nil, it waits for the records of all groups.
+// reply queues a reply to t. The reply is sent once all records that were emitted for g, including those of this step,
+// are committed. If g is nil, the reply waits for the records of all groups.
 func (c *core) reply(g *group, t token, body any) {
 	c.fx.replies = append(c.fx.replies, reply{token: t, body: body, group: g})
 }

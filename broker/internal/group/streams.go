@@ -17,11 +17,12 @@ import (
 // A streamsGroup is the state of a streams group (KIP-1071). Its members are the stream threads of one application.
 //
 // It works like a consumer group that assigns tasks instead of partitions. The epoch is incremented when members,
-// topics or configs change, or when a warm-up task has caught up. Targets are computed for the new epoch
-// (streams_targets.go), and each member converges to its target through its own heartbeats (streams_reconcile.go).
+// topics or configs change, or when a warm-up task has caught up with its changelogs. Target assignments (targets) are
+// computed for the new epoch (streams_targets.go), and each member converges to its target through its own heartbeats
+// (streams_reconcile.go).
 type streamsGroup struct {
 	epoch           int32
-	basis           streamsBasis // as of epoch
+	basis           streamsBasis // the values at the start of the current epoch
 	assignmentEpoch int32        // epoch of the targets; less than epoch if they are out of date
 	assignmentTime  int64        // when the targets were computed, ms since the Unix epoch
 	topology        *tasks.Topology
@@ -29,11 +30,11 @@ type streamsGroup struct {
 	members         map[string]*streamsMember
 	targets         map[string]tasks.Set // by member id
 
-	// The rest is not in the log.
+	// The remaining fields are not stored in the log.
 	statics  map[string]*streamsMember     // by instance id
 	holders  map[tasks.ID][]*streamsMember // members that own each task in any role, or have yet to revoke it
-	layout   *tasks.Layout                 // computed from topology and seen
-	hash     int64                         // hash of the topology's topics in seen
+	layout   *tasks.Layout                 // the topology, resolved against the topics in the field seen
+	hash     int64                         // hash of the topology's topics, as the field seen describes them
 	seen     *Topics
 	shutdown string    // the member that requested an application shutdown
 	nextAsk  time.Time // until then no member is asked for the description
@@ -45,7 +46,7 @@ type streamsGroup struct {
 // A streamsBasis holds the inputs of the target assignment other than the members.
 type streamsBasis struct {
 	hash      int64
-	validated int32 // epoch of the topology if its topics are ready, else -1
+	validated int32 // the topology's epoch if all its topics are ready, else -1
 	configs   map[string]string
 }
 
@@ -55,9 +56,10 @@ type streamsMember struct {
 	streamsMeta
 	streamsState
 
-	// Per task, the sum of the restored changelog offsets and the sum of the end offsets. They are not in the log.
+	// For each task, offsets holds the sum of the restored changelog offsets, and ends holds the sum of the changelog
+	// end offsets. Neither is stored in the log.
 	offsets, ends map[tasks.ID]int64
-	silent        bool // its protocol version does not report offsets
+	silent        bool // the member's protocol version does not report these offsets
 }
 
 // streamsMeta is the metadata that a member sends about itself.
@@ -74,11 +76,11 @@ type streamsMeta struct {
 // streamsState is the reconciliation state of a member.
 type streamsState struct {
 	state         memberState
-	epoch         int32 // -2: a static member that will be back
+	epoch         int32 // the member epoch; -2 for a static member that has left for now
 	previousEpoch int32
 	assigned      tasks.Set
-	revoking      tasks.Set          // an active task that becomes a standby is in both sets
-	since         map[tasks.ID]int32 // the epoch in which each active task of both sets was assigned
+	revoking      tasks.Set          // an active task that becomes a standby is both assigned and being revoked
+	since         map[tasks.ID]int32 // the epoch in which each active task was assigned, even if it is being revoked
 }
 
 func newStreamsGroup() *streamsGroup {
@@ -89,7 +91,7 @@ func newStreamsGroup() *streamsGroup {
 	}
 }
 
-// streamsGroup returns the group id, or a fault if it is missing or not a streams group.
+// streamsGroup returns the streams group with the given id, or a fault if the group is missing or has another type.
 func (c *core) streamsGroup(id string) (*group, *streamsGroup, fault) {
 	g := c.groups[id]
 	s, ok := kindOf[*streamsGroup](g)
@@ -137,7 +139,8 @@ func (s *streamsGroup) stateName() string {
 
 func (s *streamsGroup) loaded(c *core, g *group) {
 	s.layOut(c.topics)
-	// Members remember an endpoint epoch from before the restart, which must not be mistaken for a current one.
+	// Members remember an endpoint epoch from before the restart. Start from the time, so that a new epoch does not
+	// repeat an old one.
 	s.endpointEpoch = int32(c.nowMs() & math.MaxInt32)
 	session := c.cfg.Streams(g.id).SessionTimeout
 	for _, id := range s.ids() {
@@ -152,12 +155,13 @@ func (s *streamsGroup) timeout(c *core, g *group, key timerKey) {
 		s.evict(c, g, s.members[key.member], "its session ended")
 	case timerRevoke:
 		s.evict(c, g, s.members[key.member], "it did not revoke its tasks in time")
-	default: // the initial delay is over: the next heartbeat assigns, with the topics as they are then
+	default: // the initial rebalance delay is over, so the next heartbeat computes the assignment
 	}
 }
 
 func (s *streamsGroup) drop(c *core, g *group) {
-	for _, id := range slices.Sorted(maps.Keys(s.targets)) { // targets without a member, from a damaged log
+	// A damaged log may have left targets that have no member.
+	for _, id := range slices.Sorted(maps.Keys(s.targets)) {
 		c.emit(g, tombstone(keyStreamsTarget, g.id, id))
 	}
 	c.emit(g, groupKeyTombstone(keyStreamsTargetEpoch, g.id))
@@ -176,7 +180,8 @@ func (s *streamsGroup) evict(c *core, g *group, m *streamsMember, reason string)
 	}
 }
 
-// evictNamed serves an administrator's LeaveGroup. The error codes are in the order of named.
+// evictNamed removes the members that an admin client names in a LeaveGroup request. It returns one error code per
+// member, in request order.
 func (s *streamsGroup) evictNamed(c *core, g *group, named []kmsg.LeaveGroupRequestMember) []int16 {
 	codes := make([]int16, len(named))
 	for i, n := range named {
@@ -216,7 +221,7 @@ func (s *streamsGroup) dropMember(c *core, g *group, m *streamsMember) {
 	c.emit(g, tombstone(keyStreamsMember, g.id, m.id))
 }
 
-// add returns the member id, creating it if it is missing.
+// add returns the member with the given id, and creates it if it is missing.
 func (s *streamsGroup) add(id string) *streamsMember {
 	if s.members[id] == nil {
 		s.members[id] = &streamsMember{id: id}
@@ -230,7 +235,7 @@ func (s *streamsGroup) remove(m *streamsMember) {
 	delete(s.members, m.id)
 }
 
-// putMeta changes m and the indexes.
+// putMeta sets the metadata of m, and updates the group's lookup maps.
 func (s *streamsGroup) putMeta(m *streamsMember, meta streamsMeta) {
 	if m.instance != nil && s.statics[*m.instance] == m {
 		delete(s.statics, *m.instance)
@@ -244,7 +249,8 @@ func (s *streamsGroup) putMeta(m *streamsMember, meta streamsMeta) {
 	m.streamsMeta = meta
 }
 
-// putState changes m and the indexes. During the replay of a compacted log a task may be active on several members.
+// putState sets the reconciliation state of m, and updates the group's lookup maps. During the replay of a compacted
+// log, a task may be active on several members.
 func (s *streamsGroup) putState(m *streamsMember, state streamsState) {
 	for _, set := range []tasks.Set{m.assigned, m.revoking} {
 		for id := range set {

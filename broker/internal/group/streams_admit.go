@@ -80,7 +80,7 @@ func (e streamsHeartbeatEvent) admitJoin(c *core, s *streamsGroup, cfg conf.Stre
 }
 
 // admitBeat returns the member that sent a regular heartbeat, or rejects the heartbeat. The member's previous epoch is
-// accepted if the sender runs only tasks that it owns, because then a response was lost.
+// accepted too if the sender runs only tasks that it owns: such a sender has merely missed a response.
 func (e streamsHeartbeatEvent) admitBeat(c *core, s *streamsGroup, owned tasks.Set) (*streamsMember, fault) {
 	m, f := s.member(e.req.MemberID, e.req.InstanceID)
 	if f.code != errNone {

@@ -17,7 +17,7 @@ import (
 type streamsDescribeEvent struct {
 	token       token
 	group       string
-	description bool // with the graph of processors
+	description bool // whether to include the graph of processors
 }
 
 // Values of TopologyDescriptionStatus.
@@ -59,7 +59,8 @@ func describedStreamsGroup(id string, f fault) kmsg.StreamsGroupDescribeResponse
 	return d
 }
 
-// describedTopology returns the topology in order. Once the group is ready, internal topics have their real partitions.
+// describedTopology returns the topology in sorted order. Once all topics of the group exist, internal topics are
+// described with their actual partition counts.
 func (s *streamsGroup) describedTopology() *kmsg.StreamsGroupDescribeResponseGroupTopology {
 	internal := func(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
 		topics = slices.SortedFunc(slices.Values(topics), func(a, b kmsg.TopicInfo) int { return strings.Compare(a.Topic, b.Topic) })

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The types of the nodes of a description.
+// The node types of a topology description, which is the graph of an application's processors (KIP-1331).
 const (
 	nodeSource int8 = 1 + iota
 	nodeProcessor
@@ -87,8 +87,8 @@ func (e streamsDescriptionEvent) check(s *streamsGroup) fault {
 	return fault{}
 }
 
-// storeTopology emits the record of a validated topology and keeps the decoded record, as a replay would. It does not
-// keep the structs of the request, because their unknown tagged fields are unbounded.
+// storeTopology emits the record of a validated topology and then decodes that record to get the topology to keep in
+// memory. It does not keep the structs of the request, because they may carry unknown tagged fields of any size.
 func (s *streamsGroup) storeTopology(c *core, g *group, r Record) {
 	c.emit(g, r)
 	s.topology, s.description, _ = readStreamsTopology(r.Value)

@@ -59,7 +59,8 @@ func (s *streamsGroup) partitionsByEndpoint() []endpointPartitions {
 	return s.endpoints
 }
 
-// inputsOf returns the partitions that tasks read. An input may have fewer partitions than its subtopology has tasks.
+// inputsOf returns the partitions that the tasks in list read. An input topic may have fewer partitions than its
+// subtopology has tasks.
 func (s *streamsGroup) inputsOf(list []kmsg.TaskIDs) (inputs []activePartitions) {
 	for _, of := range list {
 		for _, topic := range s.layout.Parts[of.SubtopologyID].Inputs {

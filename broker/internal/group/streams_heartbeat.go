@@ -89,7 +89,7 @@ func (s *streamsGroup) setTopology(c *core, g *group, t *tasks.Topology) {
 	s.layOut(c.topics)
 }
 
-// replaceStatic gives m the tasks of old, a static member that has stopped.
+// replaceStatic gives m the tasks of the static member named old, which has stopped.
 func (s *streamsGroup) replaceStatic(c *core, g *group, old, m *streamsMember) {
 	state, target := old.streamsState, s.targets[old.id]
 	s.dropMember(c, g, old)
@@ -188,7 +188,8 @@ func offsetsByTask(list []kmsg.TaskOffset) map[tasks.ID]int64 {
 	return offsets
 }
 
-// statuses never returns nil, which would tell the member that nothing has changed.
+// statuses returns the conditions to report to m. The result is never nil, because nil would mean to the member that
+// nothing has changed.
 func (e streamsHeartbeatEvent) statuses(s *streamsGroup, m *streamsMember, cfg conf.Streams, delay *tasks.Status) []tasks.Status {
 	all := []tasks.Status{}
 	add := func(status *tasks.Status) {
@@ -212,8 +213,8 @@ func (e streamsHeartbeatEvent) statuses(s *streamsGroup, m *streamsMember, cfg c
 	return all
 }
 
-// meta returns the member metadata from the request. Fields that the request omits keep their values from old, which
-// may be nil.
+// meta returns the member metadata from the request. Fields that the request omits keep their values from old, which is
+// the member's previous state or nil.
 func (e streamsHeartbeatEvent) meta(old *streamsMember) (meta streamsMeta) {
 	req := e.req
 	if old != nil {

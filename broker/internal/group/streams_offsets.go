@@ -15,8 +15,9 @@ func (s *streamsGroup) subscription() map[string]bool {
 	return topics
 }
 
-// checkCommit accepts an older epoch for tasks that the member has run continuously since that epoch. A transaction
-// therefore does not fail when a heartbeat overtakes its commit.
+// checkCommit validates an offset commit of a streams group. It accepts an older member epoch for tasks that the member
+// has run continuously since that epoch. So a transaction does not fail if a heartbeat bumps the epoch while its offset
+// commit is in flight.
 func (s *streamsGroup) checkCommit(e commitEvent) int16 {
 	m, epoch := s.members[e.req.MemberID], e.req.Generation
 	switch {

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// reconcile moves m one step towards its target, through the states of [memberState]. owned holds the tasks that m
-// reports, or nil if it reports none. A member first revokes tasks. It gets new tasks and the new epoch after it has
-// confirmed the revocation.
+// reconcile moves m one step towards its target assignment, through the states of [memberState]. The argument owned
+// holds the tasks that m reports as running, or nil if m sent no list. A member first revokes tasks. It gets new tasks
+// and the new epoch after it has confirmed the revocation.
 func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned tasks.Set) {
 	if m.state == memberStable && m.epoch == s.assignmentEpoch || !m.released(owned) {
 		return
@@ -24,7 +24,8 @@ func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned task
 	}
 }
 
-// released reports whether a member that runs owned has revoked all tasks in st.revoking.
+// released reports whether a member has given up all tasks in st.revoking. The argument owned holds the tasks that it
+// reports as running.
 func (st *streamsState) released(owned tasks.Set) bool {
 	for id := range st.revoking {
 		if owned == nil || owned[id] == tasks.Active || owned[id] != tasks.None && st.assigned[id] == tasks.None {
@@ -34,8 +35,9 @@ func (st *streamsState) released(owned tasks.Set) bool {
 	return true
 }
 
-// withRevocations returns a copy of st that revokes the tasks that target takes away. A task that changes its role
-// stays assigned throughout, because a member that closes a task loses its in-memory stores.
+// withRevocations returns a copy of st that revokes the tasks that the target assignment takes away. A task that only
+// changes its role (active, standby or warm-up) stays assigned throughout, because a member that closes a task loses
+// the task's in-memory stores.
 func (st *streamsState) withRevocations(target tasks.Set) streamsState {
 	next := streamsState{
 		state: memberUnrevoked, epoch: st.epoch, previousEpoch: st.previousEpoch,
@@ -59,7 +61,8 @@ func (st *streamsState) withRevocations(target tasks.Set) streamsState {
 	return next
 }
 
-// grant moves next, the upcoming state of m, to the epoch of the targets and adds the target tasks that are free.
+// grant updates next, which is the upcoming state of m. It sets the epoch of the target assignment, and adds the
+// target's tasks that are free (see isFree).
 func (s *streamsGroup) grant(m *streamsMember, next *streamsState) {
 	for id := range next.revoking {
 		delete(next.since, id)
@@ -100,7 +103,7 @@ func (s *streamsGroup) setState(c *core, g *group, m *streamsMember, state strea
 	m.timeRevocation(c, g)
 }
 
-// timeRevocation limits the time that m may take to revoke tasks to its rebalance timeout.
+// timeRevocation starts a timer, so that m must revoke its tasks within its rebalance timeout.
 func (m *streamsMember) timeRevocation(c *core, g *group) {
 	if key := (timerKey{timerRevoke, g.id, m.id}); len(m.revoking) > 0 {
 		c.timers.Set(key, c.now.Add(m.rebalanceTimeout))
@@ -109,7 +112,8 @@ func (m *streamsMember) timeRevocation(c *core, g *group) {
 	}
 }
 
-// covers reports whether a member that runs owned and has missed a response may continue in state st.
+// covers reports whether the state st allows all tasks in the argument owned. If so, a member that runs these tasks and
+// has missed a response may continue.
 func (st *streamsState) covers(owned tasks.Set) bool {
 	for id, role := range owned {
 		if _, active := st.since[id]; !st.holds(id) || role == tasks.Active && !active {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// The versions of the keys of streams groups. Keys and values are Kafka's: see docs/reference/streams-groups.md.
+// The records of streams groups in __consumer_offsets, identified by the version number that begins their key. Keys and
+// values have Kafka's format: see docs/reference/streams-groups.md.
 const (
 	keyStreamsEpoch       = 17 // StreamsGroupMetadata
 	keyStreamsMember      = 19 // StreamsGroupMemberMetadata
@@ -76,7 +77,8 @@ func streamsCurrentRecord(group string, m *streamsMember) Record {
 	return r
 }
 
-// appendTaskSet appends a list for each role. Unless since is nil, active tasks get their epochs.
+// appendTaskSet appends one task list per role: active, standby and warm-up. If the map since is not nil, each active
+// task is written with its assignment epoch from that map.
 func appendTaskSet(dst []byte, set tasks.Set, since map[tasks.ID]int32) []byte {
 	for _, role := range []tasks.Role{tasks.Active, tasks.Standby, tasks.Warmup} {
 		list := set.List(role)

@@ -114,8 +114,8 @@ func (r *reader) streamsState() streamsState {
 	return st
 }
 
-// taskSet reads a task list for each role. If since is not nil, it receives the assignment epoch of each active task,
-// which defaults to epoch.
+// taskSet reads one task list per role: active, standby and warm-up. If the map since is not nil, taskSet stores the
+// assignment epoch of each active task in it. A task without a stored epoch gets the argument epoch.
 func (r *reader) taskSet(since map[tasks.ID]int32, epoch int32) tasks.Set {
 	set := make(tasks.Set)
 	for _, role := range []tasks.Role{tasks.Active, tasks.Standby, tasks.Warmup} {

@@ -14,7 +14,10 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// layOut brings the layout and the hash up to date with topics.
+// This file computes the target assignment (the targets) of a streams group. Its inputs are the members and the basis,
+// which consists of the group's topics and configs.
+
+// layOut resolves the group's topology against the existing topics, and updates s.layout and s.hash.
 func (s *streamsGroup) layOut(topics *Topics) {
 	if s.seen == topics {
 		return
@@ -125,8 +128,8 @@ func (s *streamsGroup) setAssigned(c *core, g *group, atMs int64) {
 // unknownOffset marks an unknown sum of offsets, both here and in heartbeats.
 const unknownOffset = math.MaxInt64
 
-// lags returns the lag of each task for which m has state. Active tasks have lag 0, because no other member could take
-// over sooner.
+// lags returns the lag of each task for which m has state. An active task counts as having no lag, because no other
+// member could run it sooner.
 func (s *streamsGroup) lags(c *core, m *streamsMember) map[tasks.ID]int64 {
 	lags := make(map[tasks.ID]int64, len(m.offsets)+len(m.since))
 	for id := range m.offsets {
@@ -138,7 +141,8 @@ func (s *streamsGroup) lags(c *core, m *streamsMember) map[tasks.ID]int64 {
 	return lags
 }
 
-// lag returns how many records m has to restore for a task. A member knows end offsets only for its open tasks.
+// lag returns how many records m has to restore for a task. A member reports changelog end offsets only for the tasks
+// that it has open.
 func (s *streamsGroup) lag(c *core, m *streamsMember, id tasks.ID) int64 {
 	offset, ok := m.offsets[id]
 	if !ok || offset == unknownOffset {
@@ -163,8 +167,8 @@ func (s *streamsGroup) changelogEnd(c *core, id tasks.ID) (sum int64) {
 	return sum
 }
 
-// warmedUp reports whether m has a warm-up task in the current targets that has caught up, or whose progress m cannot
-// report.
+// warmedUp reports whether one of m's warm-up tasks in the current targets has caught up. If m cannot report its
+// progress, any warm-up task counts as caught up.
 func (s *streamsGroup) warmedUp(c *core, m *streamsMember, cfg conf.Streams) bool {
 	for id, role := range s.targets[m.id] {
 		if role == tasks.Warmup && (m.silent || s.lag(c, m, id) <= cfg.AcceptableLag) {

@@ -38,7 +38,7 @@ func (e syncEvent) apply(c *core) {
 		c.reply(g, e.token, syncReply(g, m, e.req.Version))
 		return
 	}
-	c.answerSync(g, m, errRebalanceInProgress) // it has given up on an older request
+	c.answerSync(g, m, errRebalanceInProgress) // the member has given up on its older request
 	m.sync = parked{e.token, e.req.Version}
 	if g.leader == m.id {
 		e.assign(c, g)
@@ -63,7 +63,7 @@ func (e syncEvent) check(g *group) int16 {
 	if req.ProtocolType != nil && *req.ProtocolType != g.protocolType {
 		return errInconsistentGroupProtocol
 	}
-	// While preparing, the protocol is that of the generation that ends.
+	// During the join phase, g.protocol is still the protocol of the previous generation.
 	if req.Protocol != nil && *req.Protocol != g.protocol {
 		return errInconsistentGroupProtocol
 	}
@@ -84,7 +84,7 @@ func (e syncEvent) assign(c *core, g *group) {
 	}
 	g.transition(c, stateStable)
 	if g.abandoned = !c.emitGroup(g); g.abandoned {
-		// Nothing is stored, as if the leader had not synced. The error keeps it from retrying with the same
+		// Store nothing, as if the leader had not synced. The error keeps the leader from retrying with the same
 		// assignment.
 		for i, m := range g.members {
 			m.assignment = before[i]
@@ -97,7 +97,7 @@ func (e syncEvent) assign(c *core, g *group) {
 		if m.sync.token != 0 {
 			c.reply(g, m.sync.token, syncReply(g, m, m.sync.version))
 			m.sync = parked{}
-			c.keepAlive(g, m) // its session could not expire while it waited
+			c.keepAlive(g, m) // restart the session, which was suspended while the member waited
 		}
 	}
 	c.note(note{text: "group is stable", group: g.id, generation: g.generation, members: len(g.members)})

@@ -11,7 +11,7 @@ const (
 	timerSession timerKind = iota // the session of a member or pending member expires
 	timerJoin                     // the join phase of a group ends
 	timerSync                     // the sync phase of a group ends
-	timerExpiry                   // offsets of the partition are swept
+	timerExpiry                   // it is time to delete expired offsets
 	timerRevoke                   // a consumer did not confirm a revocation in time
 	timerRejoin                   // a classic member of a consumer group did not join again
 	timerResync                   // a classic member of a consumer group did not sync

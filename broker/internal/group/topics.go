@@ -43,7 +43,7 @@ var noTopics = NewTopics(nil)
 // A Sight reports whether a member has permission to see a topic. A nil Sight allows all topics.
 type Sight func(topic string) bool
 
-// matching returns the sorted topic names that re matches and sees allows.
+// matching returns the sorted names of the topics that match re and that the given [Sight] allows.
 func (t *Topics) matching(re *regexp.Regexp, sees Sight) []string {
 	var names []string
 	for _, n := range t.names {
@@ -63,8 +63,8 @@ func compileSubscription(expr string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + expr + `)\z`)
 }
 
-// A topicsEvent gives the core a new snapshot of all topics. A group picks it up with the next heartbeat of one of its
-// members. The event has no reply.
+// A topicsEvent gives the state machine a new snapshot of all topics. A group starts to use the snapshot at the next
+// heartbeat of one of its members. The event has no reply.
 type topicsEvent struct{ topics *Topics }
 
 // needsTopics reports whether the outcome of ev depends on the topic snapshot.

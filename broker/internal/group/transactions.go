@@ -15,9 +15,9 @@ import (
 type transactions struct {
 	open    map[int64]*transaction // by producer id
 	waiting map[groupPartition]int // number of open transactions with an offset for each partition
-	count   uint64                 // number of markers applied
-	ended   map[int64]uint64       // by producer id: count at its last marker
-	floor   uint64                 // count when ended was last cleared
+	count   uint64                 // number of transaction markers applied so far
+	ended   map[int64]uint64       // by producer id: the value of count at the producer's last marker
+	floor   uint64                 // the value of count when the map ended was last cleared
 }
 
 // A transaction is the open transaction of a producer.
@@ -35,8 +35,8 @@ type groupPartition struct {
 // maxEnded limits the size of transactions.ended.
 const maxEnded = 10_000
 
-// ticket returns a number that changes whenever a transaction of producer ends. It detects a transaction that ends
-// between [Verify] and the commit.
+// ticket returns a number that changes whenever a transaction of the producer ends. Comparing tickets detects a
+// transaction that ends after [Verify] but before its offsets are stored.
 func (ts *transactions) ticket(producer int64) uint64 { return max(ts.floor, ts.ended[producer]) + 1 }
 
 // hold keeps an offset until the transaction ends.
@@ -56,7 +56,7 @@ func (ts *transactions) hold(txn *machine.Transaction, at groupPartition, o comm
 	t.offsets[at] = o
 }
 
-// drop takes an offset out of all transactions: its topic or its group was deleted.
+// drop removes a partition's pending offsets from all transactions, because the topic or the group was deleted.
 func (ts *transactions) drop(at groupPartition) {
 	if ts.waiting[at] == 0 {
 		return
@@ -67,7 +67,7 @@ func (ts *transactions) drop(at groupPartition) {
 	}
 }
 
-// pendingWhere returns the sorted partitions that have pending offsets and satisfy keep.
+// pendingWhere returns, sorted, the partitions that have pending offsets and satisfy the predicate.
 func (ts *transactions) pendingWhere(keep func(groupPartition) bool) []groupPartition {
 	var all []groupPartition
 	for at := range ts.waiting {
@@ -91,8 +91,8 @@ func (ts *transactions) holds(group string) bool {
 	return false
 }
 
-// endTransaction applies a marker. On commit, the transaction's offsets take effect, except where a later commit or
-// deletion has superseded them.
+// endTransaction applies a marker. On commit, the transaction's offsets take effect, unless an offset was overwritten
+// or deleted in the meantime.
 func (c *core) endTransaction(producer int64, commit bool) {
 	ts := &c.transactions
 	ts.count++
@@ -143,7 +143,7 @@ func (e endEvent) apply(c *core) {
 	c.reply(nil, e.token, errNone)
 }
 
-// emitTransaction emits r and makes every group with offsets in t depend on it.
+// emitTransaction queues r for the log. Replies about any group with offsets in t will wait until r is committed.
 func (c *core) emitTransaction(t *transaction, r Record) {
 	c.seq++
 	for at := range maps.Keys(t.offsets) {

@@ -17,29 +17,29 @@ type Member struct {
 	Process string            // threads of one process share a state directory, and fail together
 	Tags    map[string]string // client.tag.*
 	Target  Set               // from the previous assignment
-	Lags    map[ID]int64      // records to restore, for each task for which it has state
-	Silent  bool              // it never reports lags, so the coordinator could not tell when a warm-up task has caught up
+	Lags    map[ID]int64      // for each task for which the member has state, the records left to restore
+	Silent  bool              // the member never reports lags, so its warm-up progress is unknown
 }
 
 // Options are the group configs that affect the assignment.
 type Options struct {
-	Standbys      int      // per stateful task
-	Warmups       int      // in the whole group; 0: tasks move at once
-	AcceptableLag int64    // records
+	Standbys      int      // standby tasks per stateful task
+	Warmups       int      // warm-up tasks in the whole group; 0 means that tasks move at once
+	AcceptableLag int64    // the lag, in records, up to which a member counts as caught up
 	Tags          []string // the copies of a task go to members that differ in these tags
 
 	// Size returns the lag of a member that has no state for a task.
 	Size func(ID) int64
 }
 
-// Assign returns the target of each member, by id. The order of members breaks ties.
+// Assign returns the target assignment of each member, by member id. The order of members breaks ties.
 //
 //   - Each task is active on one member, and no process has a task twice.
-//   - The members' counts of active tasks differ by at most one, and so do their counts of stateful active tasks.
+//   - Members differ by at most one in their number of active tasks, and also in their number of stateful active tasks.
 //   - Within that balance a task stays where it is, or else goes where its state is.
 //   - If balance sends a stateful task to a lagging member while another member has caught up, the task runs on the
-//     caught-up member and the lagging one gets a warm-up task. The caller assigns again when the warm-up task has
-//     caught up.
+//     caught-up member and the lagging one gets a warm-up task, which restores the state. The caller assigns again when
+//     the warm-up task has caught up.
 func Assign(l *Layout, members []Member, opts Options) map[string]Set {
 	if len(members) == 0 {
 		return nil
@@ -74,13 +74,13 @@ type thread struct {
 	*Member
 	process *process
 	next    Set
-	active  int // number of tasks whose home is this thread
-	copies  int // number of stateful tasks among them, plus its standby tasks
+	active  int // number of tasks whose home (see task.home) is this thread
+	copies  int // number of those tasks that are stateful, plus the thread's standby tasks
 }
 
 type process struct {
 	threads []*thread
-	active  int // sum over the threads
+	active  int // sum of the field active over the threads
 }
 
 type task struct {
@@ -163,7 +163,8 @@ func (a *assignment) activate(stateful []*task) {
 	}
 }
 
-// standIn returns a thread that has caught up with t while its home thread has not, or nil.
+// standIn returns a thread that has caught up with the state of t, if t's home thread has not. Otherwise it returns
+// nil.
 func (a *assignment) standIn(t *task) *thread {
 	if a.Warmups == 0 || t.home.Silent || t.home.Target[t.ID] == Active || a.Size(t.ID) <= a.AcceptableLag {
 		return nil
@@ -196,7 +197,8 @@ func (t *task) previousOwner(role Role) *thread {
 	return nil
 }
 
-// least returns the smallest thread according to compare among the threads that fit, or nil. The first one wins a tie.
+// least returns the smallest thread, as ordered by compare, among those for which the predicate named fits is true. It
+// returns nil if there is none. In a tie the first thread wins.
 func least(threads []*thread, fits func(*thread) bool, compare func(a, b *thread) int) (best *thread) {
 	for _, th := range threads {
 		if (best == nil || compare(th, best) < 0) && fits(th) {

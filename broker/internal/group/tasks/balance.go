@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// balance finds a home thread for each of tasks. total is the number of active tasks of all threads once these are
-// placed.
+// balance finds a home for each task: the thread on which the task is active once the group is balanced. total is the
+// number of active tasks that all threads together will have afterwards.
 func (a *assignment) balance(tasks []*task, total int) {
 	q := a.newQuota(total)
 	for _, t := range tasks {
@@ -31,8 +31,9 @@ func (a *assignment) balance(tasks []*task, total int) {
 	}
 }
 
-// byKeepPriority sorts last the tasks that an overloaded thread should give up, which are the tasks for which a less
-// busy process has state. Ties are sorted by partition, so that a thread gives up some tasks of each subtopology.
+// byKeepPriority sorts tasks so that those that an overloaded thread should give up come last. A thread should give up
+// a task if a less busy process has state for it. Ties are sorted by partition, so that a thread gives up some tasks of
+// each subtopology.
 func byKeepPriority(tasks []*task) []*task {
 	had := make(map[*thread]int)
 	for _, t := range tasks {
@@ -58,12 +59,13 @@ func byActive(a, b *thread) int {
 		cmp.Compare(a.process.active*len(b.process.threads), b.process.active*len(a.process.threads)))
 }
 
-// A quota limits the active tasks of threads. Each thread gets the same number. The remainder is divided among the
-// processes by their numbers of threads, so that a new process gets work even if threads outnumber tasks.
+// A quota limits the active tasks of threads. Each thread gets the same base number. The remaining tasks, called extra
+// tasks, are divided among the processes in proportion to their threads, so that a new process gets work even if
+// threads outnumber tasks.
 type quota struct {
 	each  int
-	extra map[*process]int // how many more of its threads may take an extra task; -1 once it has taken a spare one
-	spare int              // extra tasks left by rounding down, for the processes that ask first
+	extra map[*process]int // extra tasks that each process may still take; -1 once it has taken a spare one
+	spare int              // extra tasks left over by rounding down; they go to the processes that ask first
 }
 
 func (a *assignment) newQuota(total int) *quota {
@@ -97,7 +99,8 @@ func (q *quota) offer(t *task, th *thread) {
 	}
 }
 
-// charge counts the latest task of th against the remainder if th has more than q.each tasks.
+// charge is called after th has received a task. If th now has more than q.each tasks, the task counts as an extra
+// task.
 func (q *quota) charge(th *thread) {
 	if th.active > q.each {
 		if q.extra[th.process]--; q.extra[th.process] < 0 {

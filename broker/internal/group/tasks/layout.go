@@ -45,7 +45,8 @@ type Part struct {
 	Changelogs []string // empty for stateless tasks
 }
 
-// NewLayout lays out t, which has passed [Check]. partitions returns 0 for a topic that does not exist.
+// NewLayout resolves the topology t, which has passed [Check], against the existing topics. The function partitions
+// returns a topic's partition count, or 0 if the topic does not exist.
 func NewLayout(t *Topology, partitions func(topic string) int32) *Layout {
 	l := &Layout{Readers: make(map[string]string)}
 	var missing []string
@@ -86,7 +87,8 @@ func (l *Layout) divide(t *Topology, partitions func(string) int32) *Status {
 			return Statusf(IncorrectlyPartitionedTopics, "The topology has more than %d tasks.", maxTasks)
 		}
 		for _, topic := range slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics) {
-			topic.NumPartitions = cmp.Or(counts[topic.Topic], part.Tasks) // an input may serve as a changelog
+			// A changelog has one partition per task, unless the topic is also an input.
+			topic.NumPartitions = cmp.Or(counts[topic.Topic], part.Tasks)
 			switch has := partitions(topic.Topic); has {
 			case topic.NumPartitions:
 			case 0:
@@ -115,8 +117,9 @@ func (l *Layout) Has(id ID) bool {
 type partitionCounts map[string]int32
 
 // inputCounts returns the partition count of every input. A repartition topic without an explicit count gets one
-// partition per task of the first subtopology that writes it. A subtopology is sized as soon as one of its inputs is
-// known, because foreign-key joins create cycles.
+// partition per task of the first subtopology that writes it. A subtopology gets its task count as soon as the
+// partition count of one input is known. Waiting for all inputs would never end, because foreign-key joins create
+// cycles.
 func inputCounts(t *Topology, partitions func(string) int32) partitionCounts {
 	counts, readers := make(partitionCounts), make(map[string]*Subtopology)
 	var queue []*Subtopology
@@ -155,8 +158,8 @@ func (c partitionCounts) tasks(s *Subtopology) (n int32) {
 	return n
 }
 
-// copartition gives all topics of g the same partition count. Source topics and repartition topics with an explicit
-// count must agree on it. If g has neither, the largest count wins.
+// copartition gives all topics of g the same partition count. The counts of source topics, and explicit counts of
+// repartition topics, are fixed and must be equal. If g has no fixed count, the largest count wins.
 func (c partitionCounts) copartition(s *Subtopology, g CopartitionGroup, partitions func(string) int32) *Status {
 	var fixed, free []string
 	var n int32

@@ -27,7 +27,7 @@ type Role int8
 const (
 	None    Role = iota
 	Standby      // keeps a copy of the state
-	Warmup       // builds a copy of the state, and becomes active when that has caught up
+	Warmup       // builds a copy of the state, in order to become active once the copy has caught up
 	Active       // processes records
 )
 

@@ -40,7 +40,8 @@ func (t *task) addStandby(th *thread) bool {
 	return th != nil
 }
 
-// claimant returns the thread with the best claim on t that can take a standby task within limit, or nil.
+// claimant returns the thread that has the best claim on t, by having had the task or its state, and that can take a
+// standby task without exceeding limit. It returns nil if there is none.
 func (a *assignment) claimant(t *task, limit int) *thread {
 	fits := a.eligibleFor(t)
 	for _, c := range t.claims {
@@ -51,8 +52,9 @@ func (a *assignment) claimant(t *task, limit int) *thread {
 	return nil
 }
 
-// eligibleFor returns a predicate for the threads that may take the next copy of t. A thread qualifies if its process
-// has no copy and no other such thread differs from the hosts of t in more tags.
+// eligibleFor returns a predicate for the threads that may take the next copy of t. Only threads whose process has no
+// copy of t are candidates. Among them, the eligible ones differ in the most client tags from the threads that already
+// have t.
 func (a *assignment) eligibleFor(t *task) func(*thread) bool {
 	free := func(th *thread) bool {
 		return !slices.ContainsFunc(t.hosts, func(h *thread) bool { return h.process == th.process })
@@ -69,7 +71,7 @@ func (a *assignment) eligibleFor(t *task) func(*thread) bool {
 	return func(th *thread) bool { return free(th) && a.newTags(t, th) == most }
 }
 
-// newTags counts the tags in which th differs from all hosts of t.
+// newTags counts the client tags in which th differs from all threads that already have t.
 func (a *assignment) newTags(t *task, th *thread) (n int) {
 	for _, tag := range a.Tags {
 		value, ok := th.Tags[tag]
