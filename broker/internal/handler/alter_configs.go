@@ -31,7 +31,7 @@ func (h *configAPI) alterConfigs(ctx context.Context, r *request) kmsg.Response 
 	return resp
 }
 
-// replaceAll returns the change that sets configs and removes all others.
+// replaceAll returns a change that sets the given configs and removes all others.
 func (h *configAPI) replaceAll(r resource, configs []kmsg.AlterConfigsRequestResourceConfig) topics.ConfigChange {
 	return func(old map[string]string) (map[string]string, error) {
 		if r.kind == kmsg.ConfigResourceTypeBrokerLogger { // only IncrementalAlterConfigs supports loggers

@@ -24,12 +24,12 @@ import (
 //		return resp
 //	}
 //
-// The error contains the name of the resource. If the client did not send that name, the response must not contain it:
-// see authorizeTopic and authorizeGroupTopics.
+// The error contains the name of the resource. If the client did not send that name, for example because it sent a
+// topic id, the response must not reveal the name: see authorizeTopic and authorizeGroupTopics.
 
 // An Authorizer decides which operations clients may perform. Its fields must not change after the first use.
 type Authorizer struct {
-	Enabled      bool     // false: all operations are allowed
+	Enabled      bool     // if false, all operations are allowed
 	SuperUsers   []string // super.users
 	AllowIfNoACL bool     // allow.everyone.if.no.acl.found
 
@@ -61,8 +61,8 @@ func (a *Authorizer) authorizeCreation(r *request, topic string) error {
 	return a.authorize(r, acl.Create, acl.Topic(topic))
 }
 
-// allows reports whether the sender of r may perform op, without logging. Use it to filter lists, and to try the first
-// of two alternative permissions.
+// allows reports whether the sender of r may perform op, without logging. Use it to filter lists, and to check a
+// permission whose absence is no denial yet, because a second permission would do as well.
 func (a *Authorizer) allows(r *request, op acl.Operation, on acl.Resource) bool {
 	return !a.Enabled || a.decide(r.requester(), op, on)
 }
@@ -135,7 +135,8 @@ func (a *Authorizer) mayDescribe(r *request, topic string) bool {
 // isRestricted reports whether any operation can be denied to the sender of r.
 func (a *Authorizer) isRestricted(r *request) bool { return a.Enabled && !a.isSuper(r.conn.Principal) }
 
-// removeRejected removes from a request the elements for which check fails, and returns a response element for each.
+// removeRejected removes from a request the elements for which the function check fails. It returns the response
+// element that the function respond builds for each of them.
 func removeRejected[Q, A any](requested *[]Q, check func(Q) error, respond func(Q, error) A) (rejected []A) {
 	*requested = slices.DeleteFunc(*requested, func(q Q) bool {
 		err := check(q)

@@ -30,8 +30,8 @@ func (a *Authorizer) authorizeMember(r *request, id string, topics []string) err
 	return nil
 }
 
-// authorizeGroupTopics returns an error unless the client may describe all topics of a group. Only the log names the
-// denied topic.
+// authorizeGroupTopics returns an error unless the client may describe all topics of a group. The denied topic is named
+// in the broker's log, but not in the error.
 func (a *Authorizer) authorizeGroupTopics(r *request, topics []string) error {
 	for _, name := range topics {
 		if a.authorize(r, acl.Describe, acl.Topic(name)) != nil {
@@ -41,8 +41,8 @@ func (a *Authorizer) authorizeGroupTopics(r *request, topics []string) error {
 	return nil
 }
 
-// topicFilter returns a function that reports whether a topic may match the regular expression that r's sender
-// subscribes to. The function stays valid after the request.
+// topicFilter returns a function that reports whether the sender of r may see a topic. The group coordinator uses it to
+// resolve the sender's regular expression subscription. The function stays valid after the request.
 func (a *Authorizer) topicFilter(r *request) group.Sight {
 	if !a.Enabled {
 		return nil

@@ -8,11 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errUnchecked closes the connection when a client that ACLs apply to sends a key that declaresChecks does not list.
+// errUnchecked closes the connection of a client that sends an API key that declaresChecks does not list. Clients to
+// which no ACLs apply are exempt.
 var errUnchecked = errors.New("the request key has no declared authorization, so only super users may send it")
 
-// declaresChecks reports whether the handler of a key authorizes the operations that docs/reference/authorization.md
-// lists for it. Only super users can send a new key until it is added here; a test then observes its checks.
+// declaresChecks reports whether the handler of an API key is known to authorize the operations that
+// docs/reference/authorization.md lists for it. Until a new key is added here, only super users can send it. Once it is
+// added, a test verifies its authorization checks.
 func declaresChecks(key kmsg.Key) bool {
 	switch key {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.DescribeCluster,

@@ -20,7 +20,7 @@ import (
 // CreateTopics (19), versions 2-7. A topic accepts records as soon as the response is sent.
 
 var (
-	errTimedOut   = errors.New("the request's timeout is negative") // for a negative timeout: as in Kafka, nothing is done
+	errTimedOut   = errors.New("the request's timeout is negative") // as in Kafka, such a request has no effect
 	errNamedTwice = refusal.New(kerr.InvalidRequest, "Duplicate topic name.")
 )
 
@@ -51,7 +51,7 @@ func (h *topicAPI) createTopics(ctx context.Context, r *request) kmsg.Response {
 		case err != nil:
 		case req.ValidateOnly:
 			err = h.topics.CheckNew(n)
-			_, _ = rand.Read(at.TopicID[:]) // a random id that is never used, as in Kafka
+			_, _ = rand.Read(at.TopicID[:]) // as in Kafka, a validate-only request gets a random id
 		default:
 			var t *topics.Topic
 			if t, err = h.createWithinQuota(ctx, r, n); err == nil {
@@ -98,7 +98,8 @@ func (h *topicAPI) parseNewTopic(rt *kmsg.CreateTopicsRequestTopic) (topics.NewT
 	if len(rt.ReplicaAssignment) > 0 {
 		n.Partitions = int32(len(rt.ReplicaAssignment))
 	}
-	if h.topics.Named(n.Name) != nil { // checked first, so that --if-not-exists works whatever else is requested
+	// Check this first, so that kafka-topics --if-not-exists succeeds even if the rest of the request is invalid.
+	if h.topics.Named(n.Name) != nil {
 		if err := h.topics.CheckNew(n); err != nil {
 			return n, err
 		}

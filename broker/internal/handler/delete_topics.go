@@ -65,9 +65,9 @@ func (h *topicAPI) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 	return resp
 }
 
-// denyDeletions removes from requested the topics that the client may not delete, and returns their results. As in
-// Kafka, Delete on the cluster covers all topics, and a client that may describe a topic is told if the topic does not
-// exist.
+// denyDeletions removes the topics that the client may not delete from the list requested, and returns their results.
+// As in Kafka, the Delete permission on the cluster covers all topics. If a topic does not exist, only a client that
+// may describe the topic learns that.
 func (h *topicAPI) denyDeletions(r *request, requested *[]kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsResponseTopic {
 	if h.auth.allows(r, acl.Delete, acl.Cluster()) {
 		return nil
@@ -110,8 +110,9 @@ func deletionErrorText(q *kmsg.DeleteTopicsRequestTopic, code int16, bothWays bo
 	}
 }
 
-// A topicToDelete identifies a topic in a request: by its id if it exists, or else as the request names it. It serves
-// to find duplicates, which are rejected as in Kafka, even if one is by name and the other by id.
+// A topicToDelete identifies a topic in a request, in order to find duplicates. An existing topic is identified by its
+// id, and a missing one as the request names it. As in Kafka, duplicates are rejected, even if the request names a
+// topic once by name and once by id.
 type topicToDelete struct {
 	name string
 	id   topics.ID

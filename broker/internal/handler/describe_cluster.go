@@ -19,7 +19,8 @@ const (
 	controllerEndpoints = 2
 )
 
-// drainingTag is a tagged field, unknown to Kafka, that marks a draining broker. Package replicas reads it.
+// drainingTag is the number of a tagged field that marks a broker that is handing its partitions over. Kafka does not
+// know the field. Package internal/kafka/admin/replicas reads it.
 const drainingTag = 1000
 
 func (h *clusterAPI) describeCluster(_ context.Context, r *request) kmsg.Response {

@@ -17,8 +17,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// DescribeConfigs (32), versions 1-4. It describes topics; groups and metrics subscriptions, whether they exist or not;
-// this broker and its logger, by node id; and the cluster-wide defaults, by the empty name.
+// DescribeConfigs (32), versions 1-4. Topics, groups and client metrics subscriptions are requested by name, and the
+// latter two need not exist. This broker and its logger are requested by node id. The empty broker name selects the
+// cluster-wide defaults.
 
 type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
 
@@ -71,7 +72,7 @@ func (h *configAPI) describeConfigs(_ context.Context, r *request) kmsg.Response
 }
 
 // retentionFromArrival returns a config that tells clients that retention.ms counts from the later of a record's
-// timestamp and its arrival. Apache Kafka has no such config, so it is listed only if q names it.
+// timestamp and its arrival. Apache Kafka has no such config, so the config is listed only if the request q names it.
 func retentionFromArrival(q *kmsg.DescribeConfigsRequestResource) []describedConfig {
 	const name = "retention.from.arrival"
 	if q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, name) {
@@ -82,7 +83,7 @@ func retentionFromArrival(q *kmsg.DescribeConfigsRequestResource) []describedCon
 	}}
 }
 
-// redact removes the values of a secret.
+// redact removes the values from the description of a config that holds a secret.
 func redact(c *describedConfig) {
 	c.IsSensitive, c.Value = true, nil
 	for i := range c.ConfigSynonyms {
@@ -175,8 +176,9 @@ func synonym(s conf.Setting) kmsg.DescribeConfigsResponseResourceConfigConfigSyn
 	return c
 }
 
-// checkNode returns an error unless name is this broker's id. Kafka's messages differ by request: noun is its word for
-// a broker, and other is the format of the message for a wrong id.
+// checkNode returns an error unless name is this broker's id. Kafka words these errors differently for each request, so
+// the caller supplies the wording. The argument noun is the word for a broker, and the argument other is the format
+// string of the error for another broker's id.
 func (h *configAPI) checkNode(name, noun, other string) error {
 	switch id, err := strconv.ParseInt(name, 10, 32); {
 	case name == "":
@@ -189,7 +191,8 @@ func (h *configAPI) checkNode(name, noun, other string) error {
 	return nil
 }
 
-// mirrorStatus returns [mirrors.StatusConfig] if q names it. Before version 4 the value may not fit into the response.
+// mirrorStatus returns [mirrors.StatusConfig] if the request q names it. It returns nothing before version 4, because
+// the value may be too long for those responses.
 func (h *configAPI) mirrorStatus(version int16, q *kmsg.DescribeConfigsRequestResource) []describedConfig {
 	if version < 4 || q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, mirrors.StatusConfig) {
 		return nil

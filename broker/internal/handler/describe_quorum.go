@@ -19,7 +19,8 @@ import (
 )
 
 // DescribeQuorum (55), versions 0-2. In a cluster, the offsets are indexes of Raft entries and the epoch is the Raft
-// term. A single broker is the only voter: its offset counts metadata records, and its epoch increases with each start.
+// term. A broker without a cluster reports itself as the only voter. Its offset counts metadata records, and its epoch
+// increases with each start.
 
 // metadataTopic is the name that clients use for the metadata log.
 const metadataTopic = "__cluster_metadata"

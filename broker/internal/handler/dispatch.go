@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/wire"
 )
 
-// errUnsupported closes the connection, as Kafka does: a response in a format that the client does not expect would be
-// worse.
+// errUnsupported closes the connection, as Kafka does. The broker cannot respond, because it does not know the format
+// that the client expects.
 var errUnsupported = errors.New("request key or version is not supported")
 
 // ErrIsolated closes the connections of clients, so that they turn to other brokers.
@@ -33,7 +33,7 @@ type request struct {
 	conn     *server.Conn
 	clientID string
 	usage    *quota.Usage
-	closeErr error // closes the connection; for errors that no response can report
+	closeErr error // if set, the connection is closed; for errors that no response can report
 }
 
 // client identifies the sender to the group coordinator.
@@ -47,9 +47,9 @@ type handleFunc func(ctx context.Context, req *request) kmsg.Response
 type api struct {
 	key          kmsg.Key
 	min, max     int16
-	advertisesV0 bool // ApiVersions reports 0 instead of min
-	retains      bool // the handler retains bytes of the request, so a copy is decoded
-	large        bool // the response can be far larger than the request, so its memory is reserved first
+	advertisesV0 bool // ApiVersions reports 0 as the minimum version
+	retains      bool // the handler keeps bytes of the request, so the frame is copied first
+	large        bool // the response can be far larger than the request, so memory is reserved first
 	handle       handleFunc
 	metrics      *metrics.Request
 	maxResponse  *atomic.Int64 // size in bytes of the largest response so far
@@ -204,8 +204,8 @@ func decode(a *api, h wire.Header, body []byte) (kmsg.Request, error) {
 	return req, req.ReadFrom(body)
 }
 
-// waitsForCoordinator reports whether a request's handler only calls a group coordinator. The metrics count all its
-// time as waiting, for the coordinator's log or for other members.
+// waitsForCoordinator reports whether a request's handler only calls a group coordinator. The metrics count the whole
+// time of such a request as waiting, because it waits for the coordinator's log or for other members.
 func waitsForCoordinator(key kmsg.Key) bool {
 	switch key {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.SyncGroup,

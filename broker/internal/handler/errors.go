@@ -61,7 +61,9 @@ func codeOf(err error) int16 {
 	if err == nil {
 		return 0
 	}
-	if errors.As(err, new(*seglog.CorruptError)) { // whatever the cause: clients retry, and another replica may lead by then
+	// Damaged data is a storage error whatever its cause, so that clients retry. Another replica may lead by the time
+	// they do.
+	if errors.As(err, new(*seglog.CorruptError)) {
 		return kerr.KafkaStorageError.Code
 	}
 	for _, c := range codes {
@@ -79,8 +81,8 @@ func invalidRequest(format string, args ...any) error {
 	return refusal.New(kerr.InvalidRequest, format, args...)
 }
 
-// isStorage reports whether a code means a storage failure. That is the broker's fault rather than the client's, so
-// callers log it.
+// isStorage reports whether a code means a storage failure. Such a failure is the broker's fault rather than the
+// client's, so callers log it.
 func isStorage(code int16) bool { return code == kerr.KafkaStorageError.Code }
 
 // message returns the text of err for the error message field of a response, or nil for nil.

@@ -19,6 +19,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
+// The request handlers are grouped into API families. Each family is a struct with the dependencies that its handlers
+// need.
+
 // env holds the dependencies that all API families share. Its methods look up topics, brokers and features.
 type env struct {
 	log           *slog.Logger
@@ -43,7 +46,7 @@ type fetchAPI struct {
 	env
 	sessions *fetchSessions
 	replicas *replica.Manager // nil on a single broker
-	maxBytes int              // of one response
+	maxBytes int              // the size limit of one response
 	rack     string
 
 	partitionReads atomic.Uint64
@@ -63,7 +66,7 @@ type shareAPI struct {
 	env
 	groups   *group.Coordinator
 	shares   *share.Coordinator
-	maxBytes int // of one response
+	maxBytes int // the size limit of one response
 }
 
 // transactionAPI handles producer ids and transactions.

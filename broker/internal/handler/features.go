@@ -24,7 +24,7 @@ func features() []feature {
 		{name: "streams.version", min: 0, max: 1, level: 1},     // KIP-1071 streams groups
 		{name: "share.version", min: 0, max: 2, level: 2},       // KIP-932, and KIP-1191: dead-letter topics
 		{name: "transaction.version", min: 0, max: 2, level: 2}, // KIP-890: an epoch for each transaction
-		// With one replica and one voter, both levels of the next two features behave alike. They exist because an
+		// On a single broker, the levels of the next two features make no difference. The features exist because an
 		// upgrade to a Kafka release version sets them.
 		{name: "eligible.leader.replicas.version", min: 0, max: 1}, // KIP-966
 		{name: "kraft.version", min: 0, max: 1},                    // KIP-853

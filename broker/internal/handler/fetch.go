@@ -27,11 +27,11 @@ type fetchOp struct {
 	waited    bool          // the request has waited and is being read again
 	full      bool          // the response lists all partitions, including unchanged ones
 	pooled    *[]fetchPart  // from partsPool; the memory of parts
-	parts     []fetchPart   // the requested partitions that are not idle, in response order
+	parts     []fetchPart   // the partitions to read, in response order; omits idle ones (fetch_idle.go)
 	partCount int           // number of requested partitions, including idle ones
 	limitSum  int           // sum of the byte limits of all requested partitions
 	quota     int           // maximum number of bytes that the client's quota allows
-	first     int           // index in parts where reading starts; it wraps around
+	first     int           // index in parts where reading starts; reading wraps around at the end
 }
 
 // A partKey identifies a partition by topic name or by topic id, depending on the version of the request.
@@ -65,12 +65,12 @@ type fetchPart struct {
 	hw        int64
 	stable    int64 // last stable offset
 	logStart  int64
-	aborted   []seglog.Aborted // aborted transactions that have records in slice
+	aborted   []seglog.Aborted // the aborted transactions that have records in the field slice
 	preferred int32            // preferred read replica for the consumer; 0: none
 	logEnd    int64            // offset up to which a follower may read
 	throttled bool             // a throttle or size limit withholds records from a follower
-	filler    []byte           // sent instead of slice; see [seglog.Log.Filler]
-	diverged  *isr.EpochEnd    // if the client's log diverges from this one: the end of their common part
+	filler    []byte           // an empty batch that is sent in place of slice; see [seglog.Log.Filler]
+	diverged  *isr.EpochEnd    // if the client's log diverges from ours, the end of their common part
 	slice     seglog.Slice
 }
 
@@ -85,7 +85,9 @@ func (h *fetchAPI) fetch(ctx context.Context, r *request) kmsg.Response {
 		resp.ErrorCode = code
 		return resp
 	}
-	starved, _ := r.conn.State.(*partKey) // left by the connection's previous fetch; used only without a session
+	// The connection's previous fetch has noted a partition that got no records because of the size limits. Without a
+	// session, reading starts there.
+	starved, _ := r.conn.State.(*partKey)
 	f.startAt(starved)
 	f.quota = r.usage.FetchBytes()
 	f.authorize(r)
@@ -181,8 +183,8 @@ func (h *fetchAPI) find(req *kmsg.FetchRequest, k partKey) *topics.Partition {
 	return t.Partition(k.partition)
 }
 
-// charge waits until the client's quota allows the records that were read. If that takes too long, it drops the records
-// from the response.
+// charge waits until the client's quota allows the records that were read. If the wait takes too long, charge drops the
+// records from the response.
 func (f *fetchOp) charge(ctx context.Context, r *request) {
 	if r.usage == nil {
 		return
@@ -196,8 +198,8 @@ func (f *fetchOp) charge(ctx context.Context, r *request) {
 	}
 }
 
-// count adds the response to the metrics of its topics. It counts records by their offsets, which overstates them only
-// in compacted logs.
+// count adds the response to the metrics of its topics. It counts records by their offsets, so the count is too high if
+// compaction has removed records.
 func (f *fetchOp) count() {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.part != nil && p.slice.Len() > 0 && !f.follower {
@@ -227,8 +229,8 @@ func (f *fetchOp) end(p *fetchPart) int64 {
 	return p.hw
 }
 
-// minBytes returns the size at which the response is sent before the client's maximum wait is over. It is capped at the
-// size that the client's and the broker's limits allow.
+// minBytes returns the response size at which the fetch stops waiting for more records. It is the request's MinBytes,
+// capped at the size that the client's and the broker's limits allow.
 func (f *fetchOp) minBytes() int {
 	return min(int(f.req.MinBytes), max(min(f.limitSum, f.maxBytes()), 1))
 }

@@ -61,8 +61,8 @@ func (f *fetchOp) readForFollower(p *fetchPart, limit int, minOne bool) (code in
 	return 0
 }
 
-// followerHasUpdate reports whether a waiting follower needs its response now: because there are new records, because
-// the log start has moved, or, if consumers may read from followers, because the high watermark has moved.
+// followerHasUpdate reports whether a waiting follower needs its response now. It does if there are new records or the
+// log start offset has moved. If consumers may read from followers, a new high watermark counts too.
 func (f *fetchOp) followerHasUpdate(p *fetchPart) bool {
 	log, m := p.part.Log, p.cached
 	return !p.throttled && log.LogEndOffset() > p.offset || m != nil && log.LogStartOffset() != m.sentStart.Load() ||
@@ -70,7 +70,7 @@ func (f *fetchOp) followerHasUpdate(p *fetchPart) bool {
 }
 
 // readsFromFollower reports whether a consumer that names its rack may read from this broker's follower replica of a
-// partition (KIP-392). If its offset is out of range or diverges, the consumer must return to the leader.
+// partition (KIP-392). If the consumer's offset is out of range or diverges, the consumer must return to the leader.
 func (f *fetchOp) readsFromFollower(p *fetchPart) bool {
 	part := p.part
 	if f.req.Rack == "" || !part.Follows() || !slices.Contains(part.State().ISR, f.api.nodeID) {

@@ -8,15 +8,16 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// A session marks the partitions that the client has read to the end as idle. Requests skip idle partitions until they
-// change, so the cost of a fetch depends only on the active ones. A follower's fetch also keeps it in sync for its idle
-// partitions: see [topics.Watchlist.Fetched].
+// A fetch session marks a partition as idle once the client has read it to the end. Requests skip idle partitions until
+// they change, so the cost of a fetch depends only on the active ones. A follower's fetch still counts as a fetch of
+// its idle partitions, so the follower stays in their ISRs: see [topics.Watchlist.Fetched].
 
 const (
-	// minPartsForIdle is the number of partitions from which a consumer's session uses idle marking.
+	// minPartsForIdle is how many partitions a consumer's session must have before any is marked as idle.
 	minPartsForIdle = 16
-	// idleRecheckInterval is how often a consumer's idle partitions are read anyway. That detects changes that they do
-	// not signal: a revoked permission, a nearer replica, or a log start that retention has moved.
+	// idleRecheckInterval is how often a consumer's idle partitions are read anyway. These reads detect the changes
+	// that wake no idle partition: a revoked permission, a new preferred read replica, or a log start offset that
+	// retention has moved.
 	idleRecheckInterval = 5 * time.Second
 )
 
@@ -31,19 +32,21 @@ func (s *fetchSession) markIdle(f *fetchOp, p *fetchPart) {
 	m.idle, m.part, m.visibleBytes = true, p.part, p.visibleBytes
 }
 
-// superseded reports whether a later request than f has arrived, on another connection. The caller holds mu.
+// superseded reports whether the session has received a later request than f, on another connection. The caller holds
+// mu.
 func (s *fetchSession) superseded(f *fetchOp) bool { return s.epoch != nextEpoch(f.req.SessionEpoch) }
 
-// wake makes the next takeChanged return m if it is idle. It is called when a request names the partition. The caller
-// holds mu.
+// wake ends the idleness of the partition m, so that the next call of takeChanged returns it. It is called when a
+// request names the partition. The caller holds mu.
 func (s *fetchSession) wake(m *sessionPart) {
 	if m.idle {
 		s.idle.Release(m.part)
 	}
 }
 
-// recheckIdle wakes all idle partitions when a recheck is due. For a follower, one is due whenever the revision of the
-// partitions has changed, because it may then be able to join an ISR. The caller holds mu.
+// recheckIdle wakes all idle partitions when a recheck is due. For a consumer, a recheck is due every
+// idleRecheckInterval. For a follower, it is due whenever [topics.Registry.Revision] has changed, because the follower
+// may then be able to join an ISR. The caller holds mu.
 func (s *fetchSession) recheckIdle(f *fetchOp, now time.Time) {
 	due, revision := now.Sub(s.rechecked) >= idleRecheckInterval, f.api.topics.Revision()
 	if f.follower {

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// park blocks until enough bytes are readable, a partition or ctx ends, or the client's maximum wait is over. have is
-// the number of bytes that the last read found.
+// park makes a fetch wait for records. It returns when enough bytes are readable, a partition is closed, ctx ends, or
+// the client's maximum wait is over. The argument have is the number of bytes that the last read found.
 func (f *fetchOp) park(ctx context.Context, have int) {
 	w := f.waiter(have)
 	if f.session != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// startAt starts reading at the partition that got no records in the previous fetch. A session needs no such help,
-// because it reorders its partitions itself.
+// startAt makes reading start at the partition starved, which got no records in the previous fetch because of the size
+// limits. It does nothing for a fetch session, because a session reorders its partitions itself.
 func (f *fetchOp) startAt(starved *partKey) {
 	if f.session != nil || starved == nil {
 		return
@@ -29,9 +29,12 @@ func (f *fetchOp) each(fn func(p *fetchPart)) {
 	}
 }
 
-// read reads the partitions up to the size limits. The first batch is returned even if it exceeds them, or its consumer
-// could never advance. size is the size of the response, except that a partition with more data than its limit counts
-// as the full limit, as if batches could be split. failed means that the response must be sent without waiting.
+// read reads the partitions up to the size limits. The first batch is returned even if it exceeds the limits, because
+// otherwise the consumer could never advance.
+//
+// The result size is the number of bytes to compare with MinBytes. A partition that has more data than its limit counts
+// with its full limit, even if its whole batches are shorter. The result failed means that the response must be sent
+// without waiting.
 func (f *fetchOp) read() (size int, failed bool) {
 	f.api.partitionReads.Add(uint64(len(f.parts)))
 	left, found := f.maxBytes(), false
@@ -108,10 +111,11 @@ func (f *fetchOp) readPartition(p *fetchPart, limit int, minOne bool) (code int1
 	if !part.Leads() && !f.readsFromFollower(p) {
 		return kerr.NotLeaderForPartition.Code
 	}
-	p.visibleBytes = part.VisibleBytes(f.committed()) // before the high watermark, so that a concurrent append is not missed
+	// Load the byte count before the high watermark, so that a concurrent append is not missed.
+	p.visibleBytes = part.VisibleBytes(f.committed())
 	stable, hw, logStart := part.Stable(), part.HighWatermark(), part.Log.LogStartOffset()
 	if f.api.cluster != nil && (p.offset > part.Log.LogEndOffset() || p.lastEpoch > part.Epoch) && f.api.cluster.Unconfirmed() {
-		return kerr.NotLeaderForPartition.Code // the consumer may have read from this broker's successor
+		return kerr.NotLeaderForPartition.Code // the consumer may already have read from a newer leader
 	}
 	if diverges, code := p.diverges(); diverges || code != 0 {
 		if code == 0 {

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// A fetchResponse is a Fetch response whose records stay in the log until they are sent. Encoding it with kmsg would
-// load all records into memory.
+// A fetchResponse is a Fetch response whose records stay in the log until they are sent. It has its own encoder,
+// because kmsg would load all records into memory.
 type fetchResponse struct {
 	*kmsg.FetchResponse // without its topics
 	api                 *fetchAPI

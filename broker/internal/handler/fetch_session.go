@@ -31,19 +31,19 @@ func nextEpoch(epoch int32) int32 { return epoch%math.MaxInt32 + 1 }
 // A fetchSession is the state of one client's incremental fetches.
 type fetchSession struct {
 	id    int32
-	owner string // principal; the session is invisible to all others
+	owner string // the principal that created the session; no other can use it
 	byID  bool   // topics are named by their ids
 
 	created, lastUsed time.Time // guarded by fetchSessions.mu
-	size              int       // number of parts as counted in the cache; guarded by fetchSessions.mu
+	size              int       // len(parts) as the cache has counted it; guarded by fetchSessions.mu
 
 	mu        sync.Mutex
 	epoch     int32 // expected in the next request
 	parts     map[partKey]*sessionPart
-	limitSum  int            // sum of the byte limits of parts
-	order     []*sessionPart // the parts that are not idle, in reading order
+	limitSum  int            // sum of the byte limits of all partitions
+	order     []*sessionPart // the partitions that are not idle (fetch_idle.go), in reading order
 	idle      topics.Watchlist[*sessionPart]
-	rechecked time.Time // when the idle parts were last read
+	rechecked time.Time // when the idle partitions were last read
 	revision  uint64    // [topics.Registry.Revision] at that time
 }
 
@@ -57,14 +57,14 @@ type sessionPart struct {
 	removed           bool              // the client has removed it from the session
 	idle              bool              // see fetch_idle.go
 	served            bool              // has records in the response that is being built
-	visibleBytes      int64             // as in fetchPart, when it became idle
+	visibleBytes      int64             // [topics.Partition.VisibleBytes] when the partition became idle
 }
 
 func (m *sessionPart) fetchPart() fetchPart {
 	return fetchPart{partKey: m.key, fetchParams: m.params, part: m.part, cached: m, visibleBytes: m.visibleBytes}
 }
 
-// create creates a session from a full fetch, if the cache has capacity for it.
+// create creates a session from a full fetch, if the session cache has capacity for it.
 func (ss *fetchSessions) create(f *fetchOp, principal string) {
 	s := &fetchSession{owner: principal, byID: byID(f.req), epoch: 1, parts: make(map[partKey]*sessionPart, len(f.parts))}
 	for i := range f.parts {
@@ -164,7 +164,8 @@ func (s *fetchSession) trimUnchanged(f *fetchOp) {
 	for i := range f.parts {
 		p := &f.parts[i]
 		m := p.cached
-		hw, start := m.sentHW.Swap(p.hw), m.sentStart.Swap(p.logStart) // -1 after an error, so the next result counts as changed
+		// After an error both values are -1, so the next result counts as changed.
+		hw, start := m.sentHW.Swap(p.hw), m.sentStart.Swap(p.logStart)
 		changed := f.full || p.code != 0 || p.diverged != nil || p.preferred != 0 || p.bytes() > 0 || p.hw != hw || p.logStart != start
 		if !changed {
 			s.markIdle(f, p)
@@ -177,7 +178,7 @@ func (s *fetchSession) trimUnchanged(f *fetchOp) {
 	s.reorder()
 }
 
-// reorder removes the idle partitions from s.order, and moves the served ones to its end.
+// reorder removes the idle partitions from s.order, and moves the partitions that got records to its end.
 func (s *fetchSession) reorder() {
 	var served []*sessionPart
 	all := s.order

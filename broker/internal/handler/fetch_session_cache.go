@@ -12,12 +12,11 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// evictionAge is how long a session is protected from eviction. It counts from the session's last use or, if the new
-// session is larger, from its creation.
+// evictionAge is how long a session is protected from eviction. Any new session may evict a session that has been
+// unused for this long. A larger new session may also evict one that was created this long ago.
 const evictionAge = 2 * time.Minute
 
-// maxSessionParts bounds the partitions of all sessions together. Each takes some
-// 200 bytes.
+// maxSessionParts limits the total number of partitions in all sessions. Each partition takes about 200 bytes.
 const maxSessionParts = 500_000
 
 // fetchSessions is the cache of fetch sessions. Lock order: fetchSession.mu, then fetchSessions.mu.
@@ -26,8 +25,8 @@ type fetchSessions struct {
 
 	mu                sync.Mutex
 	byID              map[int32]*fetchSession
-	parts             int             // of all sessions
-	removed           []*fetchSession // removed while mu is held; unlock cleans them up
+	parts             int             // the number of partitions in all sessions
+	removed           []*fetchSession // sessions removed while mu is held; the method unlock cleans them up
 	evicted, rejected uint64
 }
 
@@ -53,7 +52,8 @@ func (ss *fetchSessions) insert(s *fetchSession, now time.Time) bool {
 	return true
 }
 
-// evictForLocked evicts as many sessions as s needs, or none if it would not fit even then. A follower needs no free slot.
+// evictForLocked evicts as many sessions as are needed to make room for s, and reports whether s fits. It evicts none
+// if s would not fit even then. A follower's session may exceed the limit on the number of sessions.
 func (ss *fetchSessions) evictForLocked(s *fetchSession, now time.Time) bool {
 	excess := ss.parts + s.size - maxSessionParts
 	if excess <= 0 && len(ss.byID) < ss.slots {
@@ -72,8 +72,9 @@ func (ss *fetchSessions) evictForLocked(s *fetchSession, now time.Time) bool {
 	return excess <= 0 && s.owner == server.Peer
 }
 
-// evictableLocked returns the sessions that may be evicted for a new one with size partitions. Unused sessions come
-// first, least recently used first; then old sessions that are smaller, smallest first.
+// evictableLocked returns the sessions that a new session may evict, in the order of eviction. size is the new
+// session's partition count. Unused sessions come first, starting with the least recently used. Old sessions that are
+// smaller than the new one follow, starting with the smallest.
 func (ss *fetchSessions) evictableLocked(size int, now time.Time) []*fetchSession {
 	var unused, smaller []*fetchSession
 	for _, s := range ss.byID {
@@ -88,15 +89,15 @@ func (ss *fetchSessions) evictableLocked(size int, now time.Time) []*fetchSessio
 	return append(unused, smaller...)
 }
 
-// removeLocked removes a session from the cache. The caller must release mu with unlock.
+// removeLocked removes a session from the cache. The caller must release mu by calling the method unlock.
 func (ss *fetchSessions) removeLocked(s *fetchSession) {
 	delete(ss.byID, s.id)
 	ss.parts -= s.size
 	ss.removed = append(ss.removed, s)
 }
 
-// unlock releases mu, and then unregisters the idle partitions of removed sessions. That takes the lock of each
-// partition, and the fetches of other sessions must not wait for those locks.
+// unlock releases mu, and then stops watching the idle partitions of removed sessions. The second step takes the lock
+// of each partition. It happens outside mu, so that the fetches of other sessions need not wait for those locks.
 func (ss *fetchSessions) unlock() {
 	removed := ss.removed
 	ss.removed = nil

@@ -19,7 +19,7 @@ import (
 const (
 	groupCoordinator       = 0
 	transactionCoordinator = 1
-	shareCoordinator       = 2 // of the state of a share partition
+	shareCoordinator       = 2 // coordinates the state of a share partition
 )
 
 func (h *groupAPI) findCoordinator(ctx context.Context, r *request) kmsg.Response {
@@ -67,7 +67,7 @@ func (h *groupAPI) authorizeCoordinator(r *request, req *kmsg.FindCoordinatorReq
 	}
 }
 
-// coordinatorNode returns the coordinator of key. Its error is retriable only if the cause is temporary, because
+// coordinatorNode returns the coordinator of key. The error is retriable only if its cause is temporary. Otherwise
 // clients would retry forever.
 func (h *groupAPI) coordinatorNode(ctx context.Context, live nodeList, kind int8, key string) (node, *kerr.Error) {
 	topic := statelog.OffsetsTopic

@@ -3,8 +3,8 @@
 // Package handler serves the requests of the Kafka protocol.
 //
 // [Handler.Handle] decodes a request, finds its handler in the table of dispatch.go, and encodes the response. Each
-// handler is a method of one API family (families.go), in a file named after the request. A handler checks the client's
-// permissions with the [Authorizer] before it does anything else.
+// handler is a method of an API family, a struct that related requests share (families.go). It is in a file named after
+// the request. A handler checks the client's permissions with the [Authorizer] before it does anything else.
 //
 // The handlers validate and translate. Logs, groups, transactions and metadata are managed by the packages in [Deps].
 package handler

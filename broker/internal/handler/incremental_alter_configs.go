@@ -36,8 +36,8 @@ func (h *configAPI) incrementalAlterConfigs(ctx context.Context, r *request) kms
 	return resp
 }
 
-// incrementalChange returns a change that applies changes in order. Deleting an unknown config is allowed, because the
-// config is unset either way.
+// incrementalChange returns a function that applies the requested changes in order. Deleting an unknown config is
+// allowed, because the config is unset either way.
 func (h *configAPI) incrementalChange(r resource, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) topics.ConfigChange {
 	return func(old map[string]string) (map[string]string, error) {
 		seen := make(map[string]bool)
@@ -104,7 +104,8 @@ func (r resource) noList(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) e
 	return refusal.New(conf.ErrInvalid, "Can't %v to key %s because its type is not LIST.", c.Op, c.Name)
 }
 
-// changeList adds the elements of elems to the list before, or removes them from it. The result has no duplicates.
+// changeList returns the comma-separated list named before with the elements of elems added or, unless add is set,
+// removed. The result has no duplicates.
 func changeList(before, elems string, add bool) string {
 	list, skip := conf.Elements(before), make(map[string]bool)
 	for _, e := range conf.Elements(elems) {

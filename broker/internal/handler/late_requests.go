@@ -12,17 +12,19 @@ import (
 	"github.com/millrace/millrace/broker/internal/server"
 )
 
-// lateRequests detects requests that arrive after their client has given up on them and resent them. Before version 2
-// of transactions (KIP-890), all transactions of a producer have the same epoch, so a request does not identify its
-// transaction: an EndTxn that the network has delayed would end the next transaction halfway. But a client closes the
-// connection when it gives up on a request, so a late request is directly followed by the end of its connection.
+// lateRequests detects requests that arrive after their client has given up on them and resent them.
+//
+// Before version 2 of transactions (KIP-890), all transactions of a producer have the same epoch, so a request does not
+// identify its transaction. An EndTxn that the network has delayed would therefore end the next transaction halfway.
+// Such a request can be recognized, because a client closes the connection when it gives up on a request: the close
+// arrives directly after the late request.
 type lateRequests struct {
 	mu   sync.Mutex
 	last map[sender]weak.Pointer[server.Conn] // the connection of each sender's last request
 }
 
-// A sender is a producer and a request key. The key matters because a client may use a separate connection for each
-// key.
+// A sender is a combination of a producer and an API key. The key matters because a client may use a separate
+// connection for each key.
 type sender struct {
 	producerID int64
 	epoch      int16
@@ -30,14 +32,15 @@ type sender struct {
 }
 
 const (
-	// closeGrace is how long after a connection's last request its close may arrive.
+	// closeGrace is how long to wait, after a request, for the close of its connection.
 	closeGrace = 50 * time.Millisecond
 	// maxSenders limits the size of lateRequests.last, which is cleared when it is full.
 	maxSenders = 50_000
 )
 
-// isLate reports whether the client has closed the connection of a request. It waits closeGrace for that, but only if
-// the sender's previous request came over another connection.
+// isLate reports whether the client has closed the connection of a request. Only a request that arrives on another
+// connection than the sender's previous request can be late. For such a request, isLate waits up to closeGrace for the
+// close.
 func (l *lateRequests) isLate(ctx context.Context, r *request, producerID int64, epoch int16) bool {
 	s, conn := sender{producerID, epoch, r.Key()}, weak.Make(r.conn)
 	l.mu.Lock()

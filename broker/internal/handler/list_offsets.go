@@ -29,7 +29,7 @@ func (h *fetchAPI) listOffsets(_ context.Context, r *request) kmsg.Response {
 	req := r.Request.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	twice := duplicatePartitions(req)
-	at := make(map[string]int) // index in resp.Topics: as in Kafka, each topic and partition appears once
+	at := make(map[string]int) // by topic, its index in resp.Topics; as in Kafka, nothing is listed twice
 	for _, rt := range req.Topics {
 		denied := codeOf(h.auth.authorize(r, acl.Describe, acl.Topic(rt.Topic)))
 		for _, rp := range rt.Partitions {
@@ -70,8 +70,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// duplicatePartitions returns the partitions that a request names more than once. Each value is false; the caller sets
-// it when the partition is in the response.
+// duplicatePartitions returns the partitions that a request names more than once. All values in the map are false. The
+// caller sets a value to true once it has added the partition to the response.
 func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	seen := make(map[topicPartition]bool)
 	twice := make(map[topicPartition]bool)

@@ -22,8 +22,9 @@ func lookup(all *topics.Registry, byID bool, name string, id topics.ID) (*topics
 	return nil, kerr.UnknownTopicOrPartition.Code
 }
 
-// lookupPartition finds a partition that this broker leads. epoch is the leader epoch that the client knows, or -1. It
-// returns an error code if the partition does not exist, has another epoch, or has another leader.
+// lookupPartition finds a partition that this broker leads. The argument epoch is the leader epoch that the client
+// knows, or -1. lookupPartition returns an error code if the partition does not exist, has another epoch, or has
+// another leader.
 func (e *env) lookupPartition(name string, partition, epoch int32) (*topics.Partition, int16) {
 	t, code := lookup(e.topics, false, name, topics.ID{})
 	if code != 0 {
@@ -39,8 +40,8 @@ func (e *env) lookupPartition(name string, partition, epoch int32) (*topics.Part
 	return p, code
 }
 
-// checkEpoch returns an error code if the leader epoch that a client knows differs from the partition's. known is -1 if
-// the client knows none.
+// checkEpoch returns an error code if the leader epoch that a client knows differs from the partition's. The argument
+// known is the client's epoch, or -1 if it knows none.
 func checkEpoch(p *topics.Partition, known int32) int16 {
 	switch {
 	case known == -1 || known == p.Epoch:

@@ -24,7 +24,8 @@ func (h *topicAPI) metadata(ctx context.Context, r *request) kmsg.Response {
 		return rejectMetadata(req, resp, kerr.InvalidRequest.Code)
 	}
 	if slices.ContainsFunc(req.Topics, func(q kmsg.MetadataRequestTopic) bool { return q.Topic == nil && q.TopicID == topics.ID{} }) {
-		return rejectMetadata(req, resp, kerr.UnknownServerError.Code) // Kafka's code for neither a name nor an id
+		// Kafka returns this code for a topic that has neither a name nor an id.
+		return rejectMetadata(req, resp, kerr.UnknownServerError.Code)
 	}
 	live := h.liveNodes(r.conn.Listener)
 	for _, n := range live {

@@ -37,8 +37,8 @@ type batchAppend struct {
 	noZstd        bool                      // the request's version predates zstd
 	check         func(seglog.Record) error // the application's record check, or nil
 	resp          *kmsg.ProduceResponseTopicPartition
-	firstOfTxn    *seglog.Batch // the batch, while it waits for verification: see beginTransactions
-	verifications int           // how often firstOfTxn has needed the transaction coordinator
+	firstOfTxn    *seglog.Batch // the batch, if it begins a transaction and awaits verification
+	verifications int           // how often the transaction coordinator was asked about firstOfTxn
 	end           int64         // offset after the batch, once appended
 	err           error
 
@@ -96,7 +96,8 @@ func keepLastBatches(t *kmsg.ProduceRequestTopic) {
 	t.Partitions = kept
 }
 
-// surelyDistinct reports whether the partition numbers differ in their low 12 bits. It spares most requests a map.
+// surelyDistinct reports whether the partition numbers differ in their low 12 bits, which proves that none is repeated.
+// This test is cheaper than a map, and succeeds for most requests.
 func surelyDistinct(partitions []kmsg.ProduceRequestTopicPartition) bool {
 	var seen [64]uint64
 	for i := range partitions {
@@ -110,8 +111,8 @@ func surelyDistinct(partitions []kmsg.ProduceRequestTopicPartition) bool {
 	return true
 }
 
-// firstError returns the first error in the response to acks=0, which is not sent. As in Kafka, the error closes the
-// connection, so that the client refreshes its metadata.
+// firstError returns the first error in a response. It is used for acks=0, where the response is not sent. As in Kafka,
+// the error closes the connection, so that the client refreshes its metadata.
 func firstError(resp *kmsg.ProduceResponse) error {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -197,7 +198,8 @@ func (h *produceAPI) appendBatch(w *batchAppend) { w.finish(tryAppend(w)) }
 func (w *batchAppend) reject(err error) {
 	var original seglog.Appended
 	written := false
-	if w.part.Log != nil { // on a follower too: it may be the leader when the producer's next batch arrives
+	// A follower records the rejection too, because it may be the leader when the producer's next batch arrives.
+	if w.part.Log != nil {
 		original, written = w.part.Log.Refuse(w.batch, time.Now())
 	}
 	if !written || !w.part.Leads() {
@@ -210,8 +212,9 @@ func (w *batchAppend) reject(err error) {
 
 // finish records the outcome of an append, unless the batch first needs verification by the transaction coordinator.
 func (w *batchAppend) finish(a seglog.Appended, err error) {
-	// The marker of the previous transaction may arrive during the verification and invalidate the ticket, so the
-	// verification is retried.
+	// The marker of the producer's previous transaction may arrive during the verification. That invalidates the
+	// ticket, the log's proof that no transaction has ended meanwhile (see [seglog.Batch]), so the verification is
+	// retried.
 	const maxVerifications = 3
 	if errors.Is(err, seglog.ErrUnverified) && w.verifications < maxVerifications {
 		w.firstOfTxn.Ticket = a.Ticket
@@ -339,7 +342,7 @@ func flushAll(ctx context.Context, work []batchAppend) {
 // awaitAll waits until the high watermark of each partition has passed its batch.
 func awaitAll(ctx context.Context, work []batchAppend, timeout time.Duration) {
 	if !slices.ContainsFunc(work, func(w batchAppend) bool { return w.err == nil && w.part.HighWatermark() < w.end }) {
-		return // always the case without followers; a timer would add 3% to the cost of a short request
+		return // nothing to wait for, as always without followers; a timer would add 3% to a short request
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, 0))
 	defer cancel()
@@ -364,7 +367,7 @@ func (h *produceAPI) report(w *batchAppend, r *request) {
 	level := h.log.Debug
 	if isStorage(w.resp.ErrorCode) {
 		level = h.log.Error
-	} else if w.check != nil && len(w.resp.ErrorRecords) > 0 || errors.Is(w.err, topics.ErrMirror) { // many clients hide the reason
+	} else if w.check != nil && len(w.resp.ErrorRecords) > 0 || errors.Is(w.err, topics.ErrMirror) { // many clients hide the reason, so log it
 		level = h.log.Warn
 	}
 	level("produce", "topic", w.part.Topic.Name, "partition", w.part.Index,
@@ -422,10 +425,12 @@ func (h *produceAPI) respondBeforeAppend(work []batchAppend, resp *kmsg.ProduceR
 	return resp
 }
 
-// beginTransactions appends the batches that are the first of a transaction in their partition. It first adds the
-// partitions to the transaction at the coordinator; for older clients, which add them themselves, it only verifies that
-// they have. It reports whether there were such batches, in which case the caller repeats the call, because some may
-// need another verification.
+// beginTransactions appends the batches that are the first of a transaction in their partition. It first asks the
+// coordinator to add these partitions to the transaction. Older clients add partitions themselves, so for them the
+// coordinator only verifies that they have done so.
+//
+// The result reports whether there were any such batches. If so, the caller calls beginTransactions again, because a
+// batch may need another verification.
 func (h *produceAPI) beginTransactions(ctx context.Context, req *kmsg.ProduceRequest, work []batchAppend) bool {
 	var first []*batchAppend
 	var partitions []txn.Partition

@@ -46,7 +46,7 @@ func checkRecords(w *batchAppend, h *recordbatch.Header, cfg *conf.Topic) (seglo
 		c.limitTimes(time.Now().UnixMilli(), cfg)
 	}
 	valid, invalid := seglog.ValidateBatch(w.batch, len(w.batch))
-	if invalid != nil && !c.claimsAppendTime { // with claimsAppendTime, the errors of the records are more specific
+	if invalid != nil && !c.claimsAppendTime { // if claimsAppendTime is set, the records' own errors are more specific
 		return valid, invalid
 	}
 	if !compressed && w.check == nil && !c.needsKey && !c.claimsAppendTime && c.earliest <= 0 && h.MaxTimestamp <= c.latest {
@@ -57,7 +57,8 @@ func checkRecords(w *batchAppend, h *recordbatch.Header, cfg *conf.Topic) (seglo
 	if w.check != nil || c.claimsAppendTime || c.maxBytes < seglog.KeyedBytes {
 		skip = nil
 	}
-	if compressed && w.check == nil { // the application's check may block, so it must not hold a slot
+	// The application's check may block, so it must not run while holding the semaphore.
+	if compressed && w.check == nil {
 		w.unpackers.slots <- struct{}{}
 		defer func() { <-w.unpackers.slots }()
 	}
@@ -92,7 +93,7 @@ type recordCheck struct {
 	bad   int
 }
 
-// limitTimes sets the limits on timestamps, without overflow.
+// limitTimes sets the range of allowed timestamps from the topic's configs, without overflow.
 func (c *recordCheck) limitTimes(nowMs int64, cfg *conf.Topic) {
 	c.earliest = nowMs - cfg.MaxBeforeMs
 	if cfg.MaxAfterMs < math.MaxInt64-nowMs {

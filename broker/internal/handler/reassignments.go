@@ -15,8 +15,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// The requests of kafka-reassign-partitions. On a single broker, the only valid target of a partition is that broker,
-// and each broker has one data directory, so such moves complete immediately.
+// The requests of kafka-reassign-partitions. Two kinds of moves have nothing to do and complete immediately: a
+// reassignment on a single broker, whose only valid target is that broker, and a move between data directories, because
+// a broker has only one.
 
 // listReassignments is ListPartitionReassignments (46), version 0.
 func (h *clusterAPI) listReassignments(_ context.Context, r *request) kmsg.Response {

@@ -24,8 +24,8 @@ const (
 	recordLimit    = 1
 )
 
-// noOtherLeader is the leader id and epoch in CurrentLeader. Kafka leaves them 0, which franz-go interprets as a move
-// to node 0; it then hides the partition's error.
+// noOtherLeader is the leader id and epoch to send in CurrentLeader. Kafka sends 0, but franz-go interprets 0 as a move
+// to node 0 and then hides the partition's error.
 const noOtherLeader = -1
 
 func (h *shareAPI) shareFetch(ctx context.Context, r *request) kmsg.Response {
@@ -72,7 +72,8 @@ func (h *shareAPI) shareFetchOf(r *request, req *kmsg.ShareFetchRequest) *share.
 	return f
 }
 
-// A shareFetchResponse is a response whose records are still in the log, like a [fetchAnswer].
+// A shareFetchResponse is a ShareFetch response whose records stay in the log until they are sent, like a
+// [fetchResponse].
 type shareFetchResponse struct {
 	*kmsg.ShareFetchResponse // without its topics
 	log                      *slog.Logger

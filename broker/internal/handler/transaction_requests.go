@@ -18,8 +18,8 @@ import (
 
 // The requests for the transaction coordinator: see package txn.
 
-// fencedCode replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if old is set, for request versions that predate the
-// former code.
+// fencedCode replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH if the argument old is set. Callers set it for
+// request versions that predate PRODUCER_FENCED.
 func fencedCode(old bool, code int16) int16 {
 	if old && code == kerr.ProducerFenced.Code {
 		return kerr.InvalidProducerEpoch.Code
@@ -110,7 +110,7 @@ func (h *transactionAPI) addPartitionsToTxn(ctx context.Context, r *request) kms
 	return resp
 }
 
-// addPartitionsOf adds the partitions of one transaction, all or none. check authorizes each topic.
+// addPartitionsOf adds the partitions of one transaction, all or none. The function check authorizes each topic.
 func (h *transactionAPI) addPartitionsOf(ctx context.Context, t *kmsg.AddPartitionsToTxnRequestTransaction, version int16, check func(topic string) error) kmsg.AddPartitionsToTxnResponseTransaction {
 	var all []txn.Partition
 	failed := make(map[txn.Partition]int16)

@@ -10,7 +10,8 @@ import (
 
 // unknownTopics limits the logging of requests for topics that do not exist. Clients repeat these requests, often
 // without telling their users, so each topic is logged once a minute. A client that only checks whether a topic exists
-// may be about to create it, so it is logged only if it still asks some seconds later.
+// may be about to create the topic. Its request is therefore logged only if the topic is still being requested some
+// seconds later.
 type unknownTopics struct {
 	mu   sync.Mutex
 	seen map[string]unknownTopic // by name
@@ -23,7 +24,7 @@ type unknownTopic struct {
 
 const (
 	unknownTopicPeriod = time.Minute
-	unknownTopicWait   = 5 * time.Second // for a client that does not ask for the topic to be created
+	unknownTopicWait   = 5 * time.Second // the delay for a client that does not ask for auto-creation
 	maxUnknownTopics   = 1000            // limits the size of unknownTopics.seen
 )
 
