@@ -17,11 +17,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
+// This file finds or founds the cluster at a broker's first start. The broker probes its seeds, which are the
+// configured addresses of the cluster's brokers.
+
 // A probeReply is a broker's response to another broker that is looking for its cluster.
 type probeReply struct {
 	Directory uint64
-	Member    bool // it has founded or joined a cluster
-	Single    bool // it has the data of a single broker, and is about to found a cluster
+	Member    bool // the responding broker has founded or joined a cluster
+	Single    bool // it has run as a single broker, and is about to found a cluster with that data
 	Seeds     []string
 }
 
@@ -30,12 +33,12 @@ const askProbe mesh.Method[struct{}, probeReply] = "standing"
 // probePause is the time between two rounds of probing the other brokers.
 const probePause = 100 * time.Millisecond
 
-// findCluster blocks until a data directory that is not a member yet has founded a cluster or discovered an existing
-// one.
+// findCluster blocks until this broker has founded a cluster or discovered an existing one. It is called if the data
+// directory does not belong to a cluster yet.
 //
-// A directory with the data of a single broker founds a cluster immediately. Among empty directories the first seed
-// does, but only if all seeds respond that they are empty too and have the same seed list: a broker that has lost its
-// disk must not found a second cluster.
+// A broker whose directory has the data of a single broker founds a cluster immediately. If all directories are empty,
+// the first seed founds the cluster. It first waits until all other seeds have responded that they are empty and have
+// the same seed list. Otherwise a broker that has lost its disk could found a second cluster.
 func (m *Member) findCluster(ctx context.Context) error {
 	cfg := &m.cfg.Quorum
 	for round := 0; ; round++ {
@@ -72,7 +75,7 @@ func (m *Member) setProbeReply(member, single bool) {
 
 // A survey summarizes the responses of the other seeds.
 type survey struct {
-	member, single           string  // address of a seed in that state
+	member, single           string  // the address of a seed whose reply has Member set, or Single set
 	unreachable, wrongSecret []error // seeds with a wrong secret count as unreachable too
 	otherList                error
 }

@@ -29,13 +29,13 @@ const (
 // errUnknownOutcome is returned for a change that may or may not have been committed.
 var errUnknownOutcome = refusal.New(kerr.RequestTimedOut, "The controller has not confirmed the change in time. It may still take effect.")
 
-// A proposal is the change that the member waits for.
+// A proposal is a metadata change that this member has sent to the controller, and whose outcome it awaits.
 type proposal struct {
 	id      uint64
 	outcome chan error // buffered for the single outcome
 }
 
-// publishAll publishes the node's updates to the metadata store, until the member stops.
+// publishAll publishes each metadata update of the Raft node to the metadata store, until the member stops.
 func (m *Member) publishAll() {
 	for {
 		select {
@@ -73,7 +73,8 @@ func (m *Member) logBrokers(records []meta.Record) {
 	}
 }
 
-// published wakes the goroutines that wait for an image. The first update after a proposal determines its outcome.
+// published is called after an update has been published. It wakes the goroutines that wait for new metadata. It also
+// decides the pending proposal: the proposal has succeeded only if this update contains it.
 func (m *Member) published(u quorum.Update) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -95,7 +96,7 @@ func (m *Member) published(u quorum.Update) {
 	m.pending = nil
 }
 
-// Await blocks until the broker has applied an image for which done reports true.
+// Await blocks until the function done returns true for the metadata that the broker has applied.
 func (m *Member) Await(ctx context.Context, done func(*meta.Image) bool) error {
 	for {
 		m.mu.Lock()
@@ -119,7 +120,8 @@ func (m *Member) AwaitOffset(ctx context.Context, offset int64) error {
 	return m.Await(ctx, func(image *meta.Image) bool { return image.Offset >= offset })
 }
 
-// AwaitLogged is like [Member.Await], but periodically logs that the broker is waiting for whom.
+// AwaitLogged is like [Member.Await], but periodically logs a warning. The argument whom names what the broker is
+// waiting for.
 func (m *Member) AwaitLogged(ctx context.Context, whom string, done func(*meta.Image) bool) error {
 	for {
 		round, cancel := context.WithTimeout(ctx, waitNotice)

@@ -43,12 +43,12 @@ type Config struct {
 type Member struct {
 	Mesh *mesh.Mesh
 	Meta *meta.Store
-	Self meta.Broker // as it was registered
+	Self meta.Broker // this broker's registration, as of joining
 
 	cfg    Config
 	log    *slog.Logger
 	disk   *quorum.Disk
-	events chan event // run by the node's goroutine
+	events chan event // functions to run on the goroutine that owns the Raft node
 	probed atomic.Pointer[probeReply]
 
 	ctx    context.Context // ends at Close, or when the node fails: see [Member.Err]
@@ -60,17 +60,18 @@ type Member struct {
 
 	mu      sync.Mutex
 	updates []quorum.Update // not published yet
-	arrived chan struct{}   // signals that updates may be non-empty
-	image   *meta.Image     // the last that was published
+	arrived chan struct{}   // signals that the field updates may be non-empty
+	image   *meta.Image     // the metadata that was published last
 	moved   chan struct{}   // closed when image is replaced
 	pending *proposal
 }
 
-// An event is a function that runs on the node's goroutine.
+// An event is a function that runs on the goroutine that owns the Raft node.
 type event func(n *quorum.Node, now time.Time)
 
-// Join founds a cluster or joins one, and returns once the controller has registered this run of the broker. The broker
-// is fenced until it reports that it is serving. The member takes ownership of socket, on which other brokers connect.
+// Join founds a cluster or joins one, and returns once the controller has registered this run of the broker. A run is
+// the time from a start to the next stop. The broker is fenced until it reports that it is serving. The member takes
+// ownership of socket, on which other brokers connect.
 func Join(ctx context.Context, cfg Config, socket net.Listener) (_ *Member, err error) {
 	m := &Member{
 		cfg: cfg, log: cfg.Quorum.Logger, events: make(chan event, 256),
@@ -124,7 +125,8 @@ func (m *Member) start(ctx context.Context) error {
 	})
 }
 
-// checkLogs clears the clean-stop flag if logs have changed since the stop. [quorum.Start] then saves the result.
+// checkLogs clears the record of the last clean stop if logs have changed since that stop. The change is in memory
+// only, and [quorum.Start] saves it.
 func (m *Member) checkLogs() {
 	self := &m.disk.Self
 	if self.CleanEpoch == 0 {
@@ -139,7 +141,8 @@ func (m *Member) checkLogs() {
 // errClosed is [Member.Err] after Close.
 var errClosed = errors.New("the broker has left the cluster")
 
-// Close leaves the cluster. clean says that all logs are synced and closed, so the broker stays eligible as a leader.
+// Close leaves the cluster. The caller sets clean if all logs are synced and closed. The broker then stays eligible as
+// a leader.
 func (m *Member) Close(clean bool) error {
 	m.cancel(errClosed)
 	m.wg.Wait()
@@ -237,8 +240,9 @@ func (m *Member) carryOut(fx *quorum.Effects) error {
 	return nil
 }
 
-// checkStatus isolates or stops the member according to the controller's responses. A rejection counts only once it has
-// persisted: it may be caused by a broker that died a moment ago.
+// checkStatus acts on the controller's responses. It isolates the member (see [Member.Isolated]) if they stop coming.
+// If the controller keeps rejecting the broker, checkStatus first isolates the member and later returns an error. A
+// brief rejection is ignored, because its cause may be another broker that died a moment ago.
 func (m *Member) checkStatus(s quorum.Status) error {
 	if *m.status.Load() != s {
 		m.status.Store(&s)
@@ -249,7 +253,8 @@ func (m *Member) checkStatus(s quorum.Status) error {
 		m.isolate(m.joined.Load() && time.Since(s.Answered) > patience)
 	case refused > patience:
 		return fmt.Errorf("the controller rejects this broker: %s", s.Refusal)
-	case refused > m.session()/2 && !m.isolated.Swap(true): // by now it has responded to the request that removed it
+	// A removed broker has had time to respond to the request that removed it.
+	case refused > m.session()/2 && !m.isolated.Swap(true):
 		m.cfg.Isolated()
 	}
 	return nil
@@ -266,13 +271,13 @@ func (m *Member) isolate(isolated bool) {
 	}
 }
 
-// Isolated reports whether the controller has not responded for two session timeouts. Other brokers may lead this
-// broker's partitions by then.
+// Isolated reports whether the controller has not responded for two session timeouts. After that time, other brokers
+// may have taken over this broker's partitions.
 func (m *Member) Isolated() bool { return m.isolated.Load() }
 
-// Unconfirmed reports whether other brokers could have taken over this broker's partitions unnoticed: it knows no
-// controller, or has had no response for half a session timeout. A controller that is cut off responds to itself until
-// it steps down.
+// Unconfirmed reports whether other brokers may have taken over this broker's partitions without its knowledge. That is
+// possible if the broker knows no controller, or has had no response for half a session timeout. Note that a controller
+// that is cut off from the other brokers still responds to its own heartbeats until it steps down.
 func (m *Member) Unconfirmed() bool {
 	s := m.status.Load()
 	return s.Leader == 0 || time.Since(s.Answered) > m.session()/2
@@ -283,8 +288,8 @@ func (m *Member) Controller() (meta.Broker, bool) {
 	return m.Meta.Image().BrokerWith(m.status.Load().Leader)
 }
 
-// AwaitVoters blocks until the quorum has its target number of voters, for at most one session timeout. Until then,
-// losing the first broker would stop a new cluster.
+// AwaitVoters blocks until the quorum has its target number of voters, for at most one session timeout. A new cluster
+// with too few voters would stop if it lost its first broker.
 func (m *Member) AwaitVoters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, m.session())
 	defer cancel()

@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/broker/internal/quorum"
 )
 
-// A ticker schedules a node's ticks. While the node is [quorum.Node.Calm], ticks are less frequent and aligned by
-// package beat.
+// A ticker schedules the ticks of a Raft node. While no timeout is near ([quorum.Node.Calm]), ticks are less frequent,
+// and package beat aligns them with the other timers of the process.
 type ticker struct {
 	*time.Timer
 	cfg     *quorum.Config
-	fired   bool // set by the receiver of C
+	fired   bool // set by the goroutine that receives from the timer's channel
 	resting bool
 }
 
@@ -23,10 +23,11 @@ func newTicker(cfg *quorum.Config) *ticker {
 	return &ticker{Timer: time.NewTimer(cfg.Tick()), cfg: cfg}
 }
 
-// set is called after each event of the node.
+// set schedules the next tick, if needed. It is called after each event of the node.
 func (t *ticker) set(calm bool) {
 	switch {
-	case t.resting && !calm: // all followers learn of their leader's death together, and must not campaign in lockstep
+	// All followers learn of their leader's death together. A random delay keeps them from campaigning in lockstep.
+	case t.resting && !calm:
 		t.Reset(rand.N(t.cfg.Tick()))
 	case !t.fired:
 		return

@@ -12,10 +12,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
+// Terms in this file: a run of a broker lasts from its start to its stop. A fenced broker is starting, stopped or
+// unreachable. A draining broker is handing its partitions over. The ELR (eligible leader replicas, KIP-966) of a
+// partition lists the replicas that have left the ISR but have all committed records.
+
 // Config configures a controller.
 type Config struct {
 	SessionTimeout time.Duration // broker.session.timeout.ms
-	// PreferredInterval is the time between two elections of all preferred leaders; 0 disables them.
+	// PreferredInterval is how often leadership moves back to the preferred leaders. 0 disables these moves.
 	PreferredInterval time.Duration
 	// MinISR and Unclean apply unless the topic or the cluster sets min.insync.replicas or
 	// unclean.leader.election.enable.
@@ -28,7 +32,7 @@ type Config struct {
 // A Controller makes the decisions for one term of the Raft leader.
 type Controller struct {
 	cfg       Config
-	sessions  map[uint64]*session // by directory
+	sessions  map[uint64]*session // by the id of the broker's data directory
 	preferred time.Time           // when preferred leaders are elected next
 }
 
@@ -40,9 +44,9 @@ func New(cfg Config, now time.Time) *Controller {
 // A draft is a metadata change under construction.
 type draft struct {
 	*Controller
-	m       *meta.Image // with records applied
+	m       *meta.Image // the metadata after applying the records below
 	records []meta.Record
-	err     error // of the first record that is invalid
+	err     error // the error of the first invalid record
 	damaged map[meta.PartitionID]damages
 }
 
@@ -55,8 +59,9 @@ func (d *draft) add(r meta.Record) {
 	d.m, d.records = m, append(d.records, r)
 }
 
-// Decide returns the records to apply after m: change, which a broker has requested and may be empty, followed by the
-// records that the controller derives from it, from the heartbeats and from the time.
+// Decide returns the records to apply to the metadata m. The result begins with the argument change, which holds the
+// records that a broker has requested and may be empty. Then come the records that the controller derives from that
+// change, from the heartbeats and from the time.
 func (c *Controller) Decide(now time.Time, m *meta.Image, change []meta.Record) ([]meta.Record, error) {
 	d := &draft{Controller: c, m: m, damaged: c.reportedDamage(m)}
 	d.admit(change)
@@ -104,8 +109,8 @@ func (d *draft) admit(change []meta.Record) {
 	}
 }
 
-// register assigns a broker epoch to a new run of a broker. The broker is fenced, so it leaves every ISR. Unless it
-// stopped cleanly, it leaves every ELR too.
+// register assigns a broker epoch to a new run of a broker. The broker starts out fenced, so it leaves every ISR.
+// Unless its last run stopped cleanly, it leaves every ELR too.
 func (d *draft) register(now time.Time, s *session) {
 	old, known := d.m.BrokerWith(s.Directory)
 	if known && s.Start <= old.Start || s.Start == 0 {
@@ -128,11 +133,12 @@ func (d *draft) register(now time.Time, s *session) {
 	d.reconcileAll(func(p *meta.Partition) {
 		if slices.Contains(p.ELR, id) {
 			p.ELR, p.LastKnownELR = without(p.ELR, id), union(p.LastKnownELR, id)
-			if damaged && len(p.ISR) == 0 { // it may have fewer records than replicas that left the ISR long ago
+			// The damaged replica may have fewer records than replicas that left the ISR long ago.
+			if damaged && len(p.ISR) == 0 {
 				p.LastKnownELR = union(p.LastKnownELR, p.Replicas...)
 			}
 		}
-		if !known && len(p.Replicas) > 1 { // its disk is empty
+		if !known && len(p.Replicas) > 1 { // the broker is new, so its disk is empty
 			p.LastKnownELR = without(p.LastKnownELR, id)
 		}
 	})
@@ -142,7 +148,8 @@ func (c *Controller) expired(now time.Time, s *session) bool {
 	return s.heard.IsZero() || now.Sub(s.heard) > c.cfg.SessionTimeout
 }
 
-// updateFencing fences, unfences or drains a broker according to its session, and reports whether it did.
+// updateFencing fences, unfences or drains a broker according to its session, and reports whether the broker's state
+// changed.
 func (d *draft) updateFencing(now time.Time, b meta.Broker, s *session) bool {
 	current := s.Start == b.Start
 	switch down := d.expired(now, s) || current && s.Phase == Stopped; {
@@ -173,7 +180,7 @@ func (d *draft) applyReport(leader int32, r *Report) {
 				b, _ := d.m.Broker(id)
 				return id == leader || i >= 0 && (slices.Contains(p.ISR, id) || b.Serves() && b.Epoch == asked.ISR[i].Epoch)
 			}))
-			p.Epoch++ // even if the ISR is unchanged: the new epoch signals the rejection
+			p.Epoch++ // even if the ISR is unchanged: the new epoch shows the leader that its proposal is decided
 		})
 	}
 	for _, l := range r.Logs {

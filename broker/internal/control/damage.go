@@ -8,13 +8,14 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A Damage reports that a broker's replica is damaged. A damaged replica stops fetching. The controller removes it from
-// the ISR and the ELR if another replica can lead, and bumps the leader epoch, so that a fetch from before the damage
-// cannot bring it back into the ISR. [Damage.MayRecopy] then becomes true.
+// A Damage reports that a broker's replica of a partition is damaged. A damaged replica stops fetching. If another
+// replica can lead, the controller removes the damaged one from the ISR and from the eligible leader replicas (ELR).
+// The controller also bumps the leader epoch, so that a fetch from before the damage cannot bring the replica back into
+// the ISR. [Damage.MayRecopy] then becomes true.
 type Damage struct {
 	meta.PartitionID
-	LeaderEpoch int32 // the last epoch in which it may have fetched, or -1
-	Unreadable  bool  `json:",omitempty"` // its log does not open
+	LeaderEpoch int32 // the last epoch in which the replica may have fetched, or -1
+	Unreadable  bool  `json:",omitempty"` // the replica's log cannot be opened
 }
 
 // MayRecopy reports whether a broker may replace its damaged replica by an empty one, given the partition's state.
@@ -35,7 +36,7 @@ func (all damages) has(id int32) bool {
 	return ok
 }
 
-// reportedDamage returns the damage that brokers have reported in their current runs.
+// reportedDamage returns the damage that brokers have reported since they last started.
 func (c *Controller) reportedDamage(m *meta.Image) map[meta.PartitionID]damages {
 	all := make(map[meta.PartitionID]damages)
 	for b := range m.Brokers.All() {
@@ -72,7 +73,8 @@ func (d *draft) shedDamaged(p *meta.Partition) {
 	}
 }
 
-// releaseDamaged bumps the leader epoch if that is all that keeps a damaged replica from being copied again.
+// releaseDamaged bumps the leader epoch if a damaged replica is waiting only for a new epoch before it may be copied
+// again.
 func (d *draft) releaseDamaged(p *meta.Partition) {
 	for id, x := range d.damaged[p.PartitionID] {
 		if x.LeaderEpoch == p.LeaderEpoch && p.Leader != meta.NoLeader && !candidate(p, id) {
@@ -88,13 +90,13 @@ func (d *draft) suspect(p *meta.Partition, id int32) bool {
 	return end.MayBeShort || d.damaged[p.PartitionID].has(id)
 }
 
-// readable returns the replicas in ids that are alive and whose logs open.
+// readable returns the replicas in ids whose brokers are alive and whose logs can be opened.
 func (d *draft) readable(p *meta.Partition, ids []int32) []int32 {
 	return only(ids, func(id int32) bool { return alive(d.m, id) && !d.damaged[p.PartitionID][id].Unreadable })
 }
 
-// passOverUnreadable corrects an unclean election of a replica whose log does not open. The broker that requested the
-// election could not know about the damage.
+// passOverUnreadable elects another replica if an unclean election has chosen one whose log cannot be opened. The
+// broker that requested the election could not know about the damage.
 func (d *draft) passOverUnreadable(p *meta.Partition) {
 	if others := d.readable(p, p.Replicas); d.damaged[p.PartitionID][p.Leader].Unreadable && len(p.ISR) == 1 && len(p.ELR) == 0 && len(others) > 0 {
 		electUnclean(p, others[0])

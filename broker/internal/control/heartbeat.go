@@ -16,26 +16,26 @@ type Phase uint8
 
 // The phases, in their order.
 const (
-	Starting Phase = iota // it recovers its logs
+	Starting Phase = iota // the broker is recovering its logs
 	Serving
-	Draining // it is about to stop, or its disk is failing; it may serve again
+	Draining // the broker is about to stop, or its disk is failing; it may return to Serving
 	Stopped
 )
 
-// An Identity identifies one run of a broker on a data directory.
+// An Identity identifies one run of a broker, from a start to the next stop, on one data directory.
 type Identity struct {
-	Directory uint64 // random
-	Start     int64  // counts the starts
+	Directory uint64 // the random id of the data directory
+	Start     int64  // how often a broker has started on the directory
 	// CleanEpoch is the broker epoch of the last run that has synced and closed all its logs.
 	CleanEpoch int64 `json:",omitempty"`
 	CleanLogs  int   `json:",omitempty"` // the number of those logs
 	CleanEnds  int64 `json:",omitempty"` // the sum of their end offsets
-	// DamagedEpoch replaces CleanEpoch once a later run has found those logs changed.
+	// DamagedEpoch takes over the value of CleanEpoch if a later run finds that those logs have changed.
 	DamagedEpoch int64 `json:",omitempty"`
 }
 
 // CheckLogs clears CleanEpoch if there are fewer cleanly closed logs than at the clean stop, or the sum of their end
-// offsets is lower. It reports whether it did.
+// offsets is lower. It reports whether it cleared CleanEpoch.
 func (id *Identity) CheckLogs(logs int, ends int64) (changed bool) {
 	if changed = id.CleanEpoch != 0 && (logs < id.CleanLogs || ends < id.CleanEnds); changed {
 		id.DamagedEpoch, id.CleanEpoch = id.CleanEpoch, 0
@@ -55,26 +55,26 @@ type Heartbeat struct {
 	Addr  string
 	Rack  string `json:",omitempty"`
 
-	Known int64 // the offset of the metadata on its disk
-	Deaf  bool  `json:",omitempty"` // it has had no response for half a session timeout
+	Known int64 // the offset of the metadata on the sender's disk
+	Deaf  bool  `json:",omitempty"` // the sender has had no response for half a session timeout
 	Report
 }
 
 // A Report is the state of a broker's listeners and replicas.
 type Report struct {
 	Phase     Phase
-	Applied   int64           // the metadata offset that its replicas have applied
+	Applied   int64           // the metadata offset that the broker's replicas have applied
 	Endpoints []meta.Endpoint `json:",omitempty"`
-	Proposals []isr.Proposal  `json:",omitempty"` // of the partitions that it leads
-	Logs      []LogEnd        `json:",omitempty"` // of its leaderless partitions, sorted by id
+	Proposals []isr.Proposal  `json:",omitempty"` // ISR changes for the partitions that the broker leads
+	Logs      []LogEnd        `json:",omitempty"` // the ends of its leaderless partitions, sorted by id
 	Damaged   []Damage        `json:",omitempty"`
 }
 
 // A LogEnd reports where a replica of a leaderless partition ends.
 type LogEnd struct {
 	meta.PartitionID
-	LeaderEpoch  int32 // the leaderless epoch, during which the log does not change
-	isr.EpochEnd       // for a log that does not open: how far it was durable
+	LeaderEpoch  int32 // the epoch in which the partition has no leader, so that the log cannot change
+	isr.EpochEnd       // if the log cannot be opened, the end of its durable part
 	// MayBeShort says that the log was truncated or had no checkpoint when it was opened.
 	MayBeShort bool `json:",omitempty"`
 }
@@ -82,14 +82,14 @@ type LogEnd struct {
 // A session holds the latest heartbeat of a data directory.
 type session struct {
 	Heartbeat
-	heard time.Time // zero: its process is known to be dead
-	// due is the metadata offset that the next heartbeat must have reached to renew the session. A broker that cannot
-	// keep up with the metadata is treated as unreachable.
+	heard time.Time // the time of the last contact; zero if the broker's process is known to be dead
+	// due is a metadata offset. The next heartbeat renews the session only if the broker's metadata has reached this
+	// offset. So a broker that cannot keep up with the metadata is treated as unreachable.
 	due int64
 }
 
-// Heard processes a heartbeat. It reports whether the broker should get a response that lets it serve, or returns why
-// the broker cannot be a member.
+// Heard processes a heartbeat. The result answer is true if the broker should get a response, which lets it keep
+// serving. If the broker cannot be a member of the cluster, refusal gives the reason.
 func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (answer bool, refusal string) {
 	if _, refusal = c.idFor(now, m, h); refusal != "" {
 		return false, refusal
@@ -140,7 +140,7 @@ func (c *Controller) runs(now time.Time, b *meta.Broker) bool {
 	return !b.Fenced || s != nil && s.Start > 0 && s.Phase != Stopped && !c.expired(now, s)
 }
 
-// idFor returns the node id for the sender of h, or why it gets none.
+// idFor returns the node id for the sender of h, or the reason why the sender gets no id.
 func (c *Controller) idFor(now time.Time, m *meta.Image, h *Heartbeat) (id int32, refusal string) {
 	if b, ok := m.BrokerWith(h.Directory); ok {
 		switch {

@@ -13,15 +13,20 @@ import (
 	"github.com/millrace/millrace/internal/debug/mutant"
 )
 
-// reconcileAll calls change for all partitions.
+// This file decides the leader and the replica sets of a partition. Besides the ISR, a partition has two such sets. The
+// ELR (eligible leader replicas, KIP-966) lists replicas that have left the ISR but have all committed records. The
+// last known ELR lists replicas that have lost their eligibility, through an unclean stop or damage, and may lack
+// records.
+
+// reconcileAll calls [draft.change] for every partition.
 func (d *draft) reconcileAll(edit func(*meta.Partition)) {
 	for p := range d.m.Partitions.All() {
 		d.change(p.PartitionID, edit)
 	}
 }
 
-// change edits and reconciles a partition, and adds a record if the partition has changed. edit may be nil, and must
-// not modify the lists in place.
+// change applies the function edit to a partition, reconciles the partition, and adds a record if it has changed. edit
+// may be nil. It must not modify the partition's slices in place.
 func (d *draft) change(id meta.PartitionID, edit func(*meta.Partition)) {
 	old, ok := d.m.Partition(id)
 	if !ok {
@@ -37,8 +42,9 @@ func (d *draft) change(id meta.PartitionID, edit func(*meta.Partition)) {
 	}
 }
 
-// successor gives p the epochs that follow old's. Removing a replica bumps the leader epoch too: otherwise the replica
-// could be added again and join the ISR with a log that it is about to delete.
+// successor sets the partition epoch and the leader epoch of p, which is the next state after old. Removing a replica
+// bumps the leader epoch too: otherwise the replica could be added again and join the ISR with a log that it is about
+// to delete.
 func successor(old *meta.Partition, p meta.Partition) meta.Partition {
 	p.Epoch = old.Epoch + 1
 	if p.Leader != old.Leader || len(without(old.Replicas, p.Replicas...)) > 0 {
@@ -89,7 +95,8 @@ func (d *draft) config(t *meta.Topic, name string) string {
 	return strings.TrimSpace(cmp.Or(t.Configs[name], d.m.ClusterConfigs[name]))
 }
 
-// setISR replaces the ISR. Below MinISR the high watermark does not advance, so replicas that leave stay eligible.
+// setISR replaces the ISR. While the ISR is smaller than MinISR, the high watermark does not advance. Replicas that
+// leave such an ISR keep all committed records, so they join the ELR.
 func setISR(p *meta.Partition, members []int32) {
 	if len(members) >= int(p.MinISR) {
 		p.ELR, p.LastKnownELR = nil, nil
@@ -102,8 +109,8 @@ func setISR(p *meta.Partition, members []int32) {
 // revive picks a member for an empty ISR. In order of preference:
 //
 //  1. a live replica in the ELR;
-//  2. if the ELR is empty, the longest log among the replicas that stopped uncleanly, or among all replicas if each of
-//     those shows signs of damage;
+//  2. if the ELR is empty, the longest log in the last known ELR, or among all replicas if the whole last known ELR
+//     shows signs of damage;
 //  3. if the topic allows unclean elections, the longest log of any live replica.
 func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
 	living := only(p.Replicas, func(id int32) bool { return alive(d.m, id) })
@@ -126,8 +133,9 @@ func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
 	}
 }
 
-// longestReadable is longest for the last known ELR. A log that does not open cannot lead. It also blocks shorter logs
-// from leading if committed records may exist only on damaged replicas.
+// longestReadable returns the replica of the last known ELR that has the longest log, or NoLeader. If the longest log
+// cannot be opened, the longest readable log is chosen. The exception is when at least MinISR of these replicas show
+// signs of damage: committed records may then exist only on damaged replicas, so no replica is chosen.
 func (d *draft) longestReadable(p *meta.Partition) int32 {
 	id := d.longest(p, p.LastKnownELR)
 	if !d.damaged[p.PartitionID][id].Unreadable {
@@ -139,8 +147,8 @@ func (d *draft) longestReadable(p *meta.Partition) int32 {
 	return d.longest(p, d.readable(p, p.LastKnownELR))
 }
 
-// longest returns the replica with the longest log, or NoLeader until all of ids have reported theirs. In a tie it
-// prefers an undamaged replica.
+// longest returns the replica in ids that has the longest log. It returns NoLeader until all of them have reported
+// their log ends. In a tie it prefers an undamaged replica.
 func (d *draft) longest(p *meta.Partition, ids []int32) int32 {
 	best, bestEnd := int32(meta.NoLeader), isr.EpochEnd{}
 	for _, id := range ids {
@@ -167,7 +175,7 @@ func prefer(p *meta.Partition) {
 	}
 }
 
-// reassign begins a move to target, replacing any move in progress.
+// reassign begins to move a partition to the replicas in target, and replaces any move in progress.
 func reassign(p *meta.Partition, target []int32) {
 	original := without(p.Replicas, p.Adding...)
 	p.Removing = without(p.Replicas, target...)
@@ -199,7 +207,7 @@ func serves(m *meta.Image, id int32) bool {
 	return b.Serves()
 }
 
-// first returns the first of ids that fits, or NoLeader.
+// first returns the first of ids for which the predicate is true, or NoLeader.
 func first(ids []int32, fits func(int32) bool) int32 {
 	if i := slices.IndexFunc(ids, fits); i >= 0 {
 		return ids[i]

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Takers returns the brokers that accept new replicas: those whose data directory is not cordoned (KIP-1066).
-// Neighbours in the list are in different racks where possible.
+// Takers returns the brokers that accept new replicas: those whose data directory is not cordoned (KIP-1066). Adjacent
+// brokers in the list are in different racks where possible.
 func Takers(m *meta.Image) []meta.Broker {
 	var all []meta.Broker
 	rank, inRack := make(map[int32]int), make(map[string]int)
@@ -51,13 +51,14 @@ func TooFewBrokers(factor, brokers int) error {
 		"cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, brokers)
 }
 
-// grow adds serving brokers to replicas, until there are factor.
+// grow adds serving brokers to replicas until the list has the length factor.
 func grow(m *meta.Image, replicas []int32, factor, turn int) []int32 {
 	return pick(m, slices.DeleteFunc(Takers(m), func(b meta.Broker) bool { return !b.Serves() }), replicas, factor, turn)
 }
 
-// pick adds brokers of from to replicas until there are factor, or none is left. turn is the round-robin position. Each
-// round shifts the followers relative to the leader, so that a dead broker's partitions fail over to all other brokers.
+// pick adds brokers from the list named from to replicas, until replicas has the length factor or no broker is left.
+// turn is the round-robin position. With each full round over the brokers, the followers shift relative to the leader,
+// so that a dead broker's partitions fail over to all other brokers.
 func pick(m *meta.Image, from []meta.Broker, replicas []int32, factor, turn int) []int32 {
 	replicas = slices.Clone(replicas)
 	inRack := make(map[string]int)
@@ -95,7 +96,8 @@ func NewPartition(m *meta.Image, id meta.PartitionID, replicas []int32) meta.Par
 	}
 }
 
-// CheckReplicas checks the brokers that a client names for one partition. registered reports whether one exists.
+// CheckReplicas checks the brokers that a client names for one partition. The function registered reports whether a
+// broker exists.
 func CheckReplicas(replicas []int32, registered func(id int32) bool) error {
 	const includes = "The manual partition assignment includes "
 	if len(replicas) == 0 {
@@ -123,7 +125,7 @@ func CheckFactor(replicas []int32, factor int) error {
 		"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor)
 }
 
-// Registered returns the argument of [CheckReplicas] for a cluster.
+// Registered returns a function that reports whether a broker is registered in m, for [CheckReplicas].
 func Registered(m *meta.Image) func(id int32) bool {
 	return func(id int32) bool {
 		_, ok := m.Broker(id)

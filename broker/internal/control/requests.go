@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Reassign returns the record that begins to move a partition to target. A nil target cancels the move in progress and
-// restores the original replicas.
+// Reassign returns the record that begins to move a partition to the replicas in target. A nil target cancels the move
+// in progress and restores the original replicas.
 func Reassign(old meta.Partition, target []int32, registered func(id int32) bool, mayChangeFactor bool) (meta.Partition, error) {
 	original := without(old.Replicas, old.Adding...)
 	if target == nil {
@@ -32,11 +32,12 @@ func Reassign(old meta.Partition, target []int32, registered func(id int32) bool
 	return successor(&old, p), nil
 }
 
-// ErrElectionNotNeeded says that a partition has the leader that an election would give it.
+// ErrElectionNotNeeded means that a partition already has the leader that an election would give it.
 var ErrElectionNotNeeded = refusal.New(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 
-// Elect returns the record that makes the preferred replica the leader. With unclean it elects the first live replica
-// of a leaderless partition, which may lack committed records. Replicas in the last known ELR are preferred.
+// Elect returns the record that makes the preferred replica the leader. If unclean is set, Elect instead elects the
+// first live replica of a leaderless partition, although that replica may lack committed records. It prefers the
+// replicas in [meta.Partition.LastKnownELR].
 func Elect(m *meta.Image, old meta.Partition, unclean bool) (meta.Partition, error) {
 	p := old
 	switch {

@@ -14,8 +14,9 @@ type Log interface {
 	LogEndOffset() int64
 	// LatestEpoch returns the leader epoch of the last batch, or -1.
 	LatestEpoch() int32
-	// EpochEnd returns the highest leader epoch of the log that is not above epoch, and the offset after its
-	// records. If the log has none, it returns epoch itself and the offset at which the log's records begin.
+	// EpochEnd returns the log's highest leader epoch that is not above the given epoch, and the offset after the
+	// records of that epoch. If the log has no such epoch, it returns the given epoch and the offset at which the log's
+	// records begin.
 	EpochEnd(epoch int32) (found int32, end int64)
 }
 
@@ -28,13 +29,15 @@ type EpochEnd struct {
 // EndOf returns the last leader epoch and the end offset of a log.
 func EndOf(log Log) EpochEnd { return EpochEnd{log.LatestEpoch(), log.LogEndOffset()} }
 
-// Compare orders the logs of replicas that were all in sync once: the greater log contains all records of the other.
+// Compare orders two logs by their ends. If both replicas were once in sync, the greater log contains all records of
+// the other.
 func (e EpochEnd) Compare(o EpochEnd) int {
 	return cmp.Or(cmp.Compare(e.Epoch, o.Epoch), cmp.Compare(e.End, o.End))
 }
 
-// Diverges reports whether a follower whose log ends at last has records that the leader's log lacks. If so, it returns
-// the leader's end of the last epoch that both may share.
+// Diverges reports whether a follower has records that the leader's log lacks. The argument last is the end of the
+// follower's log. If the logs diverge, Diverges also returns the last epoch that both may share, and where that epoch
+// ends in the leader's log.
 func Diverges(leader Log, last EpochEnd) (EpochEnd, bool) {
 	if last.Epoch < 0 {
 		return EpochEnd{}, false
@@ -44,8 +47,8 @@ func Diverges(leader Log, last EpochEnd) (EpochEnd, bool) {
 }
 
 // Cut returns the offset at which a follower truncates its log, given the leader's result of [Diverges]. The next fetch
-// may diverge again, in an earlier epoch. committed reports whether records below the follower's high watermark are
-// removed, which happens only after an unclean election.
+// may diverge again, in an earlier epoch. The result committed is true if the truncation removes records below hw, the
+// follower's high watermark, which happens only after an unclean election.
 func Cut(follower Log, leader EpochEnd, hw int64) (to int64, committed bool) {
 	_, end := follower.EpochEnd(leader.Epoch)
 	to = min(end, leader.End)

@@ -18,14 +18,15 @@ type Config struct {
 	Broker func(id int32) (meta.Broker, bool)
 }
 
-// A Member is a replica in one run of its broker.
+// A Member identifies a replica by its broker's id and epoch. The broker epoch changes with each restart.
 type Member struct {
 	ID    int32
 	Epoch int64 // the broker epoch of its fetches (KIP-903); 0 before the first fetch
 }
 
-// A Proposal asks the controller to change the ISR. The controller bumps the partition epoch whether it accepts or not,
-// so no proposal can take effect once the leader has seen a later state.
+// A Proposal asks the controller to change the ISR. The controller bumps the partition epoch whether it accepts the
+// proposal or not. So once the leader sees a higher partition epoch, it knows that the proposal is decided and cannot
+// take effect later.
 type Proposal struct {
 	meta.PartitionID
 	Epoch int32 // the partition epoch that it is based on
@@ -37,15 +38,15 @@ type Follower struct {
 	Member
 	Start, End int64 // the offsets of its log; End is -1 until it has fetched from this leader
 
-	caughtUp  time.Time // it has all records that the leader had at this time
+	caughtUp  time.Time // the follower has all records that the leader had at this time
 	fetched   time.Time // its last fetch
 	leaderEnd int64     // the leader's log end offset at that fetch
 	waiting   time.Time // since when it has been requesting the same offset
-	joining   bool      // it is nearly in sync, so the high watermark waits for it
+	joining   bool      // it is not in the ISR but nearly in sync, so the high watermark waits for it
 }
 
-// joinTime is how long the high watermark waits for a follower outside the ISR. Under steady load the follower
-// would never reach a watermark that moves on without it.
+// joinTime is how long the high watermark waits for a follower outside the ISR. Without this wait, a follower under
+// steady load might never reach the moving high watermark, and so never join the ISR.
 const joinTime = time.Second
 
 // A Leader leads one partition in one leader epoch.
@@ -58,7 +59,8 @@ type Leader struct {
 	proposal  *Proposal // sent to the controller and not yet decided
 }
 
-// NewLeader returns the leader of a partition whose log ends at end. hw is an earlier high watermark of the partition.
+// NewLeader returns the leader of a partition. end is the log end offset, and hw is an earlier high watermark of the
+// partition.
 func NewLeader(cfg Config, now time.Time, state meta.Partition, end, hw int64) *Leader {
 	l := &Leader{cfg: cfg, start: end, hw: hw}
 	l.SetState(now, state)
@@ -93,8 +95,9 @@ func (l *Leader) Followers() []Follower { return l.followers }
 // Proposal returns the pending ISR change, or nil. The caller resends it until the controller has decided.
 func (l *Leader) Proposal() *Proposal { return l.proposal }
 
-// Fetched records a fetch by a follower whose log, from start to end, does not diverge from the leader's, which ends at
-// leaderEnd. It reports whether the fetch has led to a proposal.
+// Fetched records a fetch by a follower whose log does not diverge from the leader's. start and end are the follower's
+// log start and end offsets, and leaderEnd is the leader's log end offset. Fetched reports whether the fetch has led to
+// a proposal to add the follower to the ISR.
 func (l *Leader) Fetched(now time.Time, who Member, start, end, leaderEnd int64) (proposed bool) {
 	f := l.follower(who.ID)
 	if f == nil || who.Epoch < f.Epoch {
@@ -177,8 +180,8 @@ func (l *Leader) propose(ids []int32) {
 	}
 }
 
-// Awaits reports whether the high watermark waits for a follower: it is in the ISR, in a proposed ISR, or about to
-// join.
+// Awaits reports whether the high watermark waits for a follower. It does if the follower is in the ISR, in a proposed
+// ISR, or about to join.
 func (l *Leader) Awaits(id int32) bool {
 	if slices.Contains(l.state.ISR, id) {
 		return true
@@ -189,8 +192,8 @@ func (l *Leader) Awaits(id int32) bool {
 	return l.proposal != nil && slices.ContainsFunc(l.proposal.ISR, func(m Member) bool { return m.ID == id })
 }
 
-// Advance returns the high watermark, given that the leader itself has acknowledged the records before local.
-// It never moves back.
+// Advance updates and returns the high watermark, which never moves back. The argument local is the offset up to which
+// the leader's own replica has acknowledged records.
 func (l *Leader) Advance(local int64) int64 {
 	if l.state.UnderMinISR() {
 		return l.hw
@@ -204,7 +207,8 @@ func (l *Leader) Advance(local int64) int64 {
 	return l.hw
 }
 
-// KnowsHighWatermark reports whether the high watermark is at least where any earlier leader had it.
+// KnowsHighWatermark reports whether the high watermark has reached every value that an earlier leader may have
+// reported.
 func (l *Leader) KnowsHighWatermark() bool { return l.hw >= l.start }
 
 // stallTime is how long a follower must request the same offset before the batch there is suspected of damage.

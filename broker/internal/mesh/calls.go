@@ -34,7 +34,7 @@ type reply struct {
 	Error  string          `json:",omitempty"`
 }
 
-// Handle registers fn as the handler of a method. Its context ends after the caller's timeout.
+// Handle registers fn as the handler of a method. The context that fn receives ends after the caller's timeout.
 func Handle[Q, A any](m *Mesh, method Method[Q, A], fn func(context.Context, Q) (A, error)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,7 +70,7 @@ func Call[Q, A any](ctx context.Context, m *Mesh, addr string, method Method[Q, 
 	return answer, nil
 }
 
-// exchange sends a call and reads its reply. If a connection that was idle fails, it tries a new one.
+// exchange sends a call and reads its reply. If a reused connection fails, exchange tries again on a new one.
 func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, _ error) {
 	for reuse := true; ; reuse = false {
 		nc, used, err := m.connect(ctx, addr, reuse)
@@ -82,7 +82,7 @@ func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, _ e
 			err = readJSON(nc, &r)
 		}
 		if !keep() {
-			m.dropIdle(addr) // they may be dead too
+			m.dropIdle(addr) // the idle connections to addr may be dead too
 			return r, ctx.Err()
 		}
 		if err == nil {
@@ -95,8 +95,8 @@ func (m *Mesh) exchange(ctx context.Context, addr string, c *call) (r reply, _ e
 	}
 }
 
-// connect returns a connection for a call. With reuse it prefers an idle connection, including one that becomes idle
-// while the call waits for its turn to dial.
+// connect returns a connection for a call. If reuse is set, it prefers an idle connection, including one that becomes
+// idle while the call waits for its turn to dial.
 func (m *Mesh) connect(ctx context.Context, addr string, reuse bool) (_ net.Conn, used bool, _ error) {
 	m.mu.Lock()
 	if m.dials[addr] == nil {

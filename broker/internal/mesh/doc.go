@@ -8,5 +8,6 @@
 //   - one-way messages, which may be lost ([Mesh.Send]);
 //   - request-response calls ([Call]);
 //   - a raw stream for Kafka's protocol, owned by the caller ([Mesh.Stream]). Unless one end asks for encryption, a
-//     stream drops TLS after the handshake, so that records can go from file to socket as they do for clients.
+//     stream drops TLS after the handshake, so that records can be sent straight from file to socket (sendfile), as
+//     they are for clients.
 package mesh

@@ -20,13 +20,13 @@ import (
 // Config configures a mesh. All fields are required.
 type Config struct {
 	Secret  string
-	Encrypt bool // encrypt streams too
+	Encrypt bool // also encrypt the connections of [Mesh.Stream]
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Timeout limits a handshake, and how long a message connection may be unresponsive.
 	Timeout time.Duration
 
-	// Message is called for each received message. Refused is called when the destination of messages refuses the
-	// connection. Both may block until ctx ends.
+	// Message is called for each received message. Refused is called if a message cannot be sent because the address
+	// refuses the connection. Both may block until ctx ends.
 	Message func(ctx context.Context, message []byte)
 	Refused func(ctx context.Context, addr string)
 	Logger  *slog.Logger
@@ -44,7 +44,7 @@ type Mesh struct {
 
 	mu       sync.Mutex
 	handlers map[string]handler
-	streams  func(nc net.Conn, principal string) // nil: streams are rejected
+	streams  func(nc net.Conn, principal string) // receives the incoming streams; if nil, they are rejected
 	senders  map[string]chan []byte              // by address
 	idle     map[string][]net.Conn               // connections for calls, by address
 	dials    map[string]chan struct{}            // by address: semaphore for calls that are getting a connection
@@ -100,7 +100,7 @@ const version = 1
 type hello struct {
 	Version   int
 	Purpose   string `json:",omitempty"`
-	Principal string `json:",omitempty"` // of a stream
+	Principal string `json:",omitempty"` // the principal that a stream acts as
 	Encrypt   bool   `json:",omitempty"`
 	Refusal   string `json:",omitempty"`
 }
@@ -111,8 +111,8 @@ type secured struct{ *tls.Conn }
 // Close closes the socket.
 func (s secured) Close() error { return s.NetConn().Close() }
 
-// afterHello clears the deadline and returns the connection to use from then on: the raw socket for an unencrypted
-// stream, otherwise s.
+// afterHello clears the deadline and returns the connection to use after the hello frames. That is the raw socket for
+// an unencrypted stream, and otherwise s.
 func (s secured) afterHello(purpose string, encrypt bool) net.Conn {
 	_ = s.SetDeadline(time.Time{})
 	if purpose == forStream && !encrypt {
@@ -150,13 +150,14 @@ func (m *Mesh) dial(ctx context.Context, addr string, h hello) (_ net.Conn, err 
 	return s.afterHello(h.Purpose, answer.Encrypt), nil
 }
 
-// Stream returns a connection that the broker at addr passes to its [Mesh.AcceptStreams] function. The caller must
-// write first: its TLS layer might otherwise read past the handshake.
+// Stream opens a raw connection, which the broker at addr passes to its [Mesh.AcceptStreams] function. The caller must
+// write before the other end does. Otherwise the caller's TLS layer might read past the handshake and swallow data.
 func (m *Mesh) Stream(ctx context.Context, addr, principal string) (net.Conn, error) {
 	return m.dial(ctx, addr, hello{Purpose: forStream, Principal: principal})
 }
 
-// AcceptStreams passes ownership of each new stream to take. With nil, streams are rejected again.
+// AcceptStreams sets the function take, which receives and then owns each incoming stream. If take is nil, streams are
+// rejected.
 func (m *Mesh) AcceptStreams(take func(nc net.Conn, principal string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

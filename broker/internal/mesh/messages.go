@@ -19,11 +19,13 @@ import (
 const (
 	queueLength = 256                   // queued messages per address; further ones are dropped
 	redialPause = 50 * time.Millisecond // after a failed dial
-	// pingsPerTimeout makes the default ping interval twice [beat.Period].
+	// pingsPerTimeout is the number of ping intervals in [Config.Timeout]. With the default timeout, an interval is
+	// twice [beat.Period].
 	pingsPerTimeout = 5
 	// idlePings is the number of pings without a message after which a connection is closed.
 	idlePings = 100
-	// slowestRate is in bytes per second. A long message extends the deadline by its transfer time at this rate.
+	// slowestRate is the lowest transfer rate that a connection is assumed to have, in bytes per second. A long message
+	// extends the connection's deadline by its transfer time at this rate.
 	slowestRate = 1 << 20
 )
 
@@ -43,8 +45,8 @@ func (m *Mesh) Send(addr string, message []byte) {
 	}
 }
 
-// sendAll keeps a connection to addr open while there are messages. When it breaks, sendAll reconnects immediately,
-// which reveals whether the remote process has died.
+// sendAll keeps a connection to addr open while there are messages. When the connection breaks, sendAll reconnects
+// immediately. If the new connection is refused, the remote process has died.
 func (m *Mesh) sendAll(addr string, queue chan []byte) {
 	reached := true
 	for wanted := true; m.ctx.Err() == nil; {
@@ -72,7 +74,7 @@ func (m *Mesh) sendAll(addr string, queue chan []byte) {
 	}
 }
 
-// retire removes the sender of an address unless a message is queued, and reports whether it did.
+// retire removes the queue of an address, unless a message is waiting in it. It reports whether it removed the queue.
 func (m *Mesh) retire(addr string, queue chan []byte) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,8 +84,9 @@ func (m *Mesh) retire(addr string, queue chan []byte) bool {
 	return len(queue) == 0
 }
 
-// pump writes messages and pings until the connection breaks (true) or is idle (false). A ping is an empty frame, which
-// the other end echoes. Without echoes the connection is closed: TCP itself would wait for minutes.
+// pump writes messages and pings until the connection breaks or has long been idle, and reports whether it broke. A
+// ping is an empty frame, which the other end echoes. If the echoes stop, pump closes the connection, because TCP would
+// take minutes to notice the failure.
 func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -104,15 +107,16 @@ func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 	return m.writeQueued(bufio.NewWriter(nc), queue, ended, func(bytes int) { extend(long.Add(int64(bytes))) })
 }
 
-// writeQueued is the writing half of pump. It calls slow before a long message.
+// writeQueued is the writing part of pump. Before it writes a long message, it calls the function slow, which extends
+// the connection's deadline.
 //
-// Frames that are sent together wake the other end only once. So while messages flow, a ping is delayed until the next
-// message, for at most one interval.
+// Frames that are sent together wake the other end only once. So while messages flow, a ping waits to be sent with the
+// next message, for at most one ping interval.
 func (m *Mesh) writeQueued(out *bufio.Writer, queue chan []byte, ended chan struct{}, slow func(bytes int)) (broken bool) {
 	interval := m.cfg.Timeout / pingsPerTimeout
 	timer := time.NewTimer(beat.Until(interval))
 	defer timer.Stop()
-	for pings := 0; pings < idlePings; { // pings that were due since the last message
+	for pings := 0; pings < idlePings; { // counts the ping intervals since the last message
 		var err error
 		select {
 		case message := <-queue:
@@ -138,7 +142,8 @@ func (m *Mesh) writeQueued(out *bufio.Writer, queue chan []byte, ended chan stru
 	return false
 }
 
-// receive reads messages until the connection ends. TCP's keep-alive ends one whose sender is gone.
+// receive reads messages and echoes pings until the connection ends. It needs no deadline, because TCP's keep-alive
+// ends a connection whose sender is gone.
 func (m *Mesh) receive(nc net.Conn) {
 	for {
 		message, err := readFrame(nc)

@@ -26,7 +26,7 @@ var kinds = map[string]reflect.Type{
 	"quota":        reflect.TypeFor[Quota](),
 }
 
-// A tagged is a record with the name of its type.
+// A tagged value is a record together with the name of its type.
 type tagged[R any] struct {
 	Type   string `json:"type"`
 	Record R      `json:"record"`

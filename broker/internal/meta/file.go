@@ -21,12 +21,13 @@ const FileName = "metadata"
 const (
 	maxSnapshot = 256 << 20
 	maxFile     = 2 * maxSnapshot
-	// shortSnapshot is the snapshot size up to which every change rewrites the snapshot. That costs little compared
-	// with the syncs.
+	// shortSnapshot is the snapshot size up to which a change rewrites the whole file and is not appended. For so small
+	// a file, the rewrite costs little compared with the fsyncs.
 	shortSnapshot = 64 << 10
-	// indentation is the factor by which a change may grow when it becomes part of the indented snapshot.
+	// indentation is the factor by which a change may grow when it becomes part of the snapshot, which is indented
+	// JSON.
 	indentation = 3
-	spareSize   = 64 << 10 // a new spare file has twice the snapshot's size plus this
+	spareSize   = 64 << 10 // a new spare file (see keepSpare) has twice the snapshot's size plus this
 	leastSpare  = 4 << 10  // a spare file must exceed the snapshot by at least this
 	private     = 0o600    // the file holds keys derived from passwords
 )
@@ -37,8 +38,9 @@ var ErrNotDurable = errors.New("metadata is not durable")
 // Failed reports whether an error from [Store.Change] means that the change was not applied.
 func Failed(err error) bool { return err != nil && !errors.Is(err, ErrNotDurable) }
 
-// A file is the metadata file. Changes are appended until their total size reaches the size of the snapshot, so the
-// amortized cost of a change does not grow with the metadata.
+// A file is the metadata file. It holds a snapshot of the metadata, followed by later changes. Changes are appended
+// until their total size reaches the size of the snapshot, and then the file is rewritten. So the amortized cost of a
+// change does not grow with the metadata.
 type file struct {
 	fs   vfs.FS
 	name string
@@ -125,8 +127,8 @@ func (f *file) append(change []byte) (err error) {
 	return nil
 }
 
-// replace replaces the file by a snapshot. On a full disk it writes into the spare file. After ErrNotDurable
-// the new file is in place, after any other error the old one.
+// replace replaces the file with a snapshot of m. On a full disk it writes the snapshot into the spare file. After
+// ErrNotDurable the new file is in place. After any other error the old file is still in place.
 func (f *file) replace(m *Image, appendAbove int) error {
 	b, appendable, err := encodeSnapshot(m, appendAbove)
 	if err != nil {
@@ -181,7 +183,7 @@ func (f *file) dropPublic(name string) error {
 	return nil
 }
 
-// overwrite writes b over an existing file that is at least as long, and truncates it.
+// overwrite writes b over an existing file that is at least as long as b, and truncates the file to that length.
 func overwrite(fsys vfs.FS, name string, b []byte) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {

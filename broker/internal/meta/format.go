@@ -26,7 +26,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ClusterHeader begins the metadata file of a member of a cluster, which is version 3: see package quorum.
+// ClusterHeader is the first line of the metadata file of a cluster member. Such a file has version 3, which package
+// quorum reads and writes.
 const ClusterHeader = magic + " 3 cluster\n"
 
 // ErrClustered means that a data directory belongs to a cluster, not to a single broker.
@@ -35,8 +36,9 @@ var ErrClustered = errors.New("it belongs to a cluster: start the broker with --
 // errNewer means that the data directory is intact but has a newer format.
 var errNewer = errors.New("it was written by a newer millrace: start that one")
 
-// encodeSnapshot returns the content of a file that holds m, in the lowest version that can represent it. If the
-// snapshot is longer than appendAbove, changes may be appended to the file.
+// encodeSnapshot returns the content of a file that holds m, in the lowest version that can represent it. The result
+// appendable reports whether changes may be appended to that file. They may if the snapshot is longer than appendAbove
+// bytes.
 func encodeSnapshot(m *Image, appendAbove int) (b []byte, appendable bool, err error) {
 	s := snapshotOf(m)
 	body, err := json.MarshalIndent(s, "", " ")
@@ -81,7 +83,7 @@ func decodeFile(b []byte) (m *Image, torn int, err error) {
 		}
 		changes = rest
 	}
-	if bytes.LastIndexByte(changes, '\n') > 0 { // each change is synced before the next is written
+	if bytes.LastIndexByte(changes, '\n') > 0 { // only the last change can be torn: each is synced before the next
 		return nil, 0, fmt.Errorf("the change at byte %d does not match its CRC-32C, and is not the last", len(b)-len(changes))
 	}
 	return m, len(changes), nil

@@ -15,7 +15,7 @@ var ErrInvalid = errors.New("invalid metadata record")
 type Image struct {
 	Offset         int64 // the number of records that were applied
 	ClusterID      string
-	Incarnation    int32  // grows with each start, see [Image.nextStart]
+	Incarnation    int32  // identifies a start of the broker, and grows with each; see [Image.nextStart]
 	NextProducerID int64  // lower ids may have been handed out
 	DecoyKey       []byte // a secret: see the record [DecoyKey]
 
@@ -35,7 +35,7 @@ type Image struct {
 	Partitions    Table[Partition] // by topic id and index
 	BrokerConfigs Table[Configs]   // by id, in place of NodeConfigs
 
-	topicNames Table[string] // by id
+	topicNames Table[string] // topic names by topic id
 }
 
 // A Record is one change of the metadata. [kinds] lists the types.

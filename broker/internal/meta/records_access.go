@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// User is the record that replaces the credentials of a user. Without any it deletes the user.
+// User is the record that replaces the credentials of a user. A record without credentials deletes the user.
 type User struct {
 	Name        string       `json:"name"`
 	Credentials []Credential `json:"credentials,omitempty"`
@@ -51,10 +51,11 @@ type ACL struct {
 	Operation  kmsg.ACLOperation
 	Permission kmsg.ACLPermissionType
 
-	Mirrored bool // copied from the source cluster of the mirror topics; not part of the key
+	Mirrored bool // copied from the cluster that this broker mirrors; not part of [ACL.Key]
 }
 
-// storedACL stores the protocol's numeric codes. kmsg would write names, and has none for the newest operation.
+// storedACL is the JSON format of an ACL, with the protocol's numeric codes. The kmsg types would be encoded as names,
+// and kmsg has no name for the newest operation.
 type storedACL struct {
 	Resource   int8   `json:"resource"`
 	Pattern    int8   `json:"pattern"`
@@ -109,7 +110,7 @@ func (r RemoveACL) apply(m *Image) error {
 	return checkNames(r.Name, r.Principal, r.Host)
 }
 
-// Quota is the record that replaces the quotas of an entity. Without any it deletes the entity.
+// Quota is the record that replaces the quotas of an entity. A record without values deletes the entity.
 type Quota struct {
 	Entity Entity             `json:"entity"`
 	Values map[string]float64 `json:"values,omitempty"` // by Kafka's names, such as producer_byte_rate

@@ -13,16 +13,18 @@ type Broker struct {
 	ID        int32  `json:"id"`
 	Directory uint64 `json:"directory"`       // the random id of its data directory, and its id in Raft
 	Start     int64  `json:"start"`           // how often the directory was opened
-	Nonce     uint32 `json:"nonce,omitempty"` // random; distinguishes this start from a start of a copy of the directory
-	Epoch     int64  `json:"epoch"`           // the offset at which this start was registered
+	Nonce     uint32 `json:"nonce,omitempty"` // random; differs if a copy of the directory is started
+	Epoch     int64  `json:"epoch"`           // the metadata offset at which this start was registered
 
-	Addr      string     `json:"addr"` // of the listener for other brokers
+	Addr      string     `json:"addr"` // the address of its inter-broker listener
 	Rack      string     `json:"rack,omitempty"`
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 
 	Fenced   bool  `json:"fenced,omitempty"`   // it is starting, stopped or unreachable
-	FencedAt int64 `json:"fencedAt,omitempty"` // the offset at which it was fenced last
-	Draining bool  `json:"draining,omitempty"` // it is stopping or its disk is failing, so other brokers take over where they can
+	FencedAt int64 `json:"fencedAt,omitempty"` // the metadata offset at which it was last fenced
+	// Draining means that the broker is stopping or that its disk is failing. Other brokers take over its partitions
+	// where they can.
+	Draining bool `json:"draining,omitempty"`
 }
 
 // An Endpoint is the advertised address of a listener for clients.

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// started is the record of a broker's start.
+// started is the record of a broker's start. The incarnation is a number that grows with each start. On a single
+// broker, leader epochs and producer ids are derived from it.
 type started struct {
 	ClusterID   string `json:"clusterId"`
 	Incarnation int32  `json:"incarnation"`
@@ -28,10 +29,12 @@ const (
 	producerIDBits    = 20            // log2 of the number of producer ids per incarnation
 )
 
-// nextStart returns the records for a broker start at now. The incarnation is the time in seconds, not a count of
-// starts, because a data directory restored from a backup does not know of later starts. Reused leader epochs would
-// hide the log's truncation from clients, and reused producer ids would mix up the records of two producers. If the
-// clock stands still, goes back or is far ahead, the incarnation grows by one.
+// nextStart returns the records for a broker that starts at the time now.
+//
+// The incarnation is the time in seconds, not a count of starts. A data directory that was restored from a backup does
+// not know of later starts, so a count would repeat, and so would leader epochs and producer ids. Reused leader epochs
+// would hide the log's truncation from clients, and reused producer ids would mix up the records of two producers. If
+// the clock stands still, goes back or is far ahead, the incarnation grows by one.
 func (m *Image) nextStart(now time.Time) []Record {
 	incarnation := m.Incarnation + 1
 	if s := now.Unix() - incarnationsSince; s > int64(incarnation) && s < math.MaxInt32-incarnationsLeft {
@@ -70,7 +73,7 @@ func (r Feature) apply(m *Image) error {
 // A Scope is the kind of resource that [Configs] apply to. Topic configs are in the Topic record instead.
 type Scope string
 
-// The scopes. Configs of the first two have no Name.
+// The scopes. A [Configs] record for ScopeNode or ScopeCluster has no Name.
 const (
 	ScopeNode          Scope = "node"
 	ScopeCluster       Scope = "cluster"

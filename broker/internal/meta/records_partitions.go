@@ -27,8 +27,7 @@ func (id PartitionID) key() string {
 	return string(binary.BigEndian.AppendUint32(id.Topic[:], uint32(id.Index)))
 }
 
-// Partition is the record that sets the replicas and the leader of a partition in a cluster. The lists have ids of
-// brokers.
+// Partition is the record that sets the replicas and the leader of a partition in a cluster. Its lists hold broker ids.
 type Partition struct {
 	PartitionID
 	Epoch       int32 `json:"epoch"` // grows by one with each record
@@ -42,8 +41,8 @@ type Partition struct {
 	// ISR lists the in-sync replicas. The high watermark does not advance while there are fewer than MinISR.
 	ISR    []int32 `json:"isr"`
 	MinISR int32   `json:"minIsr"`
-	// ELR are the eligible leader replicas (KIP-966). They have left the ISR while it was below MinISR, so they
-	// have all committed records.
+	// ELR are the eligible leader replicas (KIP-966). They left the ISR when it fell below MinISR, or later. No record
+	// has been committed since, so they have all committed records.
 	ELR []int32 `json:"elr,omitempty"`
 	// LastKnownELR lists the replicas that left the ELR through an unclean shutdown. Each may have lost the end of its
 	// log.

@@ -12,7 +12,7 @@ type Topic struct {
 	Name       string            `json:"name"`
 	ID         ID                `json:"id"`
 	Partitions int32             `json:"partitions"`
-	Born       int32             `json:"born"` // the incarnation that created it
+	Born       int32             `json:"born"` // [Image.Incarnation] when the topic was created
 	Internal   bool              `json:"internal,omitempty"`
 	Configs    map[string]string `json:"configs,omitempty"` // overrides of the broker's defaults
 }

@@ -54,8 +54,8 @@ func setsByName(t Table[Configs]) map[string]map[string]string {
 	return sets
 }
 
-// fitsVersion1 reports whether a release that knows only version 1 would preserve the whole snapshot. The decoy key
-// does not count, because it protects nothing without users.
+// fitsVersion1 reports whether a release that knows only version 1 would preserve the whole snapshot. Losing [DecoyKey]
+// is acceptable, because that key matters only if there are users.
 func (s *snapshot) fitsVersion1() bool {
 	return len(s.ClientMetrics)+len(s.Users)+len(s.ACLs)+len(s.Quotas)+len(s.Features) == 0
 }

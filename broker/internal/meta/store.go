@@ -32,7 +32,8 @@ type Store struct {
 // there are no records, anything may have changed. A Watcher must not change the metadata.
 type Watcher func(m *Image, records []Record)
 
-// Open loads the metadata of a data directory, or creates metadata for a new cluster, and begins an incarnation at now.
+// Open loads the metadata of a data directory, or creates metadata for a new cluster, and records that the broker
+// starts at the time now.
 func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, error) {
 	s := &Store{changeLock: make(chan struct{}, 1), file: file{fs: fsys, name: filepath.Join(dir, FileName), log: log}}
 	m, err := s.file.loadOrNew()
@@ -40,8 +41,8 @@ func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, err
 		return nil, err
 	}
 	s.image.Store(m)
-	// Either file may be renamed to the metadata file, so neither may be readable by other users. Removing the spare
-	// frees its space for the snapshot.
+	// Remove the temporary file and the spare file if other users can read them, because either may be renamed to the
+	// metadata file. Removing the spare file also frees its space for the snapshot.
 	if err := errors.Join(s.file.dropPublic(s.file.temp()), s.file.dropPublic(s.file.spare())); err != nil {
 		return nil, err
 	}
@@ -63,8 +64,9 @@ func (s *Store) Watch(w Watcher) {
 	w(s.Image(), nil)
 }
 
-// Change atomically applies the records that decide returns for the current image, with no other change in between. If
-// Change returns nil, the records are durable. After an error, [Failed] reports whether they were not applied.
+// Change atomically applies the records that the function decide returns for the current image, with no other change in
+// between. If Change returns nil, the records are durable. Some errors leave the records applied but not durable: use
+// [Failed] to tell.
 //
 // In a cluster decide may be called several times, and a change that has timed out may still be applied.
 func (s *Store) Change(ctx context.Context, decide func(*Image) ([]Record, error)) error {
@@ -119,15 +121,16 @@ func (s *Store) Publish(m *Image, records []Record) {
 	}
 }
 
-// KeepRoom reserves disk space for the next change, in case the disk was too full for that after the last change.
+// KeepRoom reserves disk space for the next change. Each change does so too, but the disk may have been full at the
+// time.
 func (s *Store) KeepRoom() {
 	s.changeLock <- struct{}{}
 	defer s.unlockChanges()
 	s.file.keepSpare()
 }
 
-// Close leaves a file of the lowest version that can hold the metadata, so that an earlier release can open
-// it. If that fails, the file stays as it is, with all changes.
+// Close rewrites the file, if necessary, in the lowest format version that can hold the metadata, so that an earlier
+// release can open it. If the rewrite fails, the file stays as it is, with all changes.
 func (s *Store) Close() {
 	s.changeLock <- struct{}{}
 	defer s.unlockChanges()

@@ -5,7 +5,8 @@ package meta
 import "iter"
 
 // A Table is an immutable set of rows, sorted by key. The zero value is empty. Callers must not modify the maps or
-// slices of a row. Two tables are == if no record has touched the table between their images.
+// slices of a row. Comparing the same table of two images with == shows cheaply whether any record has changed the
+// table.
 type Table[R any] struct{ rows tree } // of *R
 
 // Get returns the row with a key.
@@ -26,8 +27,8 @@ func (t Table[R]) All() iter.Seq[R] {
 	}
 }
 
-// put sets the row of a key, or removes it if keep is false. Copies of t are not affected. It is a function because a
-// method would be compiled again in each package that uses an [Image].
+// put sets the row of a key, or removes it if keep is false. Copies of t are not affected. put is not a method, because
+// a generic type's methods are compiled again in each package that uses an [Image].
 func put[R any](t *Table[R], key string, row R, keep bool) {
 	if keep {
 		t.rows = t.rows.with(key, &row)

@@ -4,8 +4,9 @@ package meta
 
 import "github.com/tidwall/btree"
 
-// A tree is an immutable sorted map. The zero value is empty. It hides the library's generic type, which every package
-// that starts a broker would compile again: see docs/internals/decisions/generics.md.
+// A tree is an immutable sorted map. The zero value is empty. It wraps a generic B-tree in a non-generic type.
+// Otherwise every package that starts a broker would compile the B-tree's code again: see
+// docs/internals/decisions/generics.md.
 type tree struct{ hidden any } // a *sortedMap, or nil
 
 type sortedMap = btree.Map[string, any]
@@ -39,10 +40,10 @@ func (t tree) scan(yield func(key string, row any) bool) {
 //
 //go:noinline
 func (t tree) with(key string, row any) tree {
-	const degree = 8 // each change copies the nodes on its path
+	const degree = 8 // small, because each change copies the nodes on its path
 	m, ok := t.hidden.(*sortedMap)
 	if ok {
-		shared := *m // Copy writes to its receiver, which others may read
+		shared := *m // Copy writes to its receiver, and other goroutines may be reading *m
 		m = shared.Copy()
 	} else {
 		m = btree.NewMap[string, any](degree)

@@ -41,8 +41,8 @@ func (m *Manager) followACLs(ctx context.Context, l pollResult) error {
 	return nil
 }
 
-// copies reports whether an ACL is mirrored. Clusters that mirror each other copy only ACLs that name a mirror topic:
-// any other ACL could be copied back after it was deleted.
+// copies reports whether an ACL of the source is to be copied. If two clusters mirror each other, only ACLs that name a
+// mirror topic are copied. Any other ACL would exist on both sides, and could be copied back after it was deleted.
 func (m *Manager) copies(l pollResult, a acl.ACL) bool {
 	name, literal := a.Resource.Name, a.Pattern != acl.Prefixed
 	switch kind := a.Resource.Type; {

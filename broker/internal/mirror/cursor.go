@@ -18,25 +18,26 @@ import (
 // noLeader is the leader of a cursor that has no fetcher.
 const noLeader = -1
 
-// A cursor is a partition that this broker leads, and its position in the source's log.
+// A cursor is a partition of a mirror topic that this broker leads, with its position in the log of the source cluster.
+// A fetcher (fetcher.go) copies the partitions of one source broker.
 type cursor struct {
 	*topics.Partition
 
 	// These are guarded by the manager's mu:
-	leader   int32 // at the source
-	failures int   // consecutive
+	leader   int32 // the partition's leader at the source, or noLeader
+	failures int   // the number of consecutive failures
 	retry    time.Time
 	status   mirrors.Partition
-	aborted  bool // its transactions were aborted for the promotion
+	aborted  bool // its open transactions were aborted, to promote it to an ordinary topic
 
-	// These belong to the fetcher of leader, or to route while there is no fetcher:
-	id        [16]byte // of the source's topic
+	// These belong to the cursor's fetcher, or to [Manager.route] while it has no fetcher:
+	id        [16]byte // the id of the source's topic
 	epoch     int32    // leader epoch at the source, which rejects the fetch once its epoch changes
-	located   bool     // next is known
+	located   bool     // the field next is valid
 	next      int64    // the offset to fetch
-	comparing bool     // next is the log's last offset, refetched for comparison
+	comparing bool     // next is our log's last offset, which is fetched again for comparison
 	emptyAt   int64    // the high watermark of the last response if it was empty, else -1
-	draining  bool     // the topic was draining when the last fetch was sent
+	draining  bool     // the topic was in the state Draining when the last fetch was sent
 }
 
 // cursorLocked returns the cursor of a partition, creating it if needed.
@@ -75,8 +76,8 @@ func (c *cursor) begin(start, end int64) error {
 	return nil
 }
 
-// apply appends the batches of a response, and deletes the records that the source has deleted. empty is the result of
-// [responsesOf].
+// apply appends the batches of a response, and deletes the records that the source has deleted. The argument empty is
+// true if the whole response has no batches and was not throttled.
 func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, empty bool) (err error) {
 	if p.ErrorCode != 0 {
 		return fmt.Errorf("fetch partition %d from the source: %w", c.Index, kerr.ErrorForCode(p.ErrorCode))
@@ -104,8 +105,9 @@ func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTop
 	return err
 }
 
-// void reports whether no batch exists up to the source's high watermark, because the records were deleted or compacted
-// away. Compaction shows only as empty responses, so it takes two in a row with the same high watermark.
+// void reports whether the source has no batch between the cursor and its high watermark, because the records were
+// deleted or compacted away. The only sign of compaction is an empty response, so void requires two in a row with the
+// same high watermark.
 func (c *cursor) void(p *kmsg.FetchResponseTopicPartition, empty bool) bool {
 	again := empty && c.emptyAt == p.HighWatermark
 	if c.emptyAt = -1; empty {
@@ -114,14 +116,14 @@ func (c *cursor) void(p *kmsg.FetchResponseTopicPartition, empty bool) bool {
 	return len(p.RecordBatches) == 0 && p.LogStartOffset == p.HighWatermark || again && c.Topic.Config().Compact
 }
 
-// compare checks that batches begins with the log's last batch, and returns the remaining batches. If there is no
-// complete batch, the cursor keeps comparing.
+// compare checks that the fetched batches begin with our log's last batch, and returns the remaining batches. If no
+// complete batch was fetched, the comparison is repeated with the next response.
 func (c *cursor) compare(batches []byte) (rest []byte, err error) {
 	h, ok, err := seglog.FirstBatch(batches)
 	if !ok {
 		return nil, err
 	}
-	if h.BaseOffset > c.next { // the source has compacted it away
+	if h.BaseOffset > c.next { // the source has compacted that batch away
 		c.comparing = false
 		return batches, nil
 	}
@@ -145,10 +147,12 @@ func (m *Manager) append(ctx context.Context, c *cursor, batches []byte) error {
 	return c.Flush(ctx, c.Log.LogEndOffset())
 }
 
-// skipDeleted handles a source that deleted records before they were copied, so that its log begins at start. It runs
-// before batches are appended; void is the result of [cursor.void]. The lost records may include the markers of open
-// transactions. So those transactions are aborted at the skipped offsets, and everything before start is deleted as
-// soon as the log has passed it.
+// skipDeleted handles a source that has deleted records before they were copied. It runs before the fetched batches are
+// appended. start is the source's log start offset, and void is the result of [cursor.void].
+//
+// The lost records may include the markers of transactions that are open here. skipDeleted therefore aborts those
+// transactions, with markers at the skipped offsets. All records before start are deleted as soon as our log has passed
+// start.
 func (m *Manager) skipDeleted(ctx context.Context, c *cursor, batches []byte, start int64, void bool) error {
 	from, to := c.Log.LogEndOffset(), start
 	if from == 0 || to <= from {

@@ -7,10 +7,11 @@
 //
 // The leader of a partition fetches from the source as a consumer does, including open transactions: route.go finds the
 // source's leader, fetcher.go fetches from it, and cursor.go applies the response. Followers copy their leader as for
-// any topic. Whenever a partition looks up its source leader again, it refetches its last batch and compares it with
-// its own copy. If they differ, the source has lost records, and the topic stops.
+// any topic. Whenever a partition looks up its source leader again, it fetches its last batch again and compares the
+// source's version with its own. If they differ, the source has lost records, and mirroring of the topic stops.
 //
-// One broker of a cluster leads the mirror. It creates topics and partitions and copies configs (topics.go), ACLs
-// (acls.go) and committed offsets (offsets.go), and advances promotions once all partitions are ready (promote.go).
-// Each of these steps is idempotent, so it is harmless if two brokers briefly both believe that they lead.
+// One broker of a cluster leads the mirroring. It creates topics and partitions and copies configs (topics.go), ACLs
+// (acls.go) and committed offsets (offsets.go), and promotes a mirror topic to an ordinary topic once all its
+// partitions are ready (promote.go). Each of these steps is idempotent, so it is harmless if two brokers briefly both
+// believe that they lead.
 package mirror

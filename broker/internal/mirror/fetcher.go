@@ -25,8 +25,8 @@ const (
 	responseBytes  = 16 << 20
 	fetchWait      = 500 * time.Millisecond
 
-	// After a response of less than gatherBytes, the next fetch begins gatherTime after the last one began. Otherwise a
-	// steady flow would take one fetch and one write per batch.
+	// After a response of less than gatherBytes, the next fetch waits until gatherTime has passed since the previous
+	// fetch began. Otherwise a steady flow would take one fetch and one write per batch.
 	gatherBytes = 256 << 10
 	gatherTime  = 10 * time.Millisecond
 
@@ -40,7 +40,8 @@ type partitionKey struct {
 	index int32
 }
 
-// fetchFrom copies the partitions that one broker of the source leads, until it has none or ctx ends.
+// fetchFrom is a fetcher: it copies the partitions that one broker of the source leads, until there are none or ctx
+// ends. A [cursor] holds the position of each partition.
 func (m *Manager) fetchFrom(ctx context.Context, leader int32) {
 	source := m.source.Broker(int(leader))
 	for cursors := m.cursorsOf(leader); len(cursors) > 0 && ctx.Err() == nil; cursors = m.cursorsOf(leader) {
@@ -138,7 +139,7 @@ func (m *Manager) fetch(ctx context.Context, source *kgo.Broker, cursors []*curs
 	defer wg.Wait()
 	for _, c := range cursors {
 		p := cmp.Or(answers[partitionKey{topic: c.Topic.Name, index: c.Index}], answers[partitionKey{id: c.id, index: c.Index}])
-		if p == nil { // the source throttles
+		if p == nil { // the source omits partitions when it throttles
 			continue
 		}
 		if size += len(p.RecordBatches); len(p.RecordBatches) > 0 && c.FlushIsDue() {
@@ -167,7 +168,8 @@ func fetchRequest(cursors []*cursor) *kmsg.FetchRequest {
 	return req
 }
 
-// responsesOf indexes the partitions of a response. empty is true if it has no batches and was not throttled.
+// responsesOf indexes the partitions of a response. The result empty is true if the response has no batches and was not
+// throttled.
 func responsesOf(resp *kmsg.FetchResponse) (answers map[partitionKey]*kmsg.FetchResponseTopicPartition, empty bool) {
 	answers, empty = make(map[partitionKey]*kmsg.FetchResponseTopicPartition), resp.ThrottleMillis == 0
 	for _, t := range resp.Topics {

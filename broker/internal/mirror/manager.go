@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	tick           = 250 * time.Millisecond // between two checks of this broker's own state
+	tick           = 250 * time.Millisecond // the time between two checks of this broker's own state
 	retryPause     = time.Second
-	callTimeout    = time.Minute      // of one operation against the source
+	callTimeout    = time.Minute      // the time limit of one operation against the source
 	prepareTimeout = 10 * time.Second // see [Manager.Prepare]
 )
 
@@ -34,8 +34,8 @@ const (
 type Config struct {
 	Topics *topics.Registry
 	Meta   *meta.Store
-	ACLs   *acls.Store // nil: none are copied
-	Leads  func() bool // true on one broker of the cluster
+	ACLs   *acls.Store // where ACLs are copied to; if nil, none are copied
+	Leads  func() bool // true on the one broker that copies topics, configs, ACLs and offsets
 
 	Source, Local              []kgo.Opt // client options; a nil Source copies nothing
 	SelectTopics, SelectGroups *regexp.Regexp
@@ -47,10 +47,10 @@ type Config struct {
 type Manager struct {
 	cfg    Config
 	log    *slog.Logger
-	source *kgo.Client // nil: there is none
-	local  *kgo.Client // nil if the broker has neither a source nor mirror topics
+	source *kgo.Client // the client of the source cluster; nil if there is no source
+	local  *kgo.Client // the client of this cluster; nil if there is neither a source nor a mirror topic
 
-	copied, missed atomic.Int64 // bytes; offsets
+	copied, missed atomic.Int64 // bytes copied, and offsets that the source deleted before they were copied
 
 	mu        sync.Mutex
 	cursors   map[*topics.Partition]*cursor // of the partitions that this broker leads
@@ -159,7 +159,7 @@ func is(want mirrors.State) func(mirrors.State) bool {
 	return func(s mirrors.State) bool { return s == want }
 }
 
-// topicsIn returns the topics whose state fits, sorted by name.
+// topicsIn returns the topics whose mirror state satisfies the predicate, sorted by name.
 func (m *Manager) topicsIn(fits func(mirrors.State) bool) []*topics.Topic {
 	return slices.DeleteFunc(m.cfg.Topics.All(), func(t *topics.Topic) bool { return !fits(t.Config().Mirror) })
 }
@@ -171,8 +171,8 @@ func names(all []*topics.Topic) (names []string) {
 	return names
 }
 
-// change edits the configs of a mirror topic, unless fits rejects its current state or another topic has taken its
-// name.
+// change applies the function edit to the configs of a mirror topic. It makes no change if the predicate named fits is
+// false for the current state of the topic, or if another topic has taken the name.
 func (m *Manager) change(ctx context.Context, t *topics.Topic, fits func(mirrors.State) bool, edit func(set map[string]string)) error {
 	return m.cfg.Topics.ChangeTopicConfig(ctx, t.Name, func(old map[string]string) (map[string]string, error) {
 		if !fits(mirrors.State(old[mirrors.StateConfig])) || m.cfg.Topics.Named(t.Name) != t {
@@ -189,7 +189,7 @@ func (m *Manager) stop(ctx context.Context, t *topics.Topic, reason error) {
 	err := m.change(ctx, t, mirrors.State.Copies, func(set map[string]string) {
 		set[mirrors.StateConfig], set[mirrors.ReasonConfig] = string(mirrors.Stopped), reason.Error()
 	})
-	if err == nil { // on an error the partition detects the divergence again
+	if err == nil { // after an error, the partition detects the divergence again and retries
 		m.log.Error("a mirror topic is stopped and keeps its records: promote it with --force, or delete it to copy it again",
 			"topic", t.Name, "reason", reason)
 	}

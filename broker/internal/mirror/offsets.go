@@ -19,7 +19,8 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// renewAfter is the age at which a copied offset is committed again, so that it does not expire here before the source's.
+// renewAfter is the age at which a copied offset is committed again, so that it does not expire here while the source
+// still has it.
 const renewAfter = time.Hour
 
 type groupPartition struct {
@@ -33,8 +34,8 @@ type commit struct {
 	at     time.Time
 }
 
-// followGroups copies the offsets that the source's groups have committed for mirror topics. It removes topics with a
-// leaderless partition from l, because their offsets are incomplete.
+// followGroups copies the offsets that the source's groups have committed for mirror topics. It removes the topics that
+// have a leaderless partition from l.current, because their offsets could not all be copied.
 func (m *Manager) followGroups(ctx context.Context, l pollResult) error {
 	listed, err := kadm.NewClient(m.source).ListGroups(ctx)
 	if err != nil {
@@ -72,8 +73,9 @@ func (m *Manager) followGroups(ctx context.Context, l pollResult) error {
 	return err
 }
 
-// changed returns the offsets to commit for a group, capped at the mirrored end. An offset moves back only if the
-// mirror committed it itself; otherwise the group has consumed further on this cluster.
+// changed returns the offsets to commit for a group. The argument theirs has the group's offsets at the source, and
+// ours has its offsets here. Each offset is capped at the end of the mirrored partition. An offset moves back only if
+// the mirror committed the current value itself. Otherwise the group has consumed further on this cluster.
 func (m *Manager) changed(group string, theirs, ours kadm.OffsetResponses, mirrored map[string][]mirrors.Partition) (offsets []kadm.Offset) {
 	for _, o := range theirs.Sorted() {
 		parts := mirrored[o.Topic]
@@ -94,8 +96,9 @@ func (m *Manager) changed(group string, theirs, ours kadm.OffsetResponses, mirro
 	return offsets
 }
 
-// commit commits offsets, which are sorted by topic, as an admin client does, so the coordinator rejects them if the
-// group has members here. They carry no leader epoch, because the source's epochs are meaningless here.
+// commit commits the given offsets, which are sorted by topic. It acts as an admin client, so the coordinator rejects
+// the offsets if the group has members here. The offsets carry no leader epoch, because the source's epochs are
+// meaningless here.
 func (m *Manager) commit(ctx context.Context, l pollResult, group string, offsets []kadm.Offset) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group

@@ -13,11 +13,13 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// A promotion has two steps, each of which is stored before the next begins. While a topic is draining it only copies,
-// so it can go back to following. Once it is promoting, its leaders write their own abort markers, after which no
-// leader may copy again. It becomes an ordinary topic when all in-sync replicas have the markers.
+// A promotion turns a mirror topic into an ordinary topic. It passes through two states, each of which is stored before
+// its work begins. A draining topic copies the remaining records. It writes nothing of its own, so it can still return
+// to following the source. In a promoting topic, the leaders abort the open transactions by writing their own markers,
+// after which no leader may copy again. The topic becomes an ordinary topic when all in-sync replicas have the markers.
 
-// advancePromotions does this broker's part of the promotions, and drops obsolete cursors.
+// advancePromotions does this broker's part of the promotions, and drops the cursors (fetch positions) that are no
+// longer needed.
 func (m *Manager) advancePromotions(ctx context.Context) {
 	m.mu.Lock()
 	maps.DeleteFunc(m.cursors, func(p *topics.Partition, _ *cursor) bool { return p.Gone() != nil || !p.Topic.IsMirror() })
@@ -63,7 +65,8 @@ func (m *Manager) abortOpen(ctx context.Context, p *topics.Partition) {
 	c.aborted = err == nil
 }
 
-// doneWith returns the topics in a state whose partitions have all finished that state's work.
+// doneWith returns the topics that are in the given state, and whose partitions have all finished the work of that
+// state.
 func (m *Manager) doneWith(ctx context.Context, state mirrors.State) []mirrors.Topic {
 	waiting := m.topicsIn(is(state))
 	if len(waiting) == 0 {

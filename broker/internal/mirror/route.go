@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// errDiverged says that the source's log does not continue the mirror's. It stops the topic.
+// errDiverged means that the source's log does not continue the mirror's log. Mirroring of the topic then stops.
 var errDiverged = errors.New("the source has diverged")
 
 // A catalog holds the metadata of source topics.
@@ -54,7 +54,7 @@ func (m *Manager) lookUp(ctx context.Context, names []string) (*catalog, error) 
 	return c, nil
 }
 
-// origin returns the [mirrors.SourceConfig] of a copy of t.
+// origin returns the value of [mirrors.SourceConfig] for a copy of the source topic t.
 func (c *catalog) origin(t *kmsg.MetadataResponseTopic) string {
 	return c.cluster + "/" + base64.RawURLEncoding.EncodeToString(t.TopicID[:])
 }
@@ -75,11 +75,12 @@ func (c *catalog) sourceOf(t *topics.Topic) (*kmsg.MetadataResponseTopic, error)
 	return found, nil
 }
 
-// noTopicID is the suffix of the origin of a topic that was copied from a Kafka without topic ids. The source topic may
-// get an id in an upgrade.
+// noTopicID ends the [mirrors.SourceConfig] of a topic that was copied from a Kafka release without topic ids. The
+// source topic may get an id later, when its cluster is upgraded.
 const noTopicID = "/AAAAAAAAAAAAAAAAAAAAAA"
 
-// route assigns each cursor without a fetcher to the fetcher of its source leader. It starts fetchers in wg.
+// route assigns partitions to fetchers. There is one fetcher per source broker, and one [cursor] per partition. Each
+// cursor without a fetcher goes to the fetcher of its leader at the source. New fetchers are started in wg.
 func (m *Manager) route(ctx context.Context, wg *sync.WaitGroup) {
 	idle, wanted := m.idleCursors(), make(map[string]bool)
 	for _, c := range idle {

@@ -27,8 +27,9 @@ type pollResult struct {
 	mutual  bool                     // the source mirrors topics of this cluster
 }
 
-// watchSource polls the source's topics, ACLs and groups while this broker leads the mirror. For topics that have
-// drained, it polls once more and then starts their promotion.
+// watchSource polls the source's topics, ACLs and groups, as long as this broker is the one that leads the mirroring.
+// When a draining topic has copied all records, watchSource polls once more and then starts its promotion to an
+// ordinary topic.
 func (m *Manager) watchSource(ctx context.Context) {
 	var last time.Time
 	repeat(ctx, func() {
@@ -126,7 +127,8 @@ func (m *Manager) followTopics(ctx context.Context) (pollResult, error) {
 	return l, nil
 }
 
-// namesThisCluster reports whether a config of the source makes its topic a mirror of one of ours.
+// namesThisCluster reports whether the config c of a source topic shows that the topic is itself a mirror of this
+// cluster.
 func (m *Manager) namesThisCluster(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 	return c.Name == mirrors.SourceConfig && c.Value != nil && strings.HasPrefix(*c.Value, m.cfg.Topics.ClusterID+"/")
 }

@@ -36,11 +36,11 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A save is one atomic write. Its fields apply in their order.
+// A save is one atomic write, stored as one line. Its fields are applied in the order of their declaration.
 type save struct {
 	Self     *control.Identity `json:"self,omitempty"`
 	Snapshot *savedSnapshot    `json:"snapshot,omitempty"` // replaces all entries
-	Entries  []savedEntry      `json:"entries,omitempty"`  // replace those from their first index on
+	Entries  []savedEntry      `json:"entries,omitempty"`  // replace the stored entries from their first index on
 	State    *savedState       `json:"state,omitempty"`
 }
 
@@ -88,8 +88,8 @@ func (s *savedSnapshot) raft() *raftpb.Snapshot {
 // A Disk stores a member's identity and Raft's log, in the metadata file and in memory.
 type Disk struct {
 	Self control.Identity
-	// CompactBytes is how many bytes of lines after a snapshot trigger a rewrite of the file, unless the snapshot is
-	// longer. Half as much space is preallocated.
+	// CompactBytes is the size of the lines after a snapshot at which the file is rewritten. If the snapshot is larger
+	// than CompactBytes, the snapshot's size is the threshold. Half of CompactBytes is preallocated.
 	CompactBytes int
 
 	fs     vfs.FS
@@ -97,14 +97,14 @@ type Disk struct {
 	memory *raft.MemoryStorage
 	single bool // the file belongs to a single broker
 
-	end, size int  // of the lines, and of the file; 0: there is no member file
-	torn      int  // the bytes from end to here may not be zeros
-	compacted int  // end after the last snapshot
+	end, size int  // the end of the lines, and the file's size; 0 if the file is missing or a single broker's
+	torn      int  // a torn write may have left nonzero bytes between the field end and this position
+	compacted int  // the value of the field end after the last snapshot
 	dirDirty  bool // the directory was not synced since the file was replaced
 }
 
-// OpenDisk reads the metadata file of a data directory. If there is no cluster member's file, the disk is empty, uses
-// directory as its id, and writes nothing until it is used.
+// OpenDisk reads the metadata file of a data directory. If the file is missing or does not belong to a cluster member,
+// the Disk is empty and takes the argument directory as its id. It then writes nothing until it is used.
 func OpenDisk(fsys vfs.FS, dir string, directory uint64) (*Disk, error) {
 	d := &Disk{
 		Self: control.Identity{Directory: directory}, CompactBytes: defaultCompactBytes,
@@ -151,7 +151,7 @@ func readAll(fsys vfs.FS, name string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, 0, size))
 }
 
-// load applies the lines up to the first that a crash has torn.
+// load applies the lines of the file, and stops at the first line that a crash has torn.
 func (d *Disk) load(b []byte) error {
 	if !bytes.HasPrefix(b, []byte(meta.ClusterHeader)) {
 		return fmt.Errorf("it has %d bytes and no header", len(b))
@@ -231,7 +231,7 @@ func (d *Disk) Member() bool { return d.size > 0 }
 // Single reports whether the directory has the data of a single broker.
 func (d *Disk) Single() bool { return d.single }
 
-// Found makes the directory the only member of a new cluster, with m as its metadata.
+// Found founds a cluster: it makes the directory the only member, with m as the metadata.
 func (d *Disk) Found(m *meta.Image) error {
 	image, err := meta.EncodeImage(m)
 	if err != nil {
@@ -249,8 +249,8 @@ func (d *Disk) Found(m *meta.Image) error {
 	return d.apply(s)
 }
 
-// MarkClean records that the run with the given broker epoch has synced and closed all its logs. logs is their number,
-// and ends the sum of their end offsets.
+// MarkClean records a clean stop: the broker has synced and closed all its logs. epoch is its broker epoch, logs is the
+// number of logs, and ends is the sum of their end offsets.
 func (d *Disk) MarkClean(epoch int64, logs int, ends int64) error {
 	self := d.Self
 	self.CleanEpoch, self.CleanLogs, self.CleanEnds, self.DamagedEpoch = epoch, logs, ends, 0
@@ -342,7 +342,8 @@ func (d *Disk) syncDir() error {
 
 func (d *Disk) wantsSnapshot() bool { return d.end-d.compacted > max(d.CompactBytes, d.compacted) }
 
-// compact replaces the entries up to a snapshot. After a failure it is not retried until the file has grown again.
+// compact replaces the entries that a snapshot covers with that snapshot. After a failure it is not retried until the
+// file has grown again.
 func (d *Disk) compact(snapshot *raftpb.Snapshot) (err error) {
 	index := snapshot.GetMetadata().GetIndex()
 	var rest []*raftpb.Entry

@@ -2,14 +2,15 @@
 
 // Package quorum replicates the metadata of a cluster with Raft, and runs the controller on the Raft leader.
 //
-// A [Node] is one broker's state machine: messages, ticks and the time go in, messages and metadata images come out,
-// and it reaches its [Disk] through the injected file system. It is deterministic, because it draws election timeouts
-// from its own random source and lets Raft count ticks only as the leader.
+// A [Node] is one broker's state machine. It takes messages, ticks and the time, and returns messages and new versions
+// of the metadata (images). It writes to its [Disk] through an injected file system. A node is deterministic. It draws
+// election timeouts from its own random source, and bypasses the Raft library's random timeouts by ticking the library
+// only on the leader.
 //
-// The leader has one entry in flight at a time. It decides on the image that results from all earlier entries, so a
-// committed entry always applies.
+// The leader has one entry in flight at a time. It bases each entry on the image that results from all earlier entries,
+// so a committed entry is always valid.
 //
-// Raft's membership follows the registered brokers: each joins as a learner, and the largest odd number of them, up to
-// five, are voters. A member's id is the random id of its data directory, so a broker that has lost its disk returns as
-// a different member and cannot vote twice.
+// Raft's membership follows the registered brokers: each joins as a learner, which does not vote. The number of voters
+// is the largest odd number that the brokers allow, up to five. A member's id is the random id of its data directory,
+// so a broker that has lost its disk returns as a different member and cannot vote twice.
 package quorum

@@ -20,8 +20,8 @@ const maxVoters = 5
 type Member struct {
 	Directory       uint64
 	Voter           bool
-	Index           uint64    // of the last entry that it is known to have
-	Heard, CaughtUp time.Time // its last message, and its last message while it had all entries; zero: never
+	Index           uint64    // the index of the last entry that the member is known to have
+	Heard, CaughtUp time.Time // the time of its last message, and of its last one while it had all entries
 	Dead            bool
 }
 
@@ -48,8 +48,8 @@ func (n *Node) Members(now time.Time) (all []Member, committed uint64) {
 
 // A roster groups Raft's members by role.
 type roster struct {
-	voters, learners []Member // that are registered brokers
-	gone             []Member // that are not registered brokers
+	voters, learners []Member // the members that are registered brokers
+	gone             []Member // the members that are not registered brokers
 	healthy          map[uint64]bool
 }
 
@@ -71,7 +71,7 @@ func (n *Node) roster(now time.Time) roster {
 	return r
 }
 
-// canSpare reports whether a majority of the voters is healthy without the given member.
+// canSpare reports whether a majority of the voters would be healthy without the given member.
 func (r *roster) canSpare(directory uint64) bool {
 	margin := 0
 	for _, m := range slices.Concat(r.voters, r.gone) {
@@ -86,12 +86,12 @@ func (r *roster) canSpare(directory uint64) bool {
 	return margin > 0
 }
 
-// arrangeMembers makes one change that brings Raft's membership closer to the registered brokers. A leader that is
-// about to stop, or was removed, transfers its leadership.
+// arrangeMembers makes one change that brings Raft's membership closer to the registered brokers. If the leader is
+// about to stop, or was removed from the cluster, it transfers its leadership.
 func (n *Node) arrangeMembers(now time.Time) {
 	r := n.roster(now)
 	if kind, directory := n.nextMemberChange(&r); directory != raft.None {
-		_ = n.raft.ProposeConfChange(&raftpb.ConfChange{Type: &kind, NodeId: &directory}) // see lead
+		_ = n.raft.ProposeConfChange(&raftpb.ConfChange{Type: &kind, NodeId: &directory}) // see [Node.lead]
 		return
 	}
 	if _, registered := n.image.BrokerWith(n.self()); registered && n.heartbeat.Phase < control.Draining {
@@ -105,11 +105,12 @@ func (n *Node) arrangeMembers(now time.Time) {
 	}
 }
 
-// wantedVoters returns the largest odd number up to the number of brokers and maxVoters.
+// wantedVoters returns the largest odd number that exceeds neither the number of brokers nor maxVoters.
 func (n *Node) wantedVoters() int { return (min(n.image.Brokers.Len(), maxVoters) - 1) | 1 }
 
-// nextMemberChange returns the next membership change, additions before removals. It demotes a registered broker last:
-// an unregistered one may stop at any moment, and must not be needed for a majority.
+// nextMemberChange returns the next membership change. It adds learners and voters before it removes any. It demotes a
+// registered voter only after all unregistered members are removed, because an unregistered member may stop at any
+// moment and must not be needed for a majority.
 func (n *Node) nextMemberChange(r *roster) (raftpb.ConfChangeType, uint64) {
 	for b := range n.image.Brokers.All() {
 		if _, member := r.healthy[b.Directory]; !member {

@@ -9,10 +9,11 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A Message goes from one node to another. It may be lost, duplicated or reordered. One of the last four fields is set.
+// A Message goes from one node to another. It may be lost, duplicated or reordered. Exactly one of Raft, Heartbeat,
+// Answer and Change is set.
 type Message struct {
 	Cluster string `json:",omitempty"` // the cluster id that the sender knows
-	From    uint64 // the sender's directory
+	From    uint64 // the id of the sender's data directory, which is its id in Raft
 	Addr    string // the sender's address
 	To      uint64 `json:",omitempty"` // 0: any node at the address
 
@@ -27,7 +28,8 @@ type Answer struct {
 	Refusal string `json:",omitempty"`
 }
 
-// A Change is committed only directly after the image with offset Base, so it is safe to resend.
+// A Change asks the controller to commit records. It is committed only if the metadata is still at the offset Base, so
+// it is safe to resend.
 type Change struct {
 	ID      uint64 // random
 	Base    int64
@@ -36,7 +38,7 @@ type Change struct {
 
 // An entry is the data of one entry of Raft's log.
 type entry struct {
-	Change  uint64          `json:"change,omitempty"` // the id of the change that the records begin with
+	Change  uint64          `json:"change,omitempty"` // the id of the [Change] whose records come first, if any
 	Records json.RawMessage `json:"records"`
 }
 
@@ -49,8 +51,8 @@ type Envelope struct {
 // An Update is the next metadata image.
 type Update struct {
 	Image   *meta.Image
-	Records []meta.Record // that produced it; nil if it came as a snapshot
-	Change  uint64        // the id of the change that it includes, or 0
+	Records []meta.Record // the records that produced Image; nil if it came as a snapshot
+	Change  uint64        // the id of the [Change] that it includes, or 0
 }
 
 // Effects are the outputs of a node, which its driver carries out.

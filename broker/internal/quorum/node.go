@@ -19,7 +19,7 @@ import (
 
 // Config configures a node.
 type Config struct {
-	Addr        string   // at which other nodes reach it
+	Addr        string   // the address at which other nodes reach this one
 	Seeds       []string // addresses of other nodes
 	Node, Place int32    // see [control.Heartbeat]
 	Rack        string
@@ -29,11 +29,13 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// All times are multiples of a tick.
+// The node's intervals and timeouts, in ticks.
 const (
-	sessionTicks   = 30
-	electionTicks  = 10 // without messages, before a follower gives up its leader
-	heartbeatTicks = 3  // between Raft heartbeats; a broker sends its own with the response, or a tick later
+	sessionTicks  = 30
+	electionTicks = 10 // silence after which a follower gives up on its leader
+	// heartbeatTicks is the time between two Raft heartbeats. A broker sends its own heartbeat to the controller
+	// together with its Raft response, or else a tick later.
+	heartbeatTicks = 3
 )
 
 // Tick returns the time between two calls of [Node.Tick].
@@ -49,7 +51,7 @@ type Node struct {
 	log  *slog.Logger
 	disk *Disk
 
-	raft    *raft.RawNode // nil after the disk has failed, until retry
+	raft    *raft.RawNode // nil from a disk failure until the time in retry
 	retry   time.Time
 	applied uint64 // index of the last entry applied to image
 	members *raftpb.ConfState
@@ -57,21 +59,21 @@ type Node struct {
 
 	leader, term    uint64
 	previous        uint64        // the last leader other than this node
-	campaign        time.Time     // when it campaigns, unless it hears from a leader
-	campaignBackoff time.Duration // between two campaigns
+	campaign        time.Time     // when the node campaigns, unless it hears from a leader first
+	campaignBackoff time.Duration // the time between two campaigns
 	ticked          time.Time
 
-	peers map[uint64]*peer // by directory
+	peers map[uint64]*peer // by the id of their data directory
 
 	heartbeat control.Heartbeat
 	beat      time.Time // when the next heartbeat is due
-	change    *Change   // its own pending change, resent until the image advances
+	change    *Change   // this node's pending change, resent until the metadata changes
 	answered  time.Time
 	refusal   string
 	refused   time.Time // when the rejections began
 
-	controller *control.Controller // nil unless it leads
-	changes    []*Change           // of all brokers, for the controller
+	controller *control.Controller // nil unless this node is the Raft leader
+	changes    []*Change           // the changes that brokers have sent to this controller
 
 	fx      Effects
 	failure error
@@ -81,7 +83,7 @@ type Node struct {
 type peer struct {
 	addr     string
 	heard    time.Time
-	caughtUp time.Time // its last message while it had all entries
+	caughtUp time.Time // the time of its last message while it had all entries
 	dead     bool      // its address has refused a connection since its last message
 }
 
@@ -179,7 +181,8 @@ func (n *Node) addrOf(directory uint64) string {
 	return b.Addr
 }
 
-// Refused reports that no process listens at an address. The broker there counts as dead without waiting for a timeout.
+// Refused informs the node that an address has refused a connection, so no process listens there. The broker at that
+// address counts as dead at once, without a timeout.
 func (n *Node) Refused(now time.Time, addr string) {
 	for b := range n.image.Brokers.All() {
 		if b.Directory == n.self() || n.addrOf(b.Directory) != addr {
@@ -203,13 +206,14 @@ func (n *Node) Report(now time.Time, r control.Report) {
 	}
 }
 
-// Propose sends a change to the controller until the image advances, or until the next call. c may be nil.
+// Propose keeps sending a change to the controller until the metadata changes, or until the next call of Propose. A nil
+// c stops the sending.
 func (n *Node) Propose(now time.Time, c *Change) { n.change, n.beat = c, now }
 
 // Tick advances the node's timers.
 func (n *Node) Tick(now time.Time) {
 	paused := now.Sub(n.ticked)
-	if paused > n.ticks(electionTicks/2) { // the process was paused: messages from that time may still arrive
+	if paused > n.ticks(electionTicks/2) { // the process was paused, and messages from that time may still arrive
 		n.campaign = n.campaign.Add(paused)
 		if n.controller != nil {
 			n.controller.Resume(now, paused)
@@ -228,8 +232,8 @@ func (n *Node) Tick(now time.Time) {
 	}
 }
 
-// Calm reports whether no timeout is near: a follower has recently heard from its leader, or the leader from all
-// unfenced brokers.
+// Calm reports whether no timeout is near. A follower is calm if it has recently heard from its leader. The leader is
+// calm if it has recently heard from all unfenced brokers.
 func (n *Node) Calm(now time.Time) bool {
 	near := n.ticks(electionTicks / 2)
 	heard := func(directory uint64) bool {
@@ -299,7 +303,7 @@ func (n *Node) Drain(now time.Time) (Effects, error) {
 	return fx, nil
 }
 
-// lead proposes the next entry, if there is a reason for one.
+// lead runs the controller, and proposes its decisions as the next Raft entry, if there are any.
 func (n *Node) lead(now time.Time) {
 	n.changes = slices.DeleteFunc(n.changes, func(c *Change) bool { return c.Base != n.image.Offset })
 	var e entry
@@ -328,12 +332,12 @@ func (n *Node) lead(now time.Time) {
 		n.log.Error("the controller drops a change of the metadata", "err", err)
 		return
 	}
-	_ = n.raft.Propose(data) // dropped during a leadership change: the next controller decides again
+	_ = n.raft.Propose(data) // Raft drops it during a leadership change; the next controller decides again
 }
 
 // Status is a node's view of the quorum.
 type Status struct {
-	Leader   uint64 // its directory; 0: none is known
+	Leader   uint64 // the leader's directory id; 0 if no leader is known
 	Term     uint64
 	Settled  bool      // the quorum has its target number of voters
 	Answered time.Time // when the controller has last confirmed the broker's session

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// storage is Raft's view of the disk. Its snapshot is the current image, so that it includes the newest member.
+// storage is Raft's view of the disk. Its snapshot is built from the current metadata and not read from the disk, so
+// that the snapshot includes the newest member.
 type storage struct {
 	*raft.MemoryStorage
 	n *Node
@@ -41,7 +42,7 @@ func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	return (&savedSnapshot{n.applied, term, n.members.GetVoters(), n.members.GetLearners(), image}).raft(), err
 }
 
-// raftLogger discards Raft's log lines, but still panics.
+// raftLogger discards Raft's log lines. Raft's calls of Panic still panic.
 var raftLogger = &raft.DefaultLogger{Logger: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)}
 
 // openRaft starts Raft from the state on the disk.
@@ -59,7 +60,8 @@ func (n *Node) stepRaft(now time.Time, b []byte) {
 	if n.raft == nil || proto.Unmarshal(b, m) != nil {
 		return // as if it was lost
 	}
-	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= n.term && m.GetCommit() > n.disk.lastIndex() { // it lost acknowledged entries
+	// The leader knows of entries that this node has acknowledged but lacks, so the node's disk is an old copy.
+	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= n.term && m.GetCommit() > n.disk.lastIndex() {
 		n.failure = errors.New(control.OldCopy)
 		return
 	}
@@ -99,8 +101,8 @@ func (n *Node) awaitLeader(now time.Time) {
 	_ = n.raft.Campaign() // a learner does not campaign
 }
 
-// advance saves, sends and applies Raft's ready state. If the disk fails, Raft is dropped as in a crash, and restarted
-// later.
+// advance saves, sends and applies Raft's ready state. If the disk fails, the Raft state in memory is discarded, as in
+// a crash, and later reloaded from the disk.
 func (n *Node) advance(now time.Time) error {
 	for n.raft != nil && n.raft.HasReady() {
 		ready := n.raft.Ready()
@@ -134,8 +136,9 @@ func (n *Node) advance(now time.Time) error {
 	return nil
 }
 
-// persist saves the state that Raft needs after a crash. A change of only the commit index waits for the next save,
-// unless it commits a membership change: a node that forgot one could wait for the vote of a dead member.
+// persist saves the state that Raft needs after a crash. If only the commit index has changed, saving it is left to the
+// next save. The exception is the commit of a membership change, because a node that forgot such a change could wait
+// for the vote of a dead member.
 func (n *Node) persist(ready *raft.Ready) error {
 	state := ready.HardState
 	if raft.IsEmptyHardState(state) {
@@ -163,7 +166,7 @@ func (n *Node) sendRaft(now time.Time, m *raftpb.Message) {
 	if b, err := proto.Marshal(m); err == nil {
 		n.send(now, m.GetTo(), n.addrOf(m.GetTo()), Message{Raft: b})
 	}
-	if m.GetType() == raftpb.MsgSnap { // if it is lost, the next probe shows that
+	if m.GetType() == raftpb.MsgSnap { // if the snapshot is lost, Raft's next probe reveals the loss
 		n.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 	}
 }
@@ -225,8 +228,9 @@ func (n *Node) setLeader(now time.Time, leader uint64) {
 	}
 	n.log.Info("this broker is the controller", "term", n.term)
 	n.controller = control.New(n.cfg.Control, now)
-	// Only the previous leader was in regular contact with this node, so only its last contact is meaningful. Another
-	// broker that once refused a connection may be back; if it is not, it refuses this controller's first message.
+	// Start the previous leader's session from its last contact. Other brokers get a fresh session, because only the
+	// previous leader was in regular contact with this node. Even a broker that once refused a connection may be back.
+	// If it is still dead, it will refuse the connection for this controller's first message.
 	if p := n.peers[n.previous]; p != nil && p.dead {
 		n.controller.SilentSince(n.previous, time.Time{})
 	} else if p != nil {

@@ -18,7 +18,7 @@ const readChunk = 1 << 20
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("millrace-follower"))
 
-// A conn has one fetch in flight at a time.
+// A conn is a follower's connection to a leader. It has one fetch in flight at a time.
 type conn struct {
 	net.Conn
 	timeout time.Duration

@@ -27,7 +27,7 @@ const (
 	responseBytes  = 2 << 20 // replica.fetch.response.max.bytes
 
 	longWait  = 500 * time.Millisecond // replica.fetch.wait.max.ms
-	shortWait = 50 * time.Millisecond  // while a replica is out of sync: each fetch is a chance to join
+	shortWait = 50 * time.Millisecond  // used while a replica is out of sync, as each fetch may let it join the ISR
 )
 
 var (
@@ -36,8 +36,9 @@ var (
 	connectBackoff   = backoff.Exponential{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 )
 
-// A fetcher copies the partitions of one leader. The cost of a request depends only on the replicas that are due: those
-// named in the last response, and those that are paused or throttled. The leader remembers the positions of the others.
+// A fetcher copies the partitions of one leader, in an incremental fetch session. To build a request, it examines only
+// the replicas that are marked as due. A replica is due if the last response named it, or if it is paused or throttled.
+// The leader remembers the positions of all other replicas.
 type fetcher struct {
 	m      *Manager
 	leader int32
@@ -45,17 +46,17 @@ type fetcher struct {
 
 	mu        sync.Mutex
 	assigned  []*topics.Partition // replaced, never modified
-	fresh     bool                // run has not seen assigned yet
+	fresh     bool                // the goroutine in run has not seen the latest assignment yet
 	interrupt context.CancelFunc  // ends the connection
 
-	// These belong to run:
+	// These belong to the goroutine that executes the method run:
 	copies  []*replica
 	byID    map[meta.PartitionID]*replica
 	session session
-	taken   []topics.Copy // reused by take
+	taken   []topics.Copy // a buffer that is reused for each response
 
 	due       []*replica
-	revision  uint64 // the registry's revision when all replicas were last made due
+	revision  uint64 // [topics.Registry.Revision] when all replicas were last marked as due
 	outOfSync bool   // some replica is out of sync in that revision
 }
 
@@ -64,7 +65,7 @@ type replica struct {
 	*topics.Partition
 	due       bool // it is in its fetcher's due list
 	throttled bool
-	pause     time.Duration // after its last error; 0: there was none
+	pause     time.Duration // the pause after its last error; 0 if there was no error
 	resume    time.Time
 }
 
@@ -85,7 +86,7 @@ func (f *fetcher) assign(parts []*topics.Partition) {
 	}
 }
 
-// takeAssigned adopts the partitions, and returns a context that ends when they change.
+// takeAssigned starts to use the latest assignment of partitions, and returns a context that ends at the next change.
 func (f *fetcher) takeAssigned(ctx context.Context) (context.Context, context.CancelFunc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -160,7 +161,7 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 			return false
 		}
 		f.addPosition(req, r)
-		r.due = r.throttled // its limit changes with time
+		r.due = r.throttled // it stays due, because its byte limit changes with time
 		return !r.due
 	})
 	if f.outOfSync {
@@ -170,7 +171,7 @@ func (f *fetcher) request(now time.Time) *kmsg.FetchRequest {
 	return req
 }
 
-// refreshDue makes all replicas due in a new session, and when the registry's revision has changed.
+// refreshDue marks all replicas as due if the session is new, or if [topics.Registry.Revision] has changed.
 func (f *fetcher) refreshDue() {
 	revision := f.m.cfg.Topics.Revision()
 	if f.session.epoch != 0 && revision == f.revision {
@@ -192,7 +193,9 @@ func (f *fetcher) makeDue(r *replica) {
 func (f *fetcher) addPosition(req *kmsg.FetchRequest, r *replica) {
 	self, last := f.m.cfg.Member.Self.ID, isr.EndOf(r.Log)
 	r.throttled = false
-	if r.Gone() != nil || r.Failure() != nil { // checked after reading last, which must be flushed and from this leader's records
+	// Check this after reading the log's end. The position sent to the leader must cover only records that are flushed
+	// and came from this leader.
+	if r.Gone() != nil || r.Failure() != nil {
 		f.session.forget(req, r.id())
 		return
 	}
@@ -259,8 +262,8 @@ func (f *fetcher) count(r *replica, bytes int) {
 	}
 }
 
-// noteResult makes a replica that a response has named due, and pauses it after an error. Errors are normal while a
-// leader change propagates, so only persistent ones are logged.
+// noteResult is called for each replica that a response names. It marks the replica as due, and pauses it after an
+// error. Errors are normal while a leader change propagates, so only persistent ones are logged.
 func (f *fetcher) noteResult(r *replica, err error) {
 	f.makeDue(r)
 	if err == nil {

@@ -24,7 +24,7 @@ type Config struct {
 	Topics    *topics.Registry
 	Member    *cluster.Member
 	Endpoints []meta.Endpoint
-	Timeout   time.Duration // for a response, on top of the time that the leader may wait for records
+	Timeout   time.Duration // how long a response may take, on top of the fetch's maximum wait
 	Logger    *slog.Logger
 }
 

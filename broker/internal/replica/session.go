@@ -22,7 +22,7 @@ type position struct {
 // A session is the follower's side of an incremental fetch session (KIP-227): a request has only the positions that
 // have changed.
 type session struct {
-	id, epoch int32 // epoch 0: the next request is a full fetch, and closes the session with that id
+	id, epoch int32 // at epoch 0, the next request is a full fetch and closes the session with this id
 	asked     map[meta.PartitionID]position
 }
 
